@@ -13,11 +13,9 @@ use std::{
     time::Duration,
 };
 
-use serde_json::Value;
-
-use program::{Program, texts};
-
 pub(crate) use program::binary;
+use program::{Program, texts};
+use serde_json::Value;
 
 /// No story waits longer than this for one thing; all of them are on loopback.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);

@@ -6,7 +6,11 @@ use std::{
 };
 
 use serde_json::Value;
-use ureq::{Agent, Body, RequestBuilder, http::Response, typestate::{WithBody, WithoutBody}};
+use ureq::{
+    Agent, Body, RequestBuilder,
+    http::Response,
+    typestate::{WithBody, WithoutBody},
+};
 
 use crate::{
     exit::Exit,

@@ -248,7 +248,9 @@ pub(crate) fn away(synced: &Value) -> Option<String> {
 
 /// Authors who have signed two entries at one position; none when nobody has.
 pub(crate) fn forks(topic: &Value) -> Option<String> {
-    let forks = topic["forks"].as_array().filter(|forks| !forks.is_empty())?;
+    let forks = topic["forks"]
+        .as_array()
+        .filter(|forks| !forks.is_empty())?;
     let each = forks.iter();
     let each = each.map(|fork| format!("{} at entry {}", short(&fork["author"]), fork["seq"]));
     let listed = each.collect::<Vec<_>>().join(", ");

@@ -90,7 +90,9 @@ impl Home {
     #[cfg(unix)]
     fn sync_parent(&self) -> io::Result<()> {
         let parent = fs::canonicalize(&self.dir)?;
-        parent.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())
+        parent
+            .parent()
+            .map_or(Ok(()), |parent| File::open(parent)?.sync_all())
     }
 
     #[cfg(not(unix))]

@@ -59,8 +59,9 @@ mod topic;
 mod upkeep;
 
 pub use osier_core::{
-    Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks, IdTextInvalid,
-    Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid, TopicId, Verified, Writing,
+    Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
+    IdTextInvalid, Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
+    TopicId, Verified, Writing,
 };
 pub use osier_engine::{
     BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderState,

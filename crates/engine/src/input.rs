@@ -2,14 +2,13 @@
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, StateHash, Ticket, TopicId,
-    TopicNotes, Verified,
+    Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, StateHash,
+    Ticket, TopicId, TopicNotes, Verified,
 };
 use osier_policy::{OwnerWords, Rank, Rule};
 use osier_proto::{
     ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, StorePoint, Summary, Token,
 };
-
 
 /// Names a command whose answer comes later as [`crate::Output::Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -24,8 +24,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use osier_core::{
-    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, Kind, NodeId, OrderKey, Role, Ticket, Timestamp, TopicId,
-    TopicKeys, Verified,
+    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, Kind, NodeId, OrderKey, Role,
+    Ticket, Timestamp, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{Held as HeldBefore, OwnerWords, Rank, Rule, TrustList};
 use osier_proto::{Lsn, Summary, Token};

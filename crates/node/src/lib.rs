@@ -46,6 +46,7 @@ pub use handle::Node;
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use topic::{
-    create_topic, is_space, keep_rule, mark_space, topic_record, topic_rule, topic_ticket, trust_entry,
+    create_topic, is_space, keep_rule, mark_space, topic_record, topic_rule, topic_ticket,
+    trust_entry,
 };
 pub use watch::EventStream;

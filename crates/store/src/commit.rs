@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use osier_core::{Entry, EntryHash, EntryHeader, ForkProof, NodeId, OrderKey, Seq, TopicId, Verified};
+use osier_core::{
+    Entry, EntryHash, EntryHeader, ForkProof, NodeId, OrderKey, Seq, TopicId, Verified,
+};
 use osier_proto::{Lsn, StorePoint};
 use osier_reconcile::Item;
 use redb::ReadableTable;

@@ -22,7 +22,9 @@ pub(crate) fn run(context: &Context, file: &Path) -> Outcome {
     })?;
     let reach = Reach::any(&context.config, Missing::Refuse)?;
     let bar = progress::open(context.out, "backup");
-    let answer = reach.api.post_patiently("/v1/backup", &json!({ "path": path }));
+    let answer = reach
+        .api
+        .post_patiently("/v1/backup", &json!({ "path": path }));
     bar.finish_and_clear();
     let answer = answer?;
     let bytes = &answer["bytes"];

@@ -30,10 +30,14 @@ pub(crate) fn run(context: &Context, named: &str, yes: bool) -> Outcome {
 fn consequence(topic: &Value) -> String {
     let providers = topic["providers"].as_array().map(Vec::as_slice);
     let is_away = |provider: &&Value| {
-        provider["trusted"] == true && provider["connected"] == false && provider["role"] == "archive"
+        provider["trusted"] == true
+            && provider["connected"] == false
+            && provider["role"] == "archive"
     };
     let away = providers.unwrap_or_default().iter().filter(is_away);
-    let away: Vec<String> = away.map(|provider| text::short(&provider["node"])).collect();
+    let away: Vec<String> = away
+        .map(|provider| text::short(&provider["node"]))
+        .collect();
     let who = match &away[..] {
         [] => String::new(),
         away => format!(" Away now: {}.", away.join(", ")),
@@ -55,7 +59,10 @@ fn confirm(topic: &Value) -> Outcome {
         return Err(refused("nobody is there to confirm it"));
     }
     let mut typed = String::new();
-    let asked = write!(io::stderr(), "Type the topic's name to declare it complete: ");
+    let asked = write!(
+        io::stderr(),
+        "Type the topic's name to declare it complete: "
+    );
     asked
         .and_then(|()| io::stderr().flush())
         .and_then(|()| io::stdin().read_line(&mut typed))
@@ -72,15 +79,16 @@ mod tests {
 
     #[test]
     fn the_consequence_names_how_much_is_held_and_who_is_away() {
-        let provider = |node: &str, connected: bool| {
-            json!({ "node": node, "trusted": true, "connected": connected, "role": "archive" })
-        };
+        let provider = |node: &str, connected: bool| json!({ "node": node, "trusted": true, "connected": connected, "role": "archive" });
         let topic = json!({
             "name": "photos", "entries": 904,
             "providers": [provider("aabbccddee", false), provider("1122334455", true)],
         });
         let said = consequence(&topic);
-        assert!(said.starts_with("This node holds 904 entries of photos."), "{said}");
+        assert!(
+            said.starts_with("This node holds 904 entries of photos."),
+            "{said}"
+        );
         assert!(said.ends_with("Away now: aabbccdd."), "{said}");
     }
 }

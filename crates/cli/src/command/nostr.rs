@@ -93,7 +93,8 @@ fn follow(context: &Context, path: &str, args: &MirrorArgs) -> Outcome {
     let reach = Reach::running(&context.config)?;
     reach
         .api
-        .post_patiently(path, &order(args, "pull", true)).map(drop)
+        .post_patiently(path, &order(args, "pull", true))
+        .map(drop)
 }
 
 fn order(args: &MirrorArgs, direction: &str, follow: bool) -> Value {

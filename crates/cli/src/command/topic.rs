@@ -26,9 +26,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Outcome {
         TopicCommand::Show { topic } => show(context, &topic),
         TopicCommand::Ticket { topic } => ticket(context, &topic),
         TopicCommand::Rule { topic, rule } => set_rule(context, &topic, &rule),
-        TopicCommand::DeclareComplete { topic, yes } => {
-            declare_complete::run(context, &topic, yes)
-        }
+        TopicCommand::DeclareComplete { topic, yes } => declare_complete::run(context, &topic, yes),
         TopicCommand::Leave {
             topic,
             delete_history,

@@ -1,7 +1,6 @@
 //! What "complete" must mean, as a node decides it: each everyday situation as a story (`POL-5`).
 
-use osier_core::{Away, Completeness};
-use osier_core::{CompletenessRecord, KnownPeer};
+use osier_core::{Away, Completeness, CompletenessRecord, KnownPeer};
 use osier_engine::Synced;
 
 use super::*;

@@ -13,7 +13,10 @@ use osier_proto::CloseCode;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    PeerBook, Probation, Protocol, accept::Place, dial::answer, endpoint_id, node_id,
+    PeerBook, Probation, Protocol,
+    accept::Place,
+    dial::answer,
+    endpoint_id, node_id,
     transport::{address_of, connect},
 };
 use crate::{

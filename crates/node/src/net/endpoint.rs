@@ -8,7 +8,10 @@ use iroh::{
     endpoint::{BindOpts, Builder, PortmapperConfig, presets},
 };
 
-use super::{GOSSIP_ALPN, OwnAddresses, PeerBook, SYNC_ALPN, local_network::LocalNetwork, transport::accepted};
+use super::{
+    GOSSIP_ALPN, OwnAddresses, PeerBook, SYNC_ALPN, local_network::LocalNetwork,
+    transport::accepted,
+};
 use crate::{config::NodeConfig, error::NodeError};
 
 /// An endpoint and the addresses it looks up.

@@ -96,7 +96,10 @@ impl World {
         let is_whole = |node: &NodeIndex| self.nodes[*node].spec.role != Role::Replay;
         let mut whole = core.nodes.iter().copied().filter(is_whole);
         let first = whole.next();
-        if !core.nodes.iter().any(|node| self.is_complete_archive(*node, core.topic))
+        if !core
+            .nodes
+            .iter()
+            .any(|node| self.is_complete_archive(*node, core.topic))
             && let Some(first) = first
         {
             self.declare_complete(first, core.topic);

@@ -1,7 +1,9 @@
 //! Nodes start, stop in order, crash, lose their disks.
 
 use osier_core::{
-    CompletenessRecord, Control, Entry, EntryHash, Note, Role, Seq, Ticket, Timestamp, TopicId, Verified};
+    CompletenessRecord, Control, Entry, EntryHash, Note, Role, Seq, Ticket, Timestamp, TopicId,
+    Verified,
+};
 use osier_engine::{CommandId, Engine, EngineConfig, Input, OwnerWords, TopicSetup};
 use osier_proto::{Source, StoreId};
 use osier_store::{Batch, ControlRow, Retention, TopicRecord};

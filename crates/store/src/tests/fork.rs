@@ -1,6 +1,9 @@
 //! Authors who have forked stay known (`STO-21`).
 
-use osier_core::{TopicId, testing::Chain, testing::topic};
+use osier_core::{
+    TopicId,
+    testing::{Chain, topic},
+};
 use osier_proto::StoreId;
 use redb::Database;
 

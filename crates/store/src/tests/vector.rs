@@ -4,8 +4,8 @@ use std::{fs, path::PathBuf};
 
 use data_encoding::HEXLOWER;
 use osier_core::{
-    CompletenessRecord, Cut, DropReason, EntryHash, KnownPeer, NodeId, OrderKey, Role, Seq, SetSum, SignedEntry, StateHash,
-    Timestamp, WireEntry,
+    CompletenessRecord, Cut, DropReason, EntryHash, KnownPeer, NodeId, OrderKey, Role, Seq, SetSum,
+    SignedEntry, StateHash, Timestamp, WireEntry,
     testing::{Chain, secret},
 };
 use osier_proto::Lsn;
