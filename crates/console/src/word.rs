@@ -18,7 +18,7 @@ pub(crate) fn topic(info: &TopicInfo) -> Option<String> {
         TopicPhase::Syncing => Some(syncing(state)),
         TopicPhase::Behind => Some(behind(state)),
         TopicPhase::Diverged => Some(diverged(state)),
-        TopicPhase::Failed => Some(failed(state)),
+        TopicPhase::Failed => Some(failed(state) + way_out(state)),
     }
 }
 
@@ -34,18 +34,34 @@ fn floor(state: &TopicState) -> Option<String> {
         .iter()
         .find(|provider| provider.node == synced.provider)
         .map_or("provider", |provider| called(provider.role));
-    let no_archive = !state
+    let mut reached = state
         .providers
         .iter()
-        .any(|provider| provider.trusted && provider.connected && provider.role == Role::Archive);
-    let next = if no_archive {
-        "No trusted archive can be reached; one would have the rest."
-    } else {
-        "Ask someone deeper."
+        .filter(|it| it.trusted && it.connected);
+    let next = match reached.find(|it| it.role == Role::Archive) {
+        None => "No trusted archive can be reached; one would have the rest.".to_owned(),
+        Some(ProviderState {
+            node,
+            caveat: Some(caveat),
+            ..
+        }) => {
+            format!("The archive {} cannot: {caveat}.", name(*node))
+        }
+        Some(_) => "Ask someone deeper.".to_owned(),
     };
+    let way_out = way_out(state);
     Some(format!(
-        "The {role} {who} vouches for history from a floor on, and not for what is older. {next}"
+        "The {role} {who} vouches for history from a floor on, and not for what is older. \
+         {next}{way_out}"
     ))
+}
+
+/// What the operator of an archive can do that waiting will not.
+fn way_out(state: &TopicState) -> &'static str {
+    if state.role != Role::Archive || !state.coverage.is_complete() {
+        return "";
+    }
+    " If every node that may hold more is gone for good, run `osier topic declare-complete`."
 }
 
 fn syncing(state: &TopicState) -> String {
@@ -167,7 +183,8 @@ pub(crate) fn provider(state: &ProviderState) -> String {
     } else {
         "; it cannot be reached now"
     };
-    match state.outcome {
+    let outcome = match state.outcome {
+        "drained" if state.caveat.is_some() => "it sent all it holds".to_owned(),
         "drained" => format!("it sent all it holds, and that is proven{link}"),
         "cut" => format!("its history did not arrive whole: {}", state.detail),
         "refused" => format!("it would not serve: {}", state.detail),
@@ -176,6 +193,10 @@ pub(crate) fn provider(state: &ProviderState) -> String {
         "lost" => "the connection went in mid-session".to_owned(),
         "unasked" if !state.connected => "it cannot be reached".to_owned(),
         _ => doing(state).to_owned(),
+    };
+    match &state.caveat {
+        Some(caveat) => format!("{outcome} ({caveat})"),
+        None => outcome,
     }
 }
 

@@ -43,12 +43,6 @@ impl Completeness {
         matches!(self, Self::Complete { .. })
     }
 
-    /// Whether it has held the whole history at some time and lost nothing since: whoever holds all
-    /// that it holds has the whole history up to then.
-    pub const fn had_everything(&self) -> bool {
-        !matches!(self, Self::Partial)
-    }
-
     /// The archives that are away, if it is complete.
     pub fn away(&self) -> &[Away] {
         match self {

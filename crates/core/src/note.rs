@@ -53,6 +53,6 @@ pub struct KnownPeer {
     pub addresses: Vec<String>,
     /// When it was last reached, by this node or by whoever told of it.
     pub reached: Timestamp,
-    /// Whether nothing was missing of what it holds when it left, and it has not been reached since.
-    pub left_in_sync: bool,
+    /// Of an archive that is away: until when this node is known to have held all that it held.
+    pub in_sync_until: Option<Timestamp>,
 }

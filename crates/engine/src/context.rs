@@ -9,7 +9,7 @@ use rand_core::Rng;
 use crate::{
     input::{BatchId, CommandId, SessionKey},
     output::{CommandError, Output, Reply},
-    routes::Routes,
+    routes::{Route, Routes, Side},
     schedule::{Schedule, TopicTimer},
 };
 
@@ -47,10 +47,10 @@ impl Context<'_> {
         self.random.next_u64()
     }
 
-    /// A span between `base` and twice `base`, so that many nodes do not act at one moment.
-    pub(crate) fn jittered(&mut self, base: Duration) -> Duration {
-        let spread = self.random_u64() % base.as_nanos().max(1);
-        Duration::from_nanos(base.as_nanos() + spread)
+    /// A time between `wait` and twice `wait` from now, so that many nodes do not act at once.
+    pub(crate) fn after_about(&mut self, wait: Duration) -> Instant {
+        let jitter = self.random_u64() % wait.as_nanos().max(1);
+        self.now.after(wait).after(Duration::from_nanos(jitter))
     }
 
     /// Wakes the topic then. A timer that is set already is moved.
@@ -66,13 +66,8 @@ impl Context<'_> {
         self.routes.next_batch(self.topic)
     }
 
-    /// Names a session that this node opens with a peer.
-    pub(crate) fn next_outbound(&mut self, provider: NodeId) -> SessionKey {
-        self.routes.next_session(self.topic, provider, false)
-    }
-
-    /// Names a session that this node serves to a peer.
-    pub(crate) fn next_inbound(&mut self, client: NodeId) -> SessionKey {
-        self.routes.next_session(self.topic, client, true)
+    pub(crate) fn next_session(&mut self, peer: NodeId, side: Side) -> SessionKey {
+        let topic = self.topic;
+        self.routes.next_session(Route { topic, peer, side })
     }
 }

@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use osier_core::{Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
-use osier_proto::{FailureReason, Hello, Refuse, RefuseReason};
+use osier_proto::{FailureReason, RefuseReason};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use crate::{
     context::Context,
     event::TopicState,
-    input::{AskId, BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
+    input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
     output::{CommandError, Output, Reply},
-    own_chain::{Write, Writes},
+    own_chain::Writes,
     routes::Routes,
     schedule::Schedule,
-    topic::{SessionRequest, Topic, TopicEvent},
+    topic::{Topic, TopicEvent},
 };
 
 /// One moment on both of a node's clocks.
@@ -85,76 +85,12 @@ impl Engine {
         match input {
             Input::Open(setup) => self.open(*setup, now),
             Input::Close { topic } => self.close(topic, now),
-            Input::Publish {
-                command,
-                topic,
-                kind,
-                entries,
-            } => {
-                let write = Write {
-                    command,
-                    kind,
-                    entries,
-                };
-                self.command(topic, command, TopicEvent::Publish(write), now);
-            }
-            Input::PassOn {
-                command,
-                topic,
-                kind,
-                item,
-            } => {
-                let event = TopicEvent::SendEphemeral {
-                    command,
-                    kind,
-                    item,
-                };
-                self.command(topic, command, event, now);
-            }
-            Input::Trust {
-                command,
-                topic,
-                node,
-                entry,
-            } => {
-                let event = TopicEvent::ChangeTrust {
-                    command,
-                    node,
-                    entry,
-                };
-                self.command(topic, command, event, now);
-            }
-            Input::DeclareComplete { command, topic } => {
-                self.command(topic, command, TopicEvent::DeclareComplete(command), now);
-            }
-            Input::SetRule { topic, rule } => self.give(topic, TopicEvent::SetRule(rule), now),
-            Input::Neighbor { topic, peer, up } => {
-                self.give(topic, TopicEvent::Neighbor { peer, up }, now);
-            }
-            Input::Reached { peer, address } => {
-                self.give_all(|| TopicEvent::Reached(peer, address.clone()), now);
-            }
-            Input::PeerLost { peer } => self.give_all(|| TopicEvent::ConnectionLost(peer), now),
-            Input::Gossip { topic, bytes } => self.give(topic, TopicEvent::Gossip(bytes), now),
-            Input::GossipLagged { topic } => self.give(topic, TopicEvent::GossipLagged, now),
-            Input::SessionAsked {
-                ask,
-                peer,
-                binding,
-                hello,
-            } => self.session_asked(ask, peer, &binding, &hello, now),
-            Input::Session { key, event } => {
-                if let Some(route) = self.routes.session(key) {
-                    let peer = route.peer;
-                    self.give(route.topic, TopicEvent::Session { peer, key, event }, now);
-                }
-            }
-            Input::Durable { batch, result } => self.durable(batch, result, now),
-            Input::Pruned(report) => self.give(report.topic, TopicEvent::Pruned(report), now),
-            Input::Forks { topic, forks } => self.give(topic, TopicEvent::Forks(forks), now),
-            Input::LossFound { topic } => self.give(topic, TopicEvent::LossFound, now),
-            Input::Stop => self.give_all(|| TopicEvent::Stop, now),
-            Input::Tick => {}
+            Input::PeerLost { peer } => self.give_all(|| Input::PeerLost { peer }, now),
+            Input::Stop => self.give_all(|| Input::Stop, now),
+            input => match self.recipient(&input) {
+                Some(topic) => self.give(topic, TopicEvent::Input(input), now),
+                None => self.decline(input),
+            },
         }
         while let Some((topic, timer)) = self.schedule.pop_due(now.at) {
             self.give(topic, TopicEvent::Timer(timer), now);
@@ -202,19 +138,60 @@ impl Engine {
         topic.handle(event, &mut context);
     }
 
-    fn give_all(&mut self, event: impl Fn() -> TopicEvent, now: Now) {
-        let ids: Vec<TopicId> = self.topics.keys().copied().collect();
-        for id in ids {
-            self.give(id, event(), now);
+    fn give_all(&mut self, input: impl Fn() -> Input, now: Now) {
+        for id in self.topics().collect::<Vec<_>>() {
+            self.give(id, TopicEvent::Input(input()), now);
         }
     }
 
-    /// Hands a topic what a command asks for, or refuses the command.
-    fn command(&mut self, topic: TopicId, command: CommandId, event: TopicEvent, now: Now) {
-        if self.topics.contains_key(&topic) {
-            self.give(topic, event, now);
-        } else {
-            self.reply(command, Err(CommandError::UnknownTopic(topic)));
+    /// The open topic that an input is for.
+    fn recipient(&mut self, input: &Input) -> Option<TopicId> {
+        let topic = match input {
+            Input::Publish { topic, .. }
+            | Input::PassOn { topic, .. }
+            | Input::Trust { topic, .. }
+            | Input::DeclareComplete { topic, .. }
+            | Input::SetRule { topic, .. }
+            | Input::Neighbor { topic, .. }
+            | Input::Reached { topic, .. }
+            | Input::Gossip { topic, .. }
+            | Input::GossipLagged { topic }
+            | Input::Forks { topic, .. }
+            | Input::LossFound { topic }
+            | Input::Close { topic } => *topic,
+            Input::Pruned(report) => report.topic,
+            Input::Session { key, .. } => self.routes.session(*key)?.topic,
+            Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
+            // A request names no topic: it proves that the peer holds the secret of one (`SES-2`).
+            Input::SessionAsked {
+                peer,
+                binding,
+                hello,
+                ..
+            } => {
+                let keys = self.topics.values().map(Topic::keys);
+                osier_proto::find_topic(hello, *peer, self.me, binding, keys)?
+            }
+            Input::Open(_) | Input::PeerLost { .. } | Input::Stop | Input::Tick => return None,
+        };
+        self.topics.contains_key(&topic).then_some(topic)
+    }
+
+    /// Answers an input that no open topic takes, if anybody waits for an answer.
+    fn decline(&mut self, input: Input) {
+        match input {
+            Input::Publish { command, topic, .. }
+            | Input::PassOn { command, topic, .. }
+            | Input::Trust { command, topic, .. }
+            | Input::DeclareComplete { command, topic } => {
+                self.reply(command, Err(CommandError::UnknownTopic(topic)));
+            }
+            Input::SessionAsked { ask, hello, .. } => {
+                let refusal = Output::refusal(ask, &hello, RefuseReason::UnknownTopic, 0);
+                self.outbox.push_back(refusal);
+            }
+            Input::Durable { batch, result } => self.answer_orphaned(batch, &result),
+            _ => {}
         }
     }
 
@@ -235,15 +212,16 @@ impl Engine {
 
     /// Leaves a topic. Its sessions end, its waiting commands are refused.
     fn close(&mut self, id: TopicId, now: Now) {
-        self.give(id, TopicEvent::Stop, now);
+        self.give(id, TopicEvent::Input(Input::Close { topic: id }), now);
         let Some(mut topic) = self.topics.remove(&id) else {
             return;
         };
         for command in topic.own.refuse_waiting() {
             self.reply(command, Err(CommandError::UnknownTopic(id)));
         }
-        if let Some((batch, writes)) = topic.own.abandon() {
-            self.orphaned.insert(batch, (id, writes));
+        if let Some(batch) = topic.own_batch() {
+            self.routes.end_batch(batch);
+            self.orphaned.insert(batch, (id, topic.own.abandon()));
         }
         for key in self.routes.close(id) {
             let reason = FailureReason::NotProvider;
@@ -253,46 +231,11 @@ impl Engine {
         self.outbox.push_back(Output::LeaveGossip { topic: id });
     }
 
-    /// A peer asks for a session: only the topic whose secret it has proven to hold can say more
-    /// (`SES-2`).
-    fn session_asked(
-        &mut self,
-        ask: AskId,
-        peer: NodeId,
-        binding: &[u8; 32],
-        hello: &Hello,
-        now: Now,
-    ) {
-        let keys = self.topics.values().map(Topic::keys);
-        if let Some(topic) = osier_proto::find_topic(hello, peer, self.me, binding, keys) {
-            let request = SessionRequest::new(ask, peer, hello);
-            return self.give(topic, TopicEvent::SessionAsked(request), now);
-        }
-        let refuse = Refuse {
-            request: hello.request,
-            reason: RefuseReason::UnknownTopic,
-            retry_after_ms: 0,
-        };
-        self.outbox.push_back(Output::RefuseSession { ask, refuse });
-    }
-
-    /// A batch is on disk, or is not.
-    fn durable(&mut self, batch: BatchId, result: Result<Vec<TopicReport>, DiskError>, now: Now) {
-        let topic = self.routes.end_batch(batch);
-        if let Some((topic, writes)) = self.orphaned.remove(&batch) {
-            self.answer_orphaned(topic, writes, &result);
-        } else if let Some(topic) = topic {
-            self.give(topic, TopicEvent::Durable { batch, result }, now);
-        }
-    }
-
     /// Whoever wrote in a topic that was closed meanwhile is told what became of it.
-    fn answer_orphaned(
-        &mut self,
-        topic: TopicId,
-        writes: Writes,
-        result: &Result<Vec<TopicReport>, DiskError>,
-    ) {
+    fn answer_orphaned(&mut self, batch: BatchId, result: &Result<Vec<TopicReport>, DiskError>) {
+        let Some((topic, writes)) = self.orphaned.remove(&batch) else {
+            return;
+        };
         for (command, hashes) in writes {
             let reply = match result {
                 Err(error) => Err(CommandError::Disk(error.to_string())),

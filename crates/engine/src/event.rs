@@ -144,7 +144,7 @@ pub enum EntryPhase {
 /// The evidence-backed word that history is complete to an extent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Synced {
-    /// Who vouches; this node itself when it is the only archive.
+    /// Who vouches; this node itself when it is an archive that has everything.
     pub provider: NodeId,
     /// Their session; none when this node vouches for itself.
     pub session: Option<SessionId>,
@@ -225,7 +225,7 @@ pub enum BehindCause {
     GossipLagged,
     /// The last gossip neighbour, or the provider that vouched, is gone.
     LinkLost,
-    /// This node was the only archive that it knew of; now there is another, to be asked.
+    /// This node vouched for itself, and another archive may hold more.
     NewProvider,
     /// An entry came whose predecessor is not held.
     Gap,
@@ -321,6 +321,8 @@ pub struct ProviderState {
     pub outcome: &'static str,
     /// More about the outcome, for people.
     pub detail: String,
+    /// Of an archive that is incomplete itself, or away: what that means, for people.
+    pub caveat: Option<String>,
     /// The present or last session.
     pub session: Option<SessionId>,
     /// Entries received in it.

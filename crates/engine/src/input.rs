@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, StateHash,
-    Ticket, TopicId, TopicNotes, Verified,
+    Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
+    TopicId, TopicNotes, Verified,
 };
 use osier_policy::{OwnerWords, Rank, Rule};
 use osier_proto::{
@@ -33,131 +33,83 @@ pub enum Input {
     /// closed must not be opened again before what it had on its way to disk is there.
     Open(Box<TopicSetup>),
     /// Stop taking part. Stored history stays.
-    Close {
-        /// Which topic.
-        topic: TopicId,
-    },
-    /// Write entries under the node's key.
+    Close { topic: TopicId },
+    /// Write entries under the node's key. Answered when they are durable.
     Publish {
-        /// Answered when durable.
         command: CommandId,
-        /// Where.
         topic: TopicId,
-        /// What the items are.
         kind: Kind,
         /// One list of items for each entry, in order.
         entries: Vec<Vec<Bytes>>,
     },
     /// Pass an ephemeral item on to who listens now (`GOS-10`).
     PassOn {
-        /// Answered at once.
         command: CommandId,
-        /// Where.
         topic: TopicId,
-        /// What the item is.
         kind: Kind,
-        /// The item.
         item: Bytes,
     },
     /// Change the node's own trust list. Durable before it is answered.
     Trust {
-        /// Answered when durable.
         command: CommandId,
-        /// In which topic.
         topic: TopicId,
-        /// Whom.
         node: NodeId,
         /// Rank and role, or none to take the node off the list.
         entry: Option<(Rank, Role)>,
     },
     /// Choose the completion rule of a topic.
-    SetRule {
-        /// In which topic.
-        topic: TopicId,
-        /// The rule.
-        rule: Rule,
-    },
+    SetRule { topic: TopicId, rule: Rule },
     /// A gossip neighbour of a topic has come or gone.
     Neighbor {
-        /// In which topic.
         topic: TopicId,
-        /// Who.
         peer: NodeId,
-        /// Whether it came.
         up: bool,
     },
     /// A connection for sessions has closed; every session on it has ended or will say so.
-    PeerLost {
-        /// Who.
-        peer: NodeId,
-    },
-    /// A peer was reached at this address, whichever side dialled.
+    PeerLost { peer: NodeId },
+    /// A member of a topic was reached at this address, whichever side dialled.
     Reached {
-        /// Who.
+        topic: TopicId,
         peer: NodeId,
-        /// Where, in text form.
         address: String,
     },
     /// Bytes from the topic's gossip.
     Gossip {
-        /// Of which topic.
         topic: TopicId,
         /// As sent; not verified.
         bytes: Bytes,
     },
     /// Gossip of this topic has dropped messages.
-    GossipLagged {
-        /// Of which topic.
-        topic: TopicId,
-    },
+    GossipLagged { topic: TopicId },
     /// A peer asks for a session.
     SessionAsked {
-        /// The stream that it asked on.
         ask: AskId,
         /// Who, as the connection has proven.
         peer: NodeId,
         /// Bytes exported from the connection's key exchange, the same at both ends.
         binding: [u8; 32],
-        /// The request.
         hello: Box<Hello>,
     },
     /// Something came of a session that this node opened or granted.
     Session {
-        /// Which.
         key: SessionKey,
-        /// What.
         event: SessionEvent,
     },
     /// A batch is on disk, or could not be put there.
     Durable {
-        /// Which.
         batch: BatchId,
-        /// What came of it.
         result: Result<Vec<TopicReport>, DiskError>,
     },
     /// A ring has dropped more of what it does not keep, after the commits that were answered.
     Pruned(RingReport),
     /// Who has forked in a topic, whenever that has changed.
-    Forks {
-        /// In which topic.
-        topic: TopicId,
-        /// Who has.
-        forks: Forks,
-    },
+    Forks { topic: TopicId, forks: Forks },
     /// A check has found that entries of a topic may be lost: this node does not have everything any
     /// more.
-    LossFound {
-        /// Of which topic.
-        topic: TopicId,
-    },
+    LossFound { topic: TopicId },
     /// A person declares that what this node holds of a topic is all there is: whoever held more is
     /// gone for good. Durable before it is answered.
-    DeclareComplete {
-        /// Answered when durable.
-        command: CommandId,
-        /// Which topic.
-        topic: TopicId,
-    },
+    DeclareComplete { command: CommandId, topic: TopicId },
     /// The node stops: no session begins any more, and nobody is blamed for those that end.
     Stop,
     /// Nothing but time has passed.
@@ -167,7 +119,6 @@ pub enum Input {
 /// What a topic starts from: its record and O(1) readings of its store.
 #[derive(Debug, Clone)]
 pub struct TopicSetup {
-    /// The topic's ticket.
     pub ticket: Ticket,
     /// In what role this node takes part.
     pub role: Role,
@@ -183,15 +134,12 @@ pub struct TopicSetup {
     pub summary: Summary,
     /// Where the log stands.
     pub point: StorePoint,
-    /// Number of holes.
     pub holes: u64,
     /// The newest entry held, in range order.
     pub newest: Option<OrderKey>,
     /// The node's own last entry.
     pub own_tip: Option<(Seq, EntryHash)>,
-    /// What was kept besides.
     pub notes: TopicNotes,
-    /// Who has forked.
     pub forks: Forks,
 }
 
@@ -222,7 +170,6 @@ pub enum SessionEvent {
     Ingest {
         /// The session's number for them, answered by [`crate::Output::SessionDurable`].
         batch: u64,
-        /// The entries.
         entries: Vec<Verified<Entry>>,
         /// A token to store with them.
         token: Option<Token>,
@@ -234,16 +181,12 @@ pub enum SessionEvent {
     /// A session that this node granted has ended.
     ProviderEnded(ProviderEnd),
     /// No connection could be made, or it closed before the session was granted.
-    Unreachable {
-        /// What failed, for people.
-        cause: String,
-    },
+    Unreachable { cause: String },
 }
 
 /// What one batch did to one topic.
 #[derive(Debug, Clone)]
 pub struct TopicReport {
-    /// Which topic.
     pub topic: TopicId,
     /// Entries that were new, in log order, with the places that they got.
     pub appended: Vec<(Lsn, EntryHash)>,
@@ -268,7 +211,6 @@ pub struct TopicReport {
 /// What a ring holds after it has dropped some of its history.
 #[derive(Debug, Clone, Copy)]
 pub struct RingReport {
-    /// Which topic.
     pub topic: TopicId,
     /// The topic's state after it.
     pub summary: Summary,
@@ -282,11 +224,3 @@ pub struct RingReport {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct DiskError(pub String);
-
-/// For tests and traces: the state that a report leaves.
-impl TopicReport {
-    /// The state hash after the batch.
-    pub fn state(&self) -> StateHash {
-        self.summary.state
-    }
-}

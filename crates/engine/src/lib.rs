@@ -14,7 +14,7 @@
 //! | `topic::access` | whom this node trusts, who may write |
 //! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
 //! | `topic::outbound`, `topic::inbound`, `topic::session_result`, `pace` | sessions |
-//! | `topic::peer`, `topic::known_peer` | what is known of each peer, and where it was reached |
+//! | `topic::peer`, `topic::link`, `topic::known_peer` | each peer, its link and its addresses |
 //! | `topic::compare`, `topic::claim`, `topic::behind` | when to compare again, and why |
 //! | `topic::completion`, `topic::completeness`, `proof` | facts, verdict, what watchers are told |
 //! | `topic::status`, `word` | a topic at one moment; reasons for people |
@@ -27,8 +27,10 @@
 mod context;
 mod engine;
 mod event;
+#[expect(missing_docs, reason = "most fields are explained by their names")]
 mod input;
 pub mod limit;
+#[expect(missing_docs, reason = "most fields are explained by their names")]
 mod output;
 mod own_chain;
 mod pace;

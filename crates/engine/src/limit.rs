@@ -1,8 +1,9 @@
 //! Every bound of the engine: unit, reason, and what happens when it is reached.
 
-use osier_core::Rate;
+use osier_core::{Duration, Rate};
 use osier_policy::NO_PROVIDER_AFTER;
 pub use osier_proto::limit::GOSSIP_PAYLOAD_BYTES_MAX;
+use osier_proto::limit::{PEER_STALLED_MS, SESSION_AGE_MAX_MS};
 
 /// Sessions that this node serves at once, all peers together: each holds a snapshot and a stream
 /// window. Over it: refused as overloaded with a time to ask again.
@@ -27,11 +28,11 @@ pub const PUBLISH_COMMIT_ENTRIES_MAX: usize = 8192;
 
 /// How long what a watermark says waits for the end of a session that brings just that: some round
 /// trips of a slow link. What stands after that is a reason to be behind.
-pub const CLAIM_WAITS_MS: u64 = 5_000;
+pub const CLAIM_WAITS: Duration = Duration::from_secs(5);
 
 /// Shortest time between the end of a session that has drained a stranger and the next one for what
-/// it claims, in milliseconds: its watermarks may say what they like.
-pub const STRANGER_AGAIN_MS: u64 = 1_000;
+/// it claims: its watermarks may say what they like.
+pub const STRANGER_AGAIN: Duration = Duration::from_secs(1);
 
 /// Gossiped entries that wait for a successor to vouch for them (rule V), all authors together;
 /// each author has a sixteenth. Above it the oldest is dropped, and an author's newcomer above its
@@ -48,9 +49,9 @@ pub const PEERS_PER_TOPIC_MAX: usize = 512;
 /// Authors whose last entry is offered as a dependency of the next own entry.
 pub const DEPS_TRACKED_MAX: usize = osier_core::limit::ENTRY_DEPS_MAX;
 
-/// Peers that a swarm is joined through, the one reached last first: some are gone, and each costs a
-/// dial.
-pub const JOINED_THROUGH_MAX: usize = 32;
+/// Known peers that a topic dials when it starts or is cut off, the one reached last first. Each
+/// costs a dial, and some are gone for good. Older ones are left to dial this node.
+pub const RECENT_PEERS_MAX: usize = 32;
 
 /// With fewer gossip neighbours than this, a node joins through whomever it hears of: when the one
 /// neighbour is gone, others must be there.
@@ -64,56 +65,61 @@ pub const PEER_KEPT_EVERY_MS: u64 = 60 * 60_000;
 /// milliseconds: after a crash it is said to have been complete that much earlier.
 pub const COMPLETE_KEPT_EVERY_MS: u64 = 60_000;
 
-/// When an archive that had not everything itself is asked again at first, in milliseconds, with
-/// jitter of as much again. Each time that it has not, the wait doubles, up to [`AUDIT_MIN_MS`].
-pub const INCOMPLETE_AGAIN_MS: u64 = 500;
+/// When an archive that had not everything itself is asked again at first, with jitter of as much
+/// again. Each time that it has not, the wait doubles, up to [`PERIODIC_MIN`].
+pub const INCOMPLETE_AGAIN: Duration = Duration::from_millis(500);
 
 /// How far after the present a stamp may lie and still count for the newest of a ring, in
 /// milliseconds; as in the store. A ring stamps its own entries no later than that.
 pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
 
-/// Time between a reason to be behind and the session that catches up, in milliseconds: lets a
-/// burst of gossip arrive by itself. Jitter of as much again is added.
-pub const BEHIND_SETTLE_MS: u64 = 200;
+/// Time between a reason to be behind and the session that catches up: lets a burst of gossip
+/// arrive by itself. Jitter of as much again is added.
+pub const BEHIND_SETTLE: Duration = Duration::from_millis(200);
 
-/// A topic that falls behind within so many milliseconds after it has caught up has relapsed: the
-/// time to settle doubles. A burst that gossip cannot carry is then caught up on by some sessions
-/// and not by hundreds, and watchers are told as often.
-pub const RELAPSE_WITHIN_MS: u64 = 10_000;
+/// A topic that falls behind within this time after it has caught up doubles its time to settle. A
+/// burst that gossip cannot carry is then caught up on by some sessions and not by hundreds, and
+/// watchers are told as often.
+pub const RESYNC_BACKOFF_WITHIN: Duration = Duration::from_secs(10);
 
-/// Relapses that double the time to settle. With jitter it then stays under 3.2 s, and so under the
+/// How often the time to settle doubles. With jitter it then stays under 3.2 s, and so under the
 /// 5 s after which a topic that waits must be told something.
-pub const RELAPSES_COUNTED_MAX: u32 = 3;
-const _: () =
-    assert!((BEHIND_SETTLE_MS << RELAPSES_COUNTED_MAX) * 2 < NO_PROVIDER_AFTER.as_millis());
+pub const RESYNC_DOUBLINGS_MAX: u32 = 3;
+const _: () = assert!(
+    (BEHIND_SETTLE.as_millis() << RESYNC_DOUBLINGS_MAX) * 2 < NO_PROVIDER_AFTER.as_millis()
+);
 
-/// Shortest time between two audits of a topic, in milliseconds, less jitter of up to a half: so
-/// long can gossip that has fallen apart keep a change from a node.
-pub const AUDIT_MIN_MS: u64 = 60_000;
+/// Shortest time between two periodic comparisons of a topic, less jitter of up to a half: so long
+/// can gossip that has fallen apart keep a change from a node.
+pub const PERIODIC_MIN: Duration = Duration::from_secs(60);
 
-/// Longest time between two audits of a topic, in milliseconds, after some in which all agreed. An
+/// Longest time between two periodic comparisons of a topic, after some in which all agreed. An
 /// idle topic whose archive is not heard in the swarm costs a round trip in so long.
-pub const AUDIT_MAX_MS: u64 = 8 * 60_000;
+pub const PERIODIC_MAX: Duration = Duration::from_secs(480);
 
-/// How long gossip alone may show that a provider agrees, in milliseconds: an hour. Then it is
-/// audited all the same, for whoever passes gossip on may keep something back.
-pub const AUDIT_ANYWAY_MS: u64 = 60 * 60_000;
-const _: () = assert!(AUDIT_MAX_MS < AUDIT_ANYWAY_MS);
+/// How long gossip alone may show that a provider agrees: an hour. Then it is asked all the same,
+/// for whoever passes gossip on may keep something back.
+pub const PERIODIC_ANYWAY: Duration = Duration::from_secs(3600);
+const _: () = assert!(PERIODIC_MAX.as_millis() < PERIODIC_ANYWAY.as_millis());
 
 /// How long what a signer said last is remembered to tell old messages by, in milliseconds: longer
-/// than an archive is silent for, and than audits are apart. A signer whose clock went back is
+/// than an archive is silent for, and than comparisons are apart. A signer whose clock went back is
 /// ignored for so long at most.
 pub const GOSSIP_OLD_MS: u64 = 10 * 60_000;
-const _: () = assert!(AUDIT_MAX_MS < GOSSIP_OLD_MS);
+const _: () = assert!(PERIODIC_MAX.as_millis() < GOSSIP_OLD_MS);
 
-/// How long a member whose watermark shows less than this node holds is left to come along, in
-/// milliseconds, with jitter of as much again: it hears our watermark within a second and asks
-/// within another.
-pub const LAGGARD_AFTER_MS: u64 = 5_000;
+/// How long a member whose watermark shows less than this node holds is left to come along, with
+/// jitter of as much again: it hears our watermark within a second and asks within another.
+pub const STALE_PEER_AFTER: Duration = Duration::from_secs(5);
 
-/// Shortest time between two sessions that this node opens because one member stays behind, in
-/// milliseconds: a member that only says so costs a session a minute.
-pub const LAGGARD_AGAIN_MS: u64 = 60_000;
+/// Shortest time between two sessions that this node opens because one member stays behind: a
+/// member that only says so costs a session a minute.
+pub const STALE_PEER_AGAIN: Duration = Duration::from_secs(60);
+
+/// Age at which a client replaces a session by a new one, before either side gives it up to release
+/// its snapshot (`SES-22`).
+pub const SESSION_RENEWED_AFTER: Duration =
+    Duration::from_millis(SESSION_AGE_MAX_MS - PEER_STALLED_MS);
 
 /// Age of a session, in milliseconds, from which its pace is looked at: a slow link has brought the
 /// first batch by then.
@@ -124,31 +130,31 @@ pub const CRAWLING_AFTER_MS: u64 = 30_000;
 /// keeps nobody from the next one for longer.
 pub const STREAM_MAX_MS: u64 = 60 * 60_000;
 
-/// How long a disagreement of drained providers stands before they are asked once more, in
-/// milliseconds, with jitter of as much again: what was written meanwhile has reached them.
-pub const DISPUTE_AFTER_MS: u64 = 1_000;
+/// How long a disagreement of drained providers stands before they are asked once more, with jitter
+/// of as much again: what was written meanwhile has reached them.
+pub const DIVERGENCE_AFTER: Duration = Duration::from_secs(1);
 
-/// Shortest time between two sessions with one provider about a disagreement, in milliseconds:
-/// where people go on writing, providers differ by what they wrote last.
-pub const DISPUTE_AGAIN_MS: u64 = 10_000;
+/// Shortest time between two sessions with one provider about a disagreement: where people go on
+/// writing, providers differ by what they wrote last.
+pub const DIVERGENCE_AGAIN: Duration = Duration::from_secs(10);
 
-/// How long a session waits for this node's own disk before that is told, in milliseconds; as long
-/// as a provider may be silent for at the start.
-pub const DISK_SLOW_MS: u64 = 5_000;
+/// How long a session waits for this node's own disk before that is told; as long as a provider may
+/// be silent for at the start.
+pub const DISK_SLOW: Duration = Duration::from_secs(5);
 
-/// When a provider that failed is looked at again while another brings history, in milliseconds.
-pub const CARRIED_RETRY_MS: u64 = 1_000;
+/// When a provider that failed is looked at again while another brings history.
+pub const CARRIED_RETRY: Duration = Duration::from_secs(1);
 
 /// When one that the rule can do without is looked at again after there was no room for its
-/// session, in milliseconds, with jitter of as much again: a dial that comes to nothing takes some
-/// seconds, and hundreds of writers may be away.
-pub const CROWDED_RETRY_MS: u64 = 10_000;
+/// session, with jitter of as much again: a dial that comes to nothing takes some seconds, and
+/// hundreds of writers may be away.
+pub const CROWDED_RETRY: Duration = Duration::from_secs(10);
 
-/// Progress events of one session, at most one in so many milliseconds.
-pub const PROGRESS_EVERY_MS: u64 = 100;
+/// Progress events of one session, at most one in this time.
+pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
-/// Ephemeral items that this node passes on in one topic, a second and at once: the swarm's own
-/// ring holds 256 messages, and what overflows it costs a session. Over it: the caller is told, and
+/// Ephemeral items that this node passes on in one topic, a second and at once: gossip's queues
+/// are bounded, and what overflows them costs a session. Over it: the caller is told, and
 /// nobody beyond this node gets the item.
 pub const EPHEMERAL_SENT: Rate = Rate::per_second(200, 100);
 
@@ -156,10 +162,13 @@ pub const EPHEMERAL_SENT: Rate = Rate::per_second(200, 100);
 /// since gossip bunches. Over it: dropped, before anything is done about the item.
 pub const EPHEMERAL_TAKEN: Rate = Rate::per_second(400, 200);
 
-/// How long an archive leaves it to a stranger that turned up to ask first, in milliseconds, with
-/// jitter of as much again: a joiner asks within some round trips, and one that does not ask still
-/// gives up soon what it wrote alone.
-pub const STRANGER_ASKS_FIRST_MS: u64 = 2_000;
+/// How long an archive leaves it to a stranger that turned up to ask first, with jitter of as much
+/// again: a joiner asks within some round trips, and one that does not ask still gives up soon what
+/// it wrote alone.
+pub const STRANGER_ASKS_FIRST: Duration = Duration::from_secs(2);
+
+/// The same for the peers that an archive knows when it starts: it has 5 s to compare with them.
+pub const KNOWN_PEER_ASKS_FIRST: Duration = Duration::from_secs(1);
 
 /// When to ask again for a session that gave way to the other side's, in milliseconds: long enough
 /// for a near-equal one to end.

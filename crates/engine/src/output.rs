@@ -8,7 +8,9 @@ use osier_core::{
     TopicId, TopicKeys, Verified,
 };
 use osier_policy::Rank;
-use osier_proto::{ClientConfig, FailureReason, Lsn, PeerAddress, Refuse, Source, Token};
+use osier_proto::{
+    ClientConfig, FailureReason, Hello, Lsn, PeerAddress, Refuse, RefuseReason, Source, Token,
+};
 
 use crate::{
     event::SyncEvent,
@@ -26,92 +28,80 @@ pub enum Output {
     /// Grant the session that a peer asked for.
     GrantSession(GrantSession),
     /// Refuse it.
-    RefuseSession {
-        /// The stream that it was asked on.
-        ask: AskId,
-        /// What to say.
-        refuse: Refuse,
-    },
+    RefuseSession { ask: AskId, refuse: Refuse },
     /// Tell a session that one of its batches is durable (or is not, and it must fail).
     SessionDurable {
-        /// Which session.
         key: SessionKey,
         /// Its own number for the batch.
         batch: u64,
-        /// Whether it is on disk.
         ok: bool,
         /// Those of its entries that were not stored, since their authors may not write.
         withheld: Vec<EntryHash>,
     },
     /// End a session.
     CancelSession {
-        /// Which.
         key: SessionKey,
-        /// Why.
         reason: FailureReason,
     },
     /// Join the gossip swarm of a topic.
     JoinGossip {
-        /// The topic.
         topic: TopicId,
-        /// The swarm's id.
         swarm: [u8; 32],
         /// Nodes to join through, with addresses in text form, if known.
-        bootstrap: Vec<(NodeId, Option<String>)>,
+        bootstrap: Vec<(NodeId, Vec<String>)>,
     },
     /// Join through more nodes.
     JoinPeers {
-        /// The topic.
         topic: TopicId,
         /// Nodes believed to take part, with addresses in text form, if known.
-        peers: Vec<(NodeId, Option<String>)>,
+        peers: Vec<(NodeId, Vec<String>)>,
     },
     /// Leave the swarm.
-    LeaveGossip {
-        /// The topic.
-        topic: TopicId,
-    },
+    LeaveGossip { topic: TopicId },
     /// Send to the topic's swarm. Fits the payload room.
-    Broadcast {
-        /// The topic.
-        topic: TopicId,
-        /// The signed message.
-        bytes: Bytes,
-    },
+    Broadcast { topic: TopicId, bytes: Bytes },
     /// Hand an ephemeral item to who listens (`GOS-10`): its signer takes part in the topic, and
     /// nothing else is known of it.
     Ephemeral {
-        /// The topic.
         topic: TopicId,
-        /// What the item is.
         kind: Kind,
-        /// The item.
         item: Bytes,
     },
     /// Tell the topic's watchers, after every entry up to `upto` has been shown to them.
     Emit {
-        /// The topic.
         topic: TopicId,
         /// The last place in the log that precedes the event.
         upto: Lsn,
-        /// What to tell.
         event: SyncEvent,
     },
     /// Answer a command.
     Reply {
-        /// Which.
         command: CommandId,
-        /// What came of it.
         result: Result<Reply, CommandError>,
     },
+}
+
+impl Output {
+    /// Refuses a request; `retry_after_ms` is 0 if asking again will not help.
+    pub(crate) fn refusal(
+        ask: AskId,
+        to: &Hello,
+        reason: RefuseReason,
+        retry_after_ms: u64,
+    ) -> Self {
+        let refuse = Refuse {
+            request: to.request,
+            reason,
+            retry_after_ms,
+        };
+        Self::RefuseSession { ask, refuse }
+    }
 }
 
 /// Rows that belong together: all or none are kept.
 #[derive(Debug)]
 pub struct Commit {
-    /// Its name.
     pub batch: BatchId,
-    /// The topic.
     pub topic: TopicId,
     /// Entries, in the order in which they came.
     pub entries: Vec<Verified<Entry>>,
@@ -124,7 +114,6 @@ pub struct Commit {
     /// In a ring: own entries from here on are not known to be anywhere else, and must not be
     /// dropped yet (`STO-18`).
     pub unheard: Option<(NodeId, Seq)>,
-    /// What is to be kept besides.
     pub notes: Vec<Note>,
 }
 
@@ -133,26 +122,19 @@ pub struct Commit {
 pub struct OwnerWord {
     /// Where the entry stands in the owner's chain.
     pub seq: Seq,
-    /// The entry.
     pub hash: EntryHash,
-    /// What it says.
     pub control: Control,
 }
 
 /// A session to open as client.
 #[derive(Debug, Clone)]
 pub struct OpenSession {
-    /// Its name on this node.
     pub key: SessionKey,
-    /// The topic.
     pub topic: TopicId,
-    /// The topic's keys.
     pub keys: TopicKeys,
-    /// Whom to ask.
     pub provider: NodeId,
     /// Addresses to try, in text form; the driver may know others.
     pub addresses: Vec<String>,
-    /// The request's name.
     pub request: RequestId,
     /// This node's role in the topic.
     pub role: Role,
@@ -189,13 +171,9 @@ impl OpenSession {
 /// A session to serve.
 #[derive(Debug, Clone)]
 pub struct GrantSession {
-    /// The stream that it was asked on.
     pub ask: AskId,
-    /// Its name on this node.
     pub key: SessionKey,
-    /// The topic.
     pub topic: TopicId,
-    /// The topic's keys.
     pub keys: TopicKeys,
     /// Its wire name.
     pub session: SessionId,
@@ -238,11 +216,8 @@ pub enum PassedOn {
      `osier grant {topic} {node}`"
 )]
 pub struct NotGranted {
-    /// The topic.
     pub topic: TopicId,
-    /// Its owner.
     pub owner: NodeId,
-    /// This node.
     pub node: NodeId,
     /// How it stands with the owner.
     pub why: NotGrantedBecause,

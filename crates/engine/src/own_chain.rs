@@ -9,7 +9,7 @@ use osier_core::{
 };
 
 use crate::{
-    input::{BatchId, CommandId},
+    input::CommandId,
     limit::{DEPS_TRACKED_MAX, PUBLISH_COMMIT_ENTRIES_MAX, PUBLISHES_WAITING_MAX},
     output::CommandError,
 };
@@ -28,7 +28,6 @@ pub(crate) type Writes = Vec<(CommandId, Vec<EntryHash>)>;
 /// Own entries on their way to disk.
 #[derive(Debug)]
 struct InFlight {
-    batch: BatchId,
     tip: Option<(Seq, EntryHash)>,
     commands: Writes,
 }
@@ -104,17 +103,12 @@ impl OwnChain {
         Ok(())
     }
 
-    /// Signs what waits, if nothing is in flight. The entries are to be committed as `batch`.
-    pub(crate) fn next_commit(
-        &mut self,
-        batch: BatchId,
-        secret: &NodeSecret,
-        wall: Timestamp,
-    ) -> Option<Written> {
-        if self.in_flight.is_some() || self.waiting.is_empty() {
-            return None;
-        }
+    /// Signs what waits, if nothing is in flight.
+    pub(crate) fn next_commit(&mut self, secret: &NodeSecret, wall: Timestamp) -> Written {
         let mut written = Written::default();
+        if self.in_flight.is_some() {
+            return written;
+        }
         let mut tip = self.tip;
         let mut commands = Vec::new();
         while written.entries.len() < PUBLISH_COMMIT_ENTRIES_MAX
@@ -129,13 +123,9 @@ impl OwnChain {
             }
         }
         if !commands.is_empty() {
-            self.in_flight = Some(InFlight {
-                batch,
-                tip,
-                commands,
-            });
+            self.in_flight = Some(InFlight { tip, commands });
         }
-        Some(written)
+        written
     }
 
     /// Signs one command's entries as a continuation of `tip`, all or none.
@@ -175,25 +165,17 @@ impl OwnChain {
         Ok((write.command, entries))
     }
 
-    /// The commit is durable: which commands to answer, with their entries. None if the batch is
-    /// not one of own writes.
-    pub(crate) fn durable(&mut self, batch: BatchId) -> Option<Writes> {
-        let done = self.in_flight.take_if(|flight| flight.batch == batch)?;
+    /// The commit in flight is durable: which commands to answer, with their entries.
+    pub(crate) fn durable(&mut self) -> Writes {
+        let done = self.in_flight.take().expect("own writes were in flight");
         // A peer may have shown a later entry of this chain meanwhile: it must not fork.
         self.tip = self.tip.max(done.tip);
-        Some(done.commands)
+        done.commands
     }
 
-    /// The commit failed: which commands to refuse. The chain stands where it stood.
-    pub(crate) fn failed(&mut self, batch: BatchId) -> Option<Vec<CommandId>> {
-        let failed = self.in_flight.take_if(|flight| flight.batch == batch)?;
-        Some(
-            failed
-                .commands
-                .into_iter()
-                .map(|(command, _)| command)
-                .collect(),
-        )
+    /// Gives up the commit in flight: its commands. The chain stands where it stood.
+    pub(crate) fn abandon(&mut self) -> Writes {
+        self.in_flight.take().map_or(Vec::new(), |it| it.commands)
     }
 
     /// The node's own entry came back from a peer: this store has lost it (restored from a backup,
@@ -213,12 +195,6 @@ impl OwnChain {
     pub(crate) fn refuse_waiting(&mut self) -> Vec<CommandId> {
         self.waiting.drain(..).map(|write| write.command).collect()
     }
-
-    /// The topic closes: what is on its way to disk, with the commands to answer when it is there.
-    pub(crate) fn abandon(&mut self) -> Option<(BatchId, Writes)> {
-        let flying = self.in_flight.take()?;
-        Some((flying.batch, flying.commands))
-    }
 }
 
 #[cfg(test)]
@@ -236,26 +212,24 @@ mod tests {
         }
     }
 
-    fn commit(chain: &mut OwnChain, batch: u64) -> Vec<u64> {
-        let written = chain.next_commit(BatchId(batch), &secret(1), Timestamp::default());
-        written
-            .map(|w| w.entries.iter().map(|e| e.header().seq().get()).collect())
-            .unwrap_or_default()
+    fn commit(chain: &mut OwnChain) -> Vec<u64> {
+        let written = chain.next_commit(&secret(1), Timestamp::default()).entries;
+        written.iter().map(|e| e.header().seq().get()).collect()
     }
 
     #[test]
     fn what_waits_goes_together_and_a_failure_leaves_no_gap() {
         let mut chain = OwnChain::new(topic(), None);
         chain.queue(write(1)).unwrap();
-        assert_eq!(commit(&mut chain, 1), [1]);
+        assert_eq!(commit(&mut chain), [1]);
         chain.queue(write(2)).unwrap();
         chain.queue(write(3)).unwrap();
-        assert_eq!(commit(&mut chain, 2), [0; 0], "one commit at a time");
-        assert_eq!(chain.failed(BatchId(1)), Some(vec![CommandId(1)]));
-        assert_eq!(commit(&mut chain, 2), [1, 2]);
-        assert_eq!(chain.durable(BatchId(2)).map(|c| c.len()), Some(2));
+        assert_eq!(commit(&mut chain), [0; 0], "one commit at a time");
+        assert!(matches!(chain.abandon()[..], [(CommandId(1), _)]));
+        assert_eq!(commit(&mut chain), [1, 2]);
+        assert_eq!(chain.durable().len(), 2);
         chain.queue(write(4)).unwrap();
-        assert_eq!(commit(&mut chain, 3), [3]);
+        assert_eq!(commit(&mut chain), [3]);
     }
 
     /// A node that was restored writes, and hears of its own later entries before that is on disk.
@@ -263,11 +237,11 @@ mod tests {
     fn a_commit_does_not_take_back_what_a_peer_has_shown() {
         let mut chain = OwnChain::new(topic(), None);
         chain.queue(write(1)).unwrap();
-        assert_eq!(commit(&mut chain, 1), [1]);
+        assert_eq!(commit(&mut chain), [1]);
         chain.saw_own(Seq::new(50).unwrap(), EntryHash::MIN);
-        chain.durable(BatchId(1)).unwrap();
+        chain.durable();
         chain.queue(write(2)).unwrap();
-        assert_eq!(commit(&mut chain, 2), [51]);
+        assert_eq!(commit(&mut chain), [51]);
     }
 
     #[test]
@@ -280,9 +254,7 @@ mod tests {
             })
             .unwrap();
         chain.queue(write(2)).unwrap();
-        let written = chain
-            .next_commit(BatchId(1), &secret(1), Timestamp::default())
-            .unwrap();
+        let written = chain.next_commit(&secret(1), Timestamp::default());
         assert_eq!(written.entries.len(), 1);
         assert!(matches!(
             written.refused[..],

@@ -3,14 +3,14 @@
 
 use osier_core::Duration;
 
-use crate::limit::{CRAWLING_AFTER_MS, STREAM_MAX_MS};
+use crate::limit::{CRAWLING_AFTER_MS, SESSION_RENEWED_AFTER, STREAM_MAX_MS};
 
 /// Whether a session of this age that has brought so many entries would, at this pace, need more
 /// than [`STREAM_MAX_MS`] for the rest. Not said of a young session. Where nobody knows how much
-/// there is, it may take that long in all.
+/// there is, it may take half of a session's life.
 pub(crate) fn is_hopeless(age: Duration, received: u64, expected: Option<u64>) -> bool {
     let Some(expected) = expected else {
-        return age > Duration::from_millis(STREAM_MAX_MS);
+        return age.times(2) > SESSION_RENEWED_AFTER;
     };
     let left = expected.saturating_sub(received);
     let needed = u128::from(left) * u128::from(age.as_millis());
@@ -37,7 +37,7 @@ mod tests {
         );
         assert!(!is_hopeless(minute, 0, None), "nobody knows yet");
         assert!(
-            is_hopeless(Duration::from_secs(3_601), 9, None),
+            is_hopeless(Duration::from_secs(301), 9, None),
             "nobody will"
         );
     }

@@ -2,7 +2,7 @@
 
 use osier_core::{Completeness, Coverage, Instant, SessionId, StateHash};
 use osier_policy::Proof;
-use osier_proto::{Evidence, WIRE_VERSION_1};
+use osier_proto::{Evidence, Mode, WIRE_VERSION_1};
 
 /// Evidence as the policy sees it. Only a session machine makes the evidence in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,22 +18,25 @@ pub(crate) struct Drained {
 impl Drained {
     /// `by_owner` when the provider owns the topic.
     pub(crate) fn new(evidence: Evidence, by_owner: bool, began: Instant, ended: Instant) -> Self {
+        // Version 1 has no such field. There the owner counts as complete, for it made the topic.
+        let completeness = if evidence.version() == WIRE_VERSION_1 && by_owner {
+            Completeness::Complete { away: Vec::new() }
+        } else {
+            evidence.completeness().clone()
+        };
         Self {
-            completeness: completeness_of(&evidence, by_owner),
             evidence,
             began,
             ended,
+            completeness,
         }
     }
-}
 
-/// What a provider says of its own history. A release that speaks version 1 cannot say whether it
-/// has everything: there the owner is taken to have, for the owner made the topic.
-pub(crate) fn completeness_of(evidence: &Evidence, by_owner: bool) -> Completeness {
-    if evidence.version() == WIRE_VERSION_1 && by_owner {
-        Completeness::Complete { away: Vec::new() }
-    } else {
-        evidence.completeness().clone()
+    /// Whether this says nothing new after `old`, which then stands. `disputed` is a state of the
+    /// provider's that differed from others': that it has left it is news.
+    pub(crate) fn repeats(&self, old: &Self, disputed: Option<StateHash>) -> bool {
+        let has_settled = disputed == Some(old.state()) && self.state() != old.state();
+        self.evidence.mode() == Mode::Equal && self.completeness == old.completeness && !has_settled
     }
 }
 
@@ -50,7 +53,7 @@ impl Proof for Drained {
         self.evidence.state()
     }
 
-    fn is_complete(&self) -> bool {
-        self.completeness.is_complete()
+    fn completeness(&self) -> &Completeness {
+        &self.completeness
     }
 }

@@ -11,8 +11,14 @@ use crate::input::{BatchId, SessionKey};
 pub(crate) struct Route {
     pub(crate) topic: TopicId,
     pub(crate) peer: NodeId,
-    /// Whether this node serves it.
-    inbound: bool,
+    pub(crate) side: Side,
+}
+
+/// This node's part in a session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Side {
+    Client,
+    Provider,
 }
 
 /// The names that this node has given out.
@@ -25,19 +31,9 @@ pub(crate) struct Routes {
 }
 
 impl Routes {
-    pub(crate) fn next_session(
-        &mut self,
-        topic: TopicId,
-        peer: NodeId,
-        inbound: bool,
-    ) -> SessionKey {
+    pub(crate) fn next_session(&mut self, route: Route) -> SessionKey {
         self.last_session += 1;
         let key = SessionKey(self.last_session);
-        let route = Route {
-            topic,
-            peer,
-            inbound,
-        };
         self.sessions.insert(key, route);
         key
     }
@@ -54,7 +50,10 @@ impl Routes {
     /// Sessions that this node serves, to this client alone or to all.
     pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
         let to_it = |route: &&Route| client.is_none_or(|client| route.peer == client);
-        let served = self.sessions.values().filter(|route| route.inbound);
+        let served = self
+            .sessions
+            .values()
+            .filter(|it| it.side == Side::Provider);
         served.filter(to_it).count()
     }
 
@@ -72,12 +71,7 @@ impl Routes {
 
     /// A topic is closed: its sessions, which are to be cancelled.
     pub(crate) fn close(&mut self, topic: TopicId) -> Vec<SessionKey> {
-        let sessions = self.sessions.iter();
-        let of_topic = sessions.filter(|(_, route)| route.topic == topic);
-        let keys: Vec<SessionKey> = of_topic.map(|(key, _)| *key).collect();
-        for key in &keys {
-            self.sessions.remove(key);
-        }
-        keys
+        let closed = self.sessions.extract_if(.., |_, it| it.topic == topic);
+        closed.map(|(key, _)| key).collect()
     }
 }

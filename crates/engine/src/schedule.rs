@@ -12,8 +12,12 @@ pub(crate) enum TopicTimer {
     /// The verdict may change by the time alone: a search is over, a provider has become slow, or
     /// may be asked at last.
     Evaluate,
-    /// A comparison with some peer is due.
-    Compare,
+    /// A comparison with this peer may be due.
+    Compare(NodeId),
+    /// It is time to choose a peer for the periodic comparison.
+    Periodic,
+    /// Holes have had time to close by themselves.
+    Holes,
     /// A provider may be asked again.
     Retry(NodeId),
     /// The provider of a session may have been silent for too long.
@@ -50,13 +54,13 @@ impl Schedule {
         );
     }
 
-    /// Takes every timer of a topic off.
     pub(crate) fn cancel_topic(&mut self, topic: TopicId) {
-        let timers = self.by_name.keys().copied();
-        let gone: Vec<Timer> = timers.filter(|(of, _)| *of == topic).collect();
-        for timer in gone {
-            self.cancel(timer);
-        }
+        self.by_name.retain(|(of, _), _| *of != topic);
+        self.by_time.retain(|(_, (of, _))| *of != topic);
+    }
+
+    pub(crate) fn is_set(&self, timer: Timer) -> bool {
+        self.by_name.contains_key(&timer)
     }
 
     /// The next timer that is due, taken off.
@@ -86,12 +90,12 @@ mod tests {
         let mut schedule = Schedule::default();
         let at = |ms| Instant::START.after(Duration::from_millis(ms));
         let of = |timer| (topic(), timer);
-        schedule.set(of(TopicTimer::Compare), at(5));
+        schedule.set(of(TopicTimer::Holes), at(5));
         schedule.set(of(TopicTimer::Watermark), at(3));
-        schedule.set(of(TopicTimer::Compare), at(1));
+        schedule.set(of(TopicTimer::Holes), at(1));
         assert_eq!(schedule.deadline(), Some(at(1)));
         assert_eq!(schedule.pop_due(at(0)), None);
-        assert_eq!(schedule.pop_due(at(4)), Some(of(TopicTimer::Compare)));
+        assert_eq!(schedule.pop_due(at(4)), Some(of(TopicTimer::Holes)));
         assert_eq!(schedule.pop_due(at(4)), Some(of(TopicTimer::Watermark)));
         assert_eq!(schedule.pop_due(at(9)), None);
     }

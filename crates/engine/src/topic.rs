@@ -13,6 +13,7 @@ mod gossip;
 mod inbound;
 mod ingest;
 mod known_peer;
+mod link;
 mod local;
 mod outbound;
 mod peer;
@@ -22,29 +23,24 @@ mod status;
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use osier_core::{
-    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, Kind, NodeId, OrderKey, Role,
+    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, Note, OrderKey, Role,
     Ticket, Timestamp, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{Held as HeldBefore, OwnerWords, Rank, Rule, TrustList};
+use osier_policy::{Held as HeldBefore, OwnerWords, Rule, TrustList};
 use osier_proto::{Lsn, Summary, Token};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
-pub(crate) use self::inbound::SessionRequest;
 use self::{
-    behind::ResyncReason, compare::Comparisons, completion::Completion, inbound::InboundSession,
-    ingest::Batch, peer::Peer,
+    compare::Comparisons, completion::Completion, inbound::InboundSession, ingest::Batch,
+    peer::Peer,
 };
 use crate::{
     context::Context,
     engine::Now,
-    event::SyncEvent,
-    input::{
-        BatchId, CommandId, DiskError, RingReport, SessionEvent, SessionKey, TopicReport,
-        TopicSetup,
-    },
+    event::{BehindCause, SyncEvent},
+    input::{BatchId, Input, SessionKey, TopicSetup},
     limit::PEERS_PER_TOPIC_MAX,
     output::Output,
     own_chain::{OwnChain, Write},
@@ -59,46 +55,8 @@ use crate::{
 pub(crate) enum TopicEvent {
     /// This node takes part in it from now on.
     Start,
-    /// This node stops, or leaves it: nothing new begins.
-    Stop,
-    Publish(Write),
-    SendEphemeral {
-        command: CommandId,
-        kind: Kind,
-        item: Bytes,
-    },
-    ChangeTrust {
-        command: CommandId,
-        node: NodeId,
-        entry: Option<(Rank, Role)>,
-    },
-    DeclareComplete(CommandId),
-    SetRule(Rule),
-    /// A gossip neighbour has come or gone.
-    Neighbor {
-        peer: NodeId,
-        up: bool,
-    },
-    /// A peer was reached at this address.
-    Reached(NodeId, String),
-    /// The last connection for sessions with a peer has closed.
-    ConnectionLost(NodeId),
-    Gossip(Bytes),
-    GossipLagged,
-    SessionAsked(SessionRequest),
-    Session {
-        peer: NodeId,
-        key: SessionKey,
-        event: SessionEvent,
-    },
-    Durable {
-        batch: BatchId,
-        result: Result<Vec<TopicReport>, DiskError>,
-    },
-    Pruned(RingReport),
-    Forks(Forks),
-    /// Entries may be lost.
-    LossFound,
+    /// An input that the engine has routed here.
+    Input(Input),
     Timer(TopicTimer),
 }
 
@@ -159,9 +117,8 @@ impl Topic {
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
         let trust = access::trust_list(owner, setup.trust, &setup.words);
-        let is_whole = setup.summary.coverage.is_complete();
         // A store of an older release does not say. There the owner made the topic.
-        let made_here = owner == me && is_whole && setup.role == Role::Archive;
+        let made_here = owner == me && setup.role == Role::Archive;
         let completeness = setup
             .notes
             .completeness
@@ -204,39 +161,17 @@ impl Topic {
 
     /// The only way in.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
+        if self.completion.is_complete() {
+            self.completeness.complete_until = cx.wall;
+        }
         match event {
             TopicEvent::Start => self.start(cx),
-            TopicEvent::Stop => self.stop(cx),
-            TopicEvent::Publish(write) => self.publish(write, cx),
-            TopicEvent::SendEphemeral {
-                command,
-                kind,
-                item,
-            } => self.send_ephemeral(command, kind, item, cx),
-            TopicEvent::ChangeTrust {
-                command,
-                node,
-                entry,
-            } => self.change_trust(command, node, entry, cx),
-            TopicEvent::DeclareComplete(command) => self.declare_complete(command, cx),
-            TopicEvent::SetRule(rule) => {
-                self.rule = rule;
-                self.facts_changed = true;
-            }
-            TopicEvent::Neighbor { peer, up } => self.neighbor(peer, up, cx),
-            TopicEvent::Reached(peer, address) => self.reached_at(peer, address, cx),
-            TopicEvent::ConnectionLost(peer) => self.connection_lost(peer, cx),
-            TopicEvent::Gossip(bytes) => self.gossip(&bytes, cx),
-            TopicEvent::GossipLagged => self.fall_behind(&ResyncReason::Lagged, cx),
-            TopicEvent::SessionAsked(request) => self.session_asked(&request, cx),
-            TopicEvent::Session { peer, key, event } => self.session_event(peer, key, event, cx),
-            TopicEvent::Durable { batch, result } => self.durable(batch, result, cx),
-            TopicEvent::Pruned(report) => self.pruned(&report),
-            TopicEvent::Forks(forks) => self.forks = forks,
-            TopicEvent::LossFound => self.lose_completeness(cx),
+            TopicEvent::Input(input) => self.on_input(input, cx),
             TopicEvent::Timer(TopicTimer::Watermark) => self.watermark_due(cx),
             TopicEvent::Timer(TopicTimer::Evaluate) => self.facts_changed = true,
-            TopicEvent::Timer(TopicTimer::Compare) => self.compare_due(cx),
+            TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
+            TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
+            TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
             TopicEvent::Timer(TopicTimer::Silence(peer)) => self.provider_is_silent(peer, cx),
         }
@@ -245,23 +180,82 @@ impl Topic {
         }
     }
 
+    fn on_input(&mut self, input: Input, cx: &mut Context<'_>) {
+        match input {
+            Input::Stop | Input::Close { .. } => self.stop(cx),
+            Input::Publish {
+                command,
+                kind,
+                entries,
+                ..
+            } => self.publish(
+                Write {
+                    command,
+                    kind,
+                    entries,
+                },
+                cx,
+            ),
+            Input::PassOn {
+                command,
+                kind,
+                item,
+                ..
+            } => self.send_ephemeral(command, kind, item, cx),
+            Input::Trust {
+                command,
+                node,
+                entry,
+                ..
+            } => self.change_trust(command, (node, entry), cx),
+            Input::DeclareComplete { command, .. } => self.declare_complete(command, cx),
+            Input::SetRule { rule, .. } => (self.rule, self.facts_changed) = (rule, true),
+            Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
+            Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
+            Input::Reached { peer, address, .. } => self.reached_at(peer, address, cx),
+            Input::PeerLost { peer } => self.connection_lost(peer, cx),
+            Input::Gossip { bytes, .. } => self.gossip(&bytes, cx),
+            Input::GossipLagged { .. } => self.fall_behind(BehindCause::GossipLagged, cx),
+            Input::SessionAsked {
+                ask, peer, hello, ..
+            } => self.session_asked(ask, peer, &hello, cx),
+            Input::Session { key, event } => self.session_event(key, event, cx),
+            Input::Durable { batch, result } => self.durable(batch, result, cx),
+            Input::Pruned(report) => self.pruned(&report, cx),
+            Input::Forks { forks, .. } => self.forks = forks,
+            Input::LossFound { .. } => self.lose_completeness(cx),
+            Input::Open(_) | Input::Tick => {}
+        }
+    }
+
     fn start(&mut self, cx: &mut Context<'_>) {
         self.pace_restart(cx);
         cx.put(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
-            bootstrap: self.bootstrap(cx.me),
+            bootstrap: self.addresses_of(&self.recent_peers()),
         });
         self.schedule_watermark(cx);
         self.schedule_periodic(cx);
         let state = self.state(cx.me, cx.now);
         self.tell(SyncEvent::State(Box::new(state)), cx);
-        self.facts_changed = true;
     }
 
     fn stop(&mut self, cx: &mut Context<'_>) {
-        self.stopping = true;
-        self.keep_completeness(cx);
+        if std::mem::replace(&mut self.stopping, true) {
+            return;
+        }
+        // Gossip may have lost the last writes: nobody is to believe that it was in sync then.
+        self.broadcast_watermark(cx);
+        if self.has_everything() {
+            self.keep(Note::Completeness(self.completeness), cx);
+        }
+    }
+
+    /// The ids of the peers that match, for a caller that goes on to change them.
+    fn peers_where(&self, matches: impl Fn(NodeId, &Peer) -> bool) -> Vec<NodeId> {
+        let matching = self.peers.iter().filter(|(id, peer)| matches(**id, peer));
+        matching.map(|(id, _)| *id).collect()
     }
 
     pub(crate) fn id(&self) -> TopicId {

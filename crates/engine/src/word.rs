@@ -3,6 +3,9 @@
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, RefuseReason};
+use osier_proto::{CutReason as Cut, WIRE_VERSION_1};
+
+use crate::proof::Drained;
 
 /// What came between a session and its proof.
 pub(crate) fn cut(reason: CutReason) -> String {
@@ -26,41 +29,49 @@ pub(crate) fn cut(reason: CutReason) -> String {
     }
 }
 
-/// What is not known of somebody who cannot be reached.
-pub(crate) fn not_connected(may_hold_more: bool) -> String {
-    if may_hold_more {
-        "it is not connected, and may hold entries that this node has not seen".to_owned()
-    } else {
-        "it is not connected".to_owned()
+/// Why a marker did not prove what it says.
+pub(crate) fn unproven(cut: Cut) -> String {
+    match cut {
+        Cut::Count { said, received } => {
+            format!("the marker counts {said} entries and {received} came")
+        }
+        Cut::Holes { open } => format!("{open} entries that others build on did not come"),
+        Cut::Last => "the last entry is another".to_owned(),
+        Cut::Set => "what came does not add up to what the marker vouches for".to_owned(),
+        Cut::Wants => "it did not finish asking".to_owned(),
+        Cut::Head => "the last entry of an author that it vouches for did not come".to_owned(),
+        Cut::Withheld => "it sent entries whose authors may not write here, as far as this node \
+                          knows; one of the two does not know all grants and revocations yet"
+            .to_owned(),
+        Cut::Unauthentic => "it sent entries that their authors did not sign".to_owned(),
     }
 }
 
 /// What is known of an archive that is away.
-pub(crate) fn away(left_in_sync: bool, since: Timestamp) -> String {
-    if left_in_sync {
-        format!("away since {}, and nothing was missing then", time(since))
-    } else {
-        "it may hold entries that this node has not seen".to_owned()
+pub(crate) fn away(in_sync_until: Option<Timestamp>) -> String {
+    match in_sync_until.map(time) {
+        Some(since) => format!("it is away since {since}, and nothing was missing then"),
+        None => "it may hold entries that this node has not seen".to_owned(),
     }
 }
 
-/// Why an archive's own history does not make that of others complete.
-pub(crate) fn incomplete(completeness: &Completeness) -> String {
-    match completeness {
-        Completeness::Partial => "it is still syncing itself and has not everything yet".to_owned(),
+/// Why an archive's history does not complete that of others; none if it does.
+pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
+    Some(match &proof.completeness {
+        Completeness::Complete { .. } => return None,
+        _ if proof.evidence.version() == WIRE_VERSION_1 => {
+            "it runs a release that cannot say whether it has everything: upgrade it".to_owned()
+        }
+        Completeness::Partial => "it is still syncing itself".to_owned(),
         Completeness::Outdated {
             complete_until,
             unseen,
         } => {
-            let until = time(*complete_until);
             let unseen: Vec<String> = unseen.iter().map(NodeId::short).collect();
-            format!(
-                "it last had everything at {until}, and {} may have more since and is away",
-                unseen.join(", ")
-            )
+            let (until, unseen) = (time(*complete_until), unseen.join(", "));
+            format!("it was last complete at {until} and has not synced with {unseen} since")
         }
-        Completeness::Complete { .. } => "it has everything".to_owned(),
-    }
+    })
 }
 
 /// A time for people, in UTC.

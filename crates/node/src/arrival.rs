@@ -42,8 +42,9 @@ pub(crate) enum Arrival {
         /// What.
         event: SessionEvent,
     },
-    /// There is a new connection with a peer.
+    /// A member of a topic has been reached.
     Reached {
+        topic: TopicId,
         /// Which peer.
         peer: NodeId,
         /// Where it is, in text form.

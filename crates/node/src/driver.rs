@@ -31,7 +31,7 @@ use crate::{
     gossip::Swarms,
     limit::SESSION_ORDERS_MAX,
     metric::SharedCounters,
-    net::{Ask, Connections, Decision, Order, blocking, open_session},
+    net::{Ask, Connections, Decision, Order, blocking, is_local, open_session, retain_dialable},
     watch::Watchers,
 };
 
@@ -123,7 +123,15 @@ impl Driver {
             Arrival::Command(command) => self.command(command, now),
             Arrival::Asked(ask) => self.asked(ask),
             Arrival::Session { key, event } => self.session(key, event),
-            Arrival::Reached { peer, address } => self.input(Input::Reached { peer, address }),
+            Arrival::Reached {
+                topic,
+                peer,
+                address,
+            } => self.input(Input::Reached {
+                topic,
+                peer,
+                address,
+            }),
             Arrival::PeerLost { peer } => self.input(Input::PeerLost { peer }),
             Arrival::Swarm { topic, news } => self.input(swarm_input(topic, news)),
             Arrival::WatcherReady => {
@@ -175,7 +183,10 @@ impl Driver {
         );
     }
 
-    fn session(&mut self, key: SessionKey, event: SessionEvent) {
+    fn session(&mut self, key: SessionKey, mut event: SessionEvent) {
+        if let SessionEvent::Peers(told) = &mut event {
+            retain_dialable(told, is_local(&self.connections.endpoint().addr()));
+        }
         let ends = matches!(
             event,
             SessionEvent::ClientEnded(_)

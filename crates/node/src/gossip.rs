@@ -41,7 +41,7 @@ use crate::{
         GOSSIP_UNUSED_AFTER,
     },
     metric::SharedCounters,
-    net::{PeerBook, Probation, Protocol, address_of, connect, endpoint_id},
+    net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
     seldom::Seldom,
 };
 
@@ -130,7 +130,7 @@ impl Swarms {
         &self,
         topic: TopicId,
         swarm: [u8; 32],
-        bootstrap: Vec<(NodeId, Option<String>)>,
+        bootstrap: Vec<(NodeId, Vec<String>)>,
     ) {
         let peers = self.endpoints(bootstrap);
         let swarm = SwarmId::from_bytes(swarm);
@@ -139,7 +139,7 @@ impl Swarms {
     }
 
     /// Joins a topic's swarm through more nodes.
-    pub(crate) fn join_peers(&self, topic: TopicId, peers: Vec<(NodeId, Option<String>)>) {
+    pub(crate) fn join_peers(&self, topic: TopicId, peers: Vec<(NodeId, Vec<String>)>) {
         let peers = self.endpoints(peers);
         self.inner
             .act(|state, now| state.overlay.join_peers(topic, peers, now));
@@ -176,14 +176,10 @@ impl Swarms {
     }
 
     /// Nodes by iroh's ids, each once; where they are is noted.
-    fn endpoints(&self, nodes: Vec<(NodeId, Option<String>)>) -> Vec<EndpointId> {
+    fn endpoints(&self, nodes: Vec<(NodeId, Vec<String>)>) -> Vec<EndpointId> {
         let mut ids = Vec::new();
-        for (node, address) in nodes {
-            if let Some(address) = address
-                && self.inner.book.note_text(node, &address).is_err()
-            {
-                tracing::debug!(%address, "an address is none of a peer");
-            }
+        for (node, addresses) in nodes {
+            self.inner.book.note_all(node, &addresses);
             let id = endpoint_id(node).filter(|id| *id != self.inner.endpoint.id());
             ids.extend(id.filter(|id| !ids.contains(id)));
         }
@@ -247,7 +243,7 @@ impl Inner {
 
     fn located(&self, peer: EndpointId, at: &iroh_gossip::proto::PeerData) {
         let addresses = location::decode(at);
-        let is_local = location::is_local(&self.endpoint.addr());
+        let is_local = is_local(&self.endpoint.addr());
         let peer = crate::net::node_id(peer);
         self.book.note_gossiped(peer, addresses, is_local);
     }
@@ -329,10 +325,6 @@ impl Inner {
                 state.links.dialed(peer);
             }
         });
-        if let Some(address) = address_of(&connection) {
-            let peer = crate::net::node_id(peer);
-            let _ = self.news.send(Arrival::Reached { peer, address }).await;
-        }
         let why = tokio::select! {
             why = wire::write(&connection, frames) => why,
             () = self.read(&connection, probation) => "closed",
@@ -374,7 +366,12 @@ impl Inner {
         probation: &Probation,
     ) {
         // A swarm's id follows from the secret of its topic: who names it has the ticket.
-        while self.lock().overlay.knows(&incoming.swarm) {
+        let topic = self.lock().overlay.topic(&incoming.swarm);
+        if let Some(news) = topic.and_then(|topic| reached(topic, connection)) {
+            // Reading must not wait for a busy driver; a session tells the address, too.
+            let _ = self.news.try_send(news);
+        }
+        while self.lock().overlay.topic(&incoming.swarm).is_some() {
             probation.pass(connection);
             let Some(message) = incoming.next().await else {
                 break;

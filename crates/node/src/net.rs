@@ -13,13 +13,13 @@ mod teller;
 mod transport;
 
 pub(crate) use accept::{Acceptor, Ask, Decision};
-pub(crate) use address::PeerBook;
+pub(crate) use address::{PeerBook, is_local, retain_dialable};
 pub(crate) use connection::Connections;
 pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use own::OwnAddresses;
 pub(crate) use session::{Order, blocking};
-pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, address_of, connect};
+pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
 /// The protocol of sessions (`SES-1`).
 pub(crate) const SYNC_ALPN: &[u8] = b"osier/sync/1";

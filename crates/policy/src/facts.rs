@@ -31,12 +31,21 @@ pub struct ProviderFacts<P> {
     /// unasked provider may be asked at once, and one that was cut, silent or lost is not asked
     /// again. A verdict does not look at it.
     pub ask_after: Option<Instant>,
-    /// Whether this node was in sync with it when it was last reached: while it is away, it is not
-    /// known to hold more.
-    pub left_in_sync: bool,
+    /// Whether this node holds all that the provider held when it last answered.
+    pub in_sync: bool,
     /// Whether it took part in an earlier run of this node and has not been compared with in this
     /// one: it may have accepted entries meanwhile.
     pub may_have_news: bool,
+}
+
+impl<P> ProviderFacts<P> {
+    /// Its proof, while it is connected.
+    pub(crate) const fn proof(&self) -> Option<&P> {
+        match &self.outcome {
+            Outcome::Drained(proof) if self.connected => Some(proof),
+            _ => None,
+        }
+    }
 }
 
 /// What a verdict needs to know of the node itself.

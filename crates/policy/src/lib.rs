@@ -48,6 +48,7 @@ pub use deadline::{
 };
 pub use facts::{Facts, Held, Me, ProviderFacts, Search};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
+pub use own_word::unseen;
 pub use plan::{next_to_ask, wake_at};
 pub use reason::{Failure, Reason};
 pub use rule::{Rule, RuleTextInvalid};

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use osier_core::{Coverage, Instant, OrderKey, SessionId, StateHash};
+use osier_core::{Completeness, Coverage, Instant, OrderKey, SessionId, StateHash};
 
 use crate::deadline::hedge_at;
 
@@ -18,8 +18,8 @@ pub trait Proof: Clone + Debug + Eq {
     /// The hash over all tips of the snapshot.
     fn state(&self) -> StateHash;
 
-    /// Whether the provider had the whole history, and knew of nobody who might have more.
-    fn is_complete(&self) -> bool;
+    /// What the provider said of its own history.
+    fn completeness(&self) -> &Completeness;
 }
 
 /// What is known of one provider of one topic.

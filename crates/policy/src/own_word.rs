@@ -1,6 +1,8 @@
 //! Whether an archive can say by itself that its history is complete (`POL-5`).
 
-use osier_core::{NodeId, Role};
+use std::collections::BTreeSet;
+
+use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
     facts::{Facts, Search},
@@ -31,7 +33,7 @@ pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, seats: &[Seat<'_, P>]) -> Own
     if !archives().all(Seat::is_accounted_for) {
         return OwnWord::Insufficient;
     }
-    let others = still_to_compare(facts);
+    let others = still_to_compare(facts, facts.me.is_behind);
     if others.is_empty() {
         OwnWord::Complete
     } else {
@@ -39,14 +41,33 @@ pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, seats: &[Seat<'_, P>]) -> Own
     }
 }
 
+/// The nodes that may hold history which a node that has had everything lacks, in order: what its
+/// markers name (`CMP-3`). Unlike a verdict this cannot wait, so a session that is open with an
+/// archive that is in sync does not count, and neither do the latest entries of writers.
+pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
+    let seats = tally::seats(facts);
+    // A complete archive has accounted for the nodes that this one cannot reach.
+    let is_vouched_for = seats
+        .iter()
+        .any(|it| it.coverage() == Some(Coverage::Complete));
+    let archives = seats.iter().filter(|seat| {
+        seat.is_archive() && !seat.is_accounted_for() && (seat.is_open() || !is_vouched_for)
+    });
+    let mut unseen: BTreeSet<NodeId> = archives.map(|seat| seat.node).collect();
+    if !is_vouched_for {
+        unseen.extend(still_to_compare(facts, false));
+    }
+    unseen.into_iter().collect()
+}
+
 /// Who else may hold entries that this node lacks, and can be asked now. Writers are no archives,
 /// and whoever is away is not waited for; but those who are here are compared with first: after a
 /// start, because they may have accepted entries meanwhile, and when this node is behind.
-fn still_to_compare<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
+fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> {
     let starts = facts.search == Search::Looking;
     let is_awaited = |provider: &crate::ProviderFacts<P>| {
         let asked_for = starts && provider.may_have_news;
-        let asked_again = facts.me.is_behind && provider.trust.is_some();
+        let asked_again = is_behind && provider.trust.is_some();
         provider.connected && provider.outcome.is_open() && (asked_for || asked_again)
     };
     let awaited = facts.providers.iter().filter(|(_, it)| is_awaited(it));
@@ -59,9 +80,9 @@ impl<P: Proof> Seat<'_, P> {
         self.standing.role == Role::Archive
     }
 
-    /// Whether all that it holds, as far as is known, is held here: it has drained, or it is away
-    /// and nothing was missing when it left.
+    /// Whether all that it holds, as far as is known, is held here: it has drained, or nothing was
+    /// missing when it last answered.
     fn is_accounted_for(&self) -> bool {
-        self.proof().is_some() || !self.provider.connected && self.provider.left_in_sync
+        self.proof().is_some() || self.provider.in_sync
     }
 }

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use osier_core::{Instant, NodeId};
+use osier_core::{Instant, NodeId, Role};
 
 use crate::{
     deadline::{hedge_at, silent_at},
@@ -32,9 +32,19 @@ pub fn next_to_ask<P: Proof>(
         return Vec::new();
     }
     let mut next = trusted_to_ask(rule, facts, now, in_flight_max);
-    if next.is_empty() && facts.me.has_everything && facts.search == Search::Looking {
-        // Such a node waits for them before it says that it is complete (`POL-5`).
-        next = strangers(facts, now, |provider| provider.may_have_news);
+    if facts.me.has_everything && facts.search == Search::Looking {
+        // Such a node waits for them before it says that it is complete (`POL-5`). All are asked at
+        // once, for one that is gone would use up the whole search.
+        for (node, provider) in &facts.providers {
+            let is_archive = provider.trust.is_some_and(|it| it.role == Role::Archive);
+            if provider.may_have_news
+                && !is_archive
+                && is_ready(provider, now)
+                && !next.contains(node)
+            {
+                next.push(*node);
+            }
+        }
     }
     next
 }
@@ -59,7 +69,7 @@ fn trusted_to_ask<P: Proof>(
         return Vec::new();
     }
     if ready.is_empty() {
-        return strangers(facts, now, |_| true);
+        return strangers(facts, now);
     }
     ready.sort_by_key(|seat| was_tried(seat.provider));
     ready.truncate(free.min(1));
@@ -104,14 +114,10 @@ fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
 
 /// Untrusted ones, by node id: a node that knows no grants yet learns them from whoever holds
 /// them. What they send is judged entry by entry, and their markers do not count (`POL-22`).
-fn strangers<P>(
-    facts: &Facts<P>,
-    now: Instant,
-    is_wanted: impl Fn(&ProviderFacts<P>) -> bool,
-) -> Vec<NodeId> {
+fn strangers<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
     let strangers = || {
         let all = facts.providers.iter();
-        all.filter(|(_, provider)| provider.trust.is_none() && is_wanted(provider))
+        all.filter(|(_, provider)| provider.trust.is_none())
     };
     let streaming = strangers().filter(|(_, p)| is_streaming(p)).count();
     let mut ready: Vec<_> = strangers().filter(|(_, p)| is_ready(p, now)).collect();

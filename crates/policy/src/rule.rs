@@ -72,7 +72,7 @@ pub(crate) enum Ruling<'a, P> {
     Ended,
 }
 
-/// `POL-6`, `POL-7`, `POL-8`.
+/// `POL-6`, `POL-8`.
 fn storage_first<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>], held: Held) -> Ruling<'a, P> {
     let complete = |seat: &&Seat<'_, P>| seat.coverage() == Some(Coverage::Complete);
     let complete = seats.iter().find(complete);

@@ -1,6 +1,6 @@
 //! Who counts, best first; who is open; which providers agree.
 
-use osier_core::{Coverage, NodeId, OrderKey, StateHash};
+use osier_core::{Completeness, Coverage, NodeId, OrderKey, StateHash, limit::AWAY_LISTED_MAX};
 
 use crate::{
     facts::{Facts, ProviderFacts},
@@ -20,15 +20,14 @@ pub(crate) struct Seat<'a, P> {
     pub(crate) node: NodeId,
     pub(crate) standing: Standing,
     pub(crate) provider: &'a ProviderFacts<P>,
+    /// Whether its proof shows that this node has the whole history.
+    is_complete: bool,
 }
 
 impl<'a, P: Proof> Seat<'a, P> {
     /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-4`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
-        match &self.provider.outcome {
-            Outcome::Drained(proof) if self.provider.connected => Some(proof),
-            _ => None,
-        }
+        self.provider.proof()
     }
 
     /// What its proof may be said to cover. Only an archive says `Complete`, since only an archive
@@ -38,7 +37,7 @@ impl<'a, P: Proof> Seat<'a, P> {
         let proof = self.proof()?;
         match proof.coverage() {
             Coverage::Complete if self.is_archive() => {
-                proof.is_complete().then_some(Coverage::Complete)
+                self.is_complete.then_some(Coverage::Complete)
             }
             Coverage::Complete => Some(Coverage::From {
                 floor: OrderKey::MIN,
@@ -71,11 +70,31 @@ pub(crate) fn seats<P: Proof>(facts: &Facts<P>) -> Vec<Seat<'_, P>> {
             node: *node,
             standing: provider.trust?,
             provider,
+            is_complete: provider.proof().is_some_and(|it| completes(it, facts)),
         })
     });
     let mut seats: Vec<_> = trusted.collect();
     seats.sort_unstable_by_key(|seat| (seat.standing, seat.node));
     seats
+}
+
+/// An outdated provider lacks at most what the nodes that it names hold. A client that has drained
+/// those itself need not wait for the provider to catch up with them.
+fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
+    let has_drained = |node| {
+        facts
+            .providers
+            .get(node)
+            .is_some_and(|it| it.proof().is_some())
+    };
+    match proof.completeness() {
+        Completeness::Partial => false,
+        // A full list may have been truncated.
+        Completeness::Outdated { unseen, .. } => {
+            (1..AWAY_LISTED_MAX).contains(&unseen.len()) && unseen.iter().all(has_drained)
+        }
+        Completeness::Complete { .. } => true,
+    }
 }
 
 /// Those whose outcome is open, best first.

@@ -1,7 +1,8 @@
 //! A proof without a session, and short ways to write facts down.
 
 use osier_core::{
-    Coverage, EntryHash, Instant, NodeId, OrderKey, Role, SessionId, StateHash, Timestamp,
+    Completeness, Coverage, EntryHash, Instant, NodeId, OrderKey, Role, SessionId, StateHash,
+    Timestamp,
 };
 
 use crate::{Facts, Held, Me, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing};
@@ -11,9 +12,10 @@ use crate::{Facts, Held, Me, Outcome, Phase, Proof, ProviderFacts, Rank, Search,
 pub(crate) struct Drain {
     pub(crate) coverage: Coverage,
     pub(crate) state: u8,
-    /// Whether the provider is itself complete.
-    pub(crate) complete: bool,
+    pub(crate) completeness: &'static Completeness,
 }
+
+static COMPLETE: Completeness = Completeness::Complete { away: Vec::new() };
 
 impl Proof for Drain {
     fn session(&self) -> SessionId {
@@ -28,8 +30,8 @@ impl Proof for Drain {
         state(self.state)
     }
 
-    fn is_complete(&self) -> bool {
-        self.complete
+    fn completeness(&self) -> &Completeness {
+        self.completeness
     }
 }
 
@@ -68,7 +70,7 @@ pub(crate) const fn drained(coverage: Coverage, state: u8) -> TestOutcome {
     Outcome::Drained(Drain {
         coverage,
         state,
-        complete: true,
+        completeness: &COMPLETE,
     })
 }
 
@@ -77,7 +79,20 @@ pub(crate) const fn incomplete(state: u8) -> TestOutcome {
     Outcome::Drained(Drain {
         coverage: Coverage::Complete,
         state,
-        complete: false,
+        completeness: &Completeness::Partial,
+    })
+}
+
+/// Drained, and it has everything but what node `unseen` may hold.
+pub(crate) fn outdated(unseen: u64) -> TestOutcome {
+    let said = Completeness::Outdated {
+        complete_until: Timestamp::default(),
+        unseen: vec![node(unseen)],
+    };
+    Outcome::Drained(Drain {
+        coverage: Coverage::Complete,
+        state: 1,
+        completeness: Box::leak(Box::new(said)),
     })
 }
 
@@ -99,7 +114,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         connected: true,
         outcome,
         ask_after: None,
-        left_in_sync: false,
+        in_sync: false,
         may_have_news: false,
     }
 }

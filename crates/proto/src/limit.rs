@@ -129,6 +129,11 @@ pub const PEER_SILENT_MS: u64 = 10_000;
 /// of life alone must not hold a session for ever. Long enough for a slow disk or a large compare.
 pub const PEER_STALLED_MS: u64 = 120_000;
 
+/// Age at which either side gives a session up, in milliseconds. A session holds a snapshot, and a
+/// store cannot reuse pages while one is open, so its file grows with every write. What was stored
+/// stays, and the next session goes on from there: a link of 2 KiB a second moves the largest entry.
+pub const SESSION_AGE_MAX_MS: u64 = 12 * 60_000;
+
 /// Bytes that must have moved before they count as progress: one that drips a byte now and then is
 /// not streaming. A link of 1 KiB a second passes.
 pub const PROGRESS_BYTES_MIN: usize = 512;

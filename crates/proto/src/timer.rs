@@ -4,7 +4,7 @@ use osier_core::{Duration, Instant};
 
 use crate::limit::{
     ALIVE_EVERY_MS, PEER_SILENT_MS, PEER_STALLED_MS, PROGRESS_BYTES_MIN, PROGRESS_EVERY_MS,
-    WORKING_EVERY_MS, WORKING_MAX_MS,
+    SESSION_AGE_MAX_MS, WORKING_EVERY_MS, WORKING_MAX_MS,
 };
 
 /// Bytes of a session's stream that have moved.
@@ -28,6 +28,7 @@ pub enum Moved {
 /// When each side last said something, and when anything last got on.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Watch {
+    began: Instant,
     spoke: Instant,
     heard: Instant,
     moved: Instant,
@@ -42,6 +43,7 @@ pub(crate) struct Watch {
 impl Watch {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
+            began: now,
             spoke: now,
             heard: now,
             moved: now,
@@ -132,7 +134,9 @@ impl Watch {
     pub(crate) fn gone_at(&self, reads: bool) -> Instant {
         let stalled = self.moved.after(Duration::from_millis(PEER_STALLED_MS));
         let silent = self.heard.after(Duration::from_millis(PEER_SILENT_MS));
-        if reads { stalled.min(silent) } else { stalled }
+        // `SES-22`
+        let too_old = self.began.after(Duration::from_millis(SESSION_AGE_MAX_MS));
+        too_old.min(if reads { stalled.min(silent) } else { stalled })
     }
 
     /// When to look again at the latest.
@@ -144,6 +148,17 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// `SES-22`: a peer that drips cannot keep a snapshot open.
+    #[test]
+    fn steady_progress_does_not_extend_the_life_of_a_session() {
+        let at = |ms| Instant::START.after(Duration::from_millis(ms));
+        let mut watch = Watch::new(at(0));
+        watch.heard_message(false, at(SESSION_AGE_MAX_MS - 1));
+        for reads in [true, false] {
+            assert_eq!(watch.gone_at(reads), at(SESSION_AGE_MAX_MS));
+        }
+    }
 
     /// `SES-13`: a side that only says that it is there is given up, however much it says.
     #[test]

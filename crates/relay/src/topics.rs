@@ -65,8 +65,8 @@ impl State {
     fn synced(synced: &Synced) -> Self {
         match (synced.coverage == Coverage::Complete, synced.session) {
             (false, _) => Self::From,
-            (true, None) => Self::Sole,
-            (true, Some(_)) => Self::Complete,
+            (true, None) if synced.away.is_empty() => Self::Sole,
+            (true, _) => Self::Complete,
         }
     }
 

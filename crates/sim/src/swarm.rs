@@ -149,8 +149,9 @@ knobs! {
     /// Nodes that have the tickets of granted topics and no grant, and write, gossip and serve as
     /// if they had one; after the liars.
     outsiders: 0,
-    /// A bug on purpose: sessions are told that entries are on disk before they are. Never drawn:
-    /// a test sets it and expects it to be found.
+    /// A bug on purpose. 1: sessions are told that entries are on disk before they are. 2: every
+    /// provider that has dropped nothing says that it is complete. Never drawn: a test sets it and
+    /// expects it to be found.
     canary: 0,
 }
 

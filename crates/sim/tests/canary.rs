@@ -2,19 +2,26 @@
 
 use osier_sim::{Knobs, TraceMode, run_knobs};
 
-/// Seeds within which it must be found.
-const SEEDS: u64 = 400;
-
-/// Sessions are told that entries are on disk before they are: they judge and vouch for what a
-/// crash can still take away. Found means that the same seed without the bug has no violation.
-#[test]
-fn acknowledging_before_durable_is_found() {
-    std::panic::set_hook(Box::new(|_| {}));
-    let fails = |seed, canary| {
+/// What the first seed finds that has a violation with this bug and none without it.
+fn found(canary: u64, seeds: u64) -> Option<String> {
+    let violation = |seed, canary| {
         let mut knobs = Knobs::draw(seed);
         knobs.canary = canary;
-        run_knobs(seed, &knobs, TraceMode::Off).violation.is_some()
+        run_knobs(seed, &knobs, TraceMode::Off).violation
     };
-    let found = (1..=SEEDS).find(|seed| fails(*seed, 1) && !fails(*seed, 0));
-    assert!(found.is_some(), "not found in {SEEDS} seeds");
+    let only_with_it = |seed| violation(seed, canary).filter(|_| violation(seed, 0).is_none());
+    (1..=seeds).find_map(only_with_it).map(|it| it.what)
+}
+
+/// Sessions judge and vouch for what a crash can still take away.
+#[test]
+fn acknowledging_before_durable_is_found() {
+    assert!(found(1, 400).is_some());
+}
+
+/// `CMP-3`: an archive that never received anything has dropped nothing, too.
+#[test]
+fn taking_nothing_dropped_for_complete_is_found() {
+    let what = found(2, 200).expect("a seed finds it");
+    assert!(what.contains("HistorySynced, complete, and"), "{what}");
 }

@@ -79,7 +79,7 @@ fn watermarks_of_what_is_brought_are_no_doubt() {
     clean(&[16402]);
 }
 
-/// `POL-29`: an archive that had once been known to lack something never took its own word again,
+/// `POL-5`: an archive that had once been known to lack something never took its own word again,
 /// though what was missing had long come.
 #[test]
 fn what_has_come_is_not_missed() {

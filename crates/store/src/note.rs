@@ -103,6 +103,12 @@ fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause>
     let kept = row.map(|row| decode(*row.value())).transpose()?;
     let mut record = kept.unwrap_or(NOTHING_YET);
     record.has_everything = false;
+    // What was in sync with the store before the loss need not be with what is left.
+    for mut peer in peers(&tables.known_peer, no)? {
+        if peer.in_sync_until.take().is_some() {
+            put(tables, no, &Note::Peer(peer))?;
+        }
+    }
     put(tables, no, &Note::Completeness(record))
 }
 
@@ -132,7 +138,7 @@ fn drop_oldest(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause> {
     // What was in sync with this node when it left decides whether history is complete.
     let oldest = peers
         .iter()
-        .min_by_key(|peer| (peer.left_in_sync, peer.reached));
+        .min_by_key(|peer| (peer.in_sync_until.is_some(), peer.reached));
     if let Some(oldest) = oldest {
         tables.known_peer.remove(&key::node(no, &oldest.node))?;
     }
@@ -161,14 +167,17 @@ pub(crate) fn decode(bytes: [u8; COMPLETENESS_BYTES]) -> Result<CompletenessReco
     })
 }
 
-/// When it was reached, whether it left in sync, how many addresses, then each with its length.
+/// When it was reached, whether and until when it was in sync, then each address with its length.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "the limits fit their bytes"
 )]
 pub(crate) fn encode_peer(peer: &KnownPeer) -> Vec<u8> {
     let mut out = peer.reached.as_millis().to_be_bytes().to_vec();
-    out.push(u8::from(peer.left_in_sync));
+    out.push(u8::from(peer.in_sync_until.is_some()));
+    if let Some(until) = peer.in_sync_until {
+        out.extend(until.as_millis().to_be_bytes());
+    }
     let fits = |address: &&String| address.len() <= ADDRESS_BYTES_MAX;
     let addresses = peer.addresses.iter().filter(fits);
     let addresses: Vec<_> = addresses.take(ADDRESSES_PER_PEER_MAX).collect();
@@ -184,7 +193,7 @@ pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer, Cause
     const WHAT: &str = "row of a known peer";
     let mut cut = Cut::new(WHAT, bytes);
     let reached = Timestamp::from_millis(cut.u64()?);
-    let left_in_sync = cut.flag()?;
+    let until_ms = cut.flag()?.then(|| cut.u64()).transpose()?;
     let mut addresses = Vec::new();
     for _ in 0..cut.byte()? {
         let length = usize::from(cut.u16()?);
@@ -196,6 +205,6 @@ pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer, Cause
         node,
         addresses,
         reached,
-        left_in_sync,
+        in_sync_until: until_ms.map(Timestamp::from_millis),
     })
 }

@@ -63,8 +63,15 @@ fn worth_knowing(topic: &Value) -> Option<String> {
     let name = topic["name"].as_str().unwrap_or_default();
     let away = text::away(&topic["synced"]).map(|away| format!("away: {away}"));
     let forks = text::forks(topic).map(|forks| format!("forked: {forks}"));
-    let told: Vec<String> = away.into_iter().chain(forks).collect();
+    let declared = declared(topic).map(|declared| format!("declared {declared}"));
+    let told: Vec<String> = away.into_iter().chain(declared).chain(forks).collect();
     (!told.is_empty()).then(|| format!("{name}: {}", told.join("; ")))
+}
+
+fn declared(topic: &Value) -> Option<String> {
+    let at = &topic["declared_complete"];
+    at.is_u64()
+        .then(|| format!("complete by a person, at {}", text::time(at)))
 }
 
 /// One topic, a fact a line.
@@ -102,10 +109,7 @@ pub(super) fn describe(context: &Context, topic: &Value) -> String {
         lines.push(("why", why.to_owned()));
     }
     lines.extend(text::away(&topic["synced"]).map(|away| ("away", away)));
-    if topic["declared_complete"].is_u64() {
-        let at = text::time(&topic["declared_complete"]);
-        lines.push(("declared", format!("complete by a person, at {at}")));
-    }
+    lines.extend(declared(topic).map(|declared| ("declared", declared)));
     lines.extend(text::forks(topic).map(|forks| ("forks", forks)));
     let lines: Vec<String> = lines
         .into_iter()

@@ -59,3 +59,20 @@ async fn a_check_does_not_hold_up_the_end() {
     end.send(()).unwrap();
     check.await.unwrap().unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_does_not_keep_the_store_open() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || {
+        Osier::builder()
+            .data_dir(dir.path())
+            .listen(([127, 0, 0, 1], 0).into())
+            .open()
+    };
+    let node = open().await.unwrap();
+    let topic = node.create_topic("lobby").await.unwrap();
+    let watch = topic.watch(crate::Position::START).await.unwrap();
+    node.shutdown().await;
+    open().await.unwrap().shutdown().await;
+    drop(watch);
+}

@@ -122,6 +122,7 @@ export function topic(it) {
     ["rule", it.rule],
     ["owner", it.owned ? "this node" : word.short(it.owner), it.owner],
     ["state", word.short(it.state_hash), it.state_hash],
+    ...word.notable(it),
   ]);
   providers(it);
 }

@@ -97,6 +97,7 @@ export function brief(topic) {
   const trusted = topic.providers.filter((it) => it.trusted);
   const bad = degraded(topic).map((it) => `${it.role} ${short(it.node)} ${OUTCOMES[it.outcome]}`);
   if (topic.phase === "failed") {
+    if (trusted.some((it) => it.outcome === "drained")) return "no provider can confirm all of it";
     const none = trusted.length ? "no provider can be reached" : "no trusted provider";
     return bad.join(", ") || none;
   }
@@ -120,7 +121,7 @@ export function verdict(topic) {
   const all = plural(synced.entries, "entry", "entries");
   const by = synced.session
     ? `node ${short(synced.provider)} vouches for it, and every chain was checked here`
-    : "this node is the only archive, and vouches for itself";
+    : "this node is an archive that has the whole history";
   const agree = {
     converged: synced.convergence.with > 1
       ? `; ${synced.convergence.with} providers hold the same` : "",
@@ -134,7 +135,21 @@ export function verdict(topic) {
   if (from) {
     return `History from ${moment(from.floor.time)} on is here: ${all}. ${topic.why}${holes}`;
   }
-  return `All of it is here: ${all}, back to the beginning. ${capital(by)}${agree}.${holes}`;
+  return `All of it is here: ${all}, back to the beginning. ${capital(by)}${agree}.${holes}`
+    + synced.away.map(away).join("");
+}
+
+const away = (it) =>
+  ` The archive ${short(it.node)} is away since ${moment(it.since)}, and may have more by now.`;
+
+/** Facts that only some topics have, as pairs of name and value. */
+export function notable(topic) {
+  const facts = [];
+  if (topic.declared_complete) facts.push(["declared complete", moment(topic.declared_complete)]);
+  const forks = topic.forks.map((it) => `${short(it.author)} at entry ${count(it.seq)}`);
+  if (topic.more_forks) forks.push(`${count(topic.more_forks)} more`);
+  if (forks.length) facts.push(["forked authors", forks.join(", ")]);
+  return facts;
 }
 
 export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);

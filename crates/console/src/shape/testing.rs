@@ -25,6 +25,7 @@ pub(crate) fn provider(n: u8) -> ProviderState {
         session_age_ms: Some(12),
         deadline_ms: Some(400),
         retry_ms: None,
+        caveat: None,
         addresses: vec!["127.0.0.1:4919".to_owned()],
     }
 }

@@ -210,7 +210,7 @@ impl From<osier::Coverage> for Coverage {
 /// The word that history is complete to an extent, and what it rests on.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Synced {
-    /// Who vouches; this node itself when it is the only archive.
+    /// Who vouches; this node itself when it is an archive that has everything.
     provider: Hex,
     /// Their session; null when this node vouches for itself.
     session: Option<Hex>,

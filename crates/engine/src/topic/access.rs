@@ -1,7 +1,7 @@
 //! Whose word counts and who may write: the node's own trust list, and what the owner has said.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{OwnMark, OwnerWords, Rank, Standing, TrustList, TrustListFull};
+use osier_policy::{OwnMark, OwnerWords, Rank, Standing, TrustEntry, TrustList, TrustListFull};
 
 use super::{Topic, ingest::Origin};
 use crate::{
@@ -13,12 +13,11 @@ use crate::{
 /// A row of the node's own trust list: rank and role, or none for a node that is distrusted.
 type OwnEntry = Option<(Rank, Role)>;
 
+/// A node, and what it is on that list from now on.
+pub(super) type TrustChange = (NodeId, OwnEntry);
+
 /// The trust list that a topic starts with.
-pub(super) fn trust_list(
-    owner: NodeId,
-    own: Vec<(NodeId, OwnEntry)>,
-    words: &OwnerWords,
-) -> TrustList {
+pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &OwnerWords) -> TrustList {
     let mut trust = TrustList::new(owner);
     for (node, entry) in own {
         // A stored list was bounded when it was stored.
@@ -48,6 +47,11 @@ impl Topic {
         self.trust.trusted(node).is_some()
     }
 
+    pub(super) fn is_archive(&self, node: NodeId) -> bool {
+        let standing = self.trust.trusted(node);
+        standing.is_some_and(|standing| standing.role == Role::Archive)
+    }
+
     /// Whether others go by this node's word as by an archive's.
     pub(super) fn is_trusted_archive(&self, me: NodeId) -> bool {
         self.role == Role::Archive && self.is_archive(me)
@@ -71,37 +75,18 @@ impl Topic {
     }
 
     /// A person edits the node's own trust list. It takes effect when it is durable.
-    pub(super) fn change_trust(
-        &mut self,
-        command: CommandId,
-        node: NodeId,
-        entry: OwnEntry,
-        cx: &mut Context<'_>,
-    ) {
-        if !self.trust.has_room_for(node) {
-            return cx.reply(command, Err(list_full()));
+    pub(super) fn change_trust(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
+        if !self.trust.has_room_for(edit.0) {
+            return cx.reply(id, Err(list_full()));
         }
-        let origin = Origin::Trust {
-            command,
-            node,
-            entry,
-        };
-        self.commit(Vec::new(), origin, cx);
+        self.commit(Vec::new(), Origin::Trust(id, edit), cx);
     }
 
-    pub(super) fn trust_stored(
-        &mut self,
-        command: CommandId,
-        node: NodeId,
-        entry: OwnEntry,
-        cx: &mut Context<'_>,
-    ) {
-        let changed = self.edit_trust(|trust| set_trust(trust, node, entry), cx);
-        if node != cx.me {
-            self.peer_mut(node, cx.now);
-        }
-        let result = changed.map(|()| Reply::Done).map_err(|_| list_full());
-        cx.reply(command, result);
+    pub(super) fn trust_stored(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
+        let before = self.trust.clone();
+        let changed = set_trust(&mut self.trust, edit.0, edit.1);
+        self.trust_changed(&before, cx);
+        cx.reply(id, changed.map(|()| Reply::Done).map_err(|_| list_full()));
     }
 
     /// The words of the topic's owner among these entries (`ENT-30`). Nobody owns a public topic.
@@ -125,56 +110,33 @@ impl Topic {
         for record in records {
             changed |= self.words.note(record.seq, record.hash, record.control);
         }
-        if !changed {
-            return;
-        }
-        let grants: Vec<_> = self.words.grants().collect();
-        let granted: Vec<NodeId> = grants.iter().map(|(node, _)| *node).collect();
-        self.edit_trust(|trust| trust.set_grants(grants), cx);
-        for node in granted.into_iter().filter(|node| *node != cx.me) {
-            self.peer_mut(node, cx.now);
+        if changed {
+            let before = self.trust.clone();
+            self.trust.set_grants(self.words.grants());
+            self.trust_changed(&before, cx);
         }
     }
 
-    /// Changes whom this node trusts. The marker of a provider that was not trusted counts from now
-    /// on, unless it is too old (`POL-22`). An archive that comes to be trusted while history is
-    /// complete takes nothing back until it is reached: nothing on it was missing before.
-    fn edit_trust<T>(
-        &mut self,
-        change: impl FnOnce(&mut TrustList) -> T,
-        cx: &mut Context<'_>,
-    ) -> T {
-        let strangers: Vec<NodeId> = {
-            let peers = self.peers.keys().copied();
-            peers.filter(|node| !self.trusts(*node)).collect()
-        };
-        let archives: Vec<NodeId> = self.trusted_archives(cx.me);
-        let is_complete = self.has_everything() && self.completion.is_synced();
-        let done = change(&mut self.trust);
-        self.facts_changed = true;
+    /// The marker of a newly trusted provider counts from now on, unless it is too old (`POL-22`).
+    fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
+        let is_complete = self.completion.is_complete();
         let doubted = self.completion.doubted;
-        for node in strangers {
-            if self.trust.trusted(node).is_some()
-                && let Some(peer) = self.peers.get_mut(&node)
-            {
+        self.facts_changed = true;
+        for TrustEntry { node, standing, .. } in self.trust.entries() {
+            let role_before = before.trusted(node).map(|standing| standing.role);
+            if node == cx.me || role_before == Some(standing.role) {
+                continue;
+            }
+            let peer = self.peer_mut(node, cx.now);
+            if role_before.is_none() {
                 peer.drop_old_marker(cx.now, doubted);
             }
-        }
-        if is_complete {
-            for node in self.trusted_archives(cx.me) {
-                let is_reached = self.peers.get(&node).is_some_and(|peer| peer.is_reached());
-                if !archives.contains(&node) && !is_reached {
-                    self.note_left_in_sync(node, cx.wall, cx);
-                }
+            if let Some(proof) = peer.proof().cloned() {
+                self.inherit(node, &proof, cx);
+            } else if is_complete {
+                // Until now it was no archive, so history was complete without it.
+                self.set_in_sync_until(node, Some(cx.wall), cx);
             }
         }
-        done
-    }
-
-    fn trusted_archives(&self, me: NodeId) -> Vec<NodeId> {
-        let trusted = self.trust.entries().into_iter();
-        let archives = trusted.filter(|entry| entry.standing.role == Role::Archive);
-        let nodes = archives.map(|entry| entry.node);
-        nodes.filter(|node| *node != me).collect()
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! "Synced" then no longer holds, and only a session that began after the last reason can end it.
 
-use osier_core::{Duration, Instant, NodeId};
+use osier_core::{Duration, Instant};
 use osier_policy::{Outcome, Phase};
 
 use super::{Topic, claim::Claim};
@@ -10,43 +10,8 @@ use crate::{
     context::Context,
     event::{BehindCause, SyncEvent},
     limit,
+    schedule::TopicTimer,
 };
-
-/// Why what is synced may not be all there is.
-#[derive(Debug, Clone)]
-pub(super) enum ResyncReason {
-    /// Gossip has dropped messages.
-    Lagged,
-    /// The last neighbour is gone.
-    Isolated,
-    /// Trusted signers claim more than is held; never empty.
-    ClaimsMore(Vec<Claim>),
-    /// Entries are named that are not held.
-    HoleFound,
-    /// Entries have come and were not kept.
-    Dropped,
-}
-
-impl ResyncReason {
-    /// What watchers are told of it.
-    const fn cause(&self) -> BehindCause {
-        match self {
-            Self::Lagged => BehindCause::GossipLagged,
-            Self::Isolated => BehindCause::LinkLost,
-            Self::ClaimsMore(_) => BehindCause::Watermark,
-            Self::HoleFound | Self::Dropped => BehindCause::Gap,
-        }
-    }
-
-    /// At least this many entries are missing for one who holds `count`; 0 when unknown.
-    fn lag_entries(&self, count: u64) -> u64 {
-        let Self::ClaimsMore(claims) = self else {
-            return 0;
-        };
-        let most = claims.iter().map(Claim::entries).max().unwrap_or(0);
-        most.saturating_sub(count)
-    }
-}
 
 /// What stands between a topic and "synced" until a session has looked into it.
 #[derive(Debug, Clone)]
@@ -70,10 +35,10 @@ pub(super) struct ResyncBackoff {
 
 impl ResyncBackoff {
     fn fell_behind(&mut self, now: Instant) {
-        let soon = Duration::from_millis(limit::RELAPSE_WITHIN_MS);
+        let soon = limit::RESYNC_BACKOFF_WITHIN;
         let again = self.caught_up.is_some_and(|at| now.since(at) < soon);
         self.count = if again { self.count + 1 } else { 0 };
-        self.count = self.count.min(limit::RELAPSES_COUNTED_MAX);
+        self.count = self.count.min(limit::RESYNC_DOUBLINGS_MAX);
     }
 
     pub(super) fn caught_up(&mut self, now: Instant) {
@@ -82,27 +47,33 @@ impl ResyncBackoff {
 
     /// Time between a reason to be behind and the session that catches up, before jitter.
     fn settle(self) -> Duration {
-        Duration::from_millis(limit::BEHIND_SETTLE_MS << self.count)
+        limit::BEHIND_SETTLE.times(1 << self.count)
     }
 }
 
 impl Topic {
     /// There is history that this node may not have.
-    pub(super) fn fall_behind(&mut self, reason: &ResyncReason, cx: &mut Context<'_>) {
+    pub(super) fn fall_behind(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
         let was_synced = self.completion.is_synced();
         if was_synced {
             self.completion.resync_backoff.fell_behind(cx.now);
         }
-        if !self.ask_trusted_again(cx) {
-            return self.ask_neighbors(cx);
-        }
-        if !matches!(reason, ResyncReason::Isolated) {
+        if matches!(cause, BehindCause::GossipLagged | BehindCause::Gap) {
+            // The lost messages may have been anybody's.
             for peer in self.peers.values_mut() {
-                peer.comparison.in_sync = false;
+                (peer.comparison.in_sync, peer.comparison.shown) = (false, None);
             }
         }
-        let cause = reason.cause();
-        let lag_entries = reason.lag_entries(self.held.summary.set.count());
+        let lag_entries = self.take_trusted_claims(cx);
+        if !self.ask_trusted_again(cx) {
+            // No provider that counts is here, but other members may hold what is missing.
+            for node in self.peers_where(|_, peer| peer.is_reached()) {
+                self.claims(node, Claim::entry(cx.now), cx);
+            }
+            return;
+        }
+        // The end of the next session looks at the holes again.
+        cx.cancel(TopicTimer::Holes);
         let before = self.completion.behind.take();
         self.completion.behind = Some(Behind {
             since: cx.now,
@@ -116,26 +87,26 @@ impl Topic {
         self.facts_changed = true;
     }
 
-    /// No provider's word counts here, but neighbours may hold what is missing.
-    fn ask_neighbors(&mut self, cx: &mut Context<'_>) {
-        for peer in self.peers.values_mut().filter(|peer| peer.is_reached()) {
-            peer.comparison.claim = Some(Claim::entry(cx.now));
+    /// One resync answers the claims of all trusted peers. How many entries they show to be missing.
+    fn take_trusted_claims(&mut self, cx: &mut Context<'_>) -> u64 {
+        let mut most = 0;
+        for node in self.peers_where(|id, it| it.comparison.claim.is_some() && self.trusts(id)) {
+            if let Some(claim) = self.standing_claim(node) {
+                most = most.max(claim.entries());
+                self.set_in_sync(node, false, cx);
+            }
+            self.peer_mut(node, cx.now).comparison.claim = None;
         }
-        self.look_soon(cx);
+        most.saturating_sub(self.held.summary.set.count())
     }
 
     /// Every trusted provider that has answered is to be asked again, after the time in which a
     /// reason to be behind may settle by itself. Whether any can be reached.
     pub(super) fn ask_trusted_again(&mut self, cx: &mut Context<'_>) -> bool {
-        let settle = cx.jittered(self.completion.resync_backoff.settle());
+        let at = cx.after_about(self.completion.resync_backoff.settle());
         self.completion.doubted = Some(cx.now);
-        let trusted: Vec<NodeId> = {
-            let nodes = self.peers.keys().copied();
-            nodes.filter(|node| self.trusts(*node)).collect()
-        };
-        let at = cx.now.after(settle);
         let mut any = false;
-        for node in trusted {
+        for node in self.peers_where(|id, _| self.trusts(id)) {
             let peer = self.peer_mut(node, cx.now);
             if !peer.is_connected() {
                 peer.invalidate_evidence();
@@ -170,11 +141,20 @@ impl Topic {
         any
     }
 
-    /// A session is over: holes that it has left and that nobody accounts for are looked into like
-    /// those of gossip.
-    pub(super) fn look_into_holes(&mut self, cx: &mut Context<'_>) {
+    /// Gives holes that no session accounts for some time to close: gossip reorders (`GOS-8`).
+    pub(super) fn look_into_holes(&self, cx: &mut Context<'_>) {
+        let is_planned = cx.schedule.is_set((cx.topic, TopicTimer::Holes));
+        if self.held.holes > self.completion.holes_accepted && !is_planned {
+            let at = cx.after_about(limit::BEHIND_SETTLE);
+            cx.wake_at(TopicTimer::Holes, at);
+        }
+    }
+
+    pub(super) fn holes_due(&mut self, cx: &mut Context<'_>) {
         if self.held.holes > self.completion.holes_accepted {
-            self.look_soon(cx);
+            // Each hole causes one resync: an author can name entries that never existed.
+            self.completion.holes_accepted = self.held.holes;
+            self.fall_behind(BehindCause::Gap, cx);
         }
     }
 }
@@ -197,7 +177,7 @@ mod tests {
             backoff.caught_up(at(1_000 * round + 500));
         }
         assert_eq!(waits, [200, 400, 800, 1_600, 1_600, 1_600]);
-        backoff.fell_behind(at(5_500 + limit::RELAPSE_WITHIN_MS));
-        assert_eq!(backoff.settle().as_millis(), limit::BEHIND_SETTLE_MS);
+        backoff.fell_behind(at(5_500).after(limit::RESYNC_BACKOFF_WITHIN));
+        assert_eq!(backoff.settle(), limit::BEHIND_SETTLE);
     }
 }

@@ -3,14 +3,11 @@
 //! Gossip reorders, so a gap or a foreign watermark often mends itself within a round trip. A claim
 //! is only looked at after a settling time; what then still stands is a reason to be behind.
 
-use osier_core::{Duration, Instant, NodeId, SetSum, StateHash};
+use osier_core::{Instant, NodeId, SetSum, StateHash};
 use osier_proto::Summary;
 
-use super::{Topic, behind::ResyncReason, peer::Peer};
-use crate::{
-    context::Context,
-    limit::{CLAIM_WAITS_MS, SESSIONS_ASKED_PER_TOPIC_MAX, STRANGER_AGAIN_MS},
-};
+use super::{Topic, peer::Peer};
+use crate::{context::Context, event::BehindCause, limit};
 
 /// What a peer has said to hold that this node may not.
 #[derive(Debug, Clone, Copy)]
@@ -35,14 +32,6 @@ impl Claim {
         Self {
             named: None,
             holds: Some((heard, summary)),
-        }
-    }
-
-    /// Takes a later one in: what it does not speak of stays claimed.
-    fn and_then(self, later: Self) -> Self {
-        Self {
-            named: later.named.or(self.named),
-            holds: later.holds.or(self.holds),
         }
     }
 
@@ -81,11 +70,13 @@ pub(super) fn agree(mine: &Summary, theirs: &Summary) -> bool {
 }
 
 impl Topic {
-    /// A peer seems to hold something that this node does not.
-    pub(super) fn claims(&mut self, node: NodeId, claim: Claim, cx: &mut Context<'_>) {
-        let before = &mut self.peer_mut(node, cx.now).comparison.claim;
-        *before = Some(before.map_or(claim, |before| before.and_then(claim)));
-        self.look_soon(cx);
+    /// A peer seems to hold something that this node does not. What it claimed before stays claimed.
+    pub(super) fn claims(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
+        let known = &mut self.peer_mut(node, cx.now).comparison;
+        let claim = known.claim.get_or_insert(new);
+        (claim.named, claim.holds) = (new.named.or(claim.named), new.holds.or(claim.holds));
+        known.shown = new.holds.map(|(_, summary)| summary);
+        self.schedule_comparison(node, cx);
     }
 
     /// What no session accounts for of what `of` claims: none with it that began later, and none
@@ -105,81 +96,53 @@ impl Topic {
         (!drained_so).then_some(claim)
     }
 
-    /// This node holds just what some claim to hold: that is answered, whatever it takes in next.
-    pub(super) fn drop_answered_claims(&mut self) {
+    /// What is left of a peer's claim now.
+    pub(super) fn standing_claim(&self, node: NodeId) -> Option<Claim> {
+        let claim = self.peers.get(&node)?.comparison.claim?;
+        self.unanswered(node, claim)?.without(&self.held.summary)
+    }
+
+    /// A peer whose summary equals this node's is in sync, whatever this node takes in next.
+    pub(super) fn settle_claims(&mut self, cx: &mut Context<'_>) {
         let mine = self.held.summary;
-        for peer in self.peers.values_mut() {
-            let claim = &mut peer.comparison.claim;
-            *claim = claim.and_then(|claim| claim.without(&mine));
+        let mut in_sync = Vec::new();
+        for (node, Peer { comparison, .. }) in &mut self.peers {
+            comparison.claim = comparison.claim.and_then(|claim| claim.without(&mine));
+            let matched = comparison.shown.take_if(|theirs| agree(&mine, theirs));
+            in_sync.extend(matched.map(|_| *node));
+        }
+        for node in in_sync {
+            self.set_in_sync(node, true, cx);
         }
     }
 
-    /// The settling time is over: what still stands? A session that is under way may settle a claim,
-    /// and a stranger who was asked just now is not asked again at once: those are looked at later.
-    pub(super) fn look_into_claims(&mut self, cx: &mut Context<'_>) {
-        let mine = self.held.summary;
-        let peers = self.peers.iter();
-        let claims = peers.filter_map(|(node, peer)| Some((*node, peer.comparison.claim?)));
-        let claims: Vec<_> = claims.collect();
-        let (mut from_trusted, mut from_strangers, mut waits) = (Vec::new(), Vec::new(), false);
-        for (node, claim) in claims {
-            let standing = self.unanswered(node, claim);
-            let standing = standing.and_then(|claim| claim.without(&mine));
-            if let Some(claim) = &standing
-                && (self.is_being_settled(node, claim, cx.now) || self.was_just_asked(node, cx.now))
-            {
-                waits = true;
-                continue;
-            }
+    /// The settling time of a claim is over. It waits longer for a session that brings just that, and
+    /// if it is of a stranger who was asked a moment ago.
+    pub(super) fn look_into_claim(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        let standing = self.standing_claim(node);
+        let peer = self.peer_mut(node, cx.now);
+        peer.comparison.claim = standing;
+        let drained = peer.proof().map(|proof| proof.ended);
+        if standing.is_none_or(|claim| self.is_being_settled(node, &claim, cx.now)) {
+            return;
+        }
+        if self.trusts(node) {
+            self.fall_behind(BehindCause::Watermark, cx);
+        } else if drained.is_none_or(|at| cx.now.since(at) >= limit::STRANGER_AGAIN) {
             self.peer_mut(node, cx.now).comparison.claim = None;
-            match standing {
-                Some(claim) if self.trusts(node) => from_trusted.push(claim),
-                Some(_) => from_strangers.push(node),
-                None => {}
+            self.set_in_sync(node, false, cx);
+            if self.has_room_to_ask(node, cx.now) && !self.is_serving(node) {
+                self.open_session(node, false, cx);
             }
         }
-        if waits {
-            self.look_soon(cx);
-        }
-        self.ask_strangers(&from_strangers, cx);
-        if !from_trusted.is_empty() {
-            self.fall_behind(&ResyncReason::ClaimsMore(from_trusted), cx);
-        } else if self.held.holes > self.completion.holes_accepted {
-            // Looked into once; a further hole is a new reason.
-            self.completion.holes_accepted = self.held.holes;
-            self.fall_behind(&ResyncReason::HoleFound, cx);
-        }
-    }
-
-    fn ask_strangers(&mut self, strangers: &[NodeId], cx: &mut Context<'_>) {
-        let room = SESSIONS_ASKED_PER_TOPIC_MAX.saturating_sub(self.sessions_open());
-        let may_ask = |node: &&NodeId| {
-            let peer = self.peers.get(node);
-            let is_here = peer.is_some_and(|peer| peer.is_connected() && peer.may_ask(cx.now));
-            is_here && !self.is_served_stranger(**node)
-        };
-        let asked: Vec<NodeId> = strangers.iter().filter(may_ask).copied().collect();
-        for node in asked.into_iter().take(room) {
-            self.open_session(node, false, cx);
-        }
-    }
-
-    /// Whether this is a stranger with whom a session has ended a moment ago.
-    fn was_just_asked(&self, node: NodeId, now: Instant) -> bool {
-        let again = Duration::from_millis(STRANGER_AGAIN_MS);
-        let proof = self.peers.get(&node).and_then(Peer::proof);
-        !self.trusts(node) && proof.is_some_and(|proof| now < proof.ended.after(again))
     }
 
     /// Whether a session is under way that brings what `of` claims: with it or with a provider that
     /// counts, of a snapshot in that very state. Nobody's session is waited for longer than a
     /// moment: one that crawls, or a liar's, would hide what an honest signer says.
     fn is_being_settled(&self, of: NodeId, claim: &Claim, now: Instant) -> bool {
-        let patience = Duration::from_millis(CLAIM_WAITS_MS);
-        let is_fresh = claim
-            .holds
-            .is_some_and(|(heard, _)| now <= heard.after(patience));
-        is_fresh
+        let is_fresh = |(heard, _)| now.since(heard) <= limit::CLAIM_WAITS;
+        claim.holds.is_some_and(is_fresh)
             && self.peers.iter().any(|(node, peer)| {
                 let counts = peer.is_answering() && (*node == of || self.trusts(*node));
                 let session = peer.session.as_ref().filter(|_| counts);

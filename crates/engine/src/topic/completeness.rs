@@ -1,184 +1,172 @@
 //! Whether this node has the whole history, and what it tells others of that (`CMP-3`).
 //!
-//! It is stored knowledge: true of a topic that was made here, or once a node that has everything
-//! has drained. Nothing else can make a node say that it is complete.
+//! It is stored knowledge: true of a topic that was made here, or once an archive that has everything
+//! has drained. Nothing else lets a node confirm that a history is complete.
 
-use osier_core::{Away, Completeness, Coverage, NodeId, Note, Role, limit::AWAY_LISTED_MAX};
-use osier_policy::{Rule, Verdict, Voucher, verdict};
-use osier_proto::{Evidence, Mode};
+use std::collections::BTreeMap;
 
-use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Peer};
+use osier_core::{
+    Away, Completeness, CompletenessRecord, NodeId, Note, Role, Timestamp, limit::AWAY_LISTED_MAX,
+};
+use osier_policy::Proof;
+use osier_proto::Summary;
+
+use super::{Topic, claim::Claim, ingest::Origin};
 use crate::{
-    context::Context,
-    input::CommandId,
-    limit::COMPLETE_KEPT_EVERY_MS,
-    output::CommandError,
-    proof::{Drained, completeness_of},
+    context::Context, event::BehindCause, input::CommandId, limit::COMPLETE_KEPT_EVERY_MS,
+    output::CommandError, proof::Drained,
 };
 
 impl Topic {
-    /// Whether all that any archive was known to hold when it was last in sync is held here.
+    /// The stored flag. Retention overrides it: a floor is written with the removal that makes it.
     pub(super) fn has_everything(&self) -> bool {
         self.completeness.has_everything && self.held.summary.coverage.is_complete()
     }
 
-    /// What a marker for this client may say. What the client itself holds does not count: the
-    /// session brings both together.
+    /// Only an archive may be complete without a provider.
+    pub(super) fn vouches_for_itself(&self) -> bool {
+        self.role == Role::Archive && self.has_everything()
+    }
+
+    /// What a marker for this client says.
     pub(super) fn completeness_for(&self, client: NodeId, cx: &Context<'_>) -> Completeness {
-        if !self.held.summary.coverage.is_complete() {
+        if !self.has_everything() {
             return Completeness::Partial;
         }
-        let mut facts = self.facts(cx.me, cx.now);
-        facts.providers.remove(&client);
-        // Whether it is trusted to keep everything is for the client to say.
-        facts.me.has_everything = self.has_everything();
-        match verdict(Rule::StorageFirst, &facts) {
-            Verdict::Synced {
-                by,
-                coverage: Coverage::Complete,
-                ..
-            } => Completeness::Complete {
-                away: self.away(&by),
-            },
-            _ if self.has_everything() => Completeness::Outdated {
-                complete_until: self.completeness.complete_until,
-                unseen: self.unseen(client),
-            },
-            _ => Completeness::Partial,
+        let mut unseen = osier_policy::unseen(&self.facts(cx.me, cx.now));
+        // The client does not lack what only the client holds.
+        unseen.retain(|node| *node != client);
+        if unseen.is_empty() {
+            let away = self.peers.iter();
+            let away = away.filter_map(|(node, peer)| Some((*node, peer.in_sync_until?)));
+            let away = listed(away.filter(|(node, _)| *node != client && self.is_archive(*node)));
+            return Completeness::Complete { away };
+        }
+        Completeness::Outdated {
+            complete_until: self.completeness.complete_until,
+            unseen: unseen.into_iter().take(AWAY_LISTED_MAX).collect(),
         }
     }
 
-    /// Other archives by node id.
-    pub(super) fn archives(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
-        let peers = self.peers.iter().map(|(node, peer)| (*node, peer));
-        peers.filter(|(node, _)| self.is_archive(*node))
-    }
-
-    pub(super) fn is_archive(&self, node: NodeId) -> bool {
-        let standing = self.trust.trusted(node);
-        standing.is_some_and(|standing| standing.role == Role::Archive)
-    }
-
-    /// The archives that cannot be reached while history is complete: those that this node was in
-    /// sync with, and those that the provider which vouches was.
-    pub(super) fn away(&self, voucher: &Voucher<Drained>) -> Vec<Away> {
-        let own = self.archives().filter_map(|(node, peer)| {
-            let since = peer.reached;
-            (!peer.is_reached() && peer.left_in_sync).then_some(Away { node, since })
-        });
-        let mut away: Vec<Away> = own.collect();
-        if let Voucher::Provider { proof, .. } = voucher {
-            let is_known = |node: NodeId| {
-                let is_here = self.peers.get(&node).is_some_and(Peer::is_reached);
-                is_here || away.iter().any(|it| it.node == node)
-            };
-            let theirs = proof.completeness.away().iter();
-            let more: Vec<Away> = theirs.filter(|it| !is_known(it.node)).copied().collect();
-            away.extend(more);
-        }
-        away.sort_unstable();
-        away.truncate(AWAY_LISTED_MAX);
-        away
-    }
-
-    /// The archives that may hold more than this node.
-    fn unseen(&self, client: NodeId) -> Vec<NodeId> {
-        let may_hold_more = |(node, peer): &(NodeId, &Peer)| {
-            *node != client && peer.proof().is_none() && !peer.left_in_sync
-        };
-        let unseen = self.archives().filter(may_hold_more).map(|(node, _)| node);
-        unseen.take(AWAY_LISTED_MAX).collect()
-    }
-
-    /// A session has proven that everything its provider holds is here.
-    pub(super) fn learn_from(
-        &mut self,
-        provider: NodeId,
-        evidence: &Evidence,
-        session: &OutboundSession,
-        cx: &mut Context<'_>,
-    ) {
-        let keeps_all = session.granted().is_some_and(|granted| granted.keeps_all);
-        if keeps_all && evidence.surplus() == 0 {
-            self.own.is_replicated(session.own);
-        }
-        if evidence.mode() != Mode::Equal || !self.tokens.contains_key(&provider) {
-            let token = Some((provider, evidence.resume().clone()));
-            self.commit(Vec::new(), Origin::Token(token), cx);
-        }
-        let is_whole =
-            evidence.coverage().is_complete() && self.held.summary.coverage.is_complete();
-        let said = completeness_of(evidence, self.ticket.owner() == provider);
-        if !is_whole || !self.is_archive(provider) || !said.had_everything() {
-            return;
-        }
-        if !self.completeness.has_everything {
-            self.completeness.has_everything = true;
-            self.completeness.complete_until = match said {
-                Completeness::Outdated { complete_until, .. } => complete_until,
-                Completeness::Complete { .. } | Completeness::Partial => cx.wall,
-            };
-            self.keep(Note::Completeness(self.completeness), cx);
-        }
-        // What the provider had of those who are away, this node has now, too.
-        for Away { node, since } in said.away().iter().copied() {
-            if node != cx.me && self.is_archive(node) {
-                self.note_left_in_sync(node, since, cx);
+    /// The archives that do not answer, for watchers: this node's, and those that its voucher listed.
+    pub(super) fn away(&self, of_voucher: &[Away]) -> Vec<Away> {
+        let mut away: BTreeMap<_, _> = of_voucher.iter().map(|it| (it.node, it.since)).collect();
+        for (node, peer) in &self.peers {
+            let answers = peer.proof().is_some() || peer.outcome.is_open();
+            let since = peer.in_sync_until.unwrap_or(peer.reached);
+            if peer.is_reached() && answers || self.is_serving(*node) {
+                away.remove(node);
+            } else if self.is_archive(*node) && since > Timestamp::default() {
+                away.insert(*node, since);
             }
         }
+        listed(away.into_iter())
     }
 
-    /// History is complete at this moment.
-    pub(super) fn is_complete_now(&mut self, cx: &Context<'_>) {
-        self.completeness.complete_until = cx.wall;
-    }
-
-    /// Keeps until when history was complete: before this node stops, and now and then with what is
-    /// written anyway.
-    pub(super) fn keep_completeness(&mut self, cx: &mut Context<'_>) {
-        if self.has_everything() {
+    /// This node holds all that a provider holds, so it inherits the provider's knowledge. The entries
+    /// are durable by now: the flag is never on disk without them.
+    pub(super) fn inherit(&mut self, provider: NodeId, proof: &Drained, cx: &mut Context<'_>) {
+        let complete_until = match proof.completeness {
+            _ if !self.is_archive(provider) || !proof.coverage().is_complete() => return,
+            Completeness::Partial => return,
+            Completeness::Outdated { complete_until, .. } => complete_until,
+            Completeness::Complete { .. } => cx.wall,
+        };
+        if !std::mem::replace(&mut self.completeness.has_everything, true) {
+            self.completeness.complete_until = complete_until;
             self.keep(Note::Completeness(self.completeness), cx);
         }
+        for away in proof.completeness.away() {
+            self.set_in_sync_until(away.node, Some(away.since.min(cx.wall)), cx);
+        }
+    }
+
+    /// Notes whether this node holds all that a peer holds, be it reachable or not.
+    pub(super) fn set_in_sync(&mut self, node: NodeId, in_sync: bool, cx: &mut Context<'_>) {
+        let peer = self.peer_mut(node, cx.now);
+        peer.comparison.in_sync = in_sync && peer.is_reached();
+        let until = Some(peer.reached).filter(|at| in_sync && *at > Timestamp::default());
+        self.set_in_sync_until(node, until, cx);
+    }
+
+    /// Stores until when this node was in sync with an archive that is away. Nothing is stored of a
+    /// reachable one: it may go on writing after this node has stopped.
+    pub(super) fn set_in_sync_until(
+        &mut self,
+        node: NodeId,
+        until: Option<Timestamp>,
+        cx: &mut Context<'_>,
+    ) {
+        let counts = self.is_archive(node);
+        let Some(peer) = self.peers.get_mut(&node) else {
+            return;
+        };
+        let until = until.filter(|_| counts && !peer.is_reached());
+        if until != peer.in_sync_until && (until.is_none() || until > peer.in_sync_until) {
+            peer.in_sync_until = until;
+            self.keep_peer(node, cx);
+            self.facts_changed = true;
+        }
+    }
+
+    /// A session begins with a peer's summary. An archive that turns up with more entries ends
+    /// "synced" at once, for this is no gossip that may settle by itself.
+    pub(super) fn shown_in_session(&mut self, node: NodeId, theirs: Summary, cx: &mut Context<'_>) {
+        let has_more = theirs.set.count() > self.held.summary.set.count();
+        let peer = self.peer_mut(node, cx.now);
+        (peer.comparison.shown, peer.comparison.stale) = (Some(theirs), None);
+        peer.comparison.in_sync &= !has_more;
+        let is_news =
+            has_more && peer.proof().is_none() && self.held.summary.coverage.is_complete();
+        if is_news && self.is_archive(node) && self.completion.is_synced() {
+            self.claims(node, Claim::all(cx.now, theirs), cx);
+            self.fall_behind(BehindCause::Watermark, cx);
+        }
+        self.settle_claims(cx);
     }
 
     /// The note to write with a batch, if the last one is old.
     pub(super) fn completeness_due(&mut self) -> Option<Note> {
         let until = self.completeness.complete_until.as_millis();
-        let is_old = until
-            >= self
-                .completeness_kept_ms
-                .saturating_add(COMPLETE_KEPT_EVERY_MS);
-        if !is_old || !self.has_everything() {
-            return None;
-        }
-        self.completeness_kept_ms = until;
-        Some(Note::Completeness(self.completeness))
+        (until.saturating_sub(self.completeness_kept_ms) >= COMPLETE_KEPT_EVERY_MS).then(|| {
+            self.completeness_kept_ms = until;
+            Note::Completeness(self.completeness)
+        })
     }
 
-    /// Entries may be lost: another archive has to prove again that everything is here.
+    /// Entries may be lost, so every earlier comparison is void.
     pub(super) fn lose_completeness(&mut self, cx: &mut Context<'_>) {
         self.completeness.has_everything = false;
         self.keep(Note::Completeness(self.completeness), cx);
+        for node in self.peers_where(|_, peer| peer.is_in_sync()) {
+            self.set_in_sync(node, false, cx);
+        }
+        self.fall_behind(BehindCause::Gap, cx);
         self.facts_changed = true;
     }
 
-    /// A person declares that what this node holds is all there is: whoever held more is gone for
-    /// good.
+    /// A person declares that this node holds all there is. It takes effect when it is durable.
     pub(super) fn declare_complete(&mut self, command: CommandId, cx: &mut Context<'_>) {
-        if !self.held.summary.coverage.is_complete() {
-            let cause = "this node keeps only the newest part of the topic, so it cannot have \
-                         everything; declare it on a node that joined as archive";
+        if self.role != Role::Archive || !self.held.summary.coverage.is_complete() {
+            let cause = "only an archive that has dropped nothing can be declared complete; join \
+                         the topic with the role archive, or declare it on a node that did";
             return cx.reply(command, Err(CommandError::Invalid(cause.to_owned())));
         }
-        self.completeness.has_everything = true;
-        self.completeness.declared = Some(cx.wall);
-        self.completeness.complete_until = cx.wall;
-        let gone = self.archives().filter(|(_, peer)| !peer.is_reached());
-        let gone: Vec<NodeId> = gone.map(|(node, _)| node).collect();
-        for node in gone {
-            self.note_left_in_sync(node, cx.wall, cx);
-        }
-        self.commit(Vec::new(), Origin::Declared(command), cx);
-        self.facts_changed = true;
+        let mut record = CompletenessRecord::new(true, cx.wall);
+        record.declared = Some(cx.wall);
+        self.commit(Vec::new(), Origin::Declared(command, record), cx);
     }
+
+    /// Gives up whatever the archives that are away may hold.
+    pub(super) fn declared(&mut self, record: CompletenessRecord, cx: &mut Context<'_>) {
+        (self.completeness, self.facts_changed) = (record, true);
+        for node in self.peers_where(|_, peer| !peer.is_in_sync()) {
+            self.set_in_sync_until(node, record.declared, cx);
+        }
+    }
+}
+
+fn listed(away: impl Iterator<Item = (NodeId, Timestamp)>) -> Vec<Away> {
+    let away = away.map(|(node, since)| Away { node, since });
+    away.take(AWAY_LISTED_MAX).collect()
 }

@@ -3,18 +3,15 @@
 //! The verdict is a pure function of the facts; this file only remembers what was told last, so
 //! that each thing is told once (`CMP-31`).
 
-use std::collections::BTreeMap;
-
-use osier_core::{Completeness, Coverage, Duration, Instant, NodeId, Role, StateHash};
+use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    Camp, CutReason, Facts, Held, Me, Outcome, Proof, ProviderFacts, Reason, Search, Verdict,
-    Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    Camp, CutReason, Facts, Held, Me, Proof, ProviderFacts, Reason, Search, Verdict, Voucher,
+    next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
     Topic,
     behind::{Behind, ResyncBackoff},
-    compare::has_differences,
     held_before,
     peer::Peer,
 };
@@ -49,9 +46,9 @@ pub(super) struct Completion {
     held_before: Held,
     /// When the present search for providers began: at the start, or when the last trusted provider
     /// that could be reached left (`POL-15`).
-    search_since: Instant,
+    pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
-    has_provider: bool,
+    pub(super) has_provider: bool,
     /// Holes that the last synced session accounted for, or that have been looked into.
     pub(super) holes_accepted: u64,
     pub(super) resync_backoff: ResyncBackoff,
@@ -74,6 +71,10 @@ impl Completion {
 
     pub(super) fn is_synced(&self) -> bool {
         self.synced().is_some()
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.synced().is_some_and(|it| it.coverage.is_complete())
     }
 
     pub(super) fn is_behind(&self) -> bool {
@@ -113,11 +114,6 @@ impl Completion {
         }
     }
 
-    /// When the present search for providers began.
-    pub(super) fn search_since(&self) -> Instant {
-        self.search_since
-    }
-
     pub(super) fn phase(&self) -> TopicPhase {
         match &self.told {
             Told::Failed => TopicPhase::Failed,
@@ -145,27 +141,23 @@ impl Completion {
 impl Topic {
     /// The present facts.
     pub(super) fn facts(&self, me: NodeId, now: Instant) -> Facts<Drained> {
-        let mut providers = BTreeMap::new();
-        let trusted = self.trust.entries().into_iter().map(|entry| entry.node);
-        for node in trusted
-            .chain(self.peers.keys().copied())
-            .filter(|node| *node != me)
-        {
-            let peer = self.peers.get(&node);
+        // Every trusted node has a record, and none is evicted.
+        let peers = self.peers.iter().filter(|(node, _)| **node != me);
+        let providers = peers.map(|(node, peer)| {
             let facts = ProviderFacts {
-                trust: self.trust.trusted(node),
-                connected: peer.is_some_and(Peer::is_connected),
-                outcome: peer.map_or(Outcome::Unasked, |peer| peer.outcome.clone()),
-                ask_after: peer.and_then(|peer| peer.retry_at),
-                left_in_sync: peer.is_some_and(|peer| peer.left_in_sync),
-                may_have_news: peer.is_some_and(|peer| peer.may_have_news),
+                trust: self.trust.trusted(*node),
+                connected: peer.is_connected(),
+                outcome: peer.outcome.clone(),
+                ask_after: peer.retry_at,
+                in_sync: peer.is_in_sync(),
+                may_have_news: peer.may_have_news,
             };
-            providers.insert(node, facts);
-        }
+            (*node, facts)
+        });
         Facts {
-            providers,
+            providers: providers.collect(),
             me: Me {
-                has_everything: self.role == Role::Archive && self.has_everything(),
+                has_everything: self.vouches_for_itself(),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
                 held: self.held_before(),
@@ -188,14 +180,13 @@ impl Topic {
         self.note_search(cx.now);
         self.dial_lost(cx);
         let verdict = verdict(self.rule, &self.facts(cx.me, cx.now));
-        let differs = has_differences(&verdict);
+        let was_complete = self.completion.is_complete();
         self.tell_verdict(verdict, cx);
-        if differs {
-            self.look_into_difference(cx);
+        if !was_complete && self.completion.is_complete() && self.vouches_for_itself() {
+            // Clients that found this archive incomplete ask again when they hear its watermark.
+            self.reset_trickle(cx);
         }
-        if !self.completion.is_synced() {
-            self.look_into_incomplete(cx);
-        }
+        self.schedule_comparisons(cx);
         self.ask_more(cx);
     }
 
@@ -223,22 +214,6 @@ impl Topic {
         let wake = wake_at(&self.facts(cx.me, cx.now), cx.now);
         if let Some(at) = wake.into_iter().chain(search_ends).min() {
             cx.wake_at(TopicTimer::Evaluate, at);
-        }
-    }
-
-    /// A peer can be reached again. An archive lets a stranger ask first: that session moves what
-    /// either lacks, and one of its own at the same time would move a cold joiner's history twice
-    /// (`POL-25`).
-    pub(super) fn let_stranger_ask(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let wait = cx.jittered(Duration::from_millis(limit::STRANGER_ASKS_FIRST_MS));
-        if self.trusts(node) || !self.is_trusted_archive(cx.me) {
-            return;
-        }
-        let at = cx.now.after(wait);
-        let peer = self.peer_mut(node, cx.now);
-        if peer.session.is_none() && !peer.may_have_news {
-            peer.retry_at = Some(peer.retry_at.map_or(at, |paced| paced.max(at)));
-            cx.wake_at(TopicTimer::Retry(node), at);
         }
     }
 
@@ -314,7 +289,7 @@ impl Topic {
 
     /// The word that watchers get.
     fn synced(
-        &mut self,
+        &self,
         by: Voucher<Drained>,
         coverage: Coverage,
         convergence: &osier_policy::Convergence,
@@ -323,17 +298,12 @@ impl Topic {
     ) -> Synced {
         let held = &self.held;
         let mine = held.summary.state;
-        let away = if coverage.is_complete() {
-            self.away(&by)
-        } else {
-            Vec::new()
-        };
-        let (provider, session, state_hash, dangling) = match by {
-            Voucher::Own => (cx.me, None, mine, held.holes),
+        let (provider, session, state_hash, dangling, away) = match by {
+            Voucher::Own => (cx.me, None, mine, held.holes, self.away(&[])),
             Voucher::Provider { node, proof } => {
-                let evidence = proof.evidence;
-                let session = Some(evidence.session());
-                (node, session, evidence.state(), evidence.dangling())
+                let away = self.away(proof.completeness.away());
+                let dangling = proof.evidence.dangling();
+                (node, Some(proof.session()), proof.state(), dangling, away)
             }
         };
         let convergence = match convergence {
@@ -345,9 +315,7 @@ impl Topic {
             }
             osier_policy::Convergence::Unverified => Convergence::Unverified,
         };
-        if coverage.is_complete() {
-            self.is_complete_now(cx);
-        }
+
         // Not further back than this node itself holds it, whoever vouches for more (`CMP-36`).
         let own = self.held.summary.coverage;
         Synced {
@@ -381,10 +349,12 @@ impl Topic {
     }
 
     /// Whether who vouched for it still does, by the same session; this node itself for as long as
-    /// it has everything.
+    /// it has everything and no archive has left with more.
     fn is_still_vouched_for(&self, synced: &Synced) -> bool {
         let Some(session) = synced.session else {
-            return self.has_everything();
+            let is_missed = |peer: &Peer| !peer.is_connected() && !peer.is_in_sync();
+            let missed = self.peers_where(|id, peer| is_missed(peer) && self.is_archive(id));
+            return self.has_everything() && missed.is_empty();
         };
         let voucher = self.peers.get(&synced.provider);
         let voucher = voucher.filter(|peer| peer.is_connected() && self.trusts(synced.provider));
@@ -405,40 +375,30 @@ impl Topic {
     }
 
     fn in_words(&self, node: NodeId, reason: &Reason) -> DegradedReason {
-        let peer = self.peers.get(&node);
+        let lost = |cause: &str| DegradedReason::ProviderLost {
+            cause: cause.to_owned(),
+        };
+        let cut = |reason| DegradedReason::Cut { reason };
+        let failed = |reason: &str| DegradedReason::Failed {
+            reason: reason.to_owned(),
+        };
         match reason {
-            Reason::NotConnected => DegradedReason::ProviderLost {
-                cause: word::not_connected(self.has_everything() && self.is_archive(node)),
-            },
-            Reason::Lost => DegradedReason::ProviderLost {
-                cause: "the connection went".to_owned(),
-            },
+            Reason::NotConnected => lost("it is not connected"),
+            Reason::Lost => lost("the connection went"),
             Reason::Silent { .. } => DegradedReason::Timeout,
             Reason::Cut(CutReason::Disk) => DegradedReason::LocalDisk {
                 cause: word::cut(CutReason::Disk),
             },
-            Reason::Cut(reason) => DegradedReason::Cut {
-                reason: word::cut(*reason),
-            },
+            Reason::Cut(reason) => cut(word::cut(*reason)),
             Reason::Refused { reason, .. } => DegradedReason::Refused {
                 reason: word::refused(*reason).to_owned(),
             },
-            Reason::Incomplete => {
-                let proof = peer.and_then(Peer::proof);
-                let said = proof.map_or(&Completeness::Partial, |proof| &proof.completeness);
-                DegradedReason::Cut {
-                    reason: word::incomplete(said),
-                }
+            Reason::Incomplete => cut(self.caveat(node).unwrap_or_default()),
+            Reason::TooShallow { floor } => {
+                cut(format!("its history begins at {}", word::time(floor.time)))
             }
-            Reason::TooShallow { floor } => DegradedReason::Cut {
-                reason: format!("its history begins at {}", word::time(floor.time)),
-            },
-            Reason::NotEnough => DegradedReason::Failed {
-                reason: "too few agree for the rule".to_owned(),
-            },
-            Reason::RoleNotCounted => DegradedReason::Failed {
-                reason: "its role does not count for the rule".to_owned(),
-            },
+            Reason::NotEnough => failed("too few agree for the rule"),
+            Reason::RoleNotCounted => failed("its role does not count for the rule"),
         }
     }
 }
@@ -454,14 +414,19 @@ fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
     }
 }
 
-/// Told again only when it says something else: another voucher, extent or agreement, or an end
-/// of doubt. `own` is this node's own coverage.
+/// Told again only when it says something else: another voucher, extent or agreement, other archives
+/// away, or an end of doubt. `own` is this node's own coverage.
 fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Vec<SyncEvent>) {
     // A ring that goes on dropping what it does not keep says nothing new.
     let by_own_floor = new.coverage == own && !own.is_complete();
     let same = completion.told_before(&new).is_some_and(|old| {
         (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
             && old.convergence == new.convergence
+            && old
+                .away
+                .iter()
+                .map(|it| it.node)
+                .eq(new.away.iter().map(|it| it.node))
     });
     let mut events = Vec::new();
     if !same {

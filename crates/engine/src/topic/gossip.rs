@@ -1,19 +1,15 @@
 //! Gossip: hints out, hints in (`GOS-3`). Whatever must arrive goes over a session.
 
-use osier_core::{Entry, Kind, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
-use osier_policy::Outcome;
+use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
 use osier_proto::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
 
 use super::{
     Topic,
-    behind::ResyncReason,
     claim::{Claim, agree},
     ingest::Origin,
-    peer::Link,
 };
 use crate::{
     context::Context,
-    event::SyncEvent,
     limit::{EPHEMERAL_TAKEN, GOSSIP_PAYLOAD_BYTES_MAX},
     output::Output,
     schedule::TopicTimer,
@@ -71,14 +67,15 @@ impl Topic {
     /// The watermark's timer has come.
     pub(super) fn watermark_due(&mut self, cx: &mut Context<'_>) {
         if self.trickle.on_time(cx.now, cx.random_u64()) {
-            let watermark = Watermark {
-                summary: self.held.summary,
-                last: self.held.last,
-            };
-            self.broadcast(Gossip::Watermark(watermark), cx);
+            self.broadcast_watermark(cx);
             self.broadcast(Gossip::Provider { role: self.role }, cx);
         }
         self.schedule_watermark(cx);
+    }
+
+    pub(super) fn broadcast_watermark(&mut self, cx: &mut Context<'_>) {
+        let (summary, last) = (self.held.summary, self.held.last);
+        self.broadcast(Gossip::Watermark(Watermark { summary, last }), cx);
     }
 
     /// Moves the topic's timer to where its Trickle state wants it.
@@ -113,7 +110,13 @@ impl Topic {
             Gossip::Announce { .. } => self.claims(signer, Claim::entry(cx.now), cx),
             Gossip::Watermark(watermark) => self.heard_watermark(signer, &watermark, cx),
             Gossip::Provider { role } => peer.role_said = role,
-            Gossip::Ephemeral { kind, item } => self.heard_ephemeral(signer, kind, item, cx),
+            Gossip::Ephemeral { kind, item } => {
+                // A signer over its rate costs nobody more than the check of an envelope.
+                if peer.ephemeral.take(EPHEMERAL_TAKEN, cx.now) {
+                    let topic = message.topic;
+                    cx.put(Output::Ephemeral { topic, kind, item });
+                }
+            }
         }
     }
 
@@ -146,22 +149,6 @@ impl Topic {
         }
     }
 
-    /// A signer that sends too many ephemeral items is not heard, so that it costs nobody more than
-    /// the check of an envelope.
-    fn heard_ephemeral(
-        &mut self,
-        signer: NodeId,
-        kind: Kind,
-        item: bytes::Bytes,
-        cx: &mut Context<'_>,
-    ) {
-        let topic = self.id();
-        let peer = self.peer_mut(signer, cx.now);
-        if peer.ephemeral.take(EPHEMERAL_TAKEN, cx.now) {
-            cx.put(Output::Ephemeral { topic, kind, item });
-        }
-    }
-
     /// A signed summary of what a node holds.
     fn heard_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let (mine, theirs) = (self.held.summary, heard.summary);
@@ -171,6 +158,7 @@ impl Topic {
                 WatermarkWeight::Half => self.trickle.hear_consistent(),
                 WatermarkWeight::Nothing => {}
             }
+            self.set_in_sync(signer, true, cx);
             return self.heard_to_agree(signer, cx);
         }
         let claim = Claim::all(cx.now, theirs);
@@ -197,95 +185,5 @@ impl Topic {
             (Role::Archive, false) => WatermarkWeight::Nothing,
             (Role::Peer | Role::Replay, true) => WatermarkWeight::Enough,
         }
-    }
-
-    /// A gossip neighbour has come or gone.
-    pub(super) fn neighbor(&mut self, node: NodeId, up: bool, cx: &mut Context<'_>) {
-        self.facts_changed = true;
-        let peer = self.peer_mut(node, cx.now);
-        let was_connected = peer.is_connected();
-        let was_reached = peer.is_reached();
-        peer.heard = cx.now;
-        peer.neighbor = up;
-        if up {
-            peer.reset_sequences();
-            // A late joiner gets no past from gossip; one that was away is asked again at once.
-            // So is one that did not know the topic: it takes part now.
-            let refused = matches!(peer.outcome, Outcome::Refused { .. });
-            if (!was_connected || refused) && peer.session.is_none() {
-                peer.retry_at = None;
-                peer.outcome = Outcome::Unasked;
-            }
-            if !was_reached {
-                self.tell(SyncEvent::ProviderUp { provider: node }, cx);
-                self.note_reached(node, cx);
-            }
-            self.reset_trickle(cx);
-            self.let_stranger_ask(node, cx);
-        } else if was_connected && !peer.is_connected() {
-            self.out_of_reach(node, cx);
-        }
-        if !up && !self.peers.values().any(|peer| peer.neighbor) {
-            // Writers bring what is new when they are back.
-            let has_archive = self.archives().any(|(_, peer)| peer.is_reached());
-            if has_archive || !self.has_everything() {
-                self.fall_behind(&ResyncReason::Isolated, cx);
-            }
-            self.rejoin(cx);
-        }
-    }
-
-    /// The last connection for sessions with a peer has closed. Its sessions end by themselves.
-    pub(super) fn connection_lost(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let peer = self.peers.get_mut(&node);
-        let Some(peer) = peer.filter(|peer| peer.link == Link::Up) else {
-            return;
-        };
-        peer.link = Link::Down { told: false };
-        self.facts_changed = true;
-        if !peer.is_connected() {
-            self.out_of_reach(node, cx);
-        }
-    }
-
-    /// A peer could be reached and no longer can, whichever of its links went last: what it
-    /// vouched for does not stand any more, and one that counts is asked again.
-    fn out_of_reach(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        self.note_left(node, cx);
-        let trusted = self.trusts(node);
-        let peer = self.peer_mut(node, cx.now);
-        if peer.session.is_none() {
-            peer.unanswered = None;
-            peer.invalidate_evidence();
-            if trusted || !peer.addresses.is_empty() {
-                self.dial_later(node, cx);
-            }
-        }
-        self.tell(SyncEvent::ProviderDown { provider: node }, cx);
-    }
-
-    /// Whoever counts and cannot be reached has a time to be dialled at: one that came to count
-    /// after it was lost had none, and would be waited for in vain.
-    pub(super) fn dial_lost(&mut self, cx: &mut Context<'_>) {
-        let lost = self.peers.iter().filter(|(node, peer)| {
-            let is_left_alone = peer.session.is_none() && peer.retry_at.is_none();
-            // One that refused without naming a time is not asked again (`POL-20`).
-            let is_refused = matches!(peer.outcome, Outcome::Refused { retry_at: None, .. });
-            is_left_alone && !is_refused && !peer.is_connected() && self.trusts(**node)
-        });
-        let lost: Vec<NodeId> = lost.map(|(node, _)| *node).collect();
-        for node in lost {
-            self.dial_later(node, cx);
-        }
-    }
-
-    fn dial_later(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let random = cx.random_u64();
-        let peer = self.peer_mut(node, cx.now);
-        // Its connection may have closed while its last session was being settled.
-        peer.invalidate_evidence();
-        let at = peer.backoff.failed(cx.now, None, random);
-        peer.retry_at = Some(at);
-        cx.wake_at(TopicTimer::Retry(node), at);
     }
 }

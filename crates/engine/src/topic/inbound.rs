@@ -1,37 +1,17 @@
 //! Sessions that peers ask for: whom to serve, and what to say to the others.
 
-use osier_core::{NodeId, RequestId, Role, Seq, SessionId};
-use osier_proto::{FailureReason, Hello, ProviderEnd, Refuse, RefuseReason, Summary, Verdict};
+use osier_core::{NodeId, Seq, SessionId};
+use osier_policy::{Outcome, RefuseReason as Refused};
+use osier_proto::{FailureReason, Hello, ProviderEnd, RefuseReason, Verdict};
 
-use super::{Topic, replicated::keeps_all, session_result::SessionResult};
+use super::{Topic, peer::Link, replicated::keeps_all, session_result::SessionResult};
 use crate::{
     context::Context,
     input::{AskId, SessionKey},
     limit,
     output::{GrantSession, Output},
+    routes::Side,
 };
-
-/// A peer's request for a session. It has proven to hold the topic's secret.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct SessionRequest {
-    ask: AskId,
-    client: NodeId,
-    request: RequestId,
-    role: Role,
-    summary: Summary,
-}
-
-impl SessionRequest {
-    pub(crate) fn new(ask: AskId, client: NodeId, hello: &Hello) -> Self {
-        Self {
-            ask,
-            client,
-            request: hello.request,
-            role: hello.role,
-            summary: hello.summary,
-        }
-    }
-}
 
 /// A session that this node granted.
 #[derive(Debug, Clone, Copy)]
@@ -44,18 +24,17 @@ pub(crate) struct InboundSession {
 }
 
 impl Topic {
-    /// A peer asks for a session: grant it or say why not, always carrying its request's name.
-    pub(super) fn session_asked(&mut self, request: &SessionRequest, cx: &mut Context<'_>) {
-        match self.refusal(request.client, cx) {
-            None => self.grant(request, cx),
-            Some((reason, retry_after_ms)) => cx.put(Output::RefuseSession {
-                ask: request.ask,
-                refuse: Refuse {
-                    request: request.request,
-                    reason,
-                    retry_after_ms,
-                },
-            }),
+    /// A peer that has proven to hold the topic's secret asks for a session.
+    pub(super) fn session_asked(
+        &mut self,
+        ask: AskId,
+        client: NodeId,
+        hello: &Hello,
+        cx: &mut Context<'_>,
+    ) {
+        match self.refusal(client, cx) {
+            None => self.grant(ask, client, hello, cx),
+            Some((reason, wait_ms)) => cx.put(Output::refusal(ask, hello, reason, wait_ms)),
         }
     }
 
@@ -113,8 +92,7 @@ impl Topic {
         !self.trusts(client) && self.is_serving(client)
     }
 
-    fn grant(&mut self, request: &SessionRequest, cx: &mut Context<'_>) {
-        let client = request.client;
+    fn grant(&mut self, ask: AskId, client: NodeId, hello: &Hello, cx: &mut Context<'_>) {
         // Who asks again has heard the end of the session before, or has come back from a crash and
         // will not.
         if let Some(key) = self.gives_way(client) {
@@ -123,36 +101,34 @@ impl Topic {
             let reason = FailureReason::Cancelled;
             cx.put(Output::CancelSession { key, reason });
         }
-        let key = cx.next_inbound(client);
+        let key = cx.next_session(client, Side::Provider);
         let session = InboundSession {
             client,
-            keeps_all: keeps_all(request.role, &request.summary),
+            keeps_all: keeps_all(hello.role, &hello.summary),
             own: self.last_own(cx.me),
         };
         self.inbound.insert(key, session);
         let peer = self.peer_mut(client, cx.now);
-        peer.heard = cx.now;
-        peer.comparison.stale = None;
-        let is_worth_asking = peer.is_worth_asking_again();
-        let dialing = peer
-            .session
-            .as_ref()
-            .filter(|mine| mine.granted().is_none());
-        let superseded = dialing.map(|mine| mine.key);
-        if let Some(mine) = superseded.filter(|_| peer.is_answering()) {
-            cx.put(Output::CancelSession {
-                key: mine,
-                reason: FailureReason::Cancelled,
-            });
-            let after_ms = limit::SUPERSEDED_RETRY_MS;
-            let result = SessionResult::Superseded { after_ms };
-            self.on_session_end(client, mine, result, cx);
+        // The client is here and knows the topic, whatever its last answer was.
+        let is_outdated = match peer.outcome {
+            Outcome::Lost | Outcome::Unasked => peer.link != Link::Up,
+            Outcome::Refused { reason, .. } => {
+                matches!(reason, Refused::UnknownTopic | Refused::NotProvider)
+            }
+            _ => false,
+        };
+        if peer.is_answering() {
+            let result = SessionResult::Superseded(limit::SUPERSEDED_RETRY_MS);
+            self.cancel_session(client, result, cx);
+        } else if is_outdated {
+            peer.ask_afresh();
+            self.facts_changed = true;
         }
         let name = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx);
         let peers = self.peers_to_tell(client, cx);
         cx.put(Output::GrantSession(GrantSession {
-            ask: request.ask,
+            ask,
             key,
             topic: self.id(),
             keys: self.keys.clone(),
@@ -161,8 +137,8 @@ impl Topic {
             completeness,
             peers,
         }));
-        self.is_reached_now(client, cx);
-        self.facts_changed |= is_worth_asking;
+        self.connected(client, cx);
+        self.shown_in_session(client, hello.summary, cx);
     }
 
     /// A session that this node served has ended.
@@ -176,14 +152,7 @@ impl Topic {
         let Some(session) = self.inbound.remove(&key) else {
             return;
         };
-        let is_drained = matches!(
-            end,
-            ProviderEnd::Served {
-                verdict: Verdict::Drained,
-                ..
-            }
-        );
-        if is_drained {
+        if matches!(end, ProviderEnd::Served { verdict, .. } if *verdict == Verdict::Drained) {
             // Its uploads are durable here.
             self.peer_mut(session.client, cx.now).may_have_news = false;
             if session.keeps_all {

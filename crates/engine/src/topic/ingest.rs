@@ -3,14 +3,13 @@
 //! Nothing is acknowledged before it is durable: a batch leaves as `Commit`, comes back as
 //! `Durable`, and only then is anyone told.
 
-use osier_core::{Entry, EntryHash, NodeId, Note, OrderKey, Role, Seq, Verified};
-use osier_policy::Rank;
+use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Seq, Verified};
 use osier_proto::{Summary, Token};
 
-use super::{Topic, behind::ResyncReason, near_future};
+use super::{Topic, access::TrustChange, near_future};
 use crate::{
     context::Context,
-    event::{EntryPhase, SyncEvent},
+    event::{BehindCause, EntryPhase, SyncEvent},
     input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
     output::{CommandError, Commit, Output, OwnerWord, Reply},
 };
@@ -21,23 +20,13 @@ pub(super) enum Origin {
     /// The node's own writes.
     Own,
     Gossip,
-    /// A session, with its own number for the batch and the provider's token.
-    Session {
-        peer: NodeId,
-        key: SessionKey,
-        batch: u64,
-        token: Option<Token>,
-    },
+    /// A session with a peer, and the session's own number for the batch.
+    Session((NodeId, SessionKey), u64, Option<Token>),
     /// The last token of a session that has drained.
-    Token(Option<(NodeId, Token)>),
-    /// A change of the trust list.
-    Trust {
-        command: CommandId,
-        node: NodeId,
-        entry: Option<(Rank, Role)>,
-    },
+    Token(NodeId, Token),
+    Trust(CommandId, TrustChange),
     /// A person has declared that history is complete.
-    Declared(CommandId),
+    Declared(CommandId, CompletenessRecord),
     Note(Note),
 }
 
@@ -62,30 +51,16 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         let batch = cx.next_batch();
-        self.commit_as(batch, entries, origin, cx);
-    }
-
-    pub(super) fn commit_as(
-        &mut self,
-        batch: BatchId,
-        entries: Vec<Verified<Entry>>,
-        origin: Origin,
-        cx: &mut Context<'_>,
-    ) {
         let places = || entries.iter().map(|entry| entry.order_key());
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
         self.recent = self.recent.max(recent.max());
         let (mut token, mut trust, mut notes) = (None, None, Vec::new());
         match &origin {
-            Origin::Session {
-                peer, token: it, ..
-            } => {
-                token = it.clone().map(|token| (*peer, token));
-            }
-            Origin::Token(last) => token.clone_from(last),
-            Origin::Trust { node, entry, .. } => trust = Some((*node, *entry)),
-            Origin::Declared(_) => notes.push(Note::Completeness(self.completeness)),
+            Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
+            Origin::Token(peer, last) => token = Some((*peer, last.clone())),
+            Origin::Trust(_, change) => trust = Some(*change),
+            Origin::Declared(_, record) => notes.push(Note::Completeness(*record)),
             Origin::Note(note) => notes.push(note.clone()),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
@@ -112,6 +87,12 @@ impl Topic {
         }));
     }
 
+    /// The batch of own writes that is on its way to disk; there is at most one.
+    pub(crate) fn own_batch(&self) -> Option<BatchId> {
+        let mut batches = self.batches.iter();
+        batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
+    }
+
     /// Batches with entries that have not been reported, oldest first.
     pub(super) fn entries_waiting(&self) -> impl DoubleEndedIterator<Item = BatchId> {
         let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.authors.is_empty();
@@ -132,20 +113,14 @@ impl Topic {
         match result {
             Ok(reports) => {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
-                self.stored(batch, waiting, report, cx);
+                self.stored(waiting, report, cx);
             }
-            Err(error) => self.not_stored(batch, waiting.origin, &error, cx),
+            Err(error) => self.not_stored(waiting.origin, &error, cx),
         }
         self.end_settled_sessions(cx);
     }
 
-    fn stored(
-        &mut self,
-        batch: BatchId,
-        waiting: Batch,
-        report: Option<TopicReport>,
-        cx: &mut Context<'_>,
-    ) {
+    fn stored(&mut self, waiting: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
         let is_live = matches!(waiting.origin, Origin::Own | Origin::Gossip);
         let opened_holes = report
             .as_ref()
@@ -162,37 +137,31 @@ impl Topic {
         }
         self.apply_control(waiting.control, cx);
         match waiting.origin {
-            Origin::Own => self.own_stored(batch, &withheld, &dropped, cx),
-            Origin::Gossip if opened_holes => self.look_soon(cx),
+            Origin::Own => self.own_stored(&withheld, &dropped, cx),
+            Origin::Gossip if opened_holes => self.look_into_holes(cx),
             Origin::Gossip | Origin::Note(_) => {}
-            Origin::Token(token) => self.tokens.extend(token),
-            Origin::Session {
-                peer,
-                key,
-                batch,
-                token,
-            } => {
-                self.tokens.extend(token.map(|token| (peer, token)));
-                self.session_stored((peer, key), batch, Ok(withheld), cx);
+            Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
+            Origin::Session(session, batch, token) => {
+                self.tokens.extend(token.map(|token| (session.0, token)));
+                self.session_stored(session, batch, Ok(withheld), cx);
             }
-            Origin::Trust {
-                command,
-                node,
-                entry,
-            } => self.trust_stored(command, node, entry, cx),
-            Origin::Declared(command) => cx.reply(command, Ok(Reply::Done)),
+            Origin::Trust(command, change) => self.trust_stored(command, change, cx),
+            Origin::Declared(command, record) => {
+                self.declared(record, cx);
+                cx.reply(command, Ok(Reply::Done));
+            }
         }
         if missed {
             // What may be written now was dropped when it came: whoever has it must be asked.
-            self.fall_behind(&ResyncReason::Dropped, cx);
+            self.fall_behind(BehindCause::Gap, cx);
         }
     }
 
     /// A ring holds less than it did. A report of a topic that was left and taken up again meanwhile
     /// speaks of another log.
-    pub(super) fn pruned(&mut self, report: &RingReport) {
+    pub(super) fn pruned(&mut self, report: &RingReport, cx: &mut Context<'_>) {
         if self.held.last == report.last {
-            self.holds(report.summary, report.holes);
+            self.holds(report.summary, report.holes, cx);
         }
     }
 
@@ -207,7 +176,7 @@ impl Topic {
     ) {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
-        self.holds(report.summary, report.holes);
+        self.holds(report.summary, report.holes, cx);
         self.newest = self.newest.max(waiting.newest);
         let has_removed = !report.removed.is_empty();
         if has_removed {
@@ -251,40 +220,30 @@ impl Topic {
         }
     }
 
-    fn not_stored(
-        &mut self,
-        batch: BatchId,
-        origin: Origin,
-        error: &DiskError,
-        cx: &mut Context<'_>,
-    ) {
+    fn not_stored(&mut self, origin: Origin, error: &DiskError, cx: &mut Context<'_>) {
         let failed = || Err(CommandError::Disk(error.to_string()));
         match origin {
             Origin::Own => {
-                for command in self.own.failed(batch).unwrap_or_default() {
+                for (command, _) in self.own.abandon() {
                     cx.reply(command, failed());
                 }
                 self.write_own(cx);
             }
-            Origin::Gossip => self.fall_behind(&ResyncReason::Dropped, cx),
-            Origin::Session {
-                peer, key, batch, ..
-            } => self.session_stored((peer, key), batch, Err(()), cx),
-            Origin::Trust { command, .. } | Origin::Declared(command) => {
-                cx.reply(command, failed());
-            }
+            Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
+            Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
+            Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
             // A token or a note that is not kept costs a later start some time.
-            Origin::Token(_) | Origin::Note(_) => {}
+            Origin::Token(..) | Origin::Note(_) => {}
         }
     }
 
     /// What the store says that it holds now.
-    fn holds(&mut self, summary: Summary, holes: u64) {
+    fn holds(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
         self.held.summary = summary;
         self.held.holes = holes;
         // Of holes that have closed nothing is left for those that open later.
         self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
-        self.drop_answered_claims();
+        self.settle_claims(cx);
     }
 }
 

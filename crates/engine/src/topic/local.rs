@@ -8,7 +8,7 @@ use osier_proto::{Gossip, limit::EPHEMERAL_BYTES_MAX};
 use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
-    input::{BatchId, CommandId},
+    input::CommandId,
     limit::EPHEMERAL_SENT,
     output::{CommandError, NotGranted, NotGrantedBecause, PassedOn, Reply},
     own_chain::Write,
@@ -36,25 +36,19 @@ impl Topic {
             }
             return;
         }
-        let batch = cx.next_batch();
-        let stamp = self.stamp(cx.wall);
-        let written = self.own.next_commit(batch, cx.secret, stamp);
-        let written = written.unwrap_or_default();
+        let written = self.own.next_commit(cx.secret, self.stamp(cx.wall));
         for (command, error) in written.refused {
             cx.reply(command, Err(error));
         }
-        if written.entries.is_empty() {
-            cx.routes.end_batch(batch);
-        } else {
+        if !written.entries.is_empty() {
             self.just_written.clone_from(&written.entries);
-            self.commit_as(batch, written.entries, Origin::Own, cx);
+            self.commit(written.entries, Origin::Own, cx);
         }
     }
 
     /// Own entries are durable: answer, gossip, go on with what waits.
     pub(super) fn own_stored(
         &mut self,
-        batch: BatchId,
         withheld: &[EntryHash],
         dropped: &[EntryHash],
         cx: &mut Context<'_>,
@@ -63,7 +57,7 @@ impl Topic {
         let is_kept = |hash| !withheld.contains(&hash) && !dropped.contains(&hash);
         entries.retain(|entry| is_kept(entry.hash()));
         // The chain goes on from what was kept aside, too: it must not fork.
-        for (command, hashes) in self.own.durable(batch).unwrap_or_default() {
+        for (command, hashes) in self.own.durable() {
             let is_among = |of: &[EntryHash]| hashes.iter().any(|hash| of.contains(hash));
             let result = if is_among(withheld) {
                 Err(CommandError::MayNotWrite(NotGranted {
@@ -95,7 +89,7 @@ impl Topic {
     ) {
         let passed = if item.len() > EPHEMERAL_BYTES_MAX {
             PassedOn::TooLarge
-        } else if !self.peers.values().any(|peer| peer.neighbor) {
+        } else if self.neighbors() == 0 {
             PassedOn::Alone
         } else if !self.ephemeral.take(EPHEMERAL_SENT, cx.now) {
             PassedOn::TooMany

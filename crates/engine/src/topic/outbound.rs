@@ -1,6 +1,6 @@
 //! Sessions that this node opens: how they move, when their provider is silent, what each came to.
 
-use osier_core::{Duration, EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
+use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
 use osier_policy::{Outcome, Phase, silent_at};
 use osier_proto::{ClientEnd, FailureReason, Mode, Summary};
 
@@ -8,10 +8,9 @@ use super::{
     Topic,
     claim::Claim,
     ingest::Origin,
-    peer::{Granted, Link, Peer, SessionProgress, Stage},
+    peer::{Granted, Link, SessionProgress, Stage},
     replicated::keeps_all,
-    session_result::{RetryPolicy, SessionResult},
-    status::outcome_word,
+    session_result::SessionResult,
 };
 use crate::{
     context::Context,
@@ -20,6 +19,7 @@ use crate::{
     limit,
     output::{OpenSession, Output},
     pace,
+    routes::{Route, Side},
     schedule::TopicTimer,
 };
 
@@ -53,7 +53,7 @@ impl OutboundSession {
     pub(crate) fn granted(&self) -> Option<&Granted> {
         match &self.stage {
             Stage::Dialing { .. } => None,
-            Stage::Streaming(granted) | Stage::Settling { granted, .. } => Some(granted),
+            Stage::Streaming(granted) | Stage::Settling(granted, ..) => Some(granted),
         }
     }
 
@@ -67,7 +67,7 @@ impl OutboundSession {
 
     /// Whether it waits for this node's disk.
     fn waits_for_disk(&self) -> bool {
-        self.storing > 0 || matches!(self.stage, Stage::Settling { .. })
+        self.storing > 0 || matches!(self.stage, Stage::Settling(..))
     }
 }
 
@@ -77,14 +77,14 @@ impl Topic {
         if self.stopping {
             return;
         }
-        let key = cx.next_outbound(provider);
+        let key = cx.next_session(provider, Side::Client);
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
         let peers = self.peers_to_tell(provider, cx);
         let peer = self.peer_mut(provider, cx.now);
         assert!(peer.session.is_none(), "one session a provider and topic");
-        peer.comparison.asked = cx.now;
+        (peer.comparison.asked, peer.comparison.stale) = (cx.now, None);
         peer.retry_at = None;
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
@@ -129,12 +129,38 @@ impl Topic {
     /// Something came of a session with a peer, whichever side opened it.
     pub(super) fn session_event(
         &mut self,
-        peer: NodeId,
         key: SessionKey,
         event: SessionEvent,
         cx: &mut Context<'_>,
     ) {
+        // A session loses its route when it ends, so this is the peer's present one.
+        let Some(Route { peer, side, .. }) = cx.routes.session(key) else {
+            return;
+        };
         match event {
+            SessionEvent::Ingest {
+                batch,
+                entries,
+                token,
+            } => {
+                if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
+                    session.storing += 1;
+                    self.session_moved(peer, cx);
+                }
+                let token = token.filter(|_| side == Side::Client);
+                self.commit(entries, Origin::Session((peer, key), batch, token), cx);
+            }
+            SessionEvent::Peers(peers) => self.hear_of_peers(peers, cx),
+            SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
+            SessionEvent::Started { mode, .. } if side == Side::Provider => {
+                // These modes are chosen only for a client that has nothing to add.
+                if matches!(mode, Mode::Empty | Mode::Resume) {
+                    self.peer_mut(peer, cx.now).may_have_news = false;
+                    self.facts_changed = true;
+                    self.set_in_sync(peer, true, cx);
+                }
+            }
+            _ if side == Side::Provider => {}
             SessionEvent::Started {
                 session,
                 mode,
@@ -142,46 +168,23 @@ impl Topic {
                 token_unserviceable,
                 summary,
             } => {
-                if token_unserviceable && self.outbound_mut(peer, key).is_some() {
+                if token_unserviceable {
                     self.tokens.remove(&peer);
                 }
-                self.session_granted(peer, key, (session, mode, role, summary), cx);
+                self.session_granted(peer, (session, mode, role, summary), cx);
             }
             SessionEvent::Progress { received, expected } => {
-                self.session_progress(peer, key, received, expected, cx);
+                self.session_progress(peer, received, expected, cx);
             }
-            SessionEvent::Ingest {
-                batch,
-                entries,
-                token,
-            } => {
-                let token = self.outbound_mut(peer, key).and_then(|session| {
-                    session.storing += 1;
-                    token
-                });
-                self.session_moved(peer, key, cx);
-                let origin = Origin::Session {
-                    peer,
-                    key,
-                    batch,
-                    token,
-                };
-                self.commit(entries, origin, cx);
-            }
-            SessionEvent::Peers(peers) => self.hear_of_peers(peers, cx),
-            SessionEvent::ClientEnded(end) => self.client_ended(peer, key, end, cx),
-            SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
+            SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {
-                let reason = DegradedReason::ProviderLost { cause };
-                self.on_session_end(peer, key, SessionResult::Gone(reason), cx);
+                self.on_session_end(peer, SessionResult::Lost(cause), cx);
             }
         }
     }
 
-    /// The session of this name that this node has open with a peer, if it still has.
-    fn outbound_mut(&mut self, peer: NodeId, key: SessionKey) -> Option<&mut OutboundSession> {
-        let session = self.peers.get_mut(&peer)?.session.as_mut()?;
-        (session.key == key).then_some(session)
+    fn outbound_mut(&mut self, provider: NodeId) -> Option<&mut OutboundSession> {
+        self.peers.get_mut(&provider)?.session.as_mut()
     }
 
     /// A batch of a session is on disk, or is not.
@@ -192,11 +195,11 @@ impl Topic {
         stored: Result<Vec<EntryHash>, ()>,
         cx: &mut Context<'_>,
     ) {
-        if let Some(session) = self.outbound_mut(peer, key) {
+        if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
             assert!(session.storing > 0, "every stored batch was handed out");
             session.storing -= 1;
+            self.session_moved(peer, cx);
         }
-        self.session_moved(peer, key, cx);
         let ok = stored.is_ok();
         let withheld = stored.unwrap_or_default();
         cx.put(Output::SessionDurable {
@@ -210,11 +213,10 @@ impl Topic {
     fn session_granted(
         &mut self,
         provider: NodeId,
-        key: SessionKey,
         (session, mode, role, snapshot): (SessionId, Mode, Role, Summary),
         cx: &mut Context<'_>,
     ) {
-        let Some(outbound) = self.outbound_mut(provider, key) else {
+        let Some(outbound) = self.outbound_mut(provider) else {
             return;
         };
         let verifies = outbound.verifies;
@@ -224,17 +226,23 @@ impl Topic {
             snapshot,
             keeps_all: keeps_all(role, &snapshot),
         });
-        if verifies && mode != Mode::Equal {
-            self.found_difference(provider, Claim::all(cx.now, snapshot), cx);
-        }
         let peer = self.peer_mut(provider, cx.now);
         peer.unanswered = None;
-        peer.comparison.in_sync &= mode == Mode::Equal;
         peer.role_said = role;
-        peer.heard = cx.now;
         peer.progress.session = Some(session);
-        self.is_reached_now(provider, cx);
-        self.session_moved(provider, key, cx);
+        if verifies && mode != Mode::Equal {
+            // Gossip has not brought the two together, so they had better be neighbours.
+            if !peer.neighbor {
+                self.join_through(&[provider], cx);
+            }
+            self.holdings_changed(cx);
+            if snapshot.set.count() >= self.held.summary.set.count() {
+                self.claims(provider, Claim::all(cx.now, snapshot), cx);
+            }
+        }
+        self.connected(provider, cx);
+        self.shown_in_session(provider, snapshot, cx);
+        self.session_moved(provider, cx);
         let resumed = mode == Mode::Resume || (with_token && mode == Mode::Equal);
         let started = SyncEvent::SyncStarted {
             provider,
@@ -248,24 +256,28 @@ impl Topic {
     fn session_progress(
         &mut self,
         provider: NodeId,
-        key: SessionKey,
         received: u64,
         expected: Option<u64>,
         cx: &mut Context<'_>,
     ) {
-        let Some(outbound) = self.outbound_mut(provider, key) else {
+        let Some(outbound) = self.outbound_mut(provider) else {
             return;
         };
-        let crawls = pace::is_hopeless(cx.now.since(outbound.opened), received, expected);
-        let slows_down = crawls && !std::mem::replace(&mut outbound.crawls, crawls);
-        let every = Duration::from_millis(limit::PROGRESS_EVERY_MS);
+        let age = cx.now.since(outbound.opened);
+        if age >= limit::SESSION_RENEWED_AFTER {
+            // Both sides release their snapshots; the next session goes on from what is stored.
+            return self.cancel_session(provider, SessionResult::Superseded(0), cx);
+        }
+        let crawls = pace::is_hopeless(age, received, expected);
+        let slows_down = !std::mem::replace(&mut outbound.crawls, crawls) && crawls;
+        let every = limit::PROGRESS_EVERY;
         let is_due = outbound.told.is_none_or(|told| cx.now.since(told) >= every)
             || expected == Some(received);
         if is_due {
             outbound.told = Some(cx.now);
         }
         let session = outbound.granted().map(|granted| granted.session);
-        self.session_moved(provider, key, cx);
+        self.session_moved(provider, cx);
         let progress = &mut self.peer_mut(provider, cx.now).progress;
         assert!(
             received >= progress.received,
@@ -296,21 +308,26 @@ impl Topic {
         if !self.carries(carrier, cx.now) {
             return;
         }
-        let mut slower = Vec::new();
-        for (node, peer) in &self.peers {
-            let Some(session) = &peer.session else {
-                continue;
-            };
+        let slower = self.peers_where(|node, peer| {
+            let may_go = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
             let is_slow = !peer.is_answering() || peer.outcome.is_slow(cx.now);
-            let may_go = !session.verifies && !session.waits_for_disk();
-            if *node != carrier && is_slow && may_go && self.trusts(*node) {
-                slower.push((*node, session.key));
-            }
+            peer.session.as_ref().is_some_and(may_go) && is_slow && self.trusts(node)
+        });
+        for node in slower {
+            self.cancel_session(node, SessionResult::LeftToAnother, cx);
         }
-        for (node, key) in slower {
-            let reason = FailureReason::Cancelled;
+    }
+
+    pub(super) fn cancel_session(
+        &mut self,
+        with: NodeId,
+        why: SessionResult,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(session) = self.outbound_mut(with) {
+            let (key, reason) = (session.key, FailureReason::Cancelled);
             cx.put(Output::CancelSession { key, reason });
-            self.on_session_end(node, key, SessionResult::LeftToAnother, cx);
+            self.on_session_end(with, why, cx);
         }
     }
 
@@ -322,12 +339,12 @@ impl Topic {
 
     /// Only progress of this session puts off its deadline; and a provider that was silent and goes
     /// on is waited for again, with the patience of a start from then on (`POL-17`).
-    fn session_moved(&mut self, provider: NodeId, key: SessionKey, cx: &mut Context<'_>) {
+    fn session_moved(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
         };
         let goes_on = matches!(peer.outcome, Outcome::Silent { .. });
-        let Some(session) = peer.session.as_mut().filter(|session| session.key == key) else {
+        let Some(session) = &mut peer.session else {
             return;
         };
         session.moved = cx.now;
@@ -360,10 +377,7 @@ impl Topic {
             return self.disk_is_slow(provider, cx);
         }
         let granted = session.granted().map(|granted| granted.session);
-        let phase = match granted {
-            None => Phase::Hello,
-            Some(_) => Phase::Sending,
-        };
+        let phase = granted.map_or(Phase::Hello, |_| Phase::Sending);
         peer.unanswered = None;
         peer.outcome = Outcome::Silent { phase };
         self.facts_changed = true;
@@ -376,240 +390,55 @@ impl Topic {
     fn disk_is_slow(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let again = cx.now.after(osier_policy::SILENT_AFTER_PROGRESS);
         cx.wake_at(TopicTimer::Silence(provider), again);
-        let peer = self.peers.get_mut(&provider);
-        let Some(session) = peer.and_then(|peer| peer.session.as_mut()) else {
+        let Some(session) = self.outbound_mut(provider) else {
             return;
         };
-        let patience = Duration::from_millis(limit::DISK_SLOW_MS);
-        if cx.now.since(session.moved) < patience || session.disk_told {
+        if cx.now.since(session.moved) < limit::DISK_SLOW || session.disk_told {
             return;
         }
         session.disk_told = true;
         let granted = session.granted().map(|granted| granted.session);
-        let cause = format!(
-            "it has written nothing for {} s",
-            limit::DISK_SLOW_MS / 1_000
-        );
+        let seconds = limit::DISK_SLOW.as_millis() / 1_000;
+        let cause = format!("it has written nothing for {seconds} s");
         self.tell_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
     }
 
     /// The machine of a session has ended. One that has drained waits until its entries are
     /// reported.
-    fn client_ended(
-        &mut self,
-        provider: NodeId,
-        key: SessionKey,
-        end: ClientEnd,
-        cx: &mut Context<'_>,
-    ) {
+    fn client_ended(&mut self, provider: NodeId, end: ClientEnd, cx: &mut Context<'_>) {
         let last_batch = self.entries_waiting().next_back();
-        if let (Some(after), ClientEnd::Drained(_)) = (last_batch, &end)
-            && let Some(session) = self.outbound_mut(provider, key)
+        if let (Some(last), ClientEnd::Drained(evidence)) = (last_batch, &end)
+            && let Some(session) = self.outbound_mut(provider)
             && let Some(granted) = session.granted().copied()
         {
-            session.stage = Stage::Settling {
-                granted,
-                after,
-                end,
-            };
+            session.stage = Stage::Settling(granted, last, evidence.clone());
         } else {
-            self.on_session_end(provider, key, end.into(), cx);
+            self.on_session_end(provider, end.into(), cx);
         }
     }
 
-    /// Ends sessions whose entries have all been reported, in the order in which they drained.
+    /// Ends the sessions whose entries have all been reported.
     pub(super) fn end_settled_sessions(&mut self, cx: &mut Context<'_>) {
         let next = self.entries_waiting().next();
-        let mut settled = Vec::new();
-        for (node, peer) in &mut self.peers {
-            let Some(session) = &mut peer.session else {
-                continue;
-            };
-            if let Stage::Settling {
-                granted,
-                after,
-                end,
-            } = &session.stage
-                && next.is_none_or(|next| next > *after)
+        for node in self.peers_where(|_, peer| peer.session.is_some()) {
+            if let Some(session) = self.outbound_mut(node)
+                && let Stage::Settling(_, last, evidence) = &session.stage
+                && next.is_none_or(|next| next > *last)
             {
-                settled.push((*after, session.key, *node, end.clone()));
-                session.stage = Stage::Streaming(*granted);
-            }
-        }
-        settled.sort_unstable_by_key(|(after, key, ..)| (*after, *key));
-        for (_, key, node, end) in settled {
-            self.on_session_end(node, key, end.into(), cx);
-        }
-    }
-
-    /// A session that this node opened is over: its one end.
-    pub(super) fn on_session_end(
-        &mut self,
-        provider: NodeId,
-        key: SessionKey,
-        result: SessionResult,
-        cx: &mut Context<'_>,
-    ) {
-        let doubted = self.completion.doubted;
-        let by_owner = self.ticket.owner() == provider;
-        let ours = self.held.summary.state;
-        let random = cx.random_u64();
-        let peer = self.peers.get_mut(&provider);
-        let open = peer.and_then(|peer| peer.session.take_if(|session| session.key == key));
-        let Some(session) = open else {
-            return;
-        };
-        cx.routes.forget_session(key);
-        cx.cancel(TopicTimer::Silence(provider));
-        if let SessionResult::Drained(evidence) = &result {
-            self.learn_from(provider, evidence, &session, cx);
-        }
-        let peer = self.peer_mut(provider, cx.now);
-        if !matches!(result, SessionResult::Superseded { .. }) {
-            peer.unanswered = None;
-            peer.may_have_news = false;
-        }
-        let mut is_whole = false;
-        if let SessionResult::Drained(evidence) = &result {
-            is_whole = evidence.coverage().is_complete();
-            if evidence.state() == ours {
-                peer.comparison.agreed = Some(cx.now);
-            }
-        }
-        let disputed = peer.comparison.disputed_state();
-        let is_confirmed = session.verifies
-            && peer
-                .proof()
-                .is_some_and(|before| result.says_nothing_new(before, disputed));
-        let is_known = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
-        let (outcome, mut degraded, retry) = result.conclude(by_owner, session.opened, cx.now);
-        peer.retry_at = peer.next_try(retry, cx.now, random);
-        if let Some(at) = peer.retry_at {
-            cx.wake_at(TopicTimer::Retry(provider), at);
-        }
-        degraded = degraded.filter(|_| !is_confirmed);
-        if let Some(DegradedReason::ProviderLost { .. }) = &degraded {
-            let down = Link::Down { told: true };
-            degraded = degraded.filter(|_| peer.link != down);
-            peer.link = down;
-        }
-        // What has come to light since the session began, its snapshot may not have held.
-        let is_overtaken = matches!(outcome, Outcome::Drained(_))
-            && doubted.is_some_and(|since| session.opened < since);
-        peer.comparison.in_sync |= is_whole && !is_overtaken;
-        if is_overtaken {
-            peer.outcome = Outcome::Unasked;
-        } else if !is_confirmed {
-            peer.outcome = outcome;
-        }
-        let word = match peer.outcome {
-            Outcome::Unasked if is_overtaken => "overtaken",
-            Outcome::Unasked => "superseded",
-            _ => outcome_word(peer),
-        };
-        let granted = session.granted().map(|granted| granted.session);
-        if let Some(session) = granted {
-            let ended = SyncEvent::SyncEnded {
-                provider,
-                session,
-                outcome: word,
-            };
-            self.tell(ended, cx);
-        }
-        if let Some(reason) = degraded.filter(|_| !is_known) {
-            self.tell_degraded(provider, granted, reason, cx);
-        }
-        self.look_into_holes(cx);
-        self.facts_changed = true;
-    }
-
-    /// Tells that a trusted provider cannot be counted on now.
-    fn tell_degraded(
-        &mut self,
-        provider: NodeId,
-        session: Option<SessionId>,
-        reason: DegradedReason,
-        cx: &mut Context<'_>,
-    ) {
-        if self.stopping || !self.trusts(provider) {
-            return;
-        }
-        let still_pending = osier_policy::still_pending(&self.facts(cx.me, cx.now));
-        let degraded = SyncEvent::HistorySyncDegraded {
-            provider,
-            session,
-            reason,
-            still_pending,
-        };
-        self.tell(degraded, cx);
-    }
-
-    /// A provider that failed may be asked again.
-    pub(super) fn retry(&mut self, provider: NodeId, cx: &mut Context<'_>) {
-        let is_full = self.sessions_open() >= limit::SESSIONS_ASKED_PER_TOPIC_MAX;
-        let crowded = cx.jittered(Duration::from_millis(limit::CROWDED_RETRY_MS));
-        let soon = Duration::from_millis(limit::CARRIED_RETRY_MS);
-        let standing = self.trust.trusted(provider);
-        let is_needed = standing.is_some_and(|standing| self.rule.needs(standing.role));
-        let is_carried =
-            standing.is_some() && self.peers.keys().any(|node| self.carries(*node, cx.now));
-        let is_served = self.is_served_stranger(provider);
-        let Some(peer) = self.peers.get_mut(&provider) else {
-            return;
-        };
-        // Whom the rule can do without waits for room; hundreds who only write may be away. And
-        // another may bring what this one would bring, too (`POL-26`).
-        let wait = if is_full && !is_needed {
-            Some(if peer.is_connected() { soon } else { crowded })
-        } else {
-            is_carried.then_some(soon)
-        };
-        if let Some(wait) = wait.filter(|_| peer.session.is_none()) {
-            let at = cx.now.after(wait);
-            peer.retry_at = Some(at);
-            // It is this node that does not ask.
-            peer.unanswered = None;
-            cx.wake_at(TopicTimer::Retry(provider), at);
-            return;
-        }
-        peer.retry_at = None;
-        self.facts_changed = true;
-        if peer.session.is_none() && peer.proof().is_none() {
-            peer.outcome = Outcome::Unasked;
-            let is_wanted = standing.is_some() || !peer.addresses.is_empty() || peer.neighbor;
-            if is_wanted && !is_served {
-                self.open_session(provider, false, cx);
+                let result = SessionResult::Drained(evidence.clone());
+                self.on_session_end(node, result, cx);
             }
         }
     }
 
-    /// Sessions open as client, without those whose provider is silent.
-    pub(super) fn sessions_open(&self) -> usize {
-        self.peers
-            .values()
-            .filter(|peer| peer.is_answering())
-            .count()
+    /// Whether the topic has all the sessions that it may open. Silent ones do not count.
+    pub(super) fn is_full(&self) -> bool {
+        let open = self.peers.values().filter(|peer| peer.is_answering());
+        open.count() >= limit::SESSIONS_ASKED_PER_TOPIC_MAX
     }
-}
 
-impl Peer {
-    /// When it is to be asked again after a session; none for not by a time of its own.
-    fn next_try(&mut self, retry: RetryPolicy, now: Instant, random: u64) -> Option<Instant> {
-        match retry {
-            RetryPolicy::Never => {
-                self.backoff.up(now);
-                None
-            }
-            RetryPolicy::Backoff(pacing) => Some(self.backoff.failed(now, pacing, random)),
-            RetryPolicy::Soon(wait) => {
-                let spread = Duration::from_nanos(random % wait.as_nanos().max(1));
-                Some(now.after(wait).after(spread))
-            }
-            // The plan asks whom it can reach; one that was being dialed needs a time of its own.
-            RetryPolicy::AfterCarrier => {
-                let wait = Duration::from_millis(limit::CARRIED_RETRY_MS);
-                (!self.is_connected()).then(|| now.after(wait))
-            }
-        }
+    pub(super) fn has_room_to_ask(&self, node: NodeId, now: Instant) -> bool {
+        let peer = self.peers.get(&node);
+        peer.is_some_and(|peer| peer.is_connected() && peer.may_ask(now)) && !self.is_full()
     }
 }

@@ -1,9 +1,9 @@
 //! One peer of a topic: whether it can be reached, the session that this node has open with it, and
 //! what that came to.
 
-use osier_core::{Bucket, Instant, KnownPeer, NodeId, Role, SessionId, Timestamp};
-use osier_policy::{Backoff, Outcome, RefuseReason as Refused, UNTRUSTED_MARKER_KEPT};
-use osier_proto::{ClientEnd, Gossip, GossipMessage, Summary};
+use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
+use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_KEPT};
+use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
 use super::{compare::Comparison, outbound::OutboundSession};
 use crate::{input::BatchId, proof::Drained, sequence::Latest};
@@ -32,13 +32,9 @@ pub(crate) enum Stage {
     },
     /// Granted.
     Streaming(Granted),
-    /// Over, once every entry that was handed to the disk by then has been reported: watchers are
-    /// shown entries before what vouches for them (`CMP-30`).
-    Settling {
-        granted: Granted,
-        after: BatchId,
-        end: ClientEnd,
-    },
+    /// Drained, and over once this batch is durable: watchers see entries before the evidence for
+    /// them (`CMP-30`).
+    Settling(Granted, BatchId, Box<Evidence>),
 }
 
 /// What a provider said when it granted a session.
@@ -69,9 +65,9 @@ pub(crate) struct Peer {
     pub(crate) reached: Timestamp,
     /// [`Peer::reached`] as it is on disk.
     pub(crate) reached_kept: Timestamp,
-    /// Whether nothing was missing of what it holds when it left, and it has not been reached since
+    /// Of an archive that is away: until when this node is known to have held all that it held
     /// (`POL-5`).
-    pub(crate) left_in_sync: bool,
+    pub(crate) in_sync_until: Option<Timestamp>,
     /// Whether it was known before the topic was opened, and has not been compared with since: it
     /// may have accepted entries meanwhile.
     pub(crate) may_have_news: bool,
@@ -105,7 +101,7 @@ impl Peer {
             addresses: Vec::new(),
             reached: Timestamp::default(),
             reached_kept: Timestamp::default(),
-            left_in_sync: false,
+            in_sync_until: None,
             may_have_news: false,
             neighbor: false,
             link: Link::Untried,
@@ -129,6 +125,11 @@ impl Peer {
             Outcome::Drained(proof) => Some(proof),
             _ => None,
         }
+    }
+
+    /// Whether this node holds everything that the peer is known to hold.
+    pub(crate) fn is_in_sync(&self) -> bool {
+        self.in_sync_until.is_some() || self.comparison.in_sync && self.comparison.claim.is_none()
     }
 
     /// A marker whose signer was not trusted is kept for a while only (`POL-22`), and not over a
@@ -190,32 +191,11 @@ impl Peer {
         self.session.is_some() && !matches!(self.outcome, Outcome::Silent { .. })
     }
 
-    /// It asks for the topic: so it is here, also if it was to be dialled later or not at all, and
-    /// knows the topic, whatever it has said before. Whether it is to be asked again for that.
-    pub(crate) fn is_worth_asking_again(&mut self) -> bool {
-        let was_away = self.link != Link::Up;
-        let is_open_again = match &self.outcome {
-            Outcome::Lost | Outcome::Unasked => was_away,
-            Outcome::Refused { reason, .. } => {
-                matches!(reason, Refused::UnknownTopic | Refused::NotProvider)
-            }
-            _ => false,
-        };
-        let is_open_again = is_open_again && self.session.is_none();
-        if is_open_again {
+    /// Forgets how the last session ended and any backoff, unless a session is open.
+    pub(crate) fn ask_afresh(&mut self) {
+        if self.session.is_none() {
             self.outcome = Outcome::Unasked;
             self.retry_at = None;
-        }
-        is_open_again
-    }
-
-    /// What is kept of it for the next start.
-    pub(crate) fn record(&self, node: NodeId) -> KnownPeer {
-        KnownPeer {
-            node,
-            addresses: self.addresses.clone(),
-            reached: self.reached,
-            left_in_sync: self.left_in_sync,
         }
     }
 }

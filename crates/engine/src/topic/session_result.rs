@@ -1,244 +1,262 @@
 //! What the end of a session means: the provider's outcome, what to tell, when to ask again.
 
-use osier_core::{Duration, Instant, StateHash};
-use osier_policy::{CutReason, Outcome, RefuseReason as Refused};
+use osier_core::{Duration, NodeId, SessionId};
+use osier_policy::{CutReason, Outcome, Phase, RefuseReason as Refused};
 use osier_proto::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
 
-use crate::{event::DegradedReason, limit, proof::Drained};
+use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status::outcome_word};
+use crate::{
+    context::Context,
+    event::{DegradedReason, SyncEvent},
+    limit::{CARRIED_RETRY, OVERLOADED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
+    proof::Drained,
+    schedule::TopicTimer,
+    word,
+};
 
 /// Every way in which a session that this node opened can end.
 #[derive(Debug)]
 pub(crate) enum SessionResult {
     /// Everything that the provider vouches for is here.
     Drained(Box<Evidence>),
-    /// The provider could not be reached, or is gone.
-    Gone(DegradedReason),
+    /// The provider could not be reached, or is gone, for this cause.
+    Lost(String),
     /// Something is missing, or the provider broke a rule.
-    Cut {
-        reason: CutReason,
-        told: DegradedReason,
-    },
-    /// The provider would not serve.
-    Refused {
-        reason: Refused,
-        retry_after_ms: u64,
-        told: DegradedReason,
-    },
-    /// The provider fell silent.
+    Cut(CutReason, DegradedReason),
+    /// The provider would not serve: ask again after so many milliseconds, or with 0 not at all
+    /// (`POL-20`).
+    Refused(Refused, u64, DegradedReason),
     Silent,
-    /// Given up because another provider brings the same: ask again when that is done.
+    /// Given up because another provider sends the same: ask again when that is done.
     LeftToAnother,
-    /// It gave way to a session that the provider opened: ask again.
-    Superseded { after_ms: u64 },
+    /// It gave way to another session with the same provider: ask again after so many milliseconds.
+    Superseded(u64),
 }
 
-/// When a provider is to be asked again.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RetryPolicy {
-    /// Not by itself: it has drained, or said that asking again will not help (`POL-20`).
-    Never,
-    /// It failed: after our backoff, and not before its own pacing.
-    Backoff(Option<Duration>),
-    /// It gave way: soon, and that is no failure.
-    Soon(Duration),
-    /// When the one that brings history is done.
-    AfterCarrier,
-}
-
-/// Outcome, what to tell of it, and when to ask again.
-type Conclusion = (Outcome<Drained>, Option<DegradedReason>, RetryPolicy);
-
-impl SessionResult {
-    /// Whether, of a provider that has drained, it leaves what it vouched for as it was: it still
-    /// agrees, or could not say now. `disputed` is a state of the provider's that differed from
-    /// others: that it has another by now is news.
-    pub(crate) fn says_nothing_new(&self, before: &Drained, disputed: Option<StateHash>) -> bool {
-        match self {
-            Self::Drained(evidence) => {
-                let old = &before.evidence;
-                let has_settled = disputed == Some(old.state()) && evidence.state() != old.state();
-                let is_as_complete =
-                    evidence.completeness().is_complete() == old.completeness().is_complete();
-                evidence.mode() == Mode::Equal && is_as_complete && !has_settled
-            }
-            Self::Refused { .. } | Self::Superseded { .. } | Self::LeftToAnother => true,
-            Self::Gone(_) | Self::Cut { .. } | Self::Silent => false,
+impl Topic {
+    /// The one end of the session that this node has open with a provider.
+    pub(super) fn on_session_end(
+        &mut self,
+        provider: NodeId,
+        result: SessionResult,
+        cx: &mut Context<'_>,
+    ) {
+        let peer = self.peer_mut(provider, cx.now);
+        let session = peer.session.take().expect("only an open session ends");
+        cx.routes.forget_session(session.key);
+        cx.cancel(TopicTimer::Silence(provider));
+        if !matches!(result, SessionResult::Superseded(_)) {
+            (peer.unanswered, peer.may_have_news) = (None, false);
         }
+        let was_told = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
+        let has_drained = matches!(result, SessionResult::Drained(_));
+        let degraded = self.conclude(provider, &session, result, cx);
+        let peer = self.peer_mut(provider, cx.now);
+        let outcome = match peer.outcome {
+            Outcome::Unasked if has_drained => "overtaken",
+            Outcome::Unasked => "superseded",
+            _ => outcome_word(peer),
+        };
+        let granted = session.granted().map(|granted| granted.session);
+        if let Some(session) = granted {
+            let ended = SyncEvent::SyncEnded {
+                provider,
+                session,
+                outcome,
+            };
+            self.tell(ended, cx);
+        }
+        if let Some(reason) = degraded.filter(|_| !was_told) {
+            self.tell_degraded(provider, granted, reason, cx);
+        }
+        self.look_into_holes(cx);
+        self.facts_changed = true;
     }
 
-    /// The session lasted from `began` until now; `by_owner` when its provider owns the topic.
-    pub(crate) fn conclude(self, by_owner: bool, began: Instant, now: Instant) -> Conclusion {
-        match self {
-            Self::Drained(evidence) => {
-                let proof = Drained::new(*evidence, by_owner, began, now);
-                (Outcome::Drained(proof), None, RetryPolicy::Never)
+    /// Sets the provider's outcome and its next try. Why it is degraded, if that is news.
+    fn conclude(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        result: SessionResult,
+        cx: &mut Context<'_>,
+    ) -> Option<DegradedReason> {
+        let (now, random) = (cx.now, cx.random_u64());
+        let peer = self.peer_mut(node, now);
+        let (link, is_connected) = (peer.link, peer.is_connected());
+        let mut backoff = |pacing| Some(peer.backoff.failed(now, pacing, random));
+        let (outcome, degraded, retry_at) = match result {
+            SessionResult::Drained(evidence) => {
+                self.drained(node, session, *evidence, cx);
+                return None;
             }
-            Self::Gone(told) => (Outcome::Lost, Some(told), RetryPolicy::Backoff(None)),
-            Self::Cut { reason, told } => {
-                (Outcome::Cut(reason), Some(told), RetryPolicy::Backoff(None))
+            SessionResult::Lost(cause) => {
+                let (down, retry_at) = (Link::Down { told: true }, backoff(None));
+                self.relink(node, |peer| peer.link = down, cx);
+                let told = (link != down).then_some(DegradedReason::ProviderLost { cause });
+                (Outcome::Lost, told, retry_at)
             }
-            Self::Refused {
-                reason,
-                retry_after_ms,
-                told,
-            } => {
-                let pacing = Duration::from_millis(retry_after_ms);
-                let is_temporary = retry_after_ms > 0;
-                let retry_at = is_temporary.then(|| now.after(pacing));
-                let retry = if is_temporary {
-                    RetryPolicy::Backoff(Some(pacing))
-                } else {
-                    RetryPolicy::Never
-                };
-                (Outcome::Refused { reason, retry_at }, Some(told), retry)
+            SessionResult::Cut(reason, told) => (Outcome::Cut(reason), Some(told), backoff(None)),
+            SessionResult::Silent => {
+                let (phase, told) = (Phase::Sending, DegradedReason::Timeout);
+                (Outcome::Silent { phase }, Some(told), backoff(None))
             }
-            Self::Silent => {
-                let phase = osier_policy::Phase::Sending;
-                let told = DegradedReason::Timeout;
-                let retry = RetryPolicy::Backoff(None);
-                (Outcome::Silent { phase }, Some(told), retry)
+            SessionResult::Refused(reason, wait_ms, told) => {
+                let pacing = (wait_ms > 0).then(|| Duration::from_millis(wait_ms));
+                let retry_at = pacing.map(|pacing| now.after(pacing));
+                let paced = pacing.and_then(|_| backoff(pacing));
+                (Outcome::Refused { reason, retry_at }, Some(told), paced)
             }
-            Self::LeftToAnother => (Outcome::Unasked, None, RetryPolicy::AfterCarrier),
-            Self::Superseded { after_ms } => {
-                let wait = Duration::from_millis(after_ms);
-                (Outcome::Unasked, None, RetryPolicy::Soon(wait))
+            // The plan asks whom it can reach; one that was being dialled needs a time of its own.
+            SessionResult::LeftToAnother if is_connected => (Outcome::Unasked, None, None),
+            SessionResult::LeftToAnother => {
+                (Outcome::Unasked, None, Some(now.after(CARRIED_RETRY)))
             }
+            SessionResult::Superseded(wait_ms) => {
+                let wait_ms = wait_ms.clamp(SUPERSEDED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS);
+                let at = cx.after_about(Duration::from_millis(wait_ms));
+                (Outcome::Unasked, None, Some(at))
+            }
+        };
+        if let Some(at) = retry_at {
+            self.retry_at(node, at, cx);
         }
+        let peer = self.peer_mut(node, now);
+        // A verification that was put off leaves the evidence standing.
+        if peer.proof().is_some() && matches!(outcome, Outcome::Unasked | Outcome::Refused { .. }) {
+            return None;
+        }
+        peer.outcome = outcome;
+        degraded
+    }
+
+    fn drained(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        evidence: Evidence,
+        cx: &mut Context<'_>,
+    ) {
+        if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
+            self.own.is_replicated(session.own);
+        }
+        if evidence.mode() != Mode::Equal || !self.tokens.contains_key(&node) {
+            let token = evidence.resume().clone();
+            self.commit(Vec::new(), Origin::Token(node, token), cx);
+        }
+        let agrees = evidence.state() == self.held.summary.state;
+        let proof = Drained::new(
+            evidence,
+            self.ticket.owner() == node,
+            session.opened,
+            cx.now,
+        );
+        self.inherit(node, &proof, cx);
+        let doubted = self.completion.doubted;
+        let peer = self.peer_mut(node, cx.now);
+        peer.backoff.up(cx.now);
+        peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
+        // The snapshot may lack what has come to light since the session began.
+        if Some(session.opened) < doubted {
+            return peer.ask_afresh();
+        }
+        let disputed = peer.comparison.probe.map(|probe| probe.theirs);
+        if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
+            peer.outcome = Outcome::Drained(proof);
+        }
+        self.set_in_sync(node, true, cx);
+    }
+
+    /// Tells that a trusted provider cannot be counted on now.
+    pub(super) fn tell_degraded(
+        &mut self,
+        provider: NodeId,
+        session: Option<SessionId>,
+        reason: DegradedReason,
+        cx: &mut Context<'_>,
+    ) {
+        if self.stopping || !self.trusts(provider) {
+            return;
+        }
+        let still_pending = osier_policy::still_pending(&self.facts(cx.me, cx.now));
+        let degraded = SyncEvent::HistorySyncDegraded {
+            provider,
+            session,
+            reason,
+            still_pending,
+        };
+        self.tell(degraded, cx);
     }
 }
 
-/// What a session machine reports, as the engine sees it.
 impl From<ClientEnd> for SessionResult {
     fn from(end: ClientEnd) -> Self {
         match end {
-            ClientEnd::Drained(evidence) => SessionResult::Drained(evidence),
+            ClientEnd::Drained(evidence) => Self::Drained(evidence),
             ClientEnd::Cut { reason } => cut(reason),
             ClientEnd::Refused {
                 reason,
                 retry_after_ms,
             } => refused(reason, retry_after_ms),
             ClientEnd::Failed(reason) => failed(reason),
-            ClientEnd::Fault(Fault::Local(error)) => SessionResult::Cut {
-                reason: CutReason::Disk,
-                told: DegradedReason::LocalDisk {
-                    cause: error.to_string(),
-                },
-            },
-            ClientEnd::Fault(fault) => SessionResult::Cut {
-                reason: CutReason::Fault,
-                told: DegradedReason::Misbehaved {
-                    rule: fault.to_string(),
-                },
-            },
-            ClientEnd::Lost => {
-                let cause = "the connection closed before a marker came".to_owned();
-                SessionResult::Gone(DegradedReason::ProviderLost { cause })
+            ClientEnd::Fault(Fault::Local(error)) => {
+                let cause = error.to_string();
+                Self::Cut(CutReason::Disk, DegradedReason::LocalDisk { cause })
             }
-            ClientEnd::Silent => SessionResult::Silent,
+            ClientEnd::Fault(fault) => {
+                let rule = fault.to_string();
+                Self::Cut(CutReason::Fault, DegradedReason::Misbehaved { rule })
+            }
+            ClientEnd::Lost => Self::Lost("the connection closed before a marker came".to_owned()),
+            ClientEnd::Silent => Self::Silent,
         }
     }
 }
 
 fn cut(cut: Cut) -> SessionResult {
-    let (reason, words) = match cut {
-        Cut::Count { said, received } => (
-            CutReason::Rejected,
-            format!("the marker counts {said} entries and {received} came"),
-        ),
-        Cut::Last => (CutReason::Rejected, "the last entry is another".to_owned()),
-        Cut::Set => (
-            CutReason::Missing { entries: 1 },
-            "what came does not add up to what the marker vouches for".to_owned(),
-        ),
-        Cut::Wants => (CutReason::Closed, "it did not finish asking".to_owned()),
-        Cut::Head => (
-            CutReason::Missing { entries: 1 },
-            "the last entry of an author that it vouches for did not come".to_owned(),
-        ),
-        Cut::Holes { open } => (
-            CutReason::Missing {
-                entries: open.max(1),
-            },
-            format!("{open} entries that others build on did not come"),
-        ),
-        Cut::Withheld => (
-            CutReason::Missing { entries: 1 },
-            "it sent entries whose authors may not write here, as far as this node knows; one of \
-             the two does not know all grants and revocations yet"
-                .to_owned(),
-        ),
-        Cut::Unauthentic => (
-            CutReason::Fault,
-            "it sent entries that their authors did not sign".to_owned(),
-        ),
-    };
-    SessionResult::Cut {
-        reason,
-        told: DegradedReason::Cut { reason: words },
-    }
-}
-
-fn refused(reason: RefuseReason, retry_after_ms: u64) -> SessionResult {
-    let (kind, words) = match reason {
-        RefuseReason::Superseded => {
-            return SessionResult::Superseded {
-                after_ms: retry_after_ms
-                    .clamp(limit::SUPERSEDED_RETRY_MS, limit::SUPERSEDED_RETRY_MAX_MS),
-            };
+    let kind = match cut {
+        Cut::Count { .. } | Cut::Last => CutReason::Rejected,
+        Cut::Set | Cut::Head | Cut::Withheld | Cut::Holes { open: 0 } => {
+            CutReason::Missing { entries: 1 }
         }
-        RefuseReason::UnknownTopic => (Refused::UnknownTopic, "it does not hold the topic"),
-        RefuseReason::Version => (Refused::Version, "it speaks no wire version of ours"),
-        RefuseReason::Overloaded => (Refused::Overloaded, "it has too many sessions"),
-        RefuseReason::NotProvider => (Refused::NotProvider, "it does not serve the topic"),
-        RefuseReason::Restarting => (Refused::Restarting, "it is starting or stopping"),
-        RefuseReason::StoreError => (Refused::StoreError, "its store cannot be read"),
+        Cut::Holes { open } => CutReason::Missing { entries: open },
+        Cut::Wants => CutReason::Closed,
+        Cut::Unauthentic => CutReason::Fault,
     };
-    let told = DegradedReason::Refused {
-        reason: words.to_owned(),
-    };
-    SessionResult::Refused {
-        reason: kind,
-        retry_after_ms,
-        told,
-    }
+    let reason = word::unproven(cut);
+    SessionResult::Cut(kind, DegradedReason::Cut { reason })
 }
 
-fn failed(reason: FailureReason) -> SessionResult {
-    let told = DegradedReason::Failed {
-        reason: format!("{reason:?}"),
+fn refused(reason: RefuseReason, wait_ms: u64) -> SessionResult {
+    let kind = match reason {
+        RefuseReason::Superseded => return SessionResult::Superseded(wait_ms),
+        RefuseReason::UnknownTopic => Refused::UnknownTopic,
+        RefuseReason::Version => Refused::Version,
+        RefuseReason::Overloaded => Refused::Overloaded,
+        RefuseReason::NotProvider => Refused::NotProvider,
+        RefuseReason::Restarting => Refused::Restarting,
+        RefuseReason::StoreError => Refused::StoreError,
     };
-    match reason {
-        FailureReason::Overloaded { retry_after_ms } => SessionResult::Refused {
-            reason: Refused::Overloaded,
-            retry_after_ms,
-            told,
-        },
-        FailureReason::Restarting => SessionResult::Refused {
-            reason: Refused::Restarting,
-            retry_after_ms: limit::OVERLOADED_RETRY_MS,
-            told,
-        },
-        FailureReason::NotProvider => SessionResult::Refused {
-            reason: Refused::NotProvider,
-            retry_after_ms: 0,
-            told,
-        },
-        FailureReason::StoreError => SessionResult::Refused {
-            reason: Refused::StoreError,
-            retry_after_ms: limit::OVERLOADED_RETRY_MS,
-            told,
-        },
-        FailureReason::Truncated => SessionResult::Cut {
-            reason: CutReason::Truncated { floor: None },
-            told,
-        },
+    let reason = word::refused(kind).to_owned();
+    SessionResult::Refused(kind, wait_ms, DegradedReason::Refused { reason })
+}
+
+fn failed(failure: FailureReason) -> SessionResult {
+    let reason = format!("{failure:?}");
+    let told = DegradedReason::Failed { reason };
+    let (kind, wait_ms) = match failure {
+        FailureReason::Overloaded { retry_after_ms } => (Refused::Overloaded, retry_after_ms),
+        FailureReason::Restarting => (Refused::Restarting, OVERLOADED_RETRY_MS),
+        FailureReason::StoreError => (Refused::StoreError, OVERLOADED_RETRY_MS),
+        FailureReason::NotProvider => (Refused::NotProvider, 0),
+        FailureReason::Truncated => {
+            return SessionResult::Cut(CutReason::Truncated { floor: None }, told);
+        }
         FailureReason::TokenUnserviceable
         | FailureReason::Cancelled
-        | FailureReason::ClientFault => SessionResult::Cut {
-            reason: CutReason::Cancelled,
-            told,
-        },
-    }
+        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, told),
+    };
+    SessionResult::Refused(kind, wait_ms, told)
 }

@@ -44,6 +44,16 @@ impl Topic {
             forks: self.forks.clone(),
         }
     }
+
+    /// Why an archive cannot confirm the whole history, if it is incomplete or away.
+    pub(super) fn caveat(&self, node: NodeId) -> Option<String> {
+        let peer = self.peers.get(&node).filter(|_| self.is_archive(node))?;
+        match peer.proof() {
+            Some(proof) => word::incomplete(proof),
+            None if peer.is_connected() || !self.has_everything() => None,
+            None => Some(word::away(peer.in_sync_until)),
+        }
+    }
 }
 
 /// Those who disagree, also where a rule is satisfied all the same (`POL-13`).
@@ -66,7 +76,7 @@ fn waited_for(
     let Verdict::Pending { waiting, .. } = verdict else {
         return (Vec::new(), None);
     };
-    let ends = no_provider_at(topic.completion.search_since());
+    let ends = no_provider_at(topic.completion.search_since);
     let searches = waiting.is_empty() && now < ends;
     (waiting, searches.then(|| ends.since(now).as_millis()))
 }
@@ -82,7 +92,8 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         role: standing.map_or(peer.role_said, |standing| standing.role),
         connected: peer.is_reached(),
         outcome: outcome_word(peer),
-        detail: detail(topic, node, peer),
+        detail: detail(peer),
+        caveat: topic.caveat(node),
         session: peer.progress.session,
         received: peer.progress.received,
         expected: peer.progress.expected,
@@ -123,23 +134,11 @@ pub(super) fn outcome_word(peer: &Peer) -> &'static str {
     }
 }
 
-fn detail(topic: &Topic, node: NodeId, peer: &Peer) -> String {
+fn detail(peer: &Peer) -> String {
     match &peer.outcome {
-        Outcome::Unasked | Outcome::Lost if !peer.is_reached() && topic.is_archive(node) => {
-            word::away(peer.left_in_sync, peer.reached)
-        }
         Outcome::Unasked | Outcome::Lost => String::new(),
         Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
-        Outcome::Drained(proof) if proof.completeness.is_complete() => {
-            format!("{} entries", proof.evidence.entries())
-        }
-        Outcome::Drained(proof) => {
-            let (entries, what) = (
-                proof.evidence.entries(),
-                word::incomplete(&proof.completeness),
-            );
-            format!("{entries} entries; {what}")
-        }
+        Outcome::Drained(proof) => format!("{} entries", proof.evidence.entries()),
         Outcome::Cut(reason) => word::cut(*reason),
         Outcome::Refused { reason, .. } => word::refused(*reason).to_owned(),
     }

@@ -50,7 +50,7 @@ fn who_was_dialed_when_another_brought_history_is_dialed_again() {
         assert_eq!(desk.next_asked(), None, "another still brings history");
     }
     desk.unreachable(carrier);
-    desk.pass(2 * limit::CARRIED_RETRY_MS);
+    desk.pass(2 * limit::CARRIED_RETRY.as_millis());
     assert_eq!(desk.next_asked().map(|(node, _)| node), Some(node(1)));
 }
 

@@ -84,7 +84,7 @@ impl Desk {
         let state = self.engine.state(self.topic, self.clock());
         let providers = state.expect("the topic is open").providers;
         let provider = providers.into_iter().find(|it| it.node == node(of));
-        provider.expect("it is known").detail
+        provider.and_then(|it| it.caveat).expect("it has one")
     }
 }
 
@@ -162,7 +162,7 @@ fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
     // The owner is back, and says so in its notes before it can write anything.
     restarted.neighbor(1, true);
     let notes = &restarted.notes;
-    assert!(!notes.peers.iter().any(|peer| peer.left_in_sync));
+    assert!(!notes.peers.iter().any(|peer| peer.in_sync_until.is_some()));
 }
 
 /// The owner went on writing while the archive was off.
@@ -183,17 +183,18 @@ fn an_archive_that_stopped_while_the_owner_was_there_may_lack_something() {
 
 #[test]
 fn an_owner_that_starts_compares_with_known_peers_first() {
-    let known = |left_in_sync| KnownPeer {
+    let known = KnownPeer {
         node: node(7),
         addresses: vec!["127.0.0.1:7".to_owned()],
         reached: at(5),
-        left_in_sync,
+        in_sync_until: None,
     };
     let notes = TopicNotes {
         completeness: record(true),
-        peers: vec![known(false)],
+        peers: vec![known],
     };
     let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
+    owner.pass(2_000);
     assert_eq!(owner.phase(), TopicPhase::Syncing);
     assert_eq!(owner.drains_all(&Completeness::Partial), [node(7)]);
     assert_eq!(owner.synced().map(|synced| synced.provider), Some(node(1)));
@@ -236,9 +237,10 @@ fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
     assert_eq!(declared.phase(), TopicPhase::Failed);
     let (command, topic) = (CommandId(9), declared.topic);
     declared.give(Input::DeclareComplete { command, topic });
+    assert_eq!(declared.phase(), TopicPhase::Failed, "not durable yet");
+    declared.store();
     assert_eq!(declared.phase(), TopicPhase::Synced);
     let notes = declared.notes.clone();
-    declared.store();
     let answered = declared.outputs.iter().any(
         |output| matches!(output, Output::Reply { command, result: Ok(Reply::Done) } if command.0 == 9),
     );
@@ -246,4 +248,40 @@ fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
     let restarted = starts_with(1, 1, Role::Archive, notes);
     let state = restarted.engine.state(topic, restarted.clock());
     assert!(state.is_some_and(|state| state.declared.is_some()));
+}
+
+#[test]
+fn a_node_that_stops_opens_nothing_and_blames_nobody() {
+    let mut desk = Desk::open(3, 1, Role::Peer);
+    desk.trusts(2);
+    let (_, key) = desk.opened().remove(0);
+    desk.give(Input::Stop);
+    desk.unreachable(key);
+    desk.pass(10_000);
+    let acts = |output: &&Output| matches!(output, Output::OpenSession(_) | Output::Emit { .. });
+    let acts: Vec<_> = desk.outputs.iter().filter(acts).collect();
+    assert!(acts.is_empty(), "{acts:?}");
+}
+
+#[test]
+fn a_loss_ends_complete_until_an_archive_has_drained_again() {
+    let mut home = Desk::open(2, 1, Role::Archive);
+    home.drains_all(&complete());
+    home.give(Input::LossFound { topic: home.topic });
+    assert_eq!(home.synced(), None);
+    assert!(home.notes.completeness.is_some_and(|it| !it.has_everything));
+    home.has_only(1, &complete(), 2_000);
+    assert!(home.synced().is_some());
+    assert!(home.notes.completeness.is_some_and(|it| it.has_everything));
+}
+
+#[test]
+fn an_archive_that_comes_back_and_leaves_without_a_session_may_hold_more() {
+    let mut home = Desk::open(2, 1, Role::Archive);
+    home.drains_all(&complete());
+    for up in [false, true, false] {
+        home.neighbor(1, up);
+    }
+    home.is_alone_for(10_000);
+    assert_eq!(home.phase(), TopicPhase::Failed);
 }

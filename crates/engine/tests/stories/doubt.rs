@@ -76,7 +76,12 @@ fn islands_that_heal_raise_no_doubt() {
     }
     let entry = Chain::in_topic(9, desk.topic).next(b"x");
     let mut told = Vec::new();
-    for _ in 0..40 {
+    // Periodic comparisons are skipped while both have agreed lately, for up to 15 minutes.
+    let is_said = |event: &&SyncEvent| matches!(event, SyncEvent::HistorySynced(_));
+    for _ in 0..200 {
+        if told.iter().filter(is_said).count() == 2 {
+            break;
+        }
         desk.pass(5_000);
         for (_, key) in desk.opened() {
             desk.starts(key, Mode::Empty);

@@ -35,11 +35,6 @@ pub(super) fn decode(told: &PeerData) -> Vec<TransportAddr> {
     relay.chain(addresses).collect()
 }
 
-/// Whether a node is reached on its own machine alone.
-pub(super) fn is_local(own: &EndpointAddr) -> bool {
-    own.ip_addrs().all(|address| address.ip().is_loopback())
-}
-
 fn reaches_far(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => !ip.is_private() && !ip.is_link_local() && !ip.is_loopback(),
@@ -63,7 +58,7 @@ mod tests {
         let own = EndpointAddr::from_parts(id(), all.clone());
         assert_eq!(decode(&encode(&own)), all);
         assert!(decode(&PeerData::new(vec![0xff; 9])).is_empty());
-        assert!(!is_local(&own));
+        assert!(!crate::net::is_local(&own));
     }
 
     #[test]

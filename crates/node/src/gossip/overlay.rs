@@ -141,9 +141,9 @@ impl Overlay {
         swarm.is_some()
     }
 
-    /// Whether this node takes part in a swarm.
-    pub(super) fn knows(&self, swarm: &SwarmId) -> bool {
-        self.swarms.contains_key(swarm)
+    /// The topic of a swarm that this node takes part in.
+    pub(super) fn topic(&self, swarm: &SwarmId) -> Option<TopicId> {
+        self.swarms.get(swarm).map(|membership| membership.topic)
     }
 
     /// Whether a peer is a neighbour in any swarm.

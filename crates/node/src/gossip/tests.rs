@@ -107,7 +107,7 @@ impl Node {
 
     /// Takes part in the topic, through these nodes.
     fn join(&self, through: &[&Node]) {
-        let at = |node: &&Node| (node_id(node.id()), Some(node.address().to_string()));
+        let at = |node: &&Node| (node_id(node.id()), vec![node.address().to_string()]);
         self.swarms
             .join(topic(), SWARM, through.iter().map(at).collect());
     }
@@ -120,7 +120,10 @@ impl Node {
     /// Waits for some news.
     async fn until(&mut self, what: &str, is_it: impl Fn(&SwarmNews) -> bool) {
         let search = async {
-            while let Some(Arrival::Swarm { news, .. }) = self.news.recv().await {
+            while let Some(arrival) = self.news.recv().await {
+                let Arrival::Swarm { news, .. } = arrival else {
+                    continue;
+                };
                 if is_it(&news) {
                     return;
                 }
@@ -281,7 +284,7 @@ fn life() -> Runtime {
 /// A node with always the same key that joins through another.
 async fn joined(through: EndpointId, at: SocketAddr) -> Node {
     let mut node = Node::start(2).await;
-    let through = vec![(node_id(through), Some(at.to_string()))];
+    let through = vec![(node_id(through), vec![at.to_string()])];
     node.swarms.join(topic(), SWARM, through);
     node.neighbor().await;
     node
@@ -315,7 +318,7 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     let (mut one, two) = (Node::start(1).await, Node::start(2).await);
     // Nobody knows yet where it is.
     one.swarms
-        .join(topic(), SWARM, vec![(node_id(two.id()), None)]);
+        .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
     let is_up = |news: &Arrival| {
         let Arrival::Swarm { news, .. } = news else {
             return false;

@@ -14,10 +14,11 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use iroh::{
-    EndpointId, RelayUrl, TransportAddr,
+    EndpointAddr, EndpointId, RelayUrl, TransportAddr,
     address_lookup::{AddressLookup, EndpointData, EndpointInfo, Error, Item},
 };
 use osier_core::NodeId;
+use osier_proto::PeerAddress;
 
 use super::node_id;
 use crate::limit::{
@@ -89,29 +90,29 @@ impl PeerBook {
         Ok(())
     }
 
+    /// Notes addresses, best first, and skips those at which no peer can be.
+    pub(crate) fn note_all(&self, peer: NodeId, addresses: &[String]) {
+        for address in addresses.iter().rev() {
+            if self.note_text(peer, address).is_err() {
+                tracing::debug!(%address, "no peer can be at this address");
+            }
+        }
+    }
+
     /// Notes where a peer has been seen.
     pub(crate) fn note_seen(&self, peer: NodeId, at: SocketAddr) {
         let at = TransportAddr::Ip(at);
         self.lock().known.note(peer, at, Source::Seen);
     }
 
-    /// Notes where a peer is according to a member of a topic. Addresses that mean another machine
-    /// on each machine are left out, but loopback only if this node `is_local`: reached on this
-    /// machine alone.
+    /// Notes where a peer is according to a member of a topic.
     pub(crate) fn note_gossiped(
         &self,
         peer: NodeId,
         addresses: impl IntoIterator<Item = TransportAddr>,
         is_local: bool,
     ) {
-        let addresses = addresses.into_iter().filter(|address| match address {
-            TransportAddr::Ip(at) => {
-                can_be_a_peer(*at)
-                    && !is_link_local(at.ip())
-                    && (is_local || !at.ip().is_loopback())
-            }
-            _ => true,
-        });
+        let addresses = addresses.into_iter().filter(|it| is_dialable(it, is_local));
         let mut entries = self.lock();
         for address in addresses.take(ADDRESSES_GOSSIPED_MAX) {
             entries.gossiped.note(peer, address, Source::Gossiped);
@@ -172,6 +173,29 @@ impl Peers {
             }
         }
     }
+}
+
+/// Whether a node is reached on its own machine alone.
+pub(crate) fn is_local(own: &EndpointAddr) -> bool {
+    own.ip_addrs().all(|address| address.ip().is_loopback())
+}
+
+/// Takes out of what a member tells of others the addresses that this node will not dial.
+pub(crate) fn retain_dialable(told: &mut [PeerAddress], is_local: bool) {
+    for peer in told {
+        let dialable = |text: &String| parse(text).is_ok_and(|it| is_dialable(&it, is_local));
+        peer.addresses.retain(dialable);
+    }
+}
+
+/// Whether to dial an address that a member names for another. Link-local and loopback addresses mean
+/// something else on each machine; loopback is dialled only by a node that [`is_local`].
+fn is_dialable(address: &TransportAddr, is_local: bool) -> bool {
+    let TransportAddr::Ip(at) = address else {
+        return true;
+    };
+    let ip = at.ip().to_canonical();
+    can_be_a_peer(*at) && !is_link_local(ip) && (is_local || !ip.is_loopback())
 }
 
 /// Whether a peer can be reached there at all.
@@ -290,11 +314,19 @@ mod tests {
         let told = [
             "127.0.0.1:22",
             "[::1]:22",
+            "[::ffff:127.0.0.1]:22",
             "169.254.1.1:80",
             "[fe80::1]:80",
             "224.0.0.1:80",
             "192.0.2.1:4000",
         ];
+        let mut in_session = [PeerAddress {
+            node: peer,
+            addresses: told.map(str::to_owned).into(),
+            age_secs: 0,
+        }];
+        retain_dialable(&mut in_session, false);
+        assert_eq!(in_session[0].addresses, ["192.0.2.1:4000"]);
         book.note_gossiped(peer, told.map(ip), false);
         assert_eq!(book.addresses(peer), [ip("192.0.2.1:4000")]);
         book.note_gossiped(peer, [ip("127.0.0.1:4000")], true);

@@ -13,11 +13,8 @@ use osier_proto::CloseCode;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    PeerBook, Probation, Protocol,
-    accept::Place,
-    dial::answer,
-    endpoint_id, node_id,
-    transport::{address_of, connect},
+    PeerBook, Probation, Protocol, accept::Place, dial::answer, endpoint_id, node_id,
+    transport::connect,
 };
 use crate::{
     arrival::Arrival,
@@ -162,10 +159,6 @@ impl Connections {
         }
         let this = Arc::clone(self);
         self.net.tasks.spawn(async move {
-            if let Some(address) = address_of(&connection) {
-                let reached = Arrival::Reached { peer, address };
-                let _ = this.net.arrivals.send(reached).await;
-            }
             this.serve(connection, probation).await;
             this.left(peer).await;
             drop(place);
@@ -277,7 +270,7 @@ mod tests {
 
     /// Anybody in a topic can name providers that do not exist.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_peer_that_cannot_be_reached_is_forgotten() {
+    async fn a_peer_that_cannot_be_reached_is_dialed_once_and_forgotten() {
         let Bound { endpoint, book, .. } = bind(&NodeConfig::new(secret(1))).await.unwrap();
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
         let (arrivals, _taken) = mpsc::channel(1);
@@ -290,7 +283,16 @@ mod tests {
             arrivals,
         );
         let connections = Arc::new(Connections::new(endpoint, book, Arc::new(shared)));
-        assert!(connections.to(secret(2).node_id()).await.is_err());
+        let (peer, silent) = (
+            secret(2).node_id(),
+            std::net::UdpSocket::bind("127.0.0.1:0").unwrap(),
+        );
+        connections
+            .book
+            .note_seen(peer, silent.local_addr().unwrap());
+        let dials = futures_util::future::join_all((0..10).map(|_| connections.to(peer))).await;
+        assert!(dials.iter().all(Result::is_err));
+        assert_eq!(connections.net.counters.read().dials_failed, 1);
         assert!(connections.lock().is_empty());
     }
 }

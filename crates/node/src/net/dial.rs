@@ -42,15 +42,7 @@ async fn run_client(
     mut orders: mpsc::Receiver<Order>,
     teller: Teller,
 ) {
-    for address in &open.addresses {
-        if connections
-            .book()
-            .note_text(open.provider, address)
-            .is_err()
-        {
-            tracing::debug!(%address, "a provider's address cannot be read");
-        }
-    }
+    connections.book().note_all(open.provider, &open.addresses);
     let reached = tokio::select! {
         reached = reach(&connections, &open) => reached,
         Some(Order::Cancel(reason)) = orders.recv() => return teller.failed(reason).await,
@@ -82,6 +74,9 @@ async fn reach(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
+    if let Some(news) = super::reached(open.topic, &connection) {
+        let _ = connections.net().arrivals.send(news).await;
+    }
     let binding = binding(&connection)?;
     match timeout(DIAL_WITHIN, connection.open_bi()).await {
         Ok(Ok((send, recv))) => Ok((binding, send, recv)),
@@ -126,6 +121,9 @@ pub(super) async fn answer(
     match decision {
         Ok(Decision::Grant { grant, orders }) => {
             probation.pass(&connection);
+            if let Some(news) = super::reached(grant.topic, &connection) {
+                let _ = net.arrivals.send(news).await;
+            }
             let teller = Teller::new(grant.key, Side::Provider, Arc::clone(&net));
             let task = serve(
                 &net,

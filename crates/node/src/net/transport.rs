@@ -18,13 +18,17 @@ use iroh::{
         ConnectOptions, Connection, IdleTimeout, QuicTransportConfig, QuicTransportConfigBuilder,
     },
 };
+use osier_core::TopicId;
 use tokio::time::{sleep, timeout};
 
 use super::SYNC_ALPN;
-use crate::limit::{
-    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
-    KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
-    UNPROVEN_WINDOW_BYTES,
+use crate::{
+    arrival::Arrival,
+    limit::{
+        CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
+        KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
+        UNPROVEN_WINDOW_BYTES,
+    },
 };
 
 /// The protocol of gossip; the number is iroh-gossip's.
@@ -114,15 +118,21 @@ pub(crate) async fn connect(
     }
 }
 
-/// Where the other end of a connection is, in text form, as far as it can be dialled there.
-pub(crate) fn address_of(connection: &Connection) -> Option<String> {
+/// News for the driver of where a connection reaches a member of a topic.
+pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Arrival> {
     let paths = connection.paths();
-    let in_use = paths.iter().find(|path| path.is_selected());
-    match in_use.or_else(|| paths.iter().next())?.remote_addr() {
-        TransportAddr::Ip(address) => Some(address.to_string()),
-        TransportAddr::Relay(url) => Some(url.to_string()),
-        _ => None,
-    }
+    let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
+    let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
+        TransportAddr::Ip(address) => address.to_string(),
+        TransportAddr::Relay(url) => url.to_string(),
+        _ => return None,
+    };
+    let peer = super::node_id(connection.remote_id());
+    Some(Arrival::Reached {
+        topic,
+        peer,
+        address,
+    })
 }
 
 /// Whether the other end of a connection has proven that it shares a topic with this node. Clones

@@ -1,21 +1,42 @@
 //! Strangers on the session protocol: nobody else is disturbed.
 
-use iroh::{Endpoint, EndpointAddr, EndpointId, RelayMode, endpoint::presets};
+use futures_util::FutureExt;
+use iroh::{
+    Endpoint, EndpointAddr, EndpointId, RelayMode,
+    endpoint::{Connection, presets},
+};
 use osier_core::Role;
 
 use crate::support::{
     open, publish, start, store, ticket, ticket_through, topic, wait_held, within,
 };
 
-async fn stranger() -> Endpoint {
-    Endpoint::builder(presets::Minimal)
+async fn stranger_at(node: &osier_node::Node) -> (Endpoint, Connection) {
+    let stranger = Endpoint::builder(presets::Minimal)
         .relay_mode(RelayMode::Disabled)
         .clear_ip_transports()
         .bind_addr("127.0.0.1:0")
         .unwrap()
         .bind()
         .await
-        .unwrap()
+        .unwrap();
+    let id = EndpointId::from_bytes(node.id().as_bytes()).unwrap();
+    let address = EndpointAddr::new(id).with_ip_addr(node.addresses()[0].parse().unwrap());
+    let connection = stranger.connect(address, b"osier/sync/1").await.unwrap();
+    (stranger, connection)
+}
+
+/// Takes the ten seconds that a connection has to prove a topic.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stranger_gets_few_streams_and_loses_its_connection() {
+    let node = start(1, store(1)).await;
+    let (_stranger, connection) = stranger_at(&node).await;
+    let streams = std::iter::from_fn(|| connection.open_bi().now_or_never()?.ok());
+    let streams: Vec<_> = streams.take(100).collect();
+    assert_eq!(streams.len(), 8);
+    let one_way = within("the end of the connection", connection.open_uni()).await;
+    assert!(one_way.is_err(), "nobody would read it");
+    assert_eq!(node.metrics().connections_unproven, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -24,11 +45,7 @@ async fn garbage_on_the_session_protocol_disturbs_nobody() {
     open(&archive, &ticket(), Role::Archive).await;
     let written = publish(&archive, 200, "entry").await;
 
-    let stranger = stranger().await;
-    let id = EndpointId::from_bytes(archive.id().as_bytes()).unwrap();
-    let address = archive.addresses()[0].parse().unwrap();
-    let address = EndpointAddr::new(id).with_ip_addr(address);
-    let connection = stranger.connect(address, b"osier/sync/1").await.unwrap();
+    let (_stranger, connection) = stranger_at(&archive).await;
     let garbage: [&[u8]; 6] = [
         b"GET / HTTP/1.1\r\n\r\n",
         &[0xff; 4],
@@ -50,7 +67,7 @@ async fn garbage_on_the_session_protocol_disturbs_nobody() {
         open_streams.push((send, recv));
     }
     // Streams without a word, up to the bound, stay open meanwhile.
-    for _ in 0..20 {
+    for _ in 0..4 {
         let (mut send, recv) = connection.open_bi().await.unwrap();
         send.write_all(&[0]).await.unwrap();
         open_streams.push((send, recv));

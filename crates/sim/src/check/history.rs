@@ -1,11 +1,15 @@
-//! The global history: what a node calls complete must hold what archives had, whoever vouches for
-//! it. Nobody can know of what a node wrote in the moment before it left, nor, while gossip loses
-//! messages, of much that is new; all before that is known, and a node that lacks it must not say
-//! that it is complete.
+//! "Complete" against the global history: what is on the disks of all honest archives, whoever
+//! vouches for it. Two bounds hold.
+//!
+//! - Under every rule: all that any archive held long enough for the others to know of it, reachable
+//!   or not. Nobody can know what an archive wrote just before it left, or behind a broken link.
+//! - Under `storage-first`, whatever the network does: all that a trusted archive held when the
+//!   application began to wait, unless the application was told that this archive does not answer.
 
 use std::collections::BTreeMap;
 
-use osier_core::{OrderKey, TopicId};
+use osier_core::{NodeId, OrderKey, TopicId};
+use osier_engine::SyncEvent;
 use osier_proto::Lsn;
 
 use super::{Checks, Vouch};
@@ -17,6 +21,9 @@ use crate::{
 
 /// When nothing else goes wrong, all that an archive has taken is known to the others after so long.
 const KNOWN_AFTER: Time = 20 * SEC;
+
+/// A node, a topic, and up to where its application has been shown the log.
+type Shown = (NodeIndex, TopicId, Lsn);
 
 /// What is known of all archives together.
 #[derive(Debug, Default)]
@@ -84,16 +91,11 @@ impl History {
         known.min(self.troubled.unwrap_or(Time::MAX))
     }
 
-    /// How much of each archive's log everybody has to have.
-    fn known(&self, now: Time, topic: TopicId) -> impl Iterator<Item = (NodeIndex, usize)> {
-        let met = self.met.unwrap_or(now);
-        self.archives.iter().filter_map(move |(archive, lives)| {
-            let until = self.known_until(now, lives).max(met);
-            let grown = self.grown.get(&(*archive, topic))?;
-            let before = grown.partition_point(|(at, _)| *at < until);
-            let (_, len) = grown[..before].last()?;
-            Some((*archive, *len))
-        })
+    /// How long an archive's log was just before a time.
+    fn len_at(&self, archive: NodeIndex, topic: TopicId, time: Time) -> usize {
+        let grown = self.grown.get(&(archive, topic)).into_iter().flatten();
+        let last = grown.take_while(|(at, _)| *at < time).last();
+        last.map_or(0, |(_, len)| *len)
     }
 }
 
@@ -114,17 +116,49 @@ impl Checks {
         if self.lies.iter().any(Option::is_some) {
             return None;
         }
-        let others = self.history.known(now, topic);
-        let mut others = others.filter(|(archive, _)| *archive != node);
-        others.find_map(|(archive, len)| {
-            let vouch = Vouch {
-                provider: archive,
-                topic,
-                life_of_disk: self.disks[archive],
-                len,
-                floor: None,
-            };
-            self.lacks_of(&vouch, node, OrderKey::MIN, Some(upto))
+        let met = self.history.met.unwrap_or(now);
+        self.history.archives.iter().find_map(|(archive, lives)| {
+            let known = self.history.known_until(now, lives).max(met);
+            self.lacks_as_of(known, *archive, (node, topic, upto))
         })
+    }
+
+    /// What a node lacks of a trusted archive of which its application has heard nothing bad.
+    pub(crate) fn lacks_reachable(
+        &self,
+        (archive, id): (NodeIndex, NodeId),
+        (node, topic, upto): Shown,
+    ) -> Option<String> {
+        let mut waits_since = None;
+        let told = self.told.iter().rev();
+        for (at, .., event) in told.filter(|it| (it.1, it.2) == (node, topic)) {
+            match event {
+                SyncEvent::HistorySyncDegraded { provider, .. }
+                | SyncEvent::ProviderDown { provider }
+                    if *provider == id =>
+                {
+                    return None;
+                }
+                SyncEvent::Behind { .. } => waits_since = waits_since.or(Some(*at)),
+                SyncEvent::State(_) => {
+                    let since = waits_since.unwrap_or(*at);
+                    return self.lacks_as_of(since, archive, (node, topic, upto));
+                }
+                _ => {}
+            }
+        }
+        None
+    }
+
+    fn lacks_as_of(&self, time: Time, archive: NodeIndex, shown: Shown) -> Option<String> {
+        let (node, topic, upto) = shown;
+        let vouch = Vouch {
+            provider: archive,
+            topic,
+            life_of_disk: self.disks[archive],
+            len: self.history.len_at(archive, topic, time),
+            floor: None,
+        };
+        self.lacks_of(&vouch, node, OrderKey::MIN, Some(upto))
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::Role;
-use osier_engine::TopicPhase;
+use osier_engine::{Rule, TopicPhase};
 
 use super::agreement;
 use crate::{
@@ -63,8 +63,12 @@ impl World {
     /// has to decide, see [`World::decide`].
     fn can_be_synced(&self, node: NodeIndex, topic: usize) -> bool {
         let trusted = self.archives_trusted_by(node);
-        let is_archive = self.nodes[node].spec.role == Role::Archive;
-        let mut may_say = trusted.into_iter().chain(is_archive.then_some(node));
+        let spec = &self.nodes[node].spec;
+        // A majority needs others, as soon as anybody is trusted or granted (`POL-5`).
+        let knows_nobody = trusted.is_empty() && spec.trust.is_empty() && self.knobs.granted == 0;
+        let by_itself =
+            spec.role == Role::Archive && (spec.rule != Rule::StrictMajority || knows_nobody);
+        let mut may_say = trusted.into_iter().chain(by_itself.then_some(node));
         may_say.any(|archive| self.is_complete_archive(archive, topic))
     }
 
@@ -77,7 +81,7 @@ impl World {
         let left_in_sync = |archive: &NodeIndex| {
             let id = self.id(*archive);
             let known = notes.peers.iter().find(|known| known.node == id);
-            known.is_some_and(|known| known.left_in_sync)
+            known.is_some_and(|known| known.in_sync_until.is_some())
         };
         let mut others = self.archives_trusted_by(node).into_iter();
         self.is_up(node) && has_everything && others.all(|it| self.is_up(it) || left_in_sync(&it))

@@ -335,6 +335,7 @@ impl World {
     /// From now on gossip reaches a node no more, or does again.
     pub fn deafen(&mut self, index: NodeIndex, deaf: bool) {
         self.gossip_deaf[index] = deaf;
+        self.checks.is_troubled(self.now);
     }
 
     /// No fault that is planned happens any more, and those under way end.

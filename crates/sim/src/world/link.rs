@@ -81,13 +81,6 @@ impl World {
         self.network
             .connections
             .insert(pair(index, peer), connection);
-        for (node, other) in [(index, peer), (peer, index)] {
-            let input = Input::Reached {
-                peer: self.id(other),
-                address: format!("sim:{other}"),
-            };
-            self.work.push_back(Work::Tell(node, Box::new(input)));
-        }
         Some(connection)
     }
 

@@ -1,7 +1,7 @@
 //! What the checkers are shown as the world goes on.
 
-use osier_core::{EntryHash, NodeId, SignedEntry, Timestamp, TopicId};
-use osier_engine::{SyncEvent, Synced, TopicState};
+use osier_core::{EntryHash, NodeId, Role, SignedEntry, Timestamp, TopicId};
+use osier_engine::{Rule, SyncEvent, Synced, TopicState};
 use osier_proto::{ClientEnd, Lsn, ProviderEnd, Source};
 
 use super::World;
@@ -60,8 +60,29 @@ impl World {
     ) {
         if let SyncEvent::HistorySynced(synced) = &event {
             self.check_own_extent(index, topic, synced);
+            if synced.coverage.is_complete() {
+                self.check_reachable_archives(index, topic, upto);
+            }
         }
         self.checks.emitted(self.now, index, topic, upto, event);
+    }
+
+    /// `POL-6`: no archive that answers is passed over.
+    fn check_reachable_archives(&mut self, index: NodeIndex, topic: TopicId, upto: Lsn) {
+        let node = &self.nodes[index];
+        let up = node.up.as_ref().expect("a running engine speaks");
+        let state = up.engine.state(topic, node.clock.read(self.now));
+        let state = state.filter(|state| state.rule == Rule::StorageFirst);
+        for provider in state.iter().flat_map(|state| &state.providers) {
+            if provider.trusted
+                && provider.role == Role::Archive
+                && let Some(archive) = self.index_of(provider.node).zip(Some(provider.node))
+                && let Some(what) = self.checks.lacks_reachable(archive, (index, topic, upto))
+            {
+                let what = format!("n{index} passed over an archive that answers: {what}");
+                self.checks.fail(self.now, what);
+            }
+        }
     }
 
     /// Nobody says that more is complete here than this node itself holds (`CMP-36`).

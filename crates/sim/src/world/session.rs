@@ -59,7 +59,10 @@ impl World {
             binding: asked.binding,
             session: grant.session,
             role: grant.role,
-            completeness: grant.completeness,
+            completeness: match self.knobs.canary {
+                2 => osier_core::Completeness::Complete { away: Vec::new() },
+                _ => grant.completeness,
+            },
             peers: grant.peers,
             source: self.shown(index, grant.topic, asked.peer),
             seal: TokenSeal::new(&self.nodes[index].secret),
@@ -133,6 +136,13 @@ impl World {
         let up = node.up.as_mut().expect("only a running node has sessions");
         let before = up.sessions.insert(key, live);
         assert!(before.is_none(), "a session begins once");
+        let (peer, address) = (self.id(peer), format!("sim:{peer}"));
+        let reached = Input::Reached {
+            topic,
+            peer,
+            address,
+        };
+        self.work.push_back(Work::Tell(index, Box::new(reached)));
         self.work.push_back(Work::Drive(index, key));
     }
 

@@ -18,7 +18,7 @@ impl World {
         &mut self,
         index: NodeIndex,
         topic: TopicId,
-        through: Vec<(NodeId, Option<String>)>,
+        through: Vec<(NodeId, Vec<String>)>,
     ) {
         let life = self.nodes[index].life;
         let peers = through.into_iter().filter_map(|(id, _)| self.index_of(id));
@@ -171,6 +171,7 @@ impl World {
     /// The swarm falls into two, each whole: everybody is everybody's neighbour on either side, and
     /// nobody remembers the other side. Sessions go on as they were.
     pub fn split_swarm(&mut self, topic: usize, some: &[NodeIndex], others: &[NodeIndex]) {
+        self.checks.is_troubled(self.now);
         let topic = self.topic(topic);
         let pairs = |from: &[NodeIndex], to: &[NodeIndex]| -> Vec<(NodeIndex, NodeIndex)> {
             let each = from

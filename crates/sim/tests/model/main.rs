@@ -90,6 +90,22 @@ fn an_archive_dies() {
     clean("an archive dies", calm_with(budget));
 }
 
+/// `POL-5`: an archive has joined and never synced. It completes nobody, whatever its rank, also when
+/// the other one dies.
+#[test]
+fn an_archive_joined_empty() {
+    for empty in 0..2 {
+        let mut setup = calm_with(Budget {
+            crashes: 1,
+            quiets: 1,
+            ..Budget::default()
+        });
+        setup.joined_empty = Some(empty);
+        setup.holds[1 + empty] = 0;
+        clean(&format!("archive {empty} joined empty"), setup);
+    }
+}
+
 /// The client's disk fails.
 #[test]
 fn the_disk_fails() {

@@ -94,7 +94,8 @@ fn watermark_forged() {
 fn who_stays_behind_is_roused() {
     let mut world = three();
     world.publish(1, 0, 1);
-    world.run_for(25 * SEC);
+    // Its third Trickle interval has begun, and the archive has not spoken in it yet.
+    world.run_for(21 * SEC);
     world.deafen(1, true);
     let before = world.now();
     world.publish(2, 0, 3);

@@ -2,6 +2,7 @@
 
 mod audit;
 mod case;
+mod complete;
 mod grant;
 mod granted;
 mod hint;
@@ -146,6 +147,13 @@ fn case_ir_04_two_islands_become_one() {
     world.join(&[0, 1, 2], &[3, 4, 5]);
     for node in 0..6 {
         reaches(&mut world, node, 30, 60 * SEC);
+        // An archive was complete all along, and says so again once the other is not away.
+        let is_apart = |world: &mut World| {
+            synced(world, node)
+                .last()
+                .is_some_and(|it| !it.1.away.is_empty())
+        };
+        assert!(world.run_while(60 * SEC, is_apart));
         let said = synced(&world, node).into_iter();
         let mut anew = said.filter(|(at, said)| *at > healed && said.entries == 30);
         assert!(anew.next().is_some(), "n{node} says that it is complete");

@@ -156,7 +156,7 @@ fn case_wi_07_dropped_batch_in_the_middle() {
     reaches(&mut world, 2, 42, 30 * SEC);
     world.run_for(5 * SEC);
     no_violation(&world);
-    assert_eq!(vouchers(&world, 2)[0], world.node_id(0));
+    assert_eq!(synced(&world, 2)[0].1.entries, 42);
     assert!(world.entries_sent(1, 2) > 20, "the liar has sent most");
     assert!(world.entries_sent(0, 2) < 12, "and the other the rest");
 }

@@ -60,8 +60,8 @@ fn one_that_never_ends_does_not_keep_others_away() {
         world.publish(0, 0, 11_970);
         reaches(&mut world, 1, 12_000, 20 * SEC);
         world.start(2);
-        let honest = world.node_id(0);
-        let done = world.run_while(60 * SEC, |world| !vouchers(world, 2).contains(&honest));
+        let done = world.run_while(60 * SEC, |world| vouchers(world, 2).is_empty());
+        assert!(world.entries_sent(0, 2) > 11_000 || lie == Lie::NeverEnds);
         no_violation(&world);
         assert!(done, "{lie:?}: {:?}", world.state(2, 0));
     }

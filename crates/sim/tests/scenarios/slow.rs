@@ -133,3 +133,32 @@ fn a_long_burst_is_caught_up_on_now_and_then() {
     let times = behind.count();
     assert!((3..=20).contains(&times), "told behind {times} times");
 }
+
+/// `SES-22`: a transfer that takes longer than a snapshot may be held is split into several sessions,
+/// and the application hears of no fault.
+#[test]
+fn a_long_transfer_releases_its_snapshots() {
+    let slow = |knobs: &mut Knobs| knobs.bandwidth_kib = 4;
+    let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], slow);
+    world.start(0);
+    world.publish_large(0, 0, 60, 64 * 1024);
+    world.run_for(SEC);
+    world.start(1);
+    reaches(&mut world, 1, 60, 2_400 * SEC);
+    let age_max = osier_proto::limit::SESSION_AGE_MAX_MS * MS;
+    assert!(world.now() > age_max);
+    let mut began = 0;
+    for (at, event) in world.told(1, 0) {
+        match event {
+            SyncEvent::SyncStarted { .. } => began = at,
+            SyncEvent::SyncEnded { outcome, .. } => {
+                assert!(at - began < age_max);
+                assert!(
+                    ["superseded", "overtaken", "drained"].contains(outcome),
+                    "{outcome}"
+                );
+            }
+            _ => {}
+        }
+    }
+}

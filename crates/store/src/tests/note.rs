@@ -34,7 +34,7 @@ fn peer(n: u64, reached: u64) -> KnownPeer {
         node: NodeId::from_bytes(id),
         addresses: vec![format!("192.0.2.1:{n}")],
         reached: at(reached),
-        left_in_sync: false,
+        in_sync_until: None,
     }
 }
 
@@ -88,7 +88,7 @@ fn of_many_peers_those_that_were_reached_last_are_kept() {
     for n in 0..count {
         let mut peer = peer(n, 1_000 + n);
         // Whether history is complete may hang on it.
-        peer.left_in_sync = n == 0;
+        peer.in_sync_until = (n == 0).then_some(at(900));
         batch.keep_note(topic(), Note::Peer(peer));
     }
     let again = peer(count - 1, 9_000);
@@ -97,8 +97,20 @@ fn of_many_peers_those_that_were_reached_last_are_kept() {
 
     let kept = store.notes(topic()).unwrap().peers;
     assert_eq!(kept.len(), KNOWN_PEERS_MAX);
-    assert!(kept[0].left_in_sync);
+    assert_eq!(kept[0].in_sync_until, Some(at(900)));
     assert_eq!(kept[1].reached, at(1_004));
     assert_eq!(kept.last(), Some(&again));
     assert!(store.check(&mut |_, _| {}).unwrap().is_clean());
+}
+
+#[test]
+fn a_loss_voids_having_been_in_sync() {
+    let store = Store::in_memory(ID).unwrap();
+    let mut batch = Batch::new();
+    let mut archive = peer(1, 1_000);
+    archive.in_sync_until = Some(at(1_000));
+    batch.keep_note(topic(), Note::Peer(archive));
+    store.commit(&batch).unwrap();
+    store.lose_completeness(&[topic()].into()).unwrap();
+    assert_eq!(store.notes(topic()).unwrap().peers, [peer(1, 1_000)]);
 }

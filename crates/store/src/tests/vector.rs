@@ -125,7 +125,7 @@ fn known_peer() -> KnownPeer {
         node: NodeId::from_bytes([0xcd; 32]),
         addresses: vec!["192.0.2.1:4919".to_owned(), "[2001:db8::1]:4919".to_owned()],
         reached: Timestamp::from_millis(7),
-        left_in_sync: true,
+        in_sync_until: Some(Timestamp::from_millis(6)),
     }
 }
 

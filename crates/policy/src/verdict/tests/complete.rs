@@ -6,8 +6,8 @@ use super::{COMPLETE, failure, said, storage_first, waiting};
 use crate::{
     Failure, Outcome, Phase, Reason, Rule, Search, Verdict, Voucher,
     testing::{
-        TestFacts, TestProvider, drained, facts, from, incomplete, node, provider, stranger,
-        streaming_since, trusted,
+        TestFacts, TestProvider, drained, facts, from, incomplete, node, outdated, provider,
+        stranger, streaming_since, trusted,
     },
     verdict,
 };
@@ -21,10 +21,10 @@ fn archive(providers: impl IntoIterator<Item = (u64, TestProvider)>) -> TestFact
 }
 
 /// An archive that cannot be reached.
-fn away(left_in_sync: bool) -> TestProvider {
+fn away(in_sync: bool) -> TestProvider {
     TestProvider {
         connected: false,
-        left_in_sync,
+        in_sync,
         ..trusted(Outcome::Lost)
     }
 }
@@ -48,6 +48,18 @@ fn an_archive_that_never_had_everything_completes_nobody() {
         Some(&[][..]),
         "it may get the rest while the search lasts"
     );
+}
+
+#[test]
+fn an_outdated_archive_counts_only_together_with_those_that_it_has_not_seen() {
+    let mut facts = facts([(node(1), trusted(outdated(2))), (node(2), away(false))]);
+    let reasons = [(node(1), Reason::Incomplete), (node(2), Reason::Lost)];
+    assert_eq!(
+        failure(&storage_first(&facts)),
+        Some((Failure::Exhausted, &reasons[..]))
+    );
+    facts.providers.insert(node(2), trusted(outdated(3)));
+    assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
 }
 
 #[test]
@@ -144,7 +156,7 @@ fn an_archive_that_is_behind_asks_writers_before_it_speaks() {
     assert!(is_complete_by_itself(&facts));
 }
 
-/// `POL-12`: a rule that asks for agreement is content with the node itself only where it knows of
+/// A rule that asks for agreement is content with the node itself only where it knows of
 /// nobody.
 #[test]
 fn stricter_rules_ask_others() {

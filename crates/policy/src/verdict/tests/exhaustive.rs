@@ -83,7 +83,7 @@ fn all_states() -> Vec<TestProvider> {
     }));
     states.push(TestProvider {
         connected: false,
-        left_in_sync: true,
+        in_sync: true,
         ..provider(0, Role::Archive, Outcome::Lost)
     });
     states.push(TestProvider {
@@ -173,7 +173,7 @@ fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     assert!(voucher.connected);
     assert_eq!(voucher.outcome, Outcome::Drained(*proof));
     let is_archive = voucher.trust.unwrap().role == Role::Archive;
-    let is_whole = proof.coverage == Coverage::Complete && proof.complete;
+    let is_whole = proof.coverage == Coverage::Complete && proof.completeness.is_complete();
     assert_eq!(*coverage == Coverage::Complete, is_archive && is_whole);
     assert!(proof.coverage.reaches(coverage));
 }

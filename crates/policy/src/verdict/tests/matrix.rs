@@ -40,7 +40,7 @@ fn ring_above_what_was_held_is_too_shallow() {
     assert_eq!(said(&storage_first(&facts)), Some((node(2), from(10))));
 }
 
-/// Row "archive appears later", `POL-6`, `POL-7`: from a floor, pending, complete.
+/// Row "archive appears later", `POL-6`: from a floor, pending, complete.
 #[test]
 fn archive_that_appears_later_completes() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(50), 1)))]);
@@ -58,7 +58,7 @@ fn archive_that_appears_later_completes() {
     assert_eq!(said(&storage_first(&facts)), Some((node(2), COMPLETE)));
 }
 
-/// Row "archive dies, replay remains", `POL-4`, `POL-7`: in whatever way it dies.
+/// Row "archive dies, replay remains", `POL-4`, `POL-6`: in whatever way it dies.
 #[test]
 fn replay_remains_when_the_archive_dies() {
     let ends = [

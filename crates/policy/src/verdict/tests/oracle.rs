@@ -24,9 +24,9 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
         let mut open: Vec<_> = archives.iter().filter(|row| row.open()).copied().collect();
         open = best_first(&open);
         let mut waiting: Vec<_> = open.iter().map(|row| row.node).collect();
-        let accounted = archives.iter().all(|row| {
-            row.drained().is_some() || (!row.provider.connected && row.provider.left_in_sync)
-        });
+        let accounted = archives
+            .iter()
+            .all(|row| row.drained().is_some() || row.provider.in_sync);
         if waiting.is_empty() && accounted {
             let here = facts.providers.iter().filter(|(_, provider)| {
                 let unfinished = matches!(
@@ -141,7 +141,7 @@ impl<'a> Row<'a> {
         let proof = self.drained()?;
         let floor = OrderKey::MIN;
         match (self.standing.role, proof.coverage) {
-            (Role::Archive, Coverage::Complete) if !proof.complete => None,
+            (Role::Archive, Coverage::Complete) if !proof.completeness.is_complete() => None,
             (Role::Archive, coverage) => Some(coverage),
             (_, Coverage::Complete) => Some(Coverage::From { floor }),
             (_, from) => Some(from),
