@@ -22,6 +22,7 @@ const PROVIDER = {
 const SYNCED = {
   provider: ID("a"), session: "b".repeat(32), still_pending: 0, coverage: "complete",
   convergence: { kind: "converged", with: 2 }, entries: 7, state_hash: ID("c"), dangling: 0,
+  away: [],
 };
 
 /** What a real topic is changed into, and what must then be read. */
@@ -84,6 +85,21 @@ async function changing(page) {
   });
   return change;
 }
+
+test("archives that are away, a declaration and forks stay visible", async (t) => {
+  const node = await Node.start(t);
+  const page = await open(t, browser);
+  const change = await changing(page);
+  const since = Date.UTC(2020, 5, 15, 12);
+  change.topic = {
+    synced: { ...SYNCED, away: [{ node: ID("d"), since }] }, declared_complete: since,
+    forks: [{ author: ID("e"), seq: 4, one: ID("1"), other: ID("2") }], more_forks: 2,
+  };
+  await page.goto(node.link);
+  await page.getByText(/The archive dddddddd is away since \d+ Jun 2020/).waitFor();
+  const facts = await page.locator("#facts").textContent();
+  assert.match(facts, /declared complete\d+ Jun 2020.*eeeeeeee at entry 4, 2 more/);
+});
 
 test("every state has its badge and its reason", async (t) => {
   const node = await Node.start(t);

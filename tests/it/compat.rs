@@ -8,7 +8,7 @@ mod offered;
 use serde_json::Value;
 
 use crate::support::{
-    node::{Folder, Node},
+    node::{Folder, Node, lines},
     program::Program,
     watcher::Watcher,
 };
@@ -56,10 +56,6 @@ fn share(owner: &Program, joiner: &Program) {
     until_said(&mut at_owner, "after, by the joiner");
     let hashes = [&owner, &joiner].map(|node| node.status("notes")["state_hash"].clone());
     assert_eq!(hashes[0], hashes[1], "both hold the same");
-}
-
-fn lines(of: &str, count: usize) -> Vec<String> {
-    (0..count).map(|n| format!("{of} {n}")).collect()
 }
 
 fn until_said(watch: &mut Watcher, text: &str) {

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// What NIP-11 says of a topic.
-fn state(node: &Node, topic: &str) -> Value {
+pub(crate) fn state(node: &Node, topic: &str) -> Value {
     let get = "GET / HTTP/1.1\r\nHost: x\r\nAccept: application/nostr+json\r\n\r\n";
     let (_, _, body) = http(node, get);
     let document: Value = serde_json::from_str(&body).expect("a document");

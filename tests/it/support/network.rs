@@ -62,15 +62,38 @@ impl Network {
         self.nft("flush chain inet cuts output");
     }
 
+    /// The present `osier`, listening on every interface of this network.
+    pub(crate) fn everywhere(&self) -> Program {
+        Program::present().at_host(self.enter(), Ipv4Addr::UNSPECIFIED)
+    }
+
+    /// Adds an interface with an IPv4 and an IPv6 address. Its cable ends in this namespace.
+    pub(crate) fn plug_in(&self) {
+        let steps = [
+            "link add lan type veth peer name socket",
+            "link set socket up",
+            "link set lan up",
+            "address add 192.0.2.1/24 dev lan",
+            "address add 2001:db8::1/64 dev lan nodad",
+            "route add default dev lan",
+        ];
+        let steps = steps.map(|step| format!("ip {step}"));
+        self.run(&["/bin/sh", "-c", &steps.join(" && ")]);
+    }
+
     fn nft(&self, words: &str) {
+        self.run(&["nft", words]);
+    }
+
+    fn run(&self, command: &[&str]) {
         let enter = self.enter();
         let done = Command::new(&enter[0])
             .args(&enter[1..])
-            .args(["nft", words])
+            .args(command)
             .output()
             .expect("nsenter starts");
         let said = String::from_utf8_lossy(&done.stderr);
-        assert!(done.status.success(), "nft {words}: {said}");
+        assert!(done.status.success(), "{command:?}: {said}");
     }
 
     /// What starts a program in this network, in its own place and with its own id.

@@ -84,6 +84,13 @@ impl Node {
         Self::spawn(folder, program, command, settings)
     }
 
+    /// Starts a node whose only topic is that of the ticket.
+    pub(crate) fn joined(program: &Program, ticket: &str, role: &str) -> Self {
+        let folder = Folder::new();
+        program.ok(&folder.path(), &["topic", "join", ticket, "--role", role]);
+        Self::start_of(program, folder)
+    }
+
     /// Starts a node of this program; commands about it are of the same program.
     pub(crate) fn start_of(program: &Program, folder: Folder) -> Self {
         let command = program.command(&folder.path());
@@ -197,7 +204,11 @@ impl Node {
 
     /// Polls the status, as an operator would, until `wanted` holds.
     pub(crate) fn until_status(&self, topic: &str, wanted: impl Fn(&Value) -> bool) {
-        let limit = Instant::now() + PATIENCE;
+        self.status_by(Instant::now() + PATIENCE, topic, wanted);
+    }
+
+    /// The same with a deadline of the story's own.
+    pub(crate) fn status_by(&self, limit: Instant, topic: &str, wanted: impl Fn(&Value) -> bool) {
         loop {
             let status = self.status(topic);
             if wanted(&status) {
@@ -269,9 +280,23 @@ impl Node {
             assert!(Instant::now() < limit, "the node goes on");
             thread::sleep(Duration::from_millis(20));
         };
-        let log = fs::read_to_string(self.folder.log_path()).unwrap_or_default();
+        let log = self.log();
         let folder = std::mem::replace(&mut self.folder, Folder::new());
         (ended.code(), log, folder)
+    }
+
+    /// Stops the node as a service manager would, and keeps its folder.
+    pub(crate) fn stop(self) -> Folder {
+        let signal = format!("kill -TERM {}", self.child.id());
+        let sent = Command::new("/bin/sh").args(["-c", &signal]).status();
+        assert!(sent.is_ok_and(|status| status.success()));
+        let (code, log, folder) = self.until_it_ends();
+        assert_eq!(code, Some(0), "{log}");
+        folder
+    }
+
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.folder.log_path()).expect("a node has a log")
     }
 
     /// Kills the process without a word, as a power cut would, and keeps its folder.
@@ -291,6 +316,16 @@ impl Drop for Node {
             self.folder.print_log();
         }
     }
+}
+
+/// Whether a status says "complete".
+pub(crate) fn is_complete(status: &Value) -> bool {
+    status["synced"]["coverage"] == "complete"
+}
+
+/// So many different lines.
+pub(crate) fn lines(of: &str, count: usize) -> Vec<String> {
+    (0..count).map(|n| format!("{of} {n}")).collect()
 }
 
 /// The path as an argument.
