@@ -66,6 +66,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
                 request,
                 role: Role::Peer,
                 token,
+                peers: Vec::new(),
                 source: Arc::new(client.clone()) as Arc<dyn Source>,
             },
             now(),
@@ -88,6 +89,8 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
             binding: [0; 32],
             session: SessionId::from_bytes([2; 16]),
             role: Role::Archive,
+            completeness: osier_core::Completeness::Complete { away: Vec::new() },
+            peers: Vec::new(),
             source: Arc::new(provider.clone()) as Arc<dyn Source>,
         };
         ProviderSession::accept(config, hello, now())
@@ -178,7 +181,7 @@ impl<'a> End<'a> {
                 (Some(SessionOutput::Started(started)), _) => self.mode = Some(started.mode),
                 (Some(SessionOutput::Progress { received, .. }), _) => self.received = received,
                 (Some(SessionOutput::ClientEnded(end)), _) => self.ended = Some(end),
-                (Some(SessionOutput::ProviderEnded(_)), _) => {}
+                (Some(SessionOutput::ProviderEnded(_) | SessionOutput::Peers(_)), _) => {}
                 (None, None) => {
                     let begun = Wall::now();
                     let worked = self.session.work(now);

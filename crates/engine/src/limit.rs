@@ -61,6 +61,9 @@ pub const NEIGHBORS_WANTED: usize = 3;
 /// is taken to have been reached that much earlier.
 pub const PEER_KEPT_EVERY_MS: u64 = 60 * 60_000;
 
+/// How long a new address waits for a commit to join. A crash in that time forgets it.
+pub const PEER_KEPT_WITHIN: Duration = Duration::from_secs(2);
+
 /// How old the time until which history was complete may get on disk while entries are written, in
 /// milliseconds: after a crash it is said to have been complete that much earlier.
 pub const COMPLETE_KEPT_EVERY_MS: u64 = 60_000;

@@ -18,6 +18,8 @@ pub(crate) enum TopicTimer {
     Periodic,
     /// Holes have had time to close by themselves.
     Holes,
+    /// Addresses have waited long enough for a commit to join.
+    SavePeers,
     /// A provider may be asked again.
     Retry(NodeId),
     /// The provider of a session may have been silent for too long.

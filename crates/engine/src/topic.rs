@@ -21,11 +21,11 @@ mod replicated;
 mod session_result;
 mod status;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{
-    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, Note, OrderKey, Role,
-    Ticket, Timestamp, TopicId, TopicKeys, Verified,
+    Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
+    Timestamp, TopicId, TopicKeys, Verified,
 };
 use osier_policy::{Held as HeldBefore, OwnerWords, Rule, TrustList};
 use osier_proto::{Lsn, Summary, Token};
@@ -80,6 +80,8 @@ pub(crate) struct Topic {
     words: OwnerWords,
     tokens: BTreeMap<NodeId, Token>,
     peers: BTreeMap<NodeId, Peer>,
+    /// Peers whose record goes to disk with the next commit.
+    unsaved: BTreeSet<NodeId>,
     /// Sessions that this node serves.
     inbound: BTreeMap<SessionKey, InboundSession>,
     /// On their way to disk.
@@ -132,6 +134,7 @@ impl Topic {
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
+            unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
             batches: BTreeMap::new(),
             held: Held {
@@ -171,6 +174,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Evaluate) => self.facts_changed = true,
             TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
             TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
+            TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
             TopicEvent::Timer(TopicTimer::Silence(peer)) => self.provider_is_silent(peer, cx),
@@ -247,9 +251,7 @@ impl Topic {
         }
         // Gossip may have lost the last writes: nobody is to believe that it was in sync then.
         self.broadcast_watermark(cx);
-        if self.has_everything() {
-            self.keep(Note::Completeness(self.completeness), cx);
-        }
+        self.save_notes(cx);
     }
 
     /// The ids of the peers that match, for a caller that goes on to change them.

@@ -74,7 +74,7 @@ impl Topic {
         };
         if !std::mem::replace(&mut self.completeness.has_everything, true) {
             self.completeness.complete_until = complete_until;
-            self.keep(Note::Completeness(self.completeness), cx);
+            self.save_notes(cx);
         }
         for away in proof.completeness.away() {
             self.set_in_sync_until(away.node, Some(away.since.min(cx.wall)), cx);
@@ -137,7 +137,7 @@ impl Topic {
     /// Entries may be lost, so every earlier comparison is void.
     pub(super) fn lose_completeness(&mut self, cx: &mut Context<'_>) {
         self.completeness.has_everything = false;
-        self.keep(Note::Completeness(self.completeness), cx);
+        self.save_notes(cx);
         for node in self.peers_where(|_, peer| peer.is_in_sync()) {
             self.set_in_sync(node, false, cx);
         }
@@ -160,6 +160,8 @@ impl Topic {
     /// Gives up whatever the archives that are away may hold.
     pub(super) fn declared(&mut self, record: CompletenessRecord, cx: &mut Context<'_>) {
         (self.completeness, self.facts_changed) = (record, true);
+        // A note that was queued behind the declaration holds the record from before it.
+        self.save_notes(cx);
         for node in self.peers_where(|_, peer| !peer.is_in_sync()) {
             self.set_in_sync_until(node, record.declared, cx);
         }

@@ -177,8 +177,9 @@ impl Topic {
         }
     }
 
-    /// An archive goes by other archives only: their clients go by their word, and would have to ask
-    /// for it. So for all others the word of one archive is enough.
+    /// Members skip periodic comparisons only while they hear their archives, so only other archives
+    /// may suppress an archive's watermark. For everyone else one archive's is enough, which keeps
+    /// traffic per node independent of the swarm's size.
     fn weight_of(&self, signer: NodeId) -> WatermarkWeight {
         match (self.role, self.is_archive(signer)) {
             (Role::Archive, true) | (Role::Peer | Role::Replay, false) => WatermarkWeight::Half,

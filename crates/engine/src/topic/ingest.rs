@@ -27,7 +27,8 @@ pub(super) enum Origin {
     Trust(CommandId, TrustChange),
     /// A person has declared that history is complete.
     Declared(CommandId, CompletenessRecord),
-    Note(Note),
+    /// Completeness and known peers by themselves.
+    Notes,
 }
 
 /// A batch on its way to disk.
@@ -55,13 +56,13 @@ impl Topic {
         let near = near_future(cx.wall);
         let recent = places().map(|key| key.time).filter(|time| *time <= near);
         self.recent = self.recent.max(recent.max());
-        let (mut token, mut trust, mut notes) = (None, None, Vec::new());
+        let (mut token, mut trust, mut notes) = (None, None, self.take_unsaved(cx));
         match &origin {
             Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
             Origin::Declared(_, record) => notes.push(Note::Completeness(*record)),
-            Origin::Note(note) => notes.push(note.clone()),
+            Origin::Notes => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
         let control = self.control_records(&entries);
@@ -85,6 +86,10 @@ impl Topic {
             unheard: self.unreplicated(cx.me),
             notes,
         }));
+    }
+
+    pub(super) fn save_notes(&mut self, cx: &mut Context<'_>) {
+        self.commit(Vec::new(), Origin::Notes, cx);
     }
 
     /// The batch of own writes that is on its way to disk; there is at most one.
@@ -139,7 +144,7 @@ impl Topic {
         match waiting.origin {
             Origin::Own => self.own_stored(&withheld, &dropped, cx),
             Origin::Gossip if opened_holes => self.look_into_holes(cx),
-            Origin::Gossip | Origin::Note(_) => {}
+            Origin::Gossip | Origin::Notes => {}
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
             Origin::Session(session, batch, token) => {
                 self.tokens.extend(token.map(|token| (session.0, token)));
@@ -233,7 +238,7 @@ impl Topic {
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
             // A token or a note that is not kept costs a later start some time.
-            Origin::Token(..) | Origin::Note(_) => {}
+            Origin::Token(..) | Origin::Notes => {}
         }
     }
 

@@ -11,11 +11,15 @@ use osier_proto::{
     limit::{ADDRESSES_PER_PEER_MAX, PEERS_TOLD_MAX},
 };
 
-use super::{Topic, ingest::Origin};
+use super::Topic;
 use crate::{
     context::Context,
-    limit::{KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_KEPT_EVERY_MS, RECENT_PEERS_MAX},
+    limit::{
+        KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_KEPT_EVERY_MS, PEER_KEPT_WITHIN,
+        RECENT_PEERS_MAX,
+    },
     output::Output,
+    schedule::TopicTimer,
 };
 
 impl Topic {
@@ -148,20 +152,32 @@ impl Topic {
         }
     }
 
+    /// Stores a peer's record: an archive's at once, for completeness and tickets depend on it, and
+    /// any other with the next commit, so that a swarm that forms does not cost a disk sync each.
     pub(super) fn keep_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let peer = self.peer_mut(node, cx.now);
-        peer.reached_kept = peer.reached;
-        let known = KnownPeer {
-            node,
-            addresses: peer.addresses.clone(),
-            reached: peer.reached,
-            in_sync_until: peer.in_sync_until,
-        };
-        self.keep(Note::Peer(known), cx);
+        if self.unsaved.is_empty() {
+            cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_KEPT_WITHIN));
+        }
+        self.unsaved.insert(node);
+        if self.is_archive(node) {
+            self.save_notes(cx);
+        }
     }
 
-    /// Writes a note by itself.
-    pub(super) fn keep(&mut self, note: Note, cx: &mut Context<'_>) {
-        self.commit(Vec::new(), Origin::Note(note), cx);
+    /// The records that wait for a commit.
+    pub(super) fn take_unsaved(&mut self, cx: &mut Context<'_>) -> Vec<Note> {
+        cx.cancel(TopicTimer::SavePeers);
+        let unsaved = std::mem::take(&mut self.unsaved).into_iter();
+        let notes = unsaved.filter_map(|node| {
+            let peer = self.peers.get_mut(&node)?;
+            peer.reached_kept = peer.reached;
+            Some(Note::Peer(KnownPeer {
+                node,
+                addresses: peer.addresses.clone(),
+                reached: peer.reached,
+                in_sync_until: peer.in_sync_until,
+            }))
+        });
+        notes.collect()
     }
 }

@@ -66,7 +66,7 @@ impl Topic {
             if !archives.is_empty() || !self.vouches_for_itself() {
                 self.fall_behind(BehindCause::LinkLost, cx);
             }
-            // `GOS-7`
+            // The nodes in the ticket may be gone for good (`GOS-7`).
             self.join_through(&self.recent_peers(), cx);
         }
     }

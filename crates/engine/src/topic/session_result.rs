@@ -142,7 +142,8 @@ impl Topic {
         if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
             self.own.is_replicated(session.own);
         }
-        if evidence.mode() != Mode::Equal || !self.tokens.contains_key(&node) {
+        // In other modes batches carry tokens. A session that stored nothing is not worth a write.
+        if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
             let token = evidence.resume().clone();
             self.commit(Vec::new(), Origin::Token(node, token), cx);
         }

@@ -300,7 +300,8 @@ async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
     let first = life();
     let old = first.spawn(joined(id, at)).await.unwrap();
     // Answered by a request that a neighbour does not answer in turn.
-    old.swarms.join_peers(topic(), vec![node_id(id)]);
+    old.swarms
+        .join_peers(topic(), vec![(node_id(id), Vec::new())]);
     old.say(b"one");
     node.hear(b"one").await;
     first.shutdown_background();

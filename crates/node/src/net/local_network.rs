@@ -94,7 +94,11 @@ mod tests {
 
     fn own(addresses: &[&str]) -> EndpointData {
         let addresses = addresses.iter();
-        EndpointData::new(addresses.map(|it| TransportAddr::Ip(it.parse().unwrap())))
+        EndpointData::new(
+            addresses
+                .map(|it| TransportAddr::Ip(it.parse().unwrap()))
+                .collect(),
+        )
     }
 
     #[tokio::test]

@@ -249,7 +249,13 @@ impl Watch {
                 *before = *received;
                 self.progress(now, slack);
             }
-            SyncEvent::SyncEnded { session, .. } => {
+            SyncEvent::SyncEnded {
+                session, outcome, ..
+            } => {
+                // That provider was of use, and the other archives are still to be asked (`POL-6`).
+                if *outcome == "drained" {
+                    self.due_max = now + ANSWER;
+                }
                 if self.begun.remove(session).is_none() || !self.ended.insert(*session) {
                     return Some(format!("{session:?} ends and was not under way"));
                 }

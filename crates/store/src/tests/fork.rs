@@ -1,13 +1,13 @@
 //! Authors who have forked stay known (`STO-21`).
 
 use osier_core::{
-    TopicId,
+    Forks, TopicId,
     testing::{Chain, topic},
 };
 use osier_proto::StoreId;
 use redb::Database;
 
-use crate::{Batch, FORKS_SHOWN_MAX, Forks, Store, schema};
+use crate::{Batch, FORKS_SHOWN_MAX, Store, schema};
 
 const ID: StoreId = StoreId::from_bytes([3; 16]);
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);

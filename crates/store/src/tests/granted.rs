@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use osier_core::{
-    Control, Entry, EntryDraft, EntryHash, Kind, NodeId, Role, Seq, Ticket, Timestamp, TopicSecret,
-    Verified, Writing,
+    Control, Entry, EntryDraft, EntryHash, Forks, Kind, NodeId, Role, Seq, Ticket, Timestamp,
+    TopicSecret, Verified, Writing,
     testing::{Chain, secret, topic},
 };
 use osier_proto::{StoreId, View};
@@ -17,8 +17,7 @@ use super::{
     model::Model,
 };
 use crate::{
-    Batch, CommittedTopic, ControlRow, Fate, Forks, Retention, Store, TopicRecord,
-    WAITING_PER_AUTHOR_MAX,
+    Batch, CommittedTopic, ControlRow, Fate, Retention, Store, TopicRecord, WAITING_PER_AUTHOR_MAX,
 };
 
 const ID: StoreId = StoreId::from_bytes([8; 16]);

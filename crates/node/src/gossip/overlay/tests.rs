@@ -61,9 +61,9 @@ fn a_message_that_the_protocol_fails_at_does_not_end_it() {
 fn what_is_left_is_said_goodbye_to_and_known_no_more() {
     let now = Instant::now();
     let mut overlay = overlay(now);
-    assert!(overlay.knows(&SWARM));
+    assert!(overlay.topic(&SWARM).is_some());
     overlay.leave_all(now);
-    assert!(!overlay.knows(&SWARM) && overlay.news().is_none());
+    assert!(overlay.topic(&SWARM) && overlay.news().is_none().is_none());
     let topic = osier_core::testing::topic();
     assert!(!overlay.broadcast(topic, b"nobody"[..].into(), now));
 }
