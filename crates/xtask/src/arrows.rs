@@ -1,23 +1,37 @@
-//! Which crate may use which.
-//!
-//! The table below is the one of `docs/architecture.md`; a new arrow needs a decision record.
-//! Tests and benches of a crate may use more (an oracle, a store to run against), but only from
-//! rows below, or itself with other features.
+//! Crate layering and purity, as described in `docs/architecture.md`.
 
-use std::path::Path;
+use std::{collections::BTreeSet, fs};
 
 use anyhow::Result;
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
-use crate::{
-    finding::{self, Finding},
-    metadata::{Metadata, Need, Package},
-    workspace::Workspace,
-};
+use crate::report;
 
-/// The crates that decide: no clock, no randomness, no I/O.
-pub(crate) const PURE: &[&str] = &["core", "reconcile", "policy", "proto", "engine", "nostr"];
+/// Each crate's directory, its layer, and the crates of lower layers that it may use (`*` for all).
+/// Dev-dependencies may come from any lower layer.
+const LAYERS: &[(&str, u8, &str)] = &[
+    ("core", 1, ""),
+    ("reconcile", 1, ""),
+    ("policy", 2, "core"),
+    ("proto", 2, "core reconcile"),
+    ("nostr", 2, "core reconcile"),
+    ("engine", 3, "core proto policy"),
+    ("store", 3, "core reconcile proto"),
+    ("node", 4, "core proto engine store"),
+    ("eventdb", 4, "core nostr store"),
+    ("client", 5, "core policy proto engine store node"),
+    ("sim", 5, "core proto policy engine store nostr eventdb"),
+    ("console", 6, "client"),
+    ("relay", 6, "nostr eventdb client"),
+    ("cli", 7, "client relay console"),
+    ("bench", 7, "*"),
+    ("tests", 7, "*"),
+];
 
-/// Crates that a pure crate must not reach at any distance: runtimes and sockets.
+/// Crates without clocks, randomness or I/O.
+const PURE: &[&str] = &["core", "reconcile", "policy", "proto", "engine", "nostr"];
+
+/// Runtimes and sockets, which a pure crate must not depend on even transitively.
 const IMPURE: &[&str] = &[
     "async-std",
     "iroh",
@@ -30,239 +44,159 @@ const IMPURE: &[&str] = &[
     "tokio",
 ];
 
-/// Crates that a pure crate must not ask for itself: randomness of the operating system.
+/// Banned only as direct dependencies: cryptography crates have them as optional ones.
 const RANDOM: &[&str] = &["getrandom", "rand"];
 
-/// What a crate may use.
-#[derive(Debug, Clone, Copy)]
-enum Uses {
-    /// These and no others.
-    Only(&'static [&'static str]),
-    /// Whatever lies in a row below.
-    AnyBelow,
+pub(crate) fn run() -> Result<()> {
+    let metadata = MetadataCommand::new()
+        .other_options(["--locked".to_owned()])
+        .exec()?;
+    report::findings(&check(&metadata)).inspect(|()| println!("arrows ok"))
 }
 
-/// One crate of ours.
-#[derive(Debug)]
-struct Rule {
-    /// The folder that holds it.
-    name: &'static str,
-    /// Arrows go from a higher row to a lower one.
-    row: u8,
-    uses: Uses,
-}
-
-const fn only(row: u8, name: &'static str, uses: &'static [&'static str]) -> Rule {
-    Rule {
-        name,
-        row,
-        uses: Uses::Only(uses),
-    }
-}
-
-const fn any_below(row: u8, name: &'static str) -> Rule {
-    Rule {
-        name,
-        row,
-        uses: Uses::AnyBelow,
-    }
-}
-
-/// All crates, bottom row first.
-const RULES: &[Rule] = &[
-    only(1, "core", &[]),
-    only(1, "reconcile", &[]),
-    only(2, "policy", &["core"]),
-    only(2, "proto", &["core", "reconcile"]),
-    only(2, "nostr", &["core", "reconcile"]),
-    only(3, "engine", &["core", "proto", "policy"]),
-    only(3, "store", &["core", "reconcile", "proto"]),
-    only(4, "node", &["core", "proto", "engine", "store"]),
-    only(4, "eventdb", &["core", "nostr", "store"]),
-    only(
-        5,
-        "client",
-        &["core", "policy", "proto", "engine", "store", "node"],
-    ),
-    only(
-        5,
-        "sim",
-        &[
-            "core", "proto", "policy", "engine", "store", "nostr", "eventdb",
-        ],
-    ),
-    only(6, "console", &["client"]),
-    only(6, "relay", &["nostr", "eventdb", "client"]),
-    only(7, "cli", &["client", "relay", "console"]),
-    any_below(7, "bench"),
-    any_below(7, "tests"),
-    only(7, "xtask", &[]),
-];
-
-/// Checks every arrow of the workspace.
-pub(crate) fn run(workspace: &Workspace) -> Result<()> {
-    finding::report("arrows", check(&Metadata::load(workspace)?))
-}
-
-fn check(metadata: &Metadata) -> Vec<Finding> {
+fn check(metadata: &Metadata) -> Vec<String> {
     let mut findings = Vec::new();
-    for package in metadata.ours() {
-        findings.extend(check_package(package));
-        if PURE.contains(&package.folder()) {
-            findings.extend(check_pure(metadata, package));
+    for package in metadata.workspace_packages() {
+        let name = package.manifest_path.iter().nth_back(1).unwrap_or_default();
+        findings.extend(layering(name, package));
+        if PURE.contains(&name) {
+            findings.extend(purity(name, package, metadata));
         }
     }
     findings
 }
 
-fn check_package(package: &Package) -> Vec<Finding> {
-    let Some(rule) = rule_of(package.folder()) else {
-        let what = "not in the table of crates: add it to docs/architecture.md and to arrows.rs";
-        return vec![Finding::of(Path::new(package.folder()), what)];
+fn layering(name: &str, package: &Package) -> Vec<String> {
+    let row = |name: &str| LAYERS.iter().find(|(listed, ..)| *listed == name);
+    let Some((_, layer, allowed)) = row(name) else {
+        return vec![format!("{name}: missing from LAYERS in arrows.rs")];
     };
-    let needs = package.dependencies.iter();
-    needs.filter_map(|need| check_need(rule, need)).collect()
-}
-
-/// What is wrong with one need, if it is one of ours.
-fn check_need(rule: &Rule, need: &Need) -> Option<Finding> {
-    let used = need.path.as_deref()?.rsplit(['/', '\\']).next()?;
-    let what = match rule_of(used) {
-        None => format!("uses {used}, which is not in the table of crates"),
-        Some(below) if need.is_dev() => (below.row >= rule.row && used != rule.name)
-            .then(|| format!("uses {used} in its tests, which is not in a row below its own"))?,
-        Some(below) => (!rule.may_use(below))
-            .then(|| format!("uses {used}, which the table of crates does not allow"))?,
-    };
-    Some(Finding::of(Path::new(rule.name), what))
-}
-
-fn check_pure(metadata: &Metadata, package: &Package) -> Vec<Finding> {
-    let path = Path::new(package.folder());
-    let reached = metadata
-        .closure(package)
-        .into_iter()
-        .filter(|p| IMPURE.contains(&&*p.name));
-    let reached = reached.map(|impure| {
-        let name = &impure.name;
-        let hint = format!(
-            "`cargo tree -e normal -p {} -i {name}` shows how",
-            package.name
-        );
-        Finding::of(path, format!("is pure, but reaches {name}; {hint}"))
-    });
-    let asked = package.dependencies.iter().filter(|need| !need.is_dev());
-    let asked = asked.filter(|need| RANDOM.contains(&need.name.as_str()));
-    let asked = asked.map(|need| {
-        Finding::of(
-            path,
-            format!(
-                "is pure, but draws randomness with {}: pass it in",
-                need.name
-            ),
-        )
-    });
-    reached.chain(asked).collect()
-}
-
-fn rule_of(name: &str) -> Option<&'static Rule> {
-    RULES.iter().find(|rule| rule.name == name)
-}
-
-impl Rule {
-    fn may_use(&self, other: &Self) -> bool {
-        let listed = match self.uses {
-            Uses::Only(names) => names.contains(&other.name),
-            Uses::AnyBelow => true,
+    let findings = package.dependencies.iter().filter_map(|dependency| {
+        let used = dependency.path.as_ref()?.file_name()?;
+        let lower = row(used).is_some_and(|(_, other, _)| other < layer);
+        let ok = if dependency.kind == DependencyKind::Development {
+            // A crate depends on itself to enable its `testing` feature.
+            lower || used == name
+        } else {
+            lower && allowed.split(' ').any(|it| it == used || it == "*")
         };
-        listed && other.row < self.row
+        (!ok).then(|| format!("{name}: must not depend on {used}"))
+    });
+    findings.collect()
+}
+
+fn purity(name: &str, package: &Package, metadata: &Metadata) -> Vec<String> {
+    let direct = package
+        .dependencies
+        .iter()
+        .filter(|dependency| dependency.kind != DependencyKind::Development)
+        .map(|dependency| dependency.name.as_str());
+    let mut findings: Vec<_> = transitive(package, metadata)
+        .filter(|used| IMPURE.contains(used))
+        .chain(direct.filter(|used| RANDOM.contains(used)))
+        .map(|used| format!("{name}: is pure, but depends on {used}"))
+        .collect();
+    // Clippy bans clocks and I/O in the crate's own code, but has no way to share those bans.
+    let root = &metadata.workspace_root;
+    let bans = |name| fs::read(root.join(format!("crates/{name}/clippy.toml"))).ok();
+    if bans(name).is_none() || bans(name) != bans("core") {
+        findings.push(format!("{name}: needs the same clippy.toml as core"));
     }
+    findings
+}
+
+/// Names every package that `package` reaches through normal dependencies.
+fn transitive<'a>(package: &'a Package, metadata: &'a Metadata) -> impl Iterator<Item = &'a str> {
+    let graph = metadata.resolve.as_ref().expect("loaded with dependencies");
+    let mut reached = BTreeSet::new();
+    let mut pending = vec![&package.id];
+    while let Some(id) = pending.pop() {
+        for edge in &graph[id].deps {
+            let mut kinds = edge.dep_kinds.iter();
+            if kinds.any(|it| it.kind == DependencyKind::Normal) && reached.insert(&edge.pkg) {
+                pending.push(&edge.pkg);
+            }
+        }
+    }
+    reached.into_iter().map(|id| metadata[id].name.as_str())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::metadata::testing::{Sketch, metadata};
+    use tempfile::TempDir;
 
-    fn said(ours: &[Sketch<'_>], others: &[Sketch<'_>]) -> Vec<String> {
-        check(&metadata(ours, others))
-            .iter()
-            .map(|it| it.what().to_owned())
-            .collect()
+    use super::*;
+
+    const NORMAL: &str = "dependencies";
+    const DEV: &str = "dev-dependencies";
+
+    /// Writes a workspace in which each crate of `chain` depends on the next.
+    fn workspace(table: &str, chain: &[&str]) -> TempDir {
+        let root = TempDir::new().unwrap();
+        let manifest = "[workspace]\nmembers = ['crates/*']";
+        fs::write(root.path().join("Cargo.toml"), manifest).unwrap();
+        for (index, name) in chain.iter().enumerate() {
+            let dir = root.path().join("crates").join(name);
+            let next = chain.get(index + 1);
+            let next = next.map_or(String::new(), |it| format!("{it}.path = '../{it}'"));
+            let manifest = format!("[package]\nname = '{name}'\n[{table}]\n{next}");
+            fs::create_dir_all(dir.join("src")).unwrap();
+            fs::write(dir.join("Cargo.toml"), manifest).unwrap();
+            fs::write(dir.join("src/lib.rs"), "").unwrap();
+            fs::write(dir.join("clippy.toml"), "").unwrap();
+        }
+        root
+    }
+
+    fn findings(root: &TempDir) -> String {
+        let metadata = MetadataCommand::new().current_dir(root.path()).exec();
+        check(&metadata.unwrap()).join("\n")
     }
 
     #[test]
-    fn every_arrow_of_the_table_goes_down_to_a_crate_of_the_table() {
-        for rule in RULES {
-            let Uses::Only(names) = rule.uses else {
-                continue;
-            };
-            for name in names {
-                let below = rule_of(name).unwrap_or_else(|| panic!("{name} is in no row"));
-                assert!(rule.may_use(below), "{} uses {name}", rule.name);
-            }
+    fn listed_dependencies_pass() {
+        assert_eq!(
+            findings(&workspace(NORMAL, &["bench", "policy", "core"])),
+            ""
+        );
+    }
+
+    #[test]
+    fn an_upward_dependency_fails_even_in_tests() {
+        for table in [NORMAL, DEV] {
+            let found = findings(&workspace(table, &["core", "policy"]));
+            assert_eq!(found, "core: must not depend on policy");
         }
     }
 
     #[test]
-    fn pure_crates_are_in_the_table() {
-        assert!(PURE.iter().all(|name| rule_of(name).is_some()));
-    }
-
-    #[test]
-    fn an_arrow_of_the_table_passes() {
-        assert!(said(&[("core", &[]), ("policy", &["core"])], &[]).is_empty());
-    }
-
-    #[test]
-    fn an_arrow_up_fails() {
-        let said = said(&[("core", &["policy"]), ("policy", &["core"])], &[]);
-        assert_eq!(
-            said,
-            ["uses policy, which the table of crates does not allow"]
-        );
-    }
-
-    #[test]
-    fn an_unlisted_arrow_down_fails() {
-        let said = said(&[("node", &[]), ("sim", &["node"])], &[]);
-        assert_eq!(
-            said,
-            ["uses node, which the table of crates does not allow"]
-        );
+    fn an_unlisted_downward_dependency_is_for_tests_only() {
+        let found = findings(&workspace(NORMAL, &["sim", "node"]));
+        assert_eq!(found, "sim: must not depend on node");
+        assert_eq!(findings(&workspace(DEV, &["sim", "node"])), "");
     }
 
     #[test]
     fn an_unknown_crate_fails() {
-        assert_eq!(said(&[("stray", &[])], &[]).len(), 1);
+        assert!(findings(&workspace(NORMAL, &["stray"])).starts_with("stray: missing"));
     }
 
     #[test]
-    fn tests_may_use_what_lies_below() {
-        let dev = |name: &str| Need {
-            name: name.to_owned(),
-            kind: Some("dev".to_owned()),
-            path: Some(format!("/w/crates/{name}")),
-        };
-        let proto = rule_of("proto").unwrap();
-        assert_eq!(check_need(proto, &dev("core")), None);
-        assert_eq!(check_need(proto, &dev("proto")), None);
-        assert!(check_need(proto, &dev("engine")).is_some());
+    fn a_pure_crate_uses_runtimes_and_randomness_only_in_tests() {
+        let chain = ["core", "rand", "tokio"];
+        let found = findings(&workspace(NORMAL, &chain));
+        assert!(found.contains("core: is pure, but depends on tokio"));
+        assert!(found.contains("core: is pure, but depends on rand"));
+        assert!(!findings(&workspace(DEV, &chain)).contains("is pure"));
     }
 
     #[test]
-    fn a_runtime_is_found_at_any_distance() {
-        let said = said(&[("core", &["a"])], &[("a", &["tokio"]), ("tokio", &[])]);
-        assert_eq!(said.len(), 1);
-        assert!(said[0].starts_with("is pure, but reaches tokio"));
-    }
-
-    #[test]
-    fn randomness_must_not_be_asked_for() {
-        let said = said(&[("core", &["rand"])], &[("rand", &[])]);
+    fn a_pure_crate_with_different_bans_fails() {
+        let root = workspace(NORMAL, &["policy", "core"]);
+        fs::write(root.path().join("crates/policy/clippy.toml"), "# none").unwrap();
         assert_eq!(
-            said,
-            ["is pure, but draws randomness with rand: pass it in"]
+            findings(&root),
+            "policy: needs the same clippy.toml as core"
         );
     }
 }

@@ -1,25 +1,18 @@
 //! rustfmt with the workspace's import style.
-//!
-//! The two import options are not stable, so `rustfmt.toml` cannot hold them without a warning
-//! from every run; passed on the command line, they work on a stable toolchain.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
-use crate::{process::Cmd, workspace::Workspace};
+use crate::{process::Cmd, report, workspace::MANIFESTS};
 
-const IMPORTS: &str = "imports_granularity=Crate,group_imports=StdExternalCrate";
+/// Stable rustfmt accepts these unstable options on the command line, but not in `rustfmt.toml`.
+const IMPORTS: &str =
+    "unstable_features=true,imports_granularity=Crate,group_imports=StdExternalCrate";
 
-/// Formats every file, or with `check` fails where one would change.
-pub(crate) fn run(workspace: &Workspace, check: bool) -> Result<()> {
-    let cmd = Cmd::cargo("fmt --all", workspace.root())
-        .args(check.then_some("--check"))
-        .args([
-            "--",
-            "--config",
-            "unstable_features=true",
-            "--config",
-            IMPORTS,
-        ]);
-    cmd.run()
-        .context("formatting; `cargo xtask fmt` writes what is asked for")
+pub(crate) fn run(check: bool) -> Result<()> {
+    report::all(MANIFESTS.map(|manifest| {
+        Cmd::new(&format!("cargo fmt --all --manifest-path {manifest}"))
+            .args(check.then_some("--check"))
+            .args(["--", "--config", IMPORTS])
+            .run()
+    }))
 }

@@ -5,7 +5,7 @@ use std::env;
 use anyhow::Result;
 use clap::Args;
 
-use crate::{process::Cmd, workspace::Workspace};
+use crate::process::Cmd;
 
 /// How to build, and what to pass on.
 #[derive(Debug, Args)]
@@ -19,33 +19,25 @@ pub(crate) struct Forward {
 }
 
 /// Runs the simulator. `OSIER_SIM_PROFILE` stands in for a profile that is not given.
-pub(crate) fn sim(workspace: &Workspace, forward: &Forward) -> Result<()> {
+pub(crate) fn sim(forward: &Forward) -> Result<()> {
     let fallback = env::var("OSIER_SIM_PROFILE").ok();
-    command(
-        workspace,
-        "osier-sim --bin sim",
-        forward,
-        fallback.as_deref(),
-    )
-    .run()
+    command("osier-sim --bin sim", forward, fallback.as_deref()).run()
 }
 
 /// Runs the benchmarks.
-pub(crate) fn bench(workspace: &Workspace, forward: &Forward) -> Result<()> {
-    command(workspace, "osier-bench", forward, None).run()
+pub(crate) fn bench(forward: &Forward) -> Result<()> {
+    command("osier-bench", forward, None).run()
 }
 
-fn command(workspace: &Workspace, binary: &str, forward: &Forward, fallback: Option<&str>) -> Cmd {
+fn command(binary: &str, forward: &Forward, fallback: Option<&str>) -> Cmd {
     let profile = forward.profile.as_deref().or(fallback).unwrap_or("release");
-    Cmd::cargo(&format!("run --package {binary}"), workspace.root())
+    Cmd::new(&format!("cargo run --package {binary}"))
         .args(["--profile", profile, "--"])
         .args(&forward.args)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use clap::Parser;
 
     use super::*;
@@ -56,7 +48,7 @@ mod tests {
         let Task::Sim(forward) = task else {
             panic!("not the simulator")
         };
-        command(&Workspace::at(Path::new(".")), "sim", &forward, fallback).to_string()
+        command("sim", &forward, fallback).to_string()
     }
 
     #[test]

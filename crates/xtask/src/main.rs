@@ -1,42 +1,22 @@
-//! Developer tasks, run as `cargo xtask TASK`.
+//! Developer tasks, run from the repository root as `cargo xtask TASK`.
 //!
-//! | file | task |
-//! | --- | --- |
-//! | `test.rs` | every test, suite by suite |
-//! | `count.rs` | what a runner's closing line says |
-//! | `browser.rs` | what the browser suite needs |
-//! | `system.rs` | what suites need of the machine, installed or named |
-//! | `ci.rs` | every check, cheapest first |
-//! | `format.rs` | rustfmt with the workspace's import style |
-//! | `arrows.rs` | which crate may use which |
-//! | `tidy.rs` | what the compiler does not check: text, modules, links, licences |
-//! | `spec.rs` | rule ids: each defined once, each cited |
-//! | `case.rs` | public faults: a test is named after each |
-//! | `vector.rs` | golden vectors: check or write again |
-//! | `forward.rs` | the simulator and the benchmarks |
-//! | `process.rs`, `workspace.rs`, `metadata.rs`, `finding.rs` | what the tasks share |
-
-#![expect(
-    clippy::print_stdout,
-    clippy::print_stderr,
-    reason = "a task talks to a terminal"
-)]
+//! Only checks that no established tool offers are implemented here: [`arrows`], [`spec`], [`case`]
+//! and [`vector`]. The other tasks run programs, which [`tool`] and [`system`] install on demand.
 
 mod arrows;
-mod browser;
 mod case;
 mod ci;
-mod count;
-mod finding;
 mod format;
 mod forward;
-mod metadata;
+mod interop;
 mod process;
 mod released;
+mod report;
 mod spec;
 mod system;
 mod test;
 mod tidy;
+mod tool;
 mod vector;
 mod workspace;
 
@@ -64,19 +44,19 @@ enum Task {
     },
     /// Run every check that is not a test, cheapest first
     Ci,
-    /// Format all code, or only look
+    /// Format all code
     Fmt {
         /// Change nothing; fail where something would change
         #[arg(long)]
         check: bool,
     },
-    /// Check which crate uses which
+    /// Check crate layering and purity
     Arrows,
-    /// Check text, modules, links, licences and sources
+    /// Check spelling, links and dependencies (typos, lychee, cargo-deny)
     Tidy,
-    /// Check that every rule of the specs is defined once and cited, and every case shown
+    /// Check that the code covers every rule, case and vector file of the specs
     Spec,
-    /// Write the golden vectors again, or check them
+    /// Regenerate the golden vectors, or check them
     Vectors {
         /// Change nothing; fail where a vector differs
         #[arg(long)]
@@ -99,16 +79,16 @@ fn main() -> ExitCode {
 }
 
 fn run(task: Task) -> Result<()> {
-    let workspace = Workspace::find()?;
+    let workspace = Workspace::enter()?;
     match task {
         Task::Test { suites } => test::run(&workspace, &suites),
         Task::Ci => ci::run(&workspace),
-        Task::Fmt { check } => format::run(&workspace, check),
-        Task::Arrows => arrows::run(&workspace),
+        Task::Fmt { check } => format::run(check),
+        Task::Arrows => arrows::run(),
         Task::Tidy => tidy::run(&workspace),
-        Task::Spec => spec::run(&workspace),
+        Task::Spec => spec::run(),
         Task::Vectors { check } => vector::run(&workspace, check),
-        Task::Sim(forward) => forward::sim(&workspace, &forward),
-        Task::Bench(forward) => forward::bench(&workspace, &forward),
+        Task::Sim(forward) => forward::sim(&forward),
+        Task::Bench(forward) => forward::bench(&forward),
     }
 }

@@ -1,62 +1,40 @@
-//! Golden vectors: check them, or write them again from the code.
-//!
-//! The tests own the vectors. Each test with `vector` in its name reads a file of
-//! `specs/vectors`; with `OSIER_BLESS=1` it writes that file instead. A change there is a change of
-//! the wire or of the disk and needs its own commit.
+//! Golden vectors. Tests with `vector` in their name compare the code with the files in
+//! `specs/vectors`; with `OSIER_BLESS=1` they write the files instead.
 
 use anyhow::{Context, Result};
 
-use crate::{process::Cmd, workspace::Workspace};
+use crate::{spec::Source, test, workspace::Workspace};
 
-/// The crates that own an encoding.
-const OWNERS: &[&str] = &[
-    "osier-core",
-    "osier-reconcile",
-    "osier-policy",
-    "osier-proto",
-    "osier-store",
-    "osier-nostr",
-    "osier-eventdb",
-];
-
-/// Runs the vector tests; without `check` they write.
 pub(crate) fn run(workspace: &Workspace, check: bool) -> Result<()> {
-    command(workspace, check).run().context(if check {
-        "a vector differs; if that is meant, `cargo xtask vectors` writes it again"
+    let tests = test::nextest(workspace, "test(vector) - package(osier-tests)")?;
+    if check {
+        tests
+            .run()
+            .context("if the change is intended, run `cargo xtask vectors`")
     } else {
-        "a vector could not be written"
-    })
+        tests.env("OSIER_BLESS", "1").run()
+    }
 }
 
-fn command(workspace: &Workspace, check: bool) -> Cmd {
-    let packages = OWNERS.iter().flat_map(|owner| ["--package", owner]);
-    let cmd = Cmd::cargo("test --no-fail-fast --tests", workspace.root());
-    let cmd = cmd.args(packages).args(["vector"]);
-    if check {
-        cmd
-    } else {
-        cmd.env("OSIER_BLESS", "1")
-    }
+/// Finds vector files that no code names, which would go stale unnoticed.
+pub(crate) fn unread(paths: &[String], code: &[Source]) -> Vec<String> {
+    let unread = paths.iter().filter(|path| {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        !code.iter().any(|file| file.text.contains(name))
+    });
+    unread
+        .map(|path| format!("{path}: no test reads it"))
+        .collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]
-    fn only_a_check_leaves_the_files_alone() {
-        let workspace = Workspace::at(Path::new("."));
-        assert!(
-            command(&workspace, false)
-                .to_string()
-                .starts_with("OSIER_BLESS=1 cargo test")
-        );
-        assert!(
-            command(&workspace, true)
-                .to_string()
-                .starts_with("cargo test")
-        );
+    fn an_unread_vector_fails() {
+        let paths = ["v/a.json", "v/b.json"].map(String::from);
+        let code = [Source::new("a.rs", "read(\"a.json\")")];
+        assert_eq!(unread(&paths, &code), ["v/b.json: no test reads it"]);
     }
 }

@@ -1,0 +1,67 @@
+//! Third-party tools at pinned versions, installed under the target directory on first use.
+
+use std::fs;
+
+use anyhow::{Context, Result};
+use cargo_metadata::{camino::Utf8Path, semver::Version};
+
+use crate::{process::Cmd, workspace::Workspace};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tool {
+    Deny,
+    Lychee,
+    Nextest,
+    Typos,
+}
+
+impl Tool {
+    /// The binary (also the conda-forge package), the crate, and a version that both offer.
+    fn pin(self) -> (&'static str, &'static str, Version) {
+        match self {
+            Self::Deny => ("cargo-deny", "cargo-deny", Version::new(0, 19, 0)),
+            Self::Lychee => ("lychee", "lychee", Version::new(0, 23, 0)),
+            Self::Nextest => ("cargo-nextest", "cargo-nextest", Version::new(0, 9, 132)),
+            Self::Typos => ("typos", "typos-cli", Version::new(1, 47, 0)),
+        }
+    }
+
+    /// Returns a command for the tool, installing it unless the `PATH` has a suitable version.
+    pub(crate) fn command(self, workspace: &Workspace) -> Result<Cmd> {
+        let (name, _, pinned) = self.pin();
+        // A newer linter reports different findings; a newer nextest runs the same tests.
+        let suitable = |found| found == pinned || (self == Self::Nextest && found > pinned);
+        if version_of(name).is_some_and(suitable) {
+            return Ok(Cmd::program(name));
+        }
+        let prefix = workspace.target.join(format!("tools/{name}-{pinned}"));
+        let binary = prefix.join("bin").join(name);
+        if version_of(binary.as_str()).is_none() {
+            self.install(&prefix)
+                .with_context(|| format!("cannot install {name} {pinned}"))?;
+        }
+        Ok(Cmd::program(binary))
+    }
+
+    fn install(self, prefix: &Utf8Path) -> Result<()> {
+        let (name, package, version) = self.pin();
+        // micromamba refuses a directory that an interrupted installation left behind.
+        if prefix.exists() {
+            fs::remove_dir_all(prefix)?;
+        }
+        // A prebuilt binary takes seconds; compiling one takes minutes.
+        let line = if Cmd::new("micromamba --version").output().is_ok() {
+            format!(
+                "micromamba create -y -q --override-channels -c conda-forge {name}=={version} -p"
+            )
+        } else {
+            format!("cargo install --locked {package}@{version} --root")
+        };
+        Cmd::new(&line).args([prefix]).run()
+    }
+}
+
+fn version_of(program: &str) -> Option<Version> {
+    let output = Cmd::program(program).args(["--version"]).output().ok()?;
+    output.split_whitespace().nth(1)?.parse().ok()
+}
