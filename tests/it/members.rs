@@ -1,5 +1,5 @@
 //! The members of a topic know each other, so the topic outlives its owner's presence (`SES-21`,
-//! `GOS-7`). Every ticket here names the owner alone, unless the story is about tickets.
+//! `GOS-8`). Every ticket here names the owner alone, unless the story is about tickets.
 
 use std::{
     fs,

@@ -88,7 +88,7 @@ fn page<'a>(events: &'a [Event], filter: &Value) -> Vec<&'a Event> {
     found
 }
 
-/// NOS-73: a pull that breaks goes on where it was; one after it asks for what is not covered only,
+/// NOS-72: a pull that breaks goes on where it was; one after it asks for what is not covered only,
 /// also with fewer kinds; `--again` asks for everything.
 #[test]
 fn a_pull_goes_on_and_asks_for_nothing_twice() {
@@ -146,7 +146,7 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
     assert_eq!(whole["resumed"], false);
 }
 
-/// NOS-73: a second with more events than this relay gives at once, however few that are, is told,
+/// NOS-72: a second with more events than this relay gives at once, however few that are, is told,
 /// and is asked for again.
 #[test]
 fn a_second_that_was_cut_is_not_taken_for_read() {
@@ -166,7 +166,7 @@ fn a_second_that_was_cut_is_not_taken_for_read() {
     assert_eq!(client.count(&[json!({ "kinds": [1] })])["count"], 70);
 }
 
-/// NOS-73: two kinds that were read apart are read together; a third is not covered by them.
+/// NOS-72: two kinds that were read apart are read together; a third is not covered by them.
 #[test]
 fn kinds_are_covered_apart() {
     let start = now() - 10_000;
@@ -193,7 +193,7 @@ fn kinds_are_covered_apart() {
     );
 }
 
-/// NOS-74: a relay that takes no more for now gets the rest later; a deletion by address reaches a
+/// NOS-72: a relay that takes no more for now gets the rest later; a deletion by address reaches a
 /// relay that still has what it deletes.
 #[test]
 fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
@@ -238,7 +238,7 @@ fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
     );
 }
 
-/// NOS-74: a relay that talks of something else all the time and never answers is given up.
+/// NOS-72: a relay that talks of something else all the time and never answers is given up.
 #[test]
 fn chatter_does_not_put_the_end_off() {
     let chatty = fake(|socket, message| match message[0].as_str() {

@@ -32,7 +32,7 @@ fn until_gone(node: &Node, reasons: &[Value]) {
     }
 }
 
-/// NOS-113, STO-16: texts go with the next purge, some ten seconds at most; a node that joins gets
+/// NOS-27, STO-7: texts go with the next purge, some ten seconds at most; a node that joins gets
 /// hashes and reasons, shows the same, and takes nothing back.
 #[test]
 fn deleted_events_leave_every_disk() {

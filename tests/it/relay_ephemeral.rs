@@ -37,7 +37,7 @@ fn until_neighbours(client: &mut Client) {
     }
 }
 
-/// NOS-34, GOS-10: an ephemeral event accepted at one node reaches a live subscriber at another,
+/// NOS-32, GOS-10: an ephemeral event accepted at one node reaches a live subscriber at another,
 /// once, and is in nobody's history; who may not see a gated one does not.
 #[test]
 fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {

@@ -201,7 +201,7 @@ fn case_nr_27_the_document_is_true() {
     );
 }
 
-/// NOS-68: a client that cannot read hints has a URL at which there are none.
+/// NOS-60: a client that cannot read hints has a URL at which there are none.
 #[test]
 fn hints_can_be_done_without() {
     let node = Node::start();

@@ -94,7 +94,7 @@ fn a_relay_has_time_to_look_at_our_key() {
     assert!(said.contains("restricted: you have left"), "{said}");
 }
 
-/// NOS-74: a relay that is followed and is not there any more, without a word, is not followed for
+/// NOS-72: a relay that is followed and is not there any more, without a word, is not followed for
 /// ever.
 #[test]
 fn a_dead_relay_is_not_followed() {
@@ -173,7 +173,7 @@ fn live_events_do_not_wait_for_stored_ones() {
     );
 }
 
-/// NOS-75: events that were not asked for do not come in; one that cannot be read here is told, and
+/// NOS-72: events that were not asked for do not come in; one that cannot be read here is told, and
 /// does not make the relay one that withholds.
 #[test]
 fn strange_events_are_no_answer() {
@@ -265,7 +265,7 @@ fn letters_to_our_key_are_pulled_and_counted() {
     );
     let pulled = run(Some(7), &["pull", &url]);
     assert_eq!(pulled["stored"], 1, "{pulled}");
-    // Only its author may publish it, here too (`NOS-31`).
+    // Only its author may publish it, here too (`NOS-32`).
     let pulled = run(Some(1), &["pull", &url]);
     assert_eq!(pulled["stored"], 1, "{pulled}");
 }

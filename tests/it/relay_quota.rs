@@ -11,7 +11,7 @@ use crate::{
     },
 };
 
-/// NOS-35, NOS-90: what is over a bound is told so, others are not held back, and the bounds are
+/// NOS-47: what is over a bound is told so, others are not held back, and the bounds are
 /// in the document.
 #[test]
 fn who_does_too_much_in_a_minute_is_told() {

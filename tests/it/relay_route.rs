@@ -29,7 +29,7 @@ fn entries(node: &Node, topic: &str) -> Value {
     node.status(topic)["entries"].clone()
 }
 
-/// NOS-71, NOS-60: each event goes to its topic, clients see one relay, and `finish` waits for all
+/// NOS-32, NOS-60: each event goes to its topic, clients see one relay, and `finish` waits for all
 /// topics that are served.
 #[test]
 fn routes_spread_events_over_topics() {
@@ -85,7 +85,7 @@ fn routes_spread_events_over_topics() {
     );
 }
 
-/// NOS-71: what comes from another relay goes where published events go, unless a topic is named.
+/// NOS-32: what comes from another relay goes where published events go, unless a topic is named.
 #[test]
 fn routes_hold_for_mirrored_events() {
     let there = Node::start();

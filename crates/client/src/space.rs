@@ -1,4 +1,4 @@
-//! Spaces: several topics under one owner, complete when all of them are (`POL-23`, `POL-24`).
+//! Spaces: several topics under one owner, complete when all of them are (`POL-6`).
 //!
 //! A space is a control topic whose owner lists the topics. A node that takes part in a space joins
 //! every topic of the newest list; nobody can make it join more, since it asked for this space.

@@ -40,7 +40,7 @@ fn synced(event: SpaceEvent) -> (u64, usize) {
     }
 }
 
-/// `POL-23` and `POL-24`: one word for all topics, withdrawn when the list grows, and given again.
+/// `POL-6`: one word for all topics, withdrawn when the list grows, and given again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_space_of_twenty_topics_joins_with_one_word() {
     let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -118,7 +118,7 @@ async fn a_list_that_comes_while_a_watch_begins_is_not_missed() {
     owner.shutdown().await;
 }
 
-/// `ENT-30`: nobody but the owner speaks for the owner.
+/// `ENT-33`: nobody but the owner speaks for the owner.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_owner_grants() {
     let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

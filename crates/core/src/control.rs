@@ -1,4 +1,4 @@
-//! What the owner of a topic says about it, in entries of kind control (`ENT-30` to `ENT-34`):
+//! What the owner of a topic says about it, in entries of kind control (`ENT-33`):
 //! whose marker counts, who may write, and which topics make up a space.
 
 mod wire;
@@ -151,7 +151,7 @@ impl Control {
         Ok(control)
     }
 
-    /// Whose writing the word is about, and what it says of it (`ENT-41`); none for a manifest.
+    /// Whose writing the word is about, and what it says of it (`ENT-40`); none for a manifest.
     pub fn leave(&self) -> Option<(NodeId, Leave)> {
         match self {
             Self::Grant { node, .. } => Some((*node, Leave::All)),
@@ -161,7 +161,7 @@ impl Control {
     }
 
     /// What an entry says; none if it is not a control entry of one held item that can be read
-    /// (`ENT-30`). Whether its author has a say is for the caller to look at.
+    /// (`ENT-33`). Whether its author has a say is for the caller to look at.
     pub fn of(entry: &Entry) -> Option<Self> {
         if entry.header().kind() != Kind::CONTROL {
             return None;

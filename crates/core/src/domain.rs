@@ -1,4 +1,4 @@
-//! Every hash and signature context of Osier, in one table (`ENV-1`).
+//! Every hash and signature context of Osier, in one table (`ENV-2`).
 //!
 //! Two uses never share a context, so bytes made for one can never be mistaken for another.
 

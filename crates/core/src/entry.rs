@@ -1,4 +1,4 @@
-//! The entry: one signed, content-addressed record in an author's chain (`ENT-1` to `ENT-9`).
+//! The entry: one signed, content-addressed record in an author's chain (`ENT-1`).
 
 mod header;
 mod wire;
@@ -100,7 +100,7 @@ impl SignedEntry {
         self.0.size()
     }
 
-    /// By itself, strictly (`ENT-8`).
+    /// By itself, strictly (`ENT-1`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
         let Entry {
             header,
@@ -122,7 +122,7 @@ impl SignedEntry {
     }
 }
 
-/// `ENT-4`.
+/// `ENT-1`.
 fn entry_hash(header: &[u8], signature: &SignatureBytes) -> EntryHash {
     EntryHash::from_bytes(Domain::EntryHash.hash(&[header, &signature.to_bytes()]))
 }
@@ -133,18 +133,18 @@ fn check_body(header: &EntryHeader, items: &[Item]) -> Result<(), Malformed> {
         rule,
     };
     if items.len() != usize::from(header.items) {
-        return Err(rule("ENT-5: as many items as the header says"));
+        return Err(rule("ENT-1: as many items as the header says"));
     }
     let held: usize = items.iter().filter_map(Item::bytes).map(Bytes::len).sum();
     let whole = items.iter().all(|item| item.bytes().is_some());
     let said = header.body_len as usize;
     if held > said || (whole && held != said) {
-        return Err(rule("ENT-6: body length as the header says"));
+        return Err(rule("ENT-1: body length as the header says"));
     }
     if body_hash(items) == header.body_hash {
         Ok(())
     } else {
-        Err(rule("ENT-7: items hash to the header's body hash"))
+        Err(rule("ENT-1: items hash to the header's body hash"))
     }
 }
 
@@ -193,7 +193,7 @@ impl Entry {
     }
 
     /// Its place in the range order. Stamps beyond [`OrderKey::TIME_MAX`] are placed there
-    /// (`ENT-13`).
+    /// (`ENT-14`).
     pub fn order_key(&self) -> OrderKey {
         OrderKey {
             time: self.header.time.min(OrderKey::TIME_MAX),

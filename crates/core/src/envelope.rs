@@ -87,7 +87,7 @@ impl fmt::Debug for NodeSecret {
     }
 }
 
-/// What is signed: the context, then BLAKE3 of the bytes (`ENV-1`).
+/// What is signed: the context, then BLAKE3 of the bytes (`ENV-2`).
 fn signed_message(domain: Domain, bytes: &[u8]) -> Vec<u8> {
     let mut message = domain.context().as_bytes().to_vec();
     message.extend_from_slice(blake3::hash(bytes).as_bytes());
@@ -106,7 +106,7 @@ impl KeyCache {
         Self::default()
     }
 
-    /// Strict ed25519 verification (`ENV-4`): never the batch predicate, which accepts crafted
+    /// Strict ed25519 verification (`ENV-3`): never the batch predicate, which accepts crafted
     /// signatures that this one refuses.
     pub(crate) fn verify(
         &mut self,

@@ -96,12 +96,12 @@ macro_rules! id {
 
 id!(
     /// Names a topic: the unit of subscription and replication. Bound to owner, secret and name
-    /// (`ENT-20`).
+    /// (`ENT-22`).
     TopicId,
     32
 );
 id!(
-    /// Names an entry: BLAKE3 over its header bytes and signature (`ENT-4`).
+    /// Names an entry: BLAKE3 over its header bytes and signature (`ENT-1`).
     EntryHash,
     32
 );
@@ -150,7 +150,7 @@ impl EntryHash {
 }
 
 impl NodeId {
-    /// The owner of a public topic: nobody (`ENT-21`).
+    /// The owner of a public topic: nobody (`ENT-22`).
     pub const NOBODY: Self = Self([0; 32]);
 }
 

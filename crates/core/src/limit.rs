@@ -20,7 +20,7 @@ pub const ENTRY_HEADER_BYTES_MAX: usize = ENTRY_DEPS_MAX * 32 + 256;
 pub const ENTRY_WIRE_BYTES_MAX: usize =
     ENTRY_HEADER_BYTES_MAX + ENTRY_BODY_BYTES_MAX + ENTRY_ITEMS_MAX * 8 + 128;
 
-/// Tips of one author that make up a leaf of the state hash (`ENT-15`). An honest author has one.
+/// Tips of one author that make up a leaf of the state hash (`ENT-14`). An honest author has one.
 /// Of more, the smallest in order of (seq, hash) count, the same ones on every node; the others are
 /// still known of, because they move up when a smaller one gets a successor.
 pub const AUTHOR_TIPS_MAX: usize = 16;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{id::EntryHash, time::Timestamp};
 
-/// Count, and sum modulo 2^256 of the hashes, of a set of entries (`ENT-12`).
+/// Count, and sum modulo 2^256 of the hashes, of a set of entries (`ENT-14`).
 ///
 /// Two sets with equal sums are equal unless an author mined hashes for it; use it to find and to
 /// account for differences, never as the state hash that a marker rests on.
@@ -98,7 +98,7 @@ impl FromIterator<EntryHash> for SetSum {
     }
 }
 
-/// Place of an entry in the range order: its author's clock, then its hash (`ENT-13`).
+/// Place of an entry in the range order: its author's clock, then its hash (`ENT-14`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OrderKey {
     /// The author's clock when it wrote the entry.

@@ -1,4 +1,4 @@
-//! Tickets: one pasteable string that joins a node to a topic (`ENT-20` to `ENT-23`, `ENT-40`).
+//! Tickets: one pasteable string that joins a node to a topic (`ENT-22`, `ENT-40`).
 
 mod form;
 
@@ -34,7 +34,7 @@ impl TopicSecret {
         &self.0
     }
 
-    /// The secret of a public topic: everybody can derive it from the name (`ENT-21`).
+    /// The secret of a public topic: everybody can derive it from the name (`ENT-22`).
     pub fn public(name: &str) -> Self {
         Self(Domain::PublicTopic.hash(&[name.as_bytes()]))
     }

@@ -76,7 +76,7 @@ impl Instant {
 }
 
 /// Wall-clock time in milliseconds of the Unix epoch: a hint for people and for range order.
-/// It never decides validity, order of truth, or trust (`ENT-9`).
+/// It never decides validity, order of truth, or trust (`ENT-1`).
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]

@@ -1,4 +1,4 @@
-//! Who may write in a topic (`ENT-40` to `ENT-44`).
+//! Who may write in a topic (`ENT-40`).
 //!
 //! In a granted topic an entry *counts* if its author owns the topic, or the owner's last word on
 //! the author is a grant, or is a revocation and the entry is part of the chain that the revocation
@@ -50,7 +50,7 @@ impl FromStr for Writing {
     }
 }
 
-/// What the owner's last word on a node leaves of what it writes (`ENT-41`).
+/// What the owner's last word on a node leaves of what it writes (`ENT-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leave {
     /// A grant: all of it.
@@ -59,7 +59,7 @@ pub enum Leave {
     UpTo(Option<(Seq, EntryHash)>),
 }
 
-/// How far the chain that a revocation leaves is known (`ENT-42`): the entry that is known to be
+/// How far the chain that a revocation leaves is known (`ENT-40`): the entry that is known to be
 /// part of it and is not held yet, the nearest to the end.
 ///
 /// What lies below that entry cannot be told from a branch yet, and counts until it can.

@@ -1,4 +1,4 @@
-//! Entries as a whole: what is signed comes back equal, what is bent is told (`ENT-1` to `ENT-9`).
+//! Entries as a whole: what is signed comes back equal, what is bent is told (`ENT-1`).
 
 use bytes::Bytes;
 use osier_core::{
@@ -60,7 +60,7 @@ proptest! {
         prop_assert!(read.header().deps().len() <= limit::ENTRY_DEPS_MAX);
     }
 
-    /// Dropping any items changes neither hash nor authenticity (ENT-7).
+    /// Dropping any items changes neither hash nor authenticity (ENT-1).
     #[test]
     fn dropped_items_leave_the_entry_what_it_is(draft in draft(), drop in any::<u32>()) {
         let made = draft.sign(&secret(1)).expect("a legal draft");
@@ -125,11 +125,11 @@ fn limits_hold_to_the_item_and_the_byte() {
     assert!(bytes.len() <= limit::ENTRY_WIRE_BYTES_MAX);
     assert!(read(&bytes).is_some());
     assert!(sized(1, mib).is_ok());
-    assert!(sized(1, mib + 1).unwrap_err().contains("ENT-6"));
-    assert!(sized(257, 1).unwrap_err().contains("ENT-5"));
-    assert!(sized(0, 0).unwrap_err().contains("ENT-5"));
+    assert!(sized(1, mib + 1).unwrap_err().contains("at most 1 MiB"));
+    assert!(sized(257, 1).unwrap_err().contains("1 to 256 items"));
+    assert!(sized(0, 0).unwrap_err().contains("1 to 256 items"));
     assert!(
-        sized(70_000, 0).unwrap_err().contains("ENT-5"),
+        sized(70_000, 0).unwrap_err().contains("1 to 256 items"),
         "more than the field can say"
     );
 }
@@ -143,7 +143,7 @@ fn a_flood_of_items_is_refused_while_it_is_read() {
     assert!(refused.is_err());
 }
 
-/// ENT-9: no stamp is refused, whatever the clock it came from (a clock before 1970 stamps 0).
+/// ENT-1: no stamp is refused, whatever the clock it came from (a clock before 1970 stamps 0).
 #[test]
 fn no_clock_makes_an_entry_invalid_or_stops_the_next() {
     let mut chain = Chain::new(1);
@@ -164,7 +164,7 @@ fn no_clock_makes_an_entry_invalid_or_stops_the_next() {
     assert_eq!(
         times,
         [0, 1, 1_700_000_000_000, last, last],
-        "ENT-13: the end is kept free"
+        "ENT-14: the end is kept free"
     );
     assert_eq!(OrderKey::TIME_MAX.as_millis(), last);
 }

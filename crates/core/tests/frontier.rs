@@ -1,4 +1,4 @@
-//! The state hash (`ENT-14`, `ENT-15`) and the fingerprint of a set (`ENT-12`) as functions.
+//! The state hash (`ENT-14`) and the fingerprint of a set (`ENT-14`) as functions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,7 +115,7 @@ proptest! {
     }
 }
 
-/// ENT-12 is not collision resistant: whoever picks hashes freely meets any sum. Entry hashes are
+/// ENT-14 is not collision resistant: whoever picks hashes freely meets any sum. Entry hashes are
 /// not picked freely, but they can be mined for; so nothing signed rests on a sum alone.
 #[test]
 fn a_sum_can_be_met_by_another_set() {

@@ -1,4 +1,4 @@
-//! Tickets (`ENT-20` to `ENT-23`): what is made is read again; what is bent is refused.
+//! Tickets (`ENT-22`): what is made is read again; what is bent is refused.
 
 use osier_core::{
     NodeId, NodeSecret, RequestId, Ticket, TicketInvalid, TopicKeys, TopicSecret, Writing, limit,
@@ -66,7 +66,7 @@ fn a_cut_and_foreign_text_are_told_apart() {
     assert_eq!("hello".parse::<Ticket>(), Err(TicketInvalid::Prefix));
 }
 
-/// ENT-20, ENT-40: the id binds owner, secret, name and who may write.
+/// ENT-22, ENT-40: the id binds owner, secret, name and who may write.
 #[test]
 fn another_owner_secret_or_name_is_another_topic() {
     let node = |n| secret(n).node_id();
@@ -79,16 +79,16 @@ fn another_owner_secret_or_name_is_another_topic() {
         TopicKeys::of(Writing::Granted, node(1), &key(1), "a"),
     ] {
         assert_ne!(other.topic(), keys.topic());
-        assert_ne!(other.gossip_topic(), keys.gossip_topic(), "ENT-23");
+        assert_ne!(other.gossip_topic(), keys.gossip_topic(), "ENT-22");
     }
     assert_ne!(
         &keys.gossip_topic(),
         keys.topic().as_bytes(),
-        "ENT-23: the id does not tell it"
+        "ENT-22: the id does not tell it"
     );
 }
 
-/// ENT-21: whoever knows the name of a public topic can join it.
+/// ENT-22: whoever knows the name of a public topic can join it.
 #[test]
 fn a_public_topic_follows_from_its_name() {
     let one = Ticket::public("commons").expect("a short name");

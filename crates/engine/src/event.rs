@@ -21,7 +21,7 @@ pub enum SyncEvent {
         /// Whether they were caught up on or came live.
         phase: EntryPhase,
     },
-    /// A session with a provider has begun. It has exactly one end: `SyncEnded` (`CMP-32`).
+    /// A session with a provider has begun. It has exactly one end: `SyncEnded` (`CMP-30`).
     SyncStarted {
         /// With whom.
         provider: NodeId,
@@ -67,7 +67,7 @@ pub enum SyncEvent {
         still_pending: u32,
     },
     /// No trusted provider is left that could complete history. Recovery later begins afresh
-    /// (`CMP-34`).
+    /// (`POL-17`).
     HistorySyncFailed {
         /// Why, for each provider; empty when there is none at all.
         reasons: Vec<(NodeId, DegradedReason)>,
@@ -107,7 +107,7 @@ pub enum SyncEvent {
         other: EntryHash,
     },
     /// The owner of this granted topic has revoked a node, and entries of it that were shown before
-    /// are part of the history no more (`ENT-42`): who keeps something of them looks at the log
+    /// are part of the history no more (`ENT-40`): who keeps something of them looks at the log
     /// again. A later grant shows them again, at new places.
     Withdrawn {
         /// How many.
@@ -124,7 +124,7 @@ pub enum SyncEvent {
         provider: NodeId,
     },
     /// This watcher was too slow for the events between; the state that follows sums them up
-    /// (`CMP-35`).
+    /// (`CMP-30`).
     Lagged {
         /// How many events were left out. Entries never are.
         missed: u64,
@@ -276,7 +276,7 @@ pub struct TopicState {
     /// Whom the rule waits for, best first; empty when it waits for nobody, or for somebody to turn
     /// up.
     pub waiting: Vec<NodeId>,
-    /// Time in milliseconds for which providers may still turn up (`POL-15`); none when the topic
+    /// Time in milliseconds for which providers may still turn up (`POL-17`); none when the topic
     /// does not wait for that.
     pub search_ms: Option<u64>,
     /// Why what was synced is in doubt, while it is.

@@ -128,7 +128,7 @@ pub struct TopicSetup {
     pub trust: Vec<(NodeId, Option<(Rank, Role)>)>,
     /// Tokens of last sessions, by provider.
     pub tokens: Vec<(NodeId, Token)>,
-    /// What the owner has said, as far as this node knows (`ENT-30`).
+    /// What the owner has said, as far as this node knows (`ENT-33`).
     pub words: OwnerWords,
     /// What the store holds.
     pub summary: Summary,
@@ -190,7 +190,7 @@ pub struct TopicReport {
     pub topic: TopicId,
     /// Entries that were new, in log order, with the places that they got.
     pub appended: Vec<(Lsn, EntryHash)>,
-    /// How many of the new ones opened a hole: a `prev` or `dep` that is not held (`STO-11`).
+    /// How many of the new ones opened a hole: a `prev` or `dep` that is not held (`STO-2`).
     pub holes_opened: u64,
     /// Authors found to have forked.
     pub forked: Vec<ForkProof>,
@@ -200,7 +200,7 @@ pub struct TopicReport {
     pub last: Lsn,
     /// Number of holes after it.
     pub holes: u64,
-    /// Entries of the batch that do not count in this granted topic, or not yet (`ENT-43`).
+    /// Entries of the batch that do not count in this granted topic, or not yet (`ENT-40`).
     pub withheld: Vec<EntryHash>,
     /// Entries that were held and that a revocation has cut off.
     pub removed: Vec<EntryHash>,

@@ -120,7 +120,7 @@ pub const STALE_PEER_AFTER: Duration = Duration::from_secs(5);
 pub const STALE_PEER_AGAIN: Duration = Duration::from_secs(60);
 
 /// Age at which a client replaces a session by a new one, before either side gives it up to release
-/// its snapshot (`SES-22`).
+/// its snapshot (`SES-13`).
 pub const SESSION_RENEWED_AFTER: Duration =
     Duration::from_millis(SESSION_AGE_MAX_MS - PEER_STALLED_MS);
 

@@ -112,12 +112,12 @@ pub struct Commit {
     /// A change of the trust list: rank and role, or none for distrust.
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
     /// In a ring: own entries from here on are not known to be anywhere else, and must not be
-    /// dropped yet (`STO-18`).
+    /// dropped yet (`STO-12`).
     pub unheard: Option<(NodeId, Seq)>,
     pub notes: Vec<Note>,
 }
 
-/// What the topic's owner says in one of its control entries (`ENT-30`).
+/// What the topic's owner says in one of its control entries (`ENT-33`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnerWord {
     /// Where the entry stands in the owner's chain.
@@ -253,7 +253,7 @@ pub enum CommandError {
     /// The node does not take part in the topic.
     #[error("this node does not take part in topic {0}; join it with a ticket first")]
     UnknownTopic(TopicId),
-    /// The topic is granted, and this node is not its owner and has no grant (`ENT-44`).
+    /// The topic is granted, and this node is not its owner and has no grant (`ENT-40`).
     #[error("{0}")]
     MayNotWrite(NotGranted),
     /// The entry breaks a bound.

@@ -1,5 +1,5 @@
 //! A pace that is hopeless: a stream that moves, and will not be done in any time worth waiting for
-//! (`POL-19`).
+//! (`POL-17`).
 
 use osier_core::Duration;
 

@@ -1,4 +1,4 @@
-//! Numbers of gossip messages (`GOS-1`, `GOS-14`). They grow with the signer's clock, over its
+//! Numbers of gossip messages (`GOS-4`). They grow with the signer's clock, over its
 //! restarts too, so that what it said before is known for old when somebody plays it again.
 
 use osier_core::{Duration, Instant, Timestamp};
@@ -58,7 +58,7 @@ impl Latest {
 mod tests {
     use super::*;
 
-    /// `GOS-1`: whatever the clock does, no number comes twice in a life; over lives they grow.
+    /// `GOS-4`: whatever the clock does, no number comes twice in a life; over lives they grow.
     #[test]
     fn numbers_grow_with_the_clock_and_without_it() {
         let mut numbers = Numbers::new(7);

@@ -296,7 +296,7 @@ impl Topic {
 
     /// The stamp of own entries: this node's clock. A ring whose clock is behind others' would drop
     /// what it has just written, before anybody has it; so it writes later than what it holds or
-    /// will hold by then, as far as its clock allows, nor below its floor (`ENT-16`).
+    /// will hold by then, as far as its clock allows, nor below its floor (`STO-12`).
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
             Coverage::From { floor } => floor.time,

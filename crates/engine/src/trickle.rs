@@ -1,9 +1,9 @@
 //! When to send a watermark: the Trickle algorithm (RFC 6206). Often after a change, rarely while
-//! all agree, not at all when neighbours have already said the same (`GOS-6`).
+//! all agree, not at all when neighbours have already said the same (`GOS-8`).
 //!
 //! Trickle is made for a radio, where who speaks is heard at once. In a swarm a word takes some
 //! hops, and till it has come to all, others speak: in step with the number of nodes. So a node
-//! that hears too many at once takes its time from then on (`GOS-12`).
+//! that hears too many at once takes its time from then on (`GOS-8`).
 
 use osier_core::{Duration, Instant};
 
@@ -219,7 +219,7 @@ mod tests {
         timer.shortest()
     }
 
-    /// `GOS-12`: many at once make a node slow, being needed makes it fast again.
+    /// `GOS-8`: many at once make a node slow, being needed makes it fast again.
     #[test]
     fn a_crowd_takes_its_time() {
         let mut timer = Trickle::new(Instant::START, true, 3);

@@ -1,6 +1,6 @@
 //! The write path: what events that come and entries that go change in the index.
 //!
-//! Everything here is a function of the set of events (`NOS-29`, `NOS-104`): which of them came
+//! Everything here is a function of the set of events (`NOS-27`, `NOS-101`): which of them came
 //! first, and how they were cut into batches, leaves no trace but in `entry`.
 
 use std::{

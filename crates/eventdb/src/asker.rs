@@ -58,7 +58,7 @@ impl Asker {
         Ok(is_shown.then_some(event))
     }
 
-    /// The same, of not too many where rows do not tell (`NOS-110`).
+    /// The same, of not too many where rows do not tell (`NOS-60`).
     pub(crate) fn read(
         &mut self,
         filter: &Filter,

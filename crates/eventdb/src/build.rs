@@ -1,6 +1,6 @@
-//! Bringing the index up to the log: when it is attached, and when it is built anew (`NOS-100`).
+//! Bringing the index up to the log: when it is attached, and when it is built anew (`NOS-101`).
 //!
-//! Events may come in while that goes on: the order does not matter (`NOS-104`), and what is looked
+//! Events may come in while that goes on: the order does not matter (`NOS-101`), and what is looked
 //! at twice is the same.
 
 use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
@@ -39,7 +39,7 @@ impl EventIndex {
     /// Drops the index and builds it from the log. Queries are answered from what there is
     /// meanwhile, and do not say that they are complete.
     ///
-    /// What events that the log no longer holds have done to others is kept (`NOS-29`).
+    /// What events that the log no longer holds have done to others is kept (`NOS-27`).
     ///
     /// # Errors
     /// Our disk is at fault.

@@ -1,4 +1,4 @@
-//! Is the index what the log says (`NOS-111`): every table is computed again from the log and
+//! Is the index what the log says (`NOS-101`): every table is computed again from the log and
 //! compared.
 //!
 //! Reads one snapshot, twice. Memory grows with what events have done to others (addresses,

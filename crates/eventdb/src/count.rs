@@ -1,4 +1,4 @@
-//! Counts (`NOS-67`, `NOS-110`): from index rows, and from kept rows where there are any, a turn at
+//! Counts (`NOS-60`): from index rows, and from kept rows where there are any, a turn at
 //! a time.
 
 mod one;

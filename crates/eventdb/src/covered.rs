@@ -1,4 +1,4 @@
-//! What of other relays has been read to its end (`NOS-73`). It lies beside the log that the events
+//! What of other relays has been read to its end (`NOS-72`). It lies beside the log that the events
 //! went to, so it never says more than the log holds: a backup is without it, and an index that is
 //! built anew begins with nothing. Whatever is not there is read again.
 

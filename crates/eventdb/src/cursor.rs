@@ -1,4 +1,4 @@
-//! One ordered stream of candidates: the newest first, in one second the lowest id (`NOS-16`).
+//! One ordered stream of candidates: the newest first, in one second the lowest id (`NOS-10`).
 //!
 //! A cursor keeps no page of the disk between calls, only the rows that it has read ahead, so that
 //! thousands of them cost little.

@@ -82,7 +82,7 @@ impl EventDb {
 
     /// Brings the index up to what the store holds, and returns what reads it. `progress` is told
     /// how many entries have been looked at, and of how many. An index that another version or
-    /// other settings made is built anew (`NOS-100`). Until this has returned once, nothing is
+    /// other settings made is built anew (`NOS-101`). Until this has returned once, nothing is
     /// indexed, and what comes in meanwhile is indexed by it.
     ///
     /// # Errors
@@ -118,7 +118,7 @@ impl EventDb {
             .events(Some(&self.cache), items(topic, entries))
     }
 
-    /// The same, judged anew also where an equal text was read from the disk before (`NOS-111`).
+    /// The same, judged anew also where an equal text was read from the disk before (`NOS-101`).
     pub(crate) fn judged_anew<'e>(
         &self,
         topic: TopicNo,
@@ -260,7 +260,7 @@ impl Projection for EventDb {
         Ok(())
     }
 
-    /// What events that have left the log did to others (`NOS-102`).
+    /// What events that have left the log did to others (`NOS-101`).
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
         let rows = fact::copy(from, to)?;
         if rows > 0 {

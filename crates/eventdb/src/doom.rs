@@ -1,4 +1,4 @@
-//! What of the log may go: texts of events that are hidden for good (`NOS-113`).
+//! What of the log may go: texts of events that are hidden for good (`NOS-27`).
 
 use osier_core::DropReason;
 use osier_nostr::{

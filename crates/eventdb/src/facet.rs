@@ -1,4 +1,4 @@
-//! Under what an event is found (`NOS-103`).
+//! Under what an event is found (`NOS-101`).
 
 use osier_nostr::{Event, Letter, PublicKey, nip::nip45::HllRule};
 
@@ -16,7 +16,7 @@ pub(crate) fn is_gated(settings: &Settings, event: &Event) -> bool {
 /// The facets of an event, sorted, each once, with the row that it has there.
 ///
 /// What is gated is found under those involved and nowhere else: no query of others comes across
-/// it (`NOS-25`).
+/// it (`NOS-27`).
 pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     let plain = FacetRow {
         kind: event.kind(),
@@ -51,7 +51,7 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     facets
 }
 
-/// Filters ask for ids and keys in hex only (`NOS-13`): other values would be rows in vain.
+/// Filters ask for ids and keys in hex only (`NOS-10`): other values would be rows in vain.
 pub(crate) fn can_be_asked(letter: Letter, value: &str) -> bool {
     !letter.holds_hex() || PublicKey::from_hex(value).is_some()
 }

@@ -1,4 +1,4 @@
-//! What events have done to others, on disk (`NOS-29`, `NOS-102`): the facts of
+//! What events have done to others, on disk (`NOS-27`, `NOS-101`): the facts of
 //! [`osier_nostr::Effects`].
 
 use osier_nostr::{Address, Effect, Effects, EventId, PublicKey, Seconds, nip::nip01::Version};

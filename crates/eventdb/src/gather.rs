@@ -1,4 +1,4 @@
-//! Gathering what a NIP-77 session compares, a turn at a time (`NOS-81`, `NOS-105`).
+//! Gathering what a NIP-77 session compares, a turn at a time (`NOS-80`).
 
 use std::{
     collections::BTreeSet,

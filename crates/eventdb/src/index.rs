@@ -51,7 +51,7 @@ impl EventIndex {
         EventView::open(&self.db, &self.store)
     }
 
-    /// What an entry that is durable brought, for the live fan-out (`NOS-108`). None if the index
+    /// What an entry that is durable brought, for the live fan-out (`NOS-101`). None if the index
     /// knows no such entry, or it carries no events. An entry that is told of twice brings the
     /// same again.
     ///

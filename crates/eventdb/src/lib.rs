@@ -22,8 +22,8 @@
 //! So any condition is one range, pages and counts and reconciliation read keys alone, and the text
 //! is copied from the log. `specs/07-nostr.md` has the tables byte by byte.
 //!
-//! Every row is a function of the set of events (`NOS-104`); what they did to others outlasts them
-//! (`NOS-102`); a plan is a range or a merge of ranges (`NOS-109`).
+//! Every row is a function of the set of events (`NOS-101`); what they did to others outlasts them
+//! (`NOS-101`); a plan is a range or a merge of ranges (`NOS-10`).
 //!
 //! | module | what it holds |
 //! | --- | --- |

@@ -9,7 +9,7 @@ use crate::{row::damaged, schema, settings::Settings};
 type Text = &'static str;
 type Bytes = &'static [u8];
 
-/// The format of the tables. An index of another one is built anew (`NOS-100`).
+/// The format of the tables. An index of another one is built anew (`NOS-101`).
 pub(crate) const FORMAT: u32 = 2;
 
 const STATE: &str = "state";
@@ -88,7 +88,7 @@ pub(crate) fn next_commit(meta: &mut Table<'_, Text, Bytes>) -> Result<Commit, r
     Ok(Commit(next))
 }
 
-/// Whether the log holds more than the index: then nothing is known to be drained (`NOS-107`).
+/// Whether the log holds more than the index: then nothing is known to be drained (`NOS-60`).
 pub(crate) fn is_behind(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
     Ok(meta.get(BEHIND)?.is_some())
 }

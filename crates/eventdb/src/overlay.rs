@@ -1,5 +1,5 @@
 //! A part of a set that has an order index, without a few of its items and with a few others
-//! (`NOS-105`).
+//! (`NOS-80`).
 
 use std::ops::Range;
 

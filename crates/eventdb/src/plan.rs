@@ -1,4 +1,4 @@
-//! From a filter to the cursors that find what may match (`NOS-109`).
+//! From a filter to the cursors that find what may match (`NOS-10`).
 //!
 //! | asked for | read |
 //! | --- | --- |
@@ -212,7 +212,7 @@ fn by_id(
     })
 }
 
-/// The newest versions of replaceable events. Where one is hidden there is none (`NOS-22`).
+/// The newest versions of replaceable events. Where one is hidden there is none (`NOS-27`).
 fn by_address(
     inner: &Inner,
     filter: &Filter,

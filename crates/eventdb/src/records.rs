@@ -1,4 +1,4 @@
-//! What a NIP-77 session compares (`NOS-80`, `NOS-105`).
+//! What a NIP-77 session compares (`NOS-80`).
 
 use std::ops::Range;
 

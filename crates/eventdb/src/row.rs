@@ -45,7 +45,7 @@ impl Expires {
         self.0
     }
 
-    /// Whether it has (`NOS-24`).
+    /// Whether it has (`NOS-27`).
     pub(crate) fn is_over(self, now: Seconds) -> bool {
         self.0.is_some_and(|at| at <= now)
     }

@@ -1,4 +1,4 @@
-//! The sets that NIP-77 compares most: each has its order index (`NOS-105`).
+//! The sets that NIP-77 compares most: each has its order index (`NOS-80`).
 
 use osier_nostr::{Event, Filter, TagCondition};
 

@@ -1,4 +1,4 @@
-//! Kept counts and sketches (`NOS-106`): how many events have a facet, or answer one of NIP-45's
+//! Kept counts and sketches (`NOS-60`): how many events have a facet, or answer one of NIP-45's
 //! questions, and who signed them, where counting would take long.
 //!
 //! A row is made when many events match, not before: most notes have a handful of reactions, and a

@@ -1,4 +1,4 @@
-//! Which items of entries are events (`NOS-1`, `NOS-70`): every node checks that itself.
+//! Which items of entries are events (`NOS-1`): every node checks that itself.
 
 use bytes::Bytes;
 use osier_nostr::{Event, EventId, read_item};

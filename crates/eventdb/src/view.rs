@@ -94,7 +94,7 @@ impl EventView {
     }
 
     /// Whether the index holds all that the log holds. It does not while it is built; then no
-    /// scan is drained and counts are approximate (`NOS-107`).
+    /// scan is drained and counts are approximate (`NOS-60`).
     pub fn is_whole(&self) -> bool {
         self.inner.is_whole
     }
@@ -147,18 +147,18 @@ impl EventView {
         get().map_err(|cause| EventDbError::new("read an event of", cause))
     }
 
-    /// The stored events for a request: newest first, in one second the lowest id first (`NOS-16`),
+    /// The stored events for a request: newest first, in one second the lowest id first (`NOS-10`),
     /// each once, each page with its own bounds. Nothing is read yet.
     pub fn scan(&self, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Scan {
         Scan::new(self.clone(), pages, viewer, now)
     }
 
-    /// The size of the union of what filters match (`NOS-67`), and for one filter with a tag, and
+    /// The size of the union of what filters match (`NOS-60`), and for one filter with a tag, and
     /// without a limit, a sketch. Nothing is read yet.
     ///
     /// It is counted from index rows alone, as long as one condition besides kinds and times is
     /// asked for; of others the events are read. So are those of several values of one tag, for the
-    /// sketch: it is left out where they are too many (`NOS-110`).
+    /// sketch: it is left out where they are too many (`NOS-60`).
     pub fn start_count(&self, filters: Vec<Filter>, viewer: &Viewer, now: Seconds) -> Count {
         Count::new(self.clone(), filters, viewer, now)
     }
@@ -182,8 +182,8 @@ impl EventView {
     }
 
     /// The set that a NIP-77 session compares (`NOS-80`). More than `cap` items are not gathered
-    /// (`NOS-81`): then [`Records::gathered`] says so, its length is more than `cap`, and it holds
-    /// nothing else that is right. What an order index holds (`NOS-105`) has no cap. Nothing is
+    /// (`NOS-80`): then [`Records::gathered`] says so, its length is more than `cap`, and it holds
+    /// nothing else that is right. What an order index holds (`NOS-80`) has no cap. Nothing is
     /// read yet.
     pub fn start_records(
         &self,

@@ -143,7 +143,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;
     let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
-    // ENT-44: the node's chain goes on from what was cut off, too.
+    // ENT-40: the node's chain goes on from what was cut off, too.
     let cut_off = store
         .cut_off_tip(topic, me)
         .map_err(failed("reading what was cut off"))?;

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! Everything that a client asks for gets a [`Generation`]. Who answers late names it, and what
-//! is said for a request that was closed or replaced meanwhile is dropped (`NOS-43`).
+//! is said for a request that was closed or replaced meanwhile is dropped (`NOS-40`).
 
 mod compare;
 mod count;
@@ -71,7 +71,7 @@ struct Session {
 }
 
 impl Connection {
-    /// A new connection; the challenge goes out at once (`NOS-52`).
+    /// A new connection; the challenge goes out at once (`NOS-40`).
     ///
     /// The challenge is drawn by the driver, at random and for this connection alone.
     pub fn open(
@@ -130,7 +130,7 @@ impl Connection {
 
     /// Whether frames should be read: with too many events unanswered the client waits, and TCP
     /// makes it. So it does while an `AUTH` is being checked: what it asks for next may need it
-    /// (`NOS-53`).
+    /// (`NOS-40`).
     pub fn wants_input(&self) -> bool {
         self.authenticating.is_empty() && self.unanswered < limit::UNANSWERED_EVENTS_MAX / 2
     }
@@ -210,7 +210,7 @@ impl Connection {
     }
 
     /// Refuses something. Whatever is open under the id is over: the client takes `CLOSED` and
-    /// `NEG-ERR` for its end, whichever request they answer (`NOS-43`).
+    /// `NEG-ERR` for its end, whichever request they answer (`NOS-40`).
     fn refuse(&mut self, refusal: Refusal, out: &mut Vec<Output>) {
         match &refusal.target {
             Target::Request(id) => self.end_all(id, out),
@@ -227,7 +227,7 @@ impl Connection {
     }
 
     /// How much the filters of a new request take, if that fits beside those of the open ones
-    /// (`NOS-36`).
+    /// (`NOS-47`).
     fn weigh(&self, filters: &[Filter]) -> Result<usize, Reason> {
         let subscriptions = self.subscriptions.values().map(|it| it.weight);
         let counts = self.counts.values().map(|it| it.weight);
@@ -241,7 +241,7 @@ impl Connection {
         Ok(weight)
     }
 
-    /// Whether one more request fits into this minute; if so, it is counted (`NOS-35`).
+    /// Whether one more request fits into this minute; if so, it is counted (`NOS-47`).
     fn may_ask(&mut self, now: Now) -> bool {
         let rate = self.settings.quotas.requests.map(Quotas::rate);
         rate.is_none_or(|rate| self.requests.take(rate, now.instant))
@@ -302,7 +302,7 @@ mod tests {
         said.collect()
     }
 
-    /// NOS-35: requests of all three kinds share one bound; what is refused carries its id, and
+    /// NOS-47: requests of all three kinds share one bound; what is refused carries its id, and
     /// closing and publishing cost nothing.
     #[test]
     fn requests_of_a_connection_are_bounded_in_a_minute() {
@@ -332,7 +332,7 @@ mod tests {
             assert!(text.starts_with(refused), "{text}");
             assert_eq!(*verdict, Verdict::RequestRefused(Prefix::RateLimited));
         }
-        // What is refused ends what was open under its id (NOS-43).
+        // What is refused ends what was open under its id (NOS-40).
         assert_eq!(connection.open_requests(), 0);
         assert_eq!(refusals(&mut connection, at(7), r#"["CLOSE","a"]"#), []);
         let next = at(20_006);

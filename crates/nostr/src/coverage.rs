@@ -1,4 +1,4 @@
-//! Which stretches of time of another relay have been read to their end (`NOS-73`).
+//! Which stretches of time of another relay have been read to their end (`NOS-72`).
 //!
 //! Times only; whose events they are of is for whoever keeps them.
 
@@ -136,7 +136,7 @@ mod tests {
         Span::between(second(since), second(until)).unwrap()
     }
 
-    /// NOS-73.
+    /// NOS-72.
     #[test]
     fn stretches_that_touch_become_one() {
         let mut held = Coverage::none();

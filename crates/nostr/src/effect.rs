@@ -2,7 +2,7 @@
 //!
 //! An event replaces older versions of its address, asks for deletions, or asks to vanish. Each
 //! of these is a fact with a join: the better version, the later bound, the union of ids. So what
-//! is known after a set of events does not depend on the order in which they came (`NOS-29`),
+//! is known after a set of events does not depend on the order in which they came (`NOS-27`),
 //! and an effect lasts even where the event that had it is itself hidden: a store that drops a
 //! hidden event keeps its effects.
 
@@ -28,28 +28,28 @@ use crate::{
 /// One thing that an event does to others.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Versions of the address that this one beats are replaced (`NOS-22`).
+    /// Versions of the address that this one beats are replaced (`NOS-27`).
     Replaces {
         /// Which address.
         address: Address,
         /// The version.
         version: Version,
     },
-    /// The event with this id is deleted, if the key may delete it (`NOS-23`).
+    /// The event with this id is deleted, if the key may delete it (`NOS-27`).
     DeletesEvent {
         /// Which event.
         id: EventId,
         /// Who asks.
         by: PublicKey,
     },
-    /// Versions of the address up to this second are deleted (`NOS-23`).
+    /// Versions of the address up to this second are deleted (`NOS-27`).
     DeletesAddress {
         /// Which address; its owner asks.
         address: Address,
         /// The last second deleted.
         until: Seconds,
     },
-    /// Events of the key up to this second are gone (`NOS-28`).
+    /// Events of the key up to this second are gone (`NOS-27`).
     Vanishes {
         /// Whose.
         pubkey: PublicKey,

@@ -1,4 +1,4 @@
-//! Writing JSON strings as every relay and client in use writes them (`NOS-2`).
+//! Writing JSON strings as every relay and client in use writes them (`NOS-1`).
 
 use std::fmt::Write;
 
@@ -74,7 +74,7 @@ mod tests {
     proptest! {
         #![proptest_config(crate::testing::cases())]
 
-        /// NOS-2: a JSON library writes the same text.
+        /// NOS-1: a JSON library writes the same text.
         #[test]
         fn strings_are_written_as_the_second_writer_writes_them(text in "[\\x00-\\x7f\\PC]{0,20}") {
             prop_assert_eq!(string(&text), serde_json::to_string(&text).unwrap());

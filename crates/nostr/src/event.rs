@@ -47,10 +47,10 @@ pub struct UnverifiedEvent(Event);
 /// Why a well-formed event is none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EventForged {
-    /// The id is not the hash of the event (`NOS-3`).
+    /// The id is not the hash of the event (`NOS-1`).
     #[error("the id is not the hash of the event")]
     Id,
-    /// The signature does not hold for the id and the key (`NOS-3`).
+    /// The signature does not hold for the id and the key (`NOS-1`).
     #[error("the signature does not hold")]
     Signature,
 }
@@ -121,7 +121,7 @@ impl UnverifiedEvent {
         self.0.json.len()
     }
 
-    /// Hashes the event and checks its BIP-340 signature: some 30 microseconds (`NOS-3`).
+    /// Hashes the event and checks its BIP-340 signature: some 30 microseconds (`NOS-1`).
     ///
     /// # Errors
     /// If either does not hold; whoever sent it is at fault.
@@ -202,7 +202,7 @@ impl Event {
         self.signature
     }
 
-    /// Its canonical JSON: what is stored, sent and served (`NOS-2`).
+    /// Its canonical JSON: what is stored, sent and served (`NOS-1`).
     pub fn json(&self) -> &str {
         &self.json
     }
@@ -229,7 +229,7 @@ impl Event {
         named.filter_map(Tag::value)
     }
 
-    /// Where it lives, if only the newest of its address counts (`NOS-21`).
+    /// Where it lives, if only the newest of its address counts (`NOS-27`).
     pub fn address(&self) -> Option<Address> {
         let d = match self.kind.class() {
             Class::Regular | Class::Ephemeral => return None,
@@ -258,7 +258,7 @@ impl Event {
 }
 
 impl Fields<'_> {
-    /// The id: SHA-256 of the array `[0, pubkey, created_at, kind, tags, content]` (`NOS-2`).
+    /// The id: SHA-256 of the array `[0, pubkey, created_at, kind, tags, content]` (`NOS-1`).
     pub(crate) fn hash(&self) -> EventId {
         let mut text = String::with_capacity(self.content.len() + 256);
         text.push_str("[0,\"");

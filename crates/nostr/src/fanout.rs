@@ -2,7 +2,7 @@
 //!
 //! Each filter is registered under **one** dimension: its ids, its authors, one of its tags, its
 //! kinds, or none. A new event then looks up its own id, author, tag values and kind, and only the
-//! filters found there are asked, with the predicate that serves stored events (`NOS-45`). So the
+//! filters found there are asked, with the predicate that serves stored events (`NOS-40`). So the
 //! cost of an event does not grow with subscriptions that it does not concern (row B3).
 //!
 //! An index is owned by whoever reads it: readers wait for nobody because nobody shares it. A
@@ -198,7 +198,7 @@ impl<K: Ord + Copy> Fanout<K> {
         }
     }
 
-    /// The subscriptions that match the event, each once, in order (`NOS-45`).
+    /// The subscriptions that match the event, each once, in order (`NOS-40`).
     pub fn matching(&self, event: &Event) -> Vec<K> {
         let tags = IndexedTags::of(event.tags());
         let slots = self.slots_for(event, &tags);

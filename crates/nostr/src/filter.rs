@@ -1,6 +1,6 @@
 //! The filter of NIP-01: <https://github.com/nostr-protocol/nips/blob/master/01.md>.
 //!
-//! All conditions of a filter must hold; an empty list holds for nothing (`NOS-11`).
+//! All conditions of a filter must hold; an empty list holds for nothing (`NOS-10`).
 
 mod parse;
 mod text;
@@ -180,7 +180,7 @@ impl Filter {
         1 + ids + self.kinds().map_or(0, <[_]>::len) + texts.sum::<usize>()
     }
 
-    /// Whether no event at all can match (`NOS-11`).
+    /// Whether no event at all can match (`NOS-10`).
     pub fn matches_nothing(&self) -> bool {
         let empty = |length: Option<usize>| length == Some(0);
         empty(self.ids().map(<[_]>::len))

@@ -3,7 +3,7 @@
 //! A serde reader would build what it is told to build; this one is told what to expect at each
 //! place, so that a frame costs no more than its bytes. It refuses what readers are known to
 //! disagree on: raw control bytes, lone surrogates, numbers with a fraction where an integer
-//! belongs (`NOS-5`).
+//! belongs (`NOS-1`).
 
 mod skip;
 mod string;

@@ -1,11 +1,11 @@
 //! An event's kind, and what NIP-01 makes of its number.
 
 /// The kind of an event: 0 to 65535. Others are refused in events and match nothing in filters
-/// (`NOS-4`).
+/// (`NOS-1`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EventKind(u16);
 
-/// How a relay keeps events of a kind (`NOS-20`).
+/// How a relay keeps events of a kind (`NOS-27`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Class {
     /// All are kept.
@@ -76,7 +76,7 @@ impl EventKind {
 mod tests {
     use super::*;
 
-    /// NOS-20.
+    /// NOS-27.
     #[test]
     fn ranges_of_kinds_are_those_of_nip_01() {
         let class = |kind| EventKind::new(kind).class();

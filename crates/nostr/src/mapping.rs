@@ -1,7 +1,7 @@
 //! Between events and the entries that carry them.
 //!
 //! An event is one item of an entry of kind [`osier_core::Kind::NOSTR`]: its canonical JSON, so
-//! that it is served by copying (`NOS-70`).
+//! that it is served by copying (`NOS-1`).
 
 use bytes::Bytes;
 use osier_core::{Kind, TopicId, limit as core_limit};
@@ -43,7 +43,7 @@ pub enum ItemInvalid {
     NotEphemeral,
 }
 
-/// Reads an item of a peer's entry; every node judges it alike (`NOS-70`). What comes out still
+/// Reads an item of a peer's entry; every node judges it alike (`NOS-1`). What comes out still
 /// has to be verified.
 ///
 /// # Errors
@@ -57,7 +57,7 @@ pub fn read_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     Ok(event)
 }
 
-/// Reads an item that a node of a topic has passed on (`NOS-34`). What comes out still has to be
+/// Reads an item that a node of a topic has passed on (`NOS-32`). What comes out still has to be
 /// verified.
 ///
 /// # Errors
@@ -109,7 +109,7 @@ pub fn bodies<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<Vec<Bytes>
     bodies
 }
 
-/// Which events go to which topic: the first route that matches, else the default (`NOS-71`). By
+/// Which events go to which topic: the first route that matches, else the default (`NOS-32`). By
 /// default there is none, and no event goes anywhere.
 #[derive(Debug, Clone, Default)]
 pub struct Routes {
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-70.
+    /// NOS-1.
     #[test]
     fn an_item_is_the_canonical_text_and_nothing_else() {
         let event = testing::note(1, 1, "x");
@@ -172,7 +172,7 @@ mod tests {
         );
     }
 
-    /// NOS-34.
+    /// NOS-32.
     #[test]
     fn only_ephemeral_events_are_passed_on() {
         let ephemeral = testing::event(1, 1, 20_001, &[], "");
@@ -201,7 +201,7 @@ mod tests {
         assert!(bodies([&testing::event(1, 1, 20_000, &[], "")]).is_empty());
     }
 
-    /// NOS-71.
+    /// NOS-32.
     #[test]
     fn the_first_route_that_matches_takes_the_event() {
         let topic = |n| TopicId::from_bytes([n; 32]);

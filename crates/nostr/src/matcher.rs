@@ -24,7 +24,7 @@ impl<K: Ord + Copy> Matcher<K> {
         self.0.remove(key).is_some()
     }
 
-    /// The subscriptions that match the event, each once, in order (`NOS-45`).
+    /// The subscriptions that match the event, each once, in order (`NOS-40`).
     pub fn matching(&self, event: &Event) -> Vec<K> {
         let matches = |filters: &[Filter]| filters.iter().any(|filter| filter.matches(event));
         let found = self.0.iter().filter(|(_, filters)| matches(filters));

@@ -2,7 +2,7 @@
 
 use crate::limit;
 
-/// The standardised first word of a reason, and what a client may do about it (`NOS-41`).
+/// The standardised first word of a reason, and what a client may do about it (`NOS-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Prefix {
     /// It is held already: done.
@@ -126,7 +126,7 @@ impl Reason {
 mod tests {
     use super::*;
 
-    /// NOS-41.
+    /// NOS-40.
     #[test]
     fn prefixes_return_from_their_text() {
         for (index, prefix) in Prefix::ALL.into_iter().enumerate() {

@@ -13,7 +13,7 @@ pub const REGISTERS: usize = 256;
 /// 256 registers, each the longest run of leading zeros seen among the keys that fell to it.
 ///
 /// Merging takes the greater register, so that it does not matter in which order, how often or
-/// on which relay a key was seen (`NOS-62`).
+/// on which relay a key was seen (`NOS-60`).
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sketch(Box<[u8; REGISTERS]>);
 
@@ -51,7 +51,7 @@ impl Sketch {
         }
     }
 
-    /// Takes in what another sketch has seen, if both use one offset and one rule (`NOS-62`).
+    /// Takes in what another sketch has seen, if both use one offset and one rule (`NOS-60`).
     pub fn merge(&mut self, other: &Self) {
         for (own, others) in self.0.iter_mut().zip(other.0.iter()) {
             *own = (*own).max(*others);
@@ -132,7 +132,7 @@ impl CanonicalQuestion {
         }
     }
 
-    /// The question that a filter asks, and of which value; none for any other filter (`NOS-63`).
+    /// The question that a filter asks, and of which value; none for any other filter (`NOS-60`).
     pub fn of_filter(filter: &Filter) -> Option<(Self, &str)> {
         let [condition] = filter.tags() else {
             return None;
@@ -153,7 +153,7 @@ impl CanonicalQuestion {
         Some((question, value))
     }
 
-    /// Which sketches an event belongs in, each once (`NOS-63`).
+    /// Which sketches an event belongs in, each once (`NOS-60`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
         let of = |question: Self| {
             let (letter, kinds) = question.shape();
@@ -207,7 +207,7 @@ mod tests {
         merged
     }
 
-    /// NOS-63.
+    /// NOS-60.
     #[test]
     fn canonical_questions_are_those_of_nip_45() {
         for question in CanonicalQuestion::ALL {
@@ -234,7 +234,7 @@ mod tests {
     proptest! {
         #![proptest_config(testing::cases())]
 
-        /// NOS-62: the laws of a join.
+        /// NOS-60: the laws of a join.
         #[test]
         fn merging_is_commutative_associative_and_idempotent(
             one in sketch(), two in sketch(), three in sketch(),

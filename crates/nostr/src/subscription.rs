@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{escape, limit};
 
-/// A subscription id: 1 to 64 characters, chosen by the client (NIP-01, `NOS-42`).
+/// A subscription id: 1 to 64 characters, chosen by the client (NIP-01, `NOS-40`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SubscriptionId(Box<str>);
 
@@ -50,7 +50,7 @@ impl fmt::Display for SubscriptionId {
 pub struct ConnectionId(pub u64);
 
 /// Counts what a connection asked for. A later request with the same id has a higher one, so
-/// that what still comes for the earlier one is told apart (`NOS-43`).
+/// that what still comes for the earlier one is told apart (`NOS-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u64);
 
@@ -75,7 +75,7 @@ pub struct RequestKey {
 mod tests {
     use super::*;
 
-    /// NOS-42.
+    /// NOS-40.
     #[test]
     fn ids_have_1_to_64_characters() {
         let id = |count: usize| SubscriptionId::new(&"\u{e9}".repeat(count));

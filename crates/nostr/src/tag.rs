@@ -36,7 +36,7 @@ impl Tag {
     }
 
     /// The letter and the value under which relays find the event: a name of one ASCII letter,
-    /// and the first value only (`NOS-12`).
+    /// and the first value only (`NOS-10`).
     pub fn indexed(&self) -> Option<(Letter, &str)> {
         Some((Letter::from_name(self.name())?, self.value()?))
     }
@@ -171,7 +171,7 @@ impl Address {
 mod tests {
     use super::*;
 
-    /// NOS-12.
+    /// NOS-10.
     #[test]
     fn only_single_letters_and_first_values_are_indexed() {
         let tag = |strings: &[&str]| Tag::new(strings.iter().copied());

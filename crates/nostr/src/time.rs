@@ -3,7 +3,7 @@
 /// Seconds of the Unix epoch, 0 to [`Seconds::MAX`].
 ///
 /// NIP-01 gives no range. This one fits every database column in use; what lies outside is
-/// refused in events, and matches nothing in filters (`NOS-4`).
+/// refused in events, and matches nothing in filters (`NOS-1`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Seconds(u64);
 

@@ -45,7 +45,7 @@ impl Hidden {
 }
 
 /// Why the event is hidden from everybody, if it is: a function of the set of events, and of the
-/// time (`NOS-27`, `NOS-29`).
+/// time (`NOS-27`).
 ///
 /// # Errors
 /// When the effects cannot be read.

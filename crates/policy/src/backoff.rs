@@ -4,7 +4,7 @@ use osier_core::{Duration, Instant};
 
 use crate::limit;
 
-/// How often one provider has failed in a row, and since when its link has been up (`POL-21`).
+/// How often one provider has failed in a row, and since when its link has been up (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Backoff {
     failures: u32,
@@ -79,7 +79,7 @@ mod tests {
         at.since(now).as_millis()
     }
 
-    /// `POL-21`: doubles, and is capped.
+    /// `POL-17`: doubles, and is capped.
     #[test]
     fn wait_doubles_up_to_a_minute() {
         let mut backoff = Backoff::new();
@@ -93,7 +93,7 @@ mod tests {
         }
     }
 
-    /// `POL-21`: between half of the wait and all of it, and both ends are met.
+    /// `POL-17`: between half of the wait and all of it, and both ends are met.
     #[test]
     fn jitter_spreads_over_the_upper_half() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(start_jitter(most), limit::START_JITTER_MAX);
     }
 
-    /// `POL-21`: the provider's own pacing is a floor, with jitter on top, and is itself capped.
+    /// `POL-17`: the provider's own pacing is a floor, with jitter on top, and is itself capped.
     #[test]
     fn retry_after_is_honoured() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
@@ -123,7 +123,7 @@ mod tests {
         );
     }
 
-    /// `POL-21`: only a stable minute starts it afresh, however often the link was up before.
+    /// `POL-17`: only a stable minute starts it afresh, however often the link was up before.
     #[test]
     fn only_a_stable_minute_resets() {
         let mut backoff = Backoff::new();

@@ -13,15 +13,15 @@ pub const SILENT_AFTER_START: Duration = Duration::from_secs(5);
 /// 150 ms round trip; a provider that writes an entry each 400 ms stays within it.
 pub const SILENT_AFTER_PROGRESS: Duration = Duration::from_millis(500);
 
-/// How long a provider may take to its first progress before another is asked as well (`POL-19`).
+/// How long a provider may take to its first progress before another is asked as well (`POL-17`).
 /// A provider that works says so after a second at the latest.
 pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
 
-/// How long a topic looks for a trusted provider before it says that there is none (`POL-15`). As
+/// How long a topic looks for a trusted provider before it says that there is none (`POL-17`). As
 /// long as the wait for one that is there, so that "nobody" is not said sooner than "silent".
 pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 
-/// How long a marker is kept whose signer is not trusted yet (`POL-22`): a grant that is on its
+/// How long a marker is kept whose signer is not trusted yet (`POL-2`): a grant that is on its
 /// way arrives within it. Then it is dropped.
 pub const UNTRUSTED_MARKER_KEPT: Duration = Duration::from_secs(60);
 
@@ -37,14 +37,14 @@ pub fn silent_at(since: Instant, last_progress: Instant) -> Instant {
         .max(last_progress.after(SILENT_AFTER_PROGRESS))
 }
 
-/// From this instant on a provider is slow, and another is asked as well (`POL-19`).
+/// From this instant on a provider is slow, and another is asked as well (`POL-17`).
 pub fn hedge_at(since: Instant, last_progress: Instant) -> Instant {
     since
         .after(HEDGE_AFTER_START)
         .max(last_progress.after(SILENT_AFTER_PROGRESS))
 }
 
-/// From this instant on a search without any trusted provider is over (`POL-15`). It starts with
+/// From this instant on a search without any trusted provider is over (`POL-17`). It starts with
 /// the topic, and afresh when the last trusted provider leaves.
 pub const fn no_provider_at(search_start: Instant) -> Instant {
     search_start.after(NO_PROVIDER_AFTER)

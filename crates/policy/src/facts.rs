@@ -6,7 +6,7 @@ use osier_core::{Coverage, Instant, NodeId, OrderKey, StateHash};
 
 use crate::{deadline::no_provider_at, outcome::Outcome, trust::Standing};
 
-/// The present facts of one topic. How they came to be is not among them (`POL-1`).
+/// The present facts of one topic. How they came to be is not among them (`POL-6`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Facts<P> {
     /// Every other node that is trusted, connected or not, and every connected one that serves the
@@ -75,7 +75,7 @@ pub enum Held {
 
 impl Held {
     /// Whether history with this coverage joins what was held without a gap, or reaches the
-    /// beginning (`POL-8`).
+    /// beginning (`POL-6`).
     pub fn is_reached_by(&self, coverage: &Coverage) -> bool {
         match (coverage, self) {
             (Coverage::Complete, _) | (_, Self::Nothing) => true,
@@ -84,7 +84,7 @@ impl Held {
     }
 }
 
-/// Whether the search for providers goes on (`POL-15`).
+/// Whether the search for providers goes on (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Search {
     /// Trusted providers may still turn up.
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
     use crate::testing::at_ms;
 
-    /// `POL-15`: five seconds, and then no longer.
+    /// `POL-17`: five seconds, and then no longer.
     #[test]
     fn search_ends() {
         let start = at_ms(700);

@@ -1,7 +1,7 @@
 //! When is history complete: trust, outcomes, rules, deadlines, verdicts.
 //!
 //! Pure: a verdict is a function of the present [`Facts`], so the order in which facts arrive
-//! cannot matter (`POL-1`). Nothing here keeps state between calls except [`TrustList`] and
+//! cannot matter (`POL-6`). Nothing here keeps state between calls except [`TrustList`] and
 //! [`Backoff`], which their owner keeps. The rules are `POL-n` in `specs/05-completion.md`.
 //!
 //! | module | what it decides |

@@ -7,7 +7,7 @@ use osier_core::{Completeness, Coverage, Instant, OrderKey, SessionId, StateHash
 use crate::deadline::hedge_at;
 
 /// Evidence that a provider has sent all it holds, as of a named snapshot, and that all of it is
-/// stored here. Made only by the session machine; there is no boolean to set instead (`POL-4`).
+/// stored here. Made only by the session machine; there is no boolean to set instead (`POL-2`).
 pub trait Proof: Clone + Debug + Eq {
     /// The session that it ended.
     fn session(&self) -> SessionId;
@@ -57,13 +57,13 @@ pub enum Outcome<P> {
 }
 
 impl<P> Outcome<P> {
-    /// Whether the provider may still drain without being asked again (`POL-14`).
+    /// Whether the provider may still drain without being asked again (`POL-6`).
     pub const fn is_open(&self) -> bool {
         matches!(self, Self::Unasked | Self::Streaming { .. })
     }
 
     /// Whether it streams and brings nothing, or so little that another is to be asked as well
-    /// (`POL-19`).
+    /// (`POL-17`).
     pub fn is_slow(&self, now: Instant) -> bool {
         match self {
             Self::Streaming {
@@ -75,7 +75,7 @@ impl<P> Outcome<P> {
         }
     }
 
-    /// Whether it streams at a pace that would take more than an hour (`POL-19`).
+    /// Whether it streams at a pace that would take more than an hour (`POL-17`).
     pub const fn is_crawling(&self) -> bool {
         matches!(
             self,

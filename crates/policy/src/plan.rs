@@ -2,7 +2,7 @@
 //!
 //! The best ranked provider carries the bulk alone. The others are asked once it has drained: they
 //! only verify, and usually find equal summaries. If it fails or is slow, the next one is asked
-//! (`POL-19`).
+//! (`POL-17`).
 
 use std::cmp::Reverse;
 
@@ -98,7 +98,7 @@ pub fn wake_at<P>(facts: &Facts<P>, now: Instant) -> Option<Instant> {
     times.filter(|at| *at > now).min()
 }
 
-/// Whether a provider may be asked now (`POL-20`).
+/// Whether a provider may be asked now (`POL-17`).
 fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
     let is_paced = provider.ask_after.is_some_and(|at| at > now);
     if !provider.connected || is_paced {
@@ -113,7 +113,7 @@ fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
 }
 
 /// Untrusted ones, by node id: a node that knows no grants yet learns them from whoever holds
-/// them. What they send is judged entry by entry, and their markers do not count (`POL-22`).
+/// them. What they send is judged entry by entry, and their markers do not count (`POL-2`).
 fn strangers<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
     let strangers = || {
         let all = facts.providers.iter();

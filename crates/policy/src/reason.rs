@@ -8,7 +8,7 @@ use crate::{
     tally::Seat,
 };
 
-/// Why no provider can make the topic complete now (`POL-16`).
+/// Why no provider can make the topic complete now (`POL-6`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Failure {
     /// No trusted provider is connected, and the time to look for one has passed.
@@ -17,7 +17,7 @@ pub enum Failure {
     Exhausted,
 }
 
-/// Why one trusted provider could not (`POL-16`).
+/// Why one trusted provider could not (`POL-6`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     /// There is no connection, and none was lost in mid-session.
@@ -40,14 +40,14 @@ pub enum Reason {
     },
     /// It drained, and has not the whole history itself, or may not have (`POL-5`).
     Incomplete,
-    /// It drained, and its floor leaves a gap above what was held: ask someone deeper (`POL-8`).
+    /// It drained, and its floor leaves a gap above what was held: ask someone deeper (`POL-6`).
     TooShallow {
         /// Its floor.
         floor: OrderKey,
     },
-    /// It drained, and the rule asks for more who agree (`POL-10`, `POL-11`).
+    /// It drained, and the rule asks for more who agree (`POL-6`).
     NotEnough,
-    /// The rule counts only those trusted in another role (`POL-11`).
+    /// The rule counts only those trusted in another role (`POL-6`).
     RoleNotCounted,
 }
 

@@ -16,11 +16,11 @@ pub enum Rule {
     /// A connected archive has drained; without one, whoever reaches back far enough (`POL-6`).
     #[default]
     StorageFirst,
-    /// The first trusted provider has drained: fast, and coverage says how deep (`POL-9`).
+    /// The first trusted provider has drained: fast, and coverage says how deep (`POL-6`).
     FirstTrusted,
-    /// More than half of the connected trusted providers have drained alike (`POL-10`).
+    /// More than half of the connected trusted providers have drained alike (`POL-6`).
     StrictMajority,
-    /// That many have drained alike (`POL-11`).
+    /// That many have drained alike (`POL-6`).
     Quorum {
         /// How many.
         n: NonZeroU32,
@@ -40,7 +40,7 @@ impl Rule {
         }
     }
 
-    /// Whether those trusted in this role count for it (`POL-11`).
+    /// Whether those trusted in this role count for it (`POL-6`).
     pub(crate) fn counts(self, role: Role) -> bool {
         match self {
             Self::Quorum { role: asked, .. } => asked.is_none_or(|asked| asked == role),
@@ -56,7 +56,7 @@ impl Rule {
         }
     }
 
-    /// Whether a disagreement can keep it from being satisfied (`POL-13`).
+    /// Whether a disagreement can keep it from being satisfied (`POL-6`).
     pub(crate) const fn asks_for_agreement(self) -> bool {
         matches!(self, Self::StrictMajority | Self::Quorum { .. })
     }
@@ -72,7 +72,7 @@ pub(crate) enum Ruling<'a, P> {
     Ended,
 }
 
-/// `POL-6`, `POL-8`.
+/// `POL-6`.
 fn storage_first<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>], held: Held) -> Ruling<'a, P> {
     let complete = |seat: &&Seat<'_, P>| seat.coverage() == Some(Coverage::Complete);
     let complete = seats.iter().find(complete);
@@ -94,7 +94,7 @@ fn storage_first<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>], held: Held) -> Rul
     }
 }
 
-/// `POL-9`. "First" cannot mean first in time, or the order would matter: of those who drained,
+/// `POL-6`. "First" cannot mean first in time, or the order would matter: of those who drained,
 /// the one that reaches back furthest speaks.
 fn first_trusted<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>]) -> Ruling<'a, P> {
     match tally::deepest(seats) {
@@ -103,14 +103,14 @@ fn first_trusted<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>]) -> Ruling<'a, P> {
     }
 }
 
-/// `POL-10`.
+/// `POL-6`.
 fn strict_majority<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>]) -> Ruling<'a, P> {
     let voters: Vec<_> = seats.iter().filter(|seat| seat.has_vote()).collect();
     let of = voters.len();
     agreement(&voters, |agreed| agreed * 2 > of)
 }
 
-/// `POL-11`.
+/// `POL-6`.
 fn quorum<'a, P: Proof + 'a>(rule: Rule, seats: &'a [Seat<'a, P>], n: NonZeroU32) -> Ruling<'a, P> {
     let voters: Vec<_> = seats
         .iter()

@@ -1,7 +1,7 @@
 //! When a group of topics is complete.
 //!
 //! A space is a control topic whose owner signs a manifest: a list of topics and a version
-//! (`POL-23`).
+//! (`POL-6`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,7 +78,7 @@ pub enum SpaceVerdict {
     },
 }
 
-/// What the facts of a space add up to: a pure function of them (`POL-23`).
+/// What the facts of a space add up to: a pure function of them (`POL-6`).
 pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
     match facts.control {
         TopicState::Pending => return SpaceVerdict::ControlPending,
@@ -143,7 +143,7 @@ pub enum WithdrawReason {
     ControlBehind,
 }
 
-/// What to tell when the verdict goes from `before` to `after`; `None` for nothing (`POL-24`).
+/// What to tell when the verdict goes from `before` to `after`; `None` for nothing (`POL-6`).
 pub fn space_change(before: &SpaceVerdict, after: &SpaceVerdict) -> Option<SpaceChange> {
     if let SpaceVerdict::Synced {
         version,

@@ -9,7 +9,7 @@ use crate::{
     verdict::Camp,
 };
 
-/// The number of trusted, connected providers whose outcome is still open (`POL-14`).
+/// The number of trusted, connected providers whose outcome is still open (`POL-6`).
 pub fn still_pending<P: Proof>(facts: &Facts<P>) -> u32 {
     count(&open(&seats(facts)))
 }
@@ -25,7 +25,7 @@ pub(crate) struct Seat<'a, P> {
 }
 
 impl<'a, P: Proof> Seat<'a, P> {
-    /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-4`).
+    /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-2`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
         self.provider.proof()
     }
@@ -46,7 +46,7 @@ impl<'a, P: Proof> Seat<'a, P> {
         }
     }
 
-    /// Whether it may still drain by itself (`POL-14`).
+    /// Whether it may still drain by itself (`POL-6`).
     pub(crate) const fn is_open(&self) -> bool {
         self.provider.connected && self.provider.outcome.is_open()
     }
@@ -57,13 +57,13 @@ impl<'a, P: Proof> Seat<'a, P> {
     }
 
     /// Whether it is to be counted among the connected. A silent one is as if it were not in the
-    /// trust list, until a late marker comes (`POL-18`).
+    /// trust list, until a late marker comes (`POL-17`).
     pub(crate) const fn has_vote(&self) -> bool {
         self.provider.connected && !matches!(self.provider.outcome, Outcome::Silent { .. })
     }
 }
 
-/// Every trusted provider, best first: by rank, then role, then node id (`POL-19`).
+/// Every trusted provider, best first: by rank, then role, then node id (`POL-17`).
 pub(crate) fn seats<P: Proof>(facts: &Facts<P>) -> Vec<Seat<'_, P>> {
     let trusted = facts.providers.iter().filter_map(|(node, provider)| {
         Some(Seat {
@@ -105,7 +105,7 @@ pub(crate) fn open<'a, P: Proof + 'a>(
     open.map(|seat| seat.node).collect()
 }
 
-/// The drained one that reaches back furthest; of equals the best (`POL-8`).
+/// The drained one that reaches back furthest; of equals the best (`POL-6`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
     seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
 ) -> Option<&'a Seat<'a, P>> {
@@ -125,7 +125,7 @@ const fn floor(coverage: Coverage) -> Option<OrderKey> {
     }
 }
 
-/// The drained ones by state hash: each camp and its members best first (`POL-13`).
+/// The drained ones by state hash: each camp and its members best first (`POL-6`).
 pub(crate) fn camps<'a, P: Proof + 'a>(
     seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
 ) -> Vec<Camp> {

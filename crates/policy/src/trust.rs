@@ -15,7 +15,7 @@ use crate::limit;
 
 /// Everything that says whom a node trusts in one topic.
 ///
-/// What it answers is a function of what it holds, not of the order of edits (`POL-1`).
+/// What it answers is a function of what it holds, not of the order of edits (`POL-6`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustList {
     own: BTreeMap<NodeId, OwnMark>,
@@ -132,7 +132,7 @@ impl TrustList {
     }
 
     /// A grant is stronger than bare ownership, so an owner can give itself a rank and role; the
-    /// owner without one is an archive (`POL-3`).
+    /// owner without one is an archive (`POL-2`).
     fn granted(&self, node: NodeId) -> Option<(Standing, TrustSource)> {
         if let Some(standing) = self.grants.get(&node) {
             return Some((*standing, TrustSource::Grant));
@@ -151,7 +151,7 @@ pub enum OwnMark {
 }
 
 /// In what rank and role a node is trusted. Ordered: the better standing is the smaller, by rank,
-/// then archive before replay before peer (`POL-19`).
+/// then archive before replay before peer (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Standing {
     /// Whom we ask first and who wins a disagreement.
@@ -162,7 +162,7 @@ pub struct Standing {
 
 impl Standing {
     /// What an owner has without a grant: archive, in the default rank, so that an owner can put
-    /// better connected archives before itself (`POL-3`).
+    /// better connected archives before itself (`POL-2`).
     pub const OWNER: Self = Self {
         rank: Rank::DEFAULT,
         role: Role::Archive,

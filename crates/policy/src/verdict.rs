@@ -32,7 +32,7 @@ pub enum Verdict<P> {
         /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for, and those who drained disagree (`POL-13`). Only the rules that
+    /// Nobody is left to wait for, and those who drained disagree (`POL-6`). Only the rules that
     /// ask for agreement end so.
     Diverged {
         /// At least two, each with members best first, the camp of the best member first.
@@ -40,7 +40,7 @@ pub enum Verdict<P> {
         /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for (`POL-16`).
+    /// Nobody is left to wait for (`POL-6`).
     Failed {
         /// Whether there was anyone at all.
         failure: Failure,
@@ -52,7 +52,7 @@ pub enum Verdict<P> {
 }
 
 impl<P> Verdict<P> {
-    /// The number of trusted, connected providers whose outcome is open (`POL-14`).
+    /// The number of trusted, connected providers whose outcome is open (`POL-6`).
     pub const fn still_pending(&self) -> u32 {
         match self {
             Self::Pending { still_pending, .. }
@@ -77,7 +77,7 @@ pub enum Voucher<P> {
     },
 }
 
-/// Whether the drained trusted providers hold the same history (`POL-13`).
+/// Whether the drained trusted providers hold the same history (`POL-6`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Convergence {
     /// All of them do.
@@ -103,7 +103,7 @@ pub struct Camp {
     pub members: Vec<NodeId>,
 }
 
-/// What the present facts add up to under a rule: a pure function of them (`POL-1`).
+/// What the present facts add up to under a rule: a pure function of them (`POL-6`).
 ///
 /// A verdict may go from `Synced` to `Pending`, when an archive turns up or a provider leaves.
 /// What was said before stays true of the snapshot that it named.
@@ -137,7 +137,7 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
 }
 
-/// Whether a search that goes on may bring an answer (`POL-15`): someone who is trusted may turn
+/// Whether a search that goes on may bring an answer (`POL-17`): someone who is trusted may turn
 /// up, or, when nobody who is trusted is here, come to be; and an archive that has not everything
 /// itself may get it.
 fn may_change<P: Proof>(seats: &[Seat<'_, P>], search: Search) -> bool {
@@ -187,7 +187,7 @@ fn synced<P: Proof>(seat: &Seat<'_, P>, seats: &[Seat<'_, P>], still_pending: u3
     }
 }
 
-/// `POL-13`. All drained trusted providers are heard, whether or not they count for the rule.
+/// `POL-6`. All drained trusted providers are heard, whether or not they count for the rule.
 fn convergence(state: StateHash, camps: Vec<Camp>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
@@ -210,7 +210,7 @@ fn ended<P: Proof>(rule: Rule, seats: &[Seat<'_, P>], still_pending: u32) -> Ver
     failed(rule, seats, still_pending)
 }
 
-/// `POL-16`.
+/// `POL-6`.
 fn failed<P: Proof>(rule: Rule, seats: &[Seat<'_, P>], still_pending: u32) -> Verdict<P> {
     let why = |seat: &Seat<'_, P>| {
         if rule.counts(seat.standing.role) {

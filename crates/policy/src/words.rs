@@ -1,4 +1,4 @@
-//! What the owner's words add up to: a function of their set (`ENT-31`).
+//! What the owner's words add up to: a function of their set (`ENT-33`).
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::{
 type Place = (Seq, EntryHash);
 
 /// The words of a topic's owner, as far as they have an effect. Who makes one sees to it that only
-/// the owner's words come in (`ENT-30`).
+/// the owner's words come in (`ENT-33`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OwnerWords {
     /// The last word on each node; `None` is a revocation.
@@ -71,14 +71,14 @@ impl OwnerWords {
         newer
     }
 
-    /// Whose marker the owner says counts, by node id (`ENT-32`).
+    /// Whose marker the owner says counts, by node id (`ENT-33`).
     pub fn grants(&self) -> impl Iterator<Item = (NodeId, Standing)> + '_ {
         let standings = self.standings.iter();
         standings.filter_map(|(node, (_, standing))| Some((*node, (*standing)?)))
     }
 
     /// Whether the owner's last word on a node is a grant; none if the owner has never spoken of
-    /// it. In a granted topic only a granted node, or the owner, may write (`ENT-41`).
+    /// it. In a granted topic only a granted node, or the owner, may write (`ENT-40`).
     pub fn grant(&self, node: NodeId) -> Option<bool> {
         let (_, standing) = self.standings.get(&node)?;
         Some(standing.is_some())
@@ -124,7 +124,7 @@ mod tests {
         words
     }
 
-    /// `ENT-31`: every order of the same words adds up to the same.
+    /// `ENT-33`: every order of the same words adds up to the same.
     #[test]
     fn words_add_up_in_any_order() {
         let said = vec![

@@ -1,4 +1,4 @@
-//! Gossip (`GOS-1` to `GOS-6`, `GOS-10`): signed hints, each small enough for its swarm.
+//! Gossip (`GOS-4`, `GOS-8`, `GOS-10`): signed hints, each small enough for its swarm.
 //!
 //! The identity is the signer, never the last hop. A message is a hint: what must arrive goes over
 //! a session.
@@ -61,7 +61,7 @@ impl Payload for GossipMessage {
 }
 
 /// Signs and encodes a message; none if it would not fit into `room` bytes of gossip payload
-/// (`GOS-2`): an oversize broadcast would silence every topic of the node.
+/// (`GOS-4`): an oversize broadcast would silence every topic of the node.
 pub fn encode_gossip(secret: &NodeSecret, message: &GossipMessage, room: usize) -> Option<Bytes> {
     // An entry may be larger than any envelope: it is not even signed.
     let fits = match &message.body {
@@ -147,7 +147,7 @@ mod tests {
         ]
     }
 
-    /// GOS-1: what is signed comes back, with its signer, and nothing else passes.
+    /// GOS-4: what is signed comes back, with its signer, and nothing else passes.
     #[test]
     fn every_hint_returns_and_no_bent_byte_passes() {
         for body in all() {
@@ -164,7 +164,7 @@ mod tests {
         }
     }
 
-    /// GOS-2, IR-01: the limit is the payload room; one byte more is refused before it is sent.
+    /// GOS-4, IR-01: the limit is the payload room; one byte more is refused before it is sent.
     #[test]
     fn what_does_not_fit_is_said_so() {
         let entry = Chain::new(1).next(&[7; 3000]);

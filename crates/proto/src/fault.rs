@@ -1,4 +1,4 @@
-//! Who is at fault, and the code that the connection is closed with (`SES-15`).
+//! Who is at fault, and the code that the connection is closed with (`SES-12`).
 
 use osier_core::Malformed;
 
@@ -177,7 +177,7 @@ impl Rule {
     }
 }
 
-/// The code that a stream or connection is closed with: one table for the wire (`SES-15`).
+/// The code that a stream or connection is closed with: one table for the wire (`SES-12`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u32)]
 pub enum CloseCode {

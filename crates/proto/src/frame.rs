@@ -1,4 +1,4 @@
-//! Frames (`SES-3`): a big-endian 32-bit length, then that many bytes of one canonical message.
+//! Frames (`SES-1`): a big-endian 32-bit length, then that many bytes of one canonical message.
 
 use bytes::{Buf, Bytes, BytesMut};
 use osier_core::{Malformed, decode_canonical, encode_canonical};

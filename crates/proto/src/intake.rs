@@ -149,7 +149,7 @@ impl Intake {
 
     /// Judges what was gathered by rule V; what is authentic is handed out. `compared` is the view
     /// that the session began with: the peer has left out what that holds, also if the owner has
-    /// revoked its author since and it is gone from the log (`ENT-43`).
+    /// revoked its author since and it is gone from the log (`ENT-40`).
     pub(crate) fn admit(
         &mut self,
         source: &dyn Source,

@@ -139,7 +139,7 @@ pub const SESSION_AGE_MAX_MS: u64 = 12 * 60_000;
 pub const PROGRESS_BYTES_MIN: usize = 512;
 
 /// Progress other than entries is told at most once in so many milliseconds: well within the half
-/// second after which a provider is slow (`POL-19`).
+/// second after which a provider is slow (`POL-17`).
 pub const PROGRESS_EVERY_MS: u64 = 100;
 
 /// A provider that compares says so this often, in milliseconds: twice in the half second after

@@ -1,4 +1,4 @@
-//! The signed end of a session (`CMP-1`, `CMP-2`). The provider is the envelope's signer; there is
+//! The signed end of a session (`CMP-6`). The provider is the envelope's signer; there is
 //! no provider field to rewrite.
 
 use osier_core::{
@@ -13,7 +13,7 @@ use crate::{
     token::Token,
 };
 
-/// What the provider sent (`CMP-4`). "Nothing" is a statement, not a missing value.
+/// What the provider sent (`CMP-6`). "Nothing" is a statement, not a missing value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Streamed {
     /// No entry was sent.

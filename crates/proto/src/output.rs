@@ -63,7 +63,7 @@ pub struct Ingest {
     pub token: Option<Token>,
 }
 
-/// The end of a client session (`CMP-13`). Only `Drained` can make anything complete.
+/// The end of a client session (`CMP-8`). Only `Drained` can make anything complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientEnd {
     /// Everything that the provider's snapshot holds is stored here, and that has been checked.
@@ -116,7 +116,7 @@ pub enum CutReason {
     /// Too many entries had to wait for proof that their author signed them.
     Unauthentic,
     /// Entries came whose authors may not write in this granted topic, as far as is known here
-    /// (`ENT-43`). Nobody is to blame: one side does not know all of the owner's words yet.
+    /// (`ENT-40`). Nobody is to blame: one side does not know all of the owner's words yet.
     Withheld,
 }
 

@@ -117,7 +117,7 @@ impl std::fmt::Debug for ProviderSession {
 }
 
 impl ProviderSession {
-    /// Grants a request (`SES-4`): takes the snapshot, chooses the mode and says so.
+    /// Grants a request (`SES-5`): takes the snapshot, chooses the mode and says so.
     ///
     /// # Errors
     /// The refusal to send instead.

@@ -11,7 +11,7 @@ use crate::{
 /// A driver gives every input with the present time, drains [`Session::poll`] after each, and
 /// calls [`Session::poll_bulk`] whenever the stream has room. It reads the stream only while
 /// [`Session::wants_input`], calls [`Session::on_time`] at [`Session::deadline`], and drops the
-/// machine once [`Session::is_over`]. After the end every input is ignored (`SES-14`).
+/// machine once [`Session::is_over`]. After the end every input is ignored (`SES-12`).
 ///
 /// Work of its own that may take long, a machine does in slices: a driver calls [`Session::work`]
 /// while [`Session::has_work`], after what is ready to be read, written or timed, so that signs of
@@ -25,7 +25,7 @@ pub trait Session {
     fn handle(&mut self, message: Message, now: Instant);
 
     /// Bytes of the stream were read, after [`Session::handle`] has had the whole messages among
-    /// them, or were taken by the peer: a large message on a slow link is progress, too (`SES-16`).
+    /// them, or were taken by the peer: a large message on a slow link is progress, too (`SES-13`).
     fn stream_moved(&mut self, bytes: Moved, now: Instant);
 
     /// Does a slice of its own work; false when there was none.
@@ -35,7 +35,7 @@ pub trait Session {
     fn has_work(&self) -> bool;
 
     /// Entries of the batch that is reported next were not stored: their authors may not write in
-    /// this granted topic, as far as is known (`ENT-43`).
+    /// this granted topic, as far as is known (`ENT-40`).
     fn withheld(&mut self, entries: Vec<EntryHash>) {
         let _ = entries;
     }

@@ -77,7 +77,7 @@ impl Watch {
         }
     }
 
-    /// Bytes of the stream have moved; whether that is progress (`SES-16`). Signs of life are short
+    /// Bytes of the stream have moved; whether that is progress (`SES-13`). Signs of life are short
     /// and come whole, so they never are, however many there are.
     pub(crate) fn moved_bytes(&mut self, bytes: Moved, now: Instant) -> bool {
         self.heard(now);
@@ -134,7 +134,7 @@ impl Watch {
     pub(crate) fn gone_at(&self, reads: bool) -> Instant {
         let stalled = self.moved.after(Duration::from_millis(PEER_STALLED_MS));
         let silent = self.heard.after(Duration::from_millis(PEER_SILENT_MS));
-        // `SES-22`
+        // `SES-13`
         let too_old = self.began.after(Duration::from_millis(SESSION_AGE_MAX_MS));
         too_old.min(if reads { stalled.min(silent) } else { stalled })
     }
@@ -149,7 +149,7 @@ impl Watch {
 mod tests {
     use super::*;
 
-    /// `SES-22`: a peer that drips cannot keep a snapshot open.
+    /// `SES-13`: a peer that drips cannot keep a snapshot open.
     #[test]
     fn steady_progress_does_not_extend_the_life_of_a_session() {
         let at = |ms| Instant::START.after(Duration::from_millis(ms));

@@ -1,4 +1,4 @@
-//! Wire versions (`SES-4`).
+//! Wire versions (`SES-5`).
 //!
 //! | version | what it added |
 //! | --- | --- |

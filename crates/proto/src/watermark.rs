@@ -1,4 +1,4 @@
-//! Watermarks (`GOS-5`): what a node holds, gossiped now and then, so that others see how far
+//! Watermarks (`GOS-4`): what a node holds, gossiped now and then, so that others see how far
 //! behind they are. A watermark proves nothing and completes nothing.
 
 use serde::{Deserialize, Serialize};

@@ -31,16 +31,16 @@ pub enum ReconcileError<E: Error + 'static> {
 /// The rule that a peer broke.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Misbehaved {
-    /// The reply opens a range that this end had closed. Rule REC-9.
+    /// The reply opens a range that this end had closed. Rule REC-1.
     #[error("the reply reopens a range that was settled")]
     Reopened,
-    /// Nothing was settled for [`crate::STALL_ROUNDS_MAX`] rounds. Rule REC-10.
+    /// Nothing was settled for [`crate::STALL_ROUNDS_MAX`] rounds. Rule REC-1.
     #[error("no progress in {rounds} rounds")]
     Stalled {
         /// Rounds since the last progress.
         rounds: u32,
     },
-    /// More rounds than were allowed. Rule REC-10.
+    /// More rounds than were allowed. Rule REC-1.
     #[error("more than {rounds} rounds")]
     TooManyRounds {
         /// How many were allowed.

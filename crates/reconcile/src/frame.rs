@@ -25,7 +25,7 @@ pub struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    /// Checks a whole frame. Rules REC-1 to REC-4.
+    /// Checks a whole frame. Rules REC-1.
     ///
     /// # Errors
     ///

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 /// 32 bytes that name an item; opaque here. Compared as unsigned bytes, first byte first.
 pub type Id = [u8; 32];
 
-/// One element of a set: ordered by time, then by id. Rule REC-3.
+/// One element of a set: ordered by time, then by id. Rule REC-1.
 ///
 /// Items at time [`u64::MAX`] take no part in an exchange: the protocol keeps that time for
 /// [`Bound::INFINITY`].

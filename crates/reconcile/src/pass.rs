@@ -65,7 +65,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
         self.skipping = true;
     }
 
-    /// Compares digests; a range that differs is split. Rule REC-6.
+    /// Compares digests; a range that differs is split. Rule REC-1.
     pub(crate) fn compare(
         &mut self,
         upper: &Bound,
@@ -86,7 +86,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
     }
 
     /// Answers an id list with the own ids, as many as fit; returns the rank up to which it got.
-    /// Rule REC-7.
+    /// Rule REC-1.
     ///
     /// The own range is not walked beyond what is written: which ids differ is the initiator's
     /// business.
@@ -112,7 +112,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
 
     /// Ends a range. When the frame has grown over the cut, the range is taken back unless it is
     /// kept already, the rest of the order goes in as one fingerprint, and the answer is done:
-    /// breaks. Rule REC-8.
+    /// breaks. Rule REC-1.
     pub(crate) fn close(&mut self, upper: &Bound, rank: u64) -> Result<ControlFlow<()>, S::Error> {
         if self.out.len() > self.limit.cut_bytes() {
             self.out.rewind(self.kept);

@@ -168,7 +168,7 @@ impl Tally {
 /// A cut frame ends with one fingerprint for all that follows the cut, settled ranges too, so
 /// ids behind the cut come up again. What lies left of the edge never does, and is forgotten:
 /// memory is one id and one bound for each difference that is settled while something to its left
-/// is not. Rule REC-11.
+/// is not. Rule REC-1.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reported {
     have: BTreeMap<Id, Bound>,

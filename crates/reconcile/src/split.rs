@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// How a range whose fingerprints differ goes on. Both ends may choose for themselves: the wire is
-/// the same (`REC-6`).
+/// the same (`REC-1`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Split {
     /// As every other implementation does.

@@ -102,7 +102,7 @@ impl Summary {
     }
 
     /// The fingerprint of the range: the first 16 bytes of SHA-256 over the sum (32 little-endian
-    /// bytes) and the count (varint). Rule REC-5.
+    /// bytes) and the count (varint). Rule REC-1.
     pub fn fingerprint(&self) -> Fingerprint {
         let mut count = Vec::with_capacity(varint::BYTES_MAX);
         varint::write(&mut count, self.count);

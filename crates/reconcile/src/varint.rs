@@ -1,5 +1,5 @@
 //! The integers of the wire: base-128 digits, most significant first, the high bit set on every
-//! byte but the last, and no leading zero digit. Rule REC-2.
+//! byte but the last, and no leading zero digit. Rule REC-1.
 
 /// A 64-bit number takes at most 10 digits of 7 bits.
 pub(crate) const BYTES_MAX: usize = 10;

@@ -1,4 +1,4 @@
-//! Taking TCP connections. So many may shake hands at once (`NOS-37`): who opens many and says
+//! Taking TCP connections. So many may shake hands at once (`NOS-47`): who opens many and says
 //! nothing costs itself, and not the others.
 
 use std::{

@@ -428,7 +428,7 @@ impl Connection {
         let wanted = self.wanted.entry(generation).or_default();
         let read = Read::new(&self.peer, generation, wanted, work);
         self.relay.readers.submit(read);
-        // Requests that hold a snapshot end by time (`NOS-48`).
+        // Requests that hold a snapshot end by time (`NOS-47`).
         self.peer.want_ticks(true);
     }
 
@@ -486,7 +486,7 @@ mod tests {
     use super::*;
     use crate::testing::Bench;
 
-    /// NOS-47, NOS-48: nothing is read for a request that was closed or replaced, or whose client
+    /// NOS-47: nothing is read for a request that was closed or replaced, or whose client
     /// has gone; and while something is, the connection is told of time.
     #[tokio::test(flavor = "multi_thread")]
     async fn what_is_closed_is_wanted_no_more() {

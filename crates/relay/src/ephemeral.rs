@@ -1,4 +1,4 @@
-//! Ephemeral events: to those who listen now, here and at other nodes of the topic (`NOS-34`).
+//! Ephemeral events: to those who listen now, here and at other nodes of the topic (`NOS-32`).
 //!
 //! What another node passes on is judged here like what a client sends: its signature, its signer's
 //! rate, and what hides it. Nothing is stored.
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
     use crate::testing::Bench;
 
-    /// NOS-34: of two that come at the same moment, both judged already, one is handed out.
+    /// NOS-32: of two that come at the same moment, both judged already, one is handed out.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_event_is_handed_out_once() {
         let bench = Bench::with_notes(0).await;

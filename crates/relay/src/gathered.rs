@@ -1,4 +1,4 @@
-//! How many records comparisons hold in memory, all clients together and of each (`NOS-86`).
+//! How many records comparisons hold in memory, all clients together and of each (`NOS-80`).
 
 use std::sync::{
     Arc,
@@ -89,7 +89,7 @@ mod tests {
         Peer::new(ConnectionId(id), Viewer::default(), 0)
     }
 
-    /// NOS-86.
+    /// NOS-80.
     #[test]
     fn sessions_share_one_bound_and_give_back_what_they_held() {
         let gathered = Gathered::of(100, 100);
@@ -104,7 +104,7 @@ mod tests {
         assert_eq!(gathered.held.load(Ordering::SeqCst), 0);
     }
 
-    /// NOS-86: one client leaves room to the others, in however many sessions it asks.
+    /// NOS-80: one client leaves room to the others, in however many sessions it asks.
     #[test]
     fn a_client_has_its_share() {
         let gathered = Gathered::of(100, 60);

@@ -158,7 +158,7 @@ impl Hub {
         self.all().all(|shard| shard.index.is_empty())
     }
 
-    /// New events were lost: every subscription ends, and can be asked for again (`NOS-46`).
+    /// New events were lost: every subscription ends, and can be asked for again (`NOS-40`).
     pub(crate) fn lose(&self) {
         for peer in self.peers(|_| true) {
             peer.post(Mail::Lost);
@@ -277,7 +277,7 @@ mod tests {
         }
     }
 
-    /// NOS-34: a client that may not see an event does not count among those who got it.
+    /// NOS-32: a client that may not see an event does not count among those who got it.
     #[test]
     fn who_may_not_see_an_event_is_no_listener() {
         let hub = Hub::new(1);

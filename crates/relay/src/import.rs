@@ -24,7 +24,7 @@ pub struct Importer {
     secp: Secp256k1<VerifyOnly>,
 }
 
-/// Who gives the events, for those that only their author may publish (`NOS-31`).
+/// Who gives the events, for those that only their author may publish (`NOS-32`).
 #[derive(Debug, Clone, Copy)]
 pub enum Giver<'k> {
     /// Whoever runs this node.

@@ -58,7 +58,7 @@ pub struct Order {
     pub direction: Direction,
     /// Who we are to the relay, where it asks.
     pub key: Option<EventKey>,
-    /// Whether what was read to its end before is read again (`NOS-73`).
+    /// Whether what was read to its end before is read again (`NOS-72`).
     pub again: bool,
     /// How long the relay may say nothing; [`crate::limit::MIRROR_PATIENCE`] unless there is a
     /// reason.

@@ -1,5 +1,5 @@
 //! Reverse proxies in front of the relay: whose word counts on where a client comes from
-//! (`NOS-38`).
+//! (`NOS-47`).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -121,7 +121,7 @@ mod tests {
         proxies.client(from.parse().unwrap(), &headers).to_string()
     }
 
-    /// NOS-38.
+    /// NOS-47.
     #[test]
     fn only_a_proxy_that_is_named_is_believed() {
         let header = ["203.0.113.5"];
@@ -134,7 +134,7 @@ mod tests {
         assert_eq!(client(&near, "127.0.0.1", &[]), "127.0.0.1");
     }
 
-    /// NOS-38: a client may send the header, too; what the proxies say stands behind it.
+    /// NOS-47: a client may send the header, too; what the proxies say stands behind it.
     #[test]
     fn what_a_client_makes_up_is_not_believed() {
         let proxies = proxies(&["127.0.0.1", "10.0.0.0/8", "2001:db8:1::/48"]);

@@ -1,4 +1,4 @@
-//! How many events one key, and one address, may publish (`NOS-35`): shared by all connections.
+//! How many events one key, and one address, may publish (`NOS-47`): shared by all connections.
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
@@ -101,7 +101,7 @@ mod tests {
         Instant::START.after(Duration::from_millis(ms))
     }
 
-    /// NOS-35.
+    /// NOS-47.
     #[test]
     fn a_key_and_an_address_have_shares_of_their_own() {
         let quota = quota();

@@ -298,8 +298,8 @@ impl Reader {
         }
     }
 
-    /// A turn of gathering records; the end of the session where there are too many (`NOS-81`), or
-    /// no room for more (`NOS-86`).
+    /// A turn of gathering records; the end of the session where there are too many (`NOS-80`), or
+    /// no room for more (`NOS-80`).
     fn gather(&self, opening: &mut Opening) -> Result<Option<(Records, NegSession)>, NegEnd> {
         let gathered = opening.gathering.next(limit::TURN_ROWS);
         let records = gathered.map_err(|error| NegEnd::because(trouble(&error)))?;
@@ -314,7 +314,7 @@ impl Reader {
         let Some(records) = records else {
             return Ok(None);
         };
-        // What is not gathered may have any size (`NOS-81`).
+        // What is not gathered may have any size (`NOS-80`).
         let responder = NegSession::open(&records, u64::MAX)?;
         Ok(Some((records, responder)))
     }
@@ -482,7 +482,7 @@ mod tests {
         bench.stop().await;
     }
 
-    /// NOS-86: what is being gathered counts, and is not gathered any further.
+    /// NOS-80: what is being gathered counts, and is not gathered any further.
     #[tokio::test(flavor = "multi_thread")]
     async fn gathering_ends_where_there_is_no_room() {
         let bench = Bench::with_notes(NOTES).await;

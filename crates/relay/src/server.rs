@@ -76,7 +76,7 @@ pub(crate) struct Front {
 }
 
 impl Front {
-    /// What clients that come to this path are held to (`NOS-68`).
+    /// What clients that come to this path are held to (`NOS-60`).
     pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
         let last = path.trim_end_matches('/').rsplit('/').next();
         match last {

@@ -28,7 +28,7 @@ pub struct Settings {
     pub nostr: osier_nostr::Settings,
     /// What NIP-11 says of the operator.
     pub identity: Identity,
-    /// Whether the texts of events that are hidden for good leave the log (`NOS-113`).
+    /// Whether the texts of events that are hidden for good leave the log (`NOS-27`).
     pub drop_hidden: bool,
     /// Connections open at once.
     pub connections_max: usize,
@@ -145,7 +145,7 @@ mod tests {
 
     use super::*;
 
-    /// NOS-90: what is shown is what is enforced.
+    /// NOS-47: what is shown is what is enforced.
     #[test]
     fn a_page_has_its_bound_where_settings_are_enforced() {
         let listen = ([127, 0, 0, 1], 7_777).into();
@@ -160,7 +160,7 @@ mod tests {
         }
     }
 
-    /// NOS-100: the index does not depend on where the relay listens.
+    /// NOS-101: the index does not depend on where the relay listens.
     #[test]
     fn the_index_knows_configured_urls_only() {
         let index = |port: u16| {

@@ -131,7 +131,7 @@ impl Socket {
     }
 
     /// Ends a connection that the client has closed: the library's answer to its close frame still
-    /// waits to be written (`NOS-49`).
+    /// waits to be written (`NOS-40`).
     pub(crate) async fn end(mut self) {
         let farewell = async {
             // That the connection is closed is what it says when the answer is written.

@@ -1,4 +1,4 @@
-//! Where published events go (`NOS-71`).
+//! Where published events go (`NOS-32`).
 
 use std::collections::BTreeMap;
 

@@ -16,7 +16,7 @@ fn clean(seeds: &[u64]) {
     }
 }
 
-/// `POL-26`: a provider that was being dialed when another brought history was never asked again.
+/// `POL-17`: a provider that was being dialed when another brought history was never asked again.
 #[test]
 fn who_waited_for_the_one_that_brings_history_is_dialed_again() {
     clean(&[440]);
@@ -28,7 +28,7 @@ fn no_parked_marker_counts_over_a_doubt() {
     clean(&[88, 355, 560, 1014]);
 }
 
-/// `STO-13`: a ring acknowledged an own entry that its store had refused as too old.
+/// `STO-12`: a ring acknowledged an own entry that its store had refused as too old.
 #[test]
 fn only_what_is_stored_is_acknowledged() {
     clean(&[7857]);
@@ -41,7 +41,7 @@ fn what_was_compared_with_vouches() {
     clean(&[5107, 8056, 10493, 11134]);
 }
 
-/// `POL-27`: a dispute was not looked into again when either side had moved.
+/// `POL-6`: a dispute was not looked into again when either side had moved.
 #[test]
 fn disputes_are_looked_into_again() {
     clean(&[14953, 18143, 18717]);

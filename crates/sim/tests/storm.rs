@@ -71,13 +71,13 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     assert_eq!(by_token, Some(CLIENTS as u64), "{:?}", figures.sessions);
 }
 
-/// `POL-20`, `POL-21`: those who lost their archive ask again spread, and as it tells them.
+/// `POL-17`: those who lost their archive ask again spread, and as it tells them.
 #[test]
 fn the_archive_restarts() {
     storm("the archive restarts", 0..=0, 3 * SEC);
 }
 
-/// `POL-28`: those who start again ask spread, by token.
+/// `POL-17`: those who start again ask spread, by token.
 #[test]
 fn all_clients_restart() {
     storm("all clients restart", 1..=CLIENTS, 2 * SEC);

@@ -17,7 +17,7 @@ fn show(name: &str, cost: &Cost) {
     println!("{name}: {cost:?}");
 }
 
-/// `GOS-12`: at 1,000 nodes the model agrees with engines. Bytes while entries are written, and
+/// `GOS-8`: at 1,000 nodes the model agrees with engines. Bytes while entries are written, and
 /// watermarks, are within a third; hops on average, and bytes in quiet, when both count a dozen
 /// messages, within a factor of two.
 #[test]
@@ -34,7 +34,7 @@ fn the_model_agrees_with_engines() {
     assert!(engines.join_ms < 1_000.0);
 }
 
-/// `GOS-12`: bytes a node and minute are flat in the size of the swarm.
+/// `GOS-8`: bytes a node and minute are flat in the size of the swarm.
 #[test]
 fn a_watermark_costs_the_same_in_any_swarm() {
     let small = model(300, 1);

@@ -1,6 +1,6 @@
 //! What a batch does to one author: tips, forks, the greatest seq.
 //!
-//! Tips are a function of the set (`STO-10`): an author's entries that no entry of the author
+//! Tips are a function of the set (`STO-2`): an author's entries that no entry of the author
 //! names as `prev`. The smallest `AUTHOR_TIPS_MAX` of them stand in the `head` row and make the
 //! author's leaf of the state hash; more of them, which only a forked or gapped author has, stand
 //! in `tip`.

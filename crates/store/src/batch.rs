@@ -43,7 +43,7 @@ impl Batch {
     }
 
     /// Keeps a provider's token, in the same transaction as the entries that it covers: a crash can
-    /// lose both, never one (`STO-9`). A later one replaces it.
+    /// lose both, never one (`CMP-20`). A later one replaces it.
     pub fn keep_token(&mut self, topic: TopicId, provider: NodeId, token: Token) {
         self.tokens.insert((topic, provider), token);
     }
@@ -136,9 +136,9 @@ pub struct CommittedTopic {
     pub point: StorePoint,
     /// Number of holes after the batch.
     pub hole_count: u64,
-    /// Entries that had waited and were stored now, with their places, ascending (`ENT-43`).
+    /// Entries that had waited and were stored now, with their places, ascending (`ENT-40`).
     pub released: Vec<(Lsn, EntryHash)>,
-    /// Entries that were held and that a revocation has cut off (`ENT-42`).
+    /// Entries that were held and that a revocation has cut off (`ENT-40`).
     pub removed: Vec<EntryHash>,
     /// The owner has spoken of an author in a topic in which entries that should have waited were
     /// dropped: they must be looked for elsewhere.
@@ -152,8 +152,8 @@ pub enum Fate {
     New(Lsn),
     /// Held already, or earlier in the same batch.
     Duplicate,
-    /// Below the floor of a ring and not the tip of its author: not stored (`STO-13`).
+    /// Below the floor of a ring and not the tip of its author: not stored (`STO-12`).
     BelowFloor,
-    /// Its author may not write it, as far as is known: it waits, or was dropped (`ENT-43`).
+    /// Its author may not write it, as far as is known: it waits, or was dropped (`ENT-40`).
     Withheld,
 }

@@ -1,5 +1,5 @@
 //! The order in which the entries of one transaction go into the log: what an entry names comes
-//! before it (`STO-15`). Otherwise they stay as they came.
+//! before it (`STO-2`). Otherwise they stay as they came.
 
 use osier_core::{Entry, Verified};
 

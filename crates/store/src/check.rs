@@ -1,5 +1,5 @@
 //! Is it whole: every derived table is computed again from the log and compared, and every entry
-//! is judged again by rule V (`STO-14`).
+//! is judged again by rule V (`STO-7`).
 //!
 //! Reads one snapshot; memory grows with authors and holes, not with entries.
 

@@ -2,7 +2,7 @@
 //! key order.
 //!
 //! Nothing here depends on the order of the entries but their places in the log: tips, holes, sums
-//! and chunks are functions of the set (`STO-10`).
+//! and chunks are functions of the set (`STO-2`).
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -232,7 +232,7 @@ impl<'b> Work<'b> {
         }
     }
 
-    /// An entry below the floor that may have been dropped before is not taken again (`STO-13`).
+    /// An entry below the floor that may have been dropped before is not taken again (`STO-12`).
     fn refuse_dropped(&mut self) {
         if self.point.floor.is_none() {
             return;

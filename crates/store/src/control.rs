@@ -1,4 +1,4 @@
-//! What a topic's owner has said in control entries (`ENT-34`): kept apart from the log, so that
+//! What a topic's owner has said in control entries (`ENT-33`): kept apart from the log, so that
 //! retention, which drops entries, takes nothing back of whom to trust.
 
 use bytes::Bytes;

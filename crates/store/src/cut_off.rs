@@ -1,4 +1,4 @@
-//! Taking out of the log what a revocation leaves no room for (`ENT-42`): with all its rows, as if
+//! Taking out of the log what a revocation leaves no room for (`ENT-40`): with all its rows, as if
 //! it had never come, and into the waiting area.
 //!
 //! Unlike what a ring drops, it may be tips, whole authors, and what others name; so tips, numbers,
@@ -219,7 +219,7 @@ impl Left {
 }
 
 /// What is gone and is still named by others is a hole, as for a node that has never held it
-/// (`STO-11`).
+/// (`STO-2`).
 fn name_again(
     tables: &mut Tables<'_>,
     no: TopicNo,

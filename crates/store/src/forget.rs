@@ -1,4 +1,4 @@
-//! Forgetting a topic (`STO-20`), in steps: a long history must not hold up the entries of other
+//! Forgetting a topic (`STO-8`), in steps: a long history must not hold up the entries of other
 //! topics that wait for the writer.
 //!
 //! The first step takes the topic's number away: from then on the topic is unknown, and if it is

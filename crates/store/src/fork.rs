@@ -1,4 +1,4 @@
-//! Which authors of a topic have forked (`STO-21`). The proof is in the author's `head` row; the
+//! Which authors of a topic have forked (`STO-2`). The proof is in the author's `head` row; the
 //! rows here say who has one, so that reading a topic's forks does not cost a pass over all of its
 //! authors.
 //!

@@ -1,4 +1,4 @@
-//! The frontier tree on disk (`STO-6`): the branches of the radix tree over author ids whose
+//! The frontier tree on disk (`STO-2`): the branches of the radix tree over author ids whose
 //! root is the state hash. A change of some authors rewrites their paths, each branch once a
 //! transaction.
 //!

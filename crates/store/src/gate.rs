@@ -1,4 +1,4 @@
-//! What of a batch counts in a granted topic (`ENT-41` to `ENT-43`), and what of the log no longer
+//! What of a batch counts in a granted topic (`ENT-40`), and what of the log no longer
 //! does. Both are functions of the owner's words and of the entries that came, in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -283,7 +283,7 @@ impl Chain {
         Ok(())
     }
 
-    /// A ring's floor answers for it (`STO-13`).
+    /// A ring's floor answers for it (`STO-12`).
     fn is_dropped(&self, entry: &Entry) -> bool {
         let is_below = |floor: OrderKey| key::place(&entry.order_key()) < floor;
         self.floor.is_some_and(is_below) && entry.header().seq().get() <= self.dropped

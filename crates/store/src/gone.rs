@@ -1,4 +1,4 @@
-//! Dropping items: the bytes leave the log, their hashes and the reason stay (`STO-17`).
+//! Dropping items: the bytes leave the log, their hashes and the reason stay (`STO-2`).
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ type Going = BTreeMap<u16, DropReason>;
 impl Store {
     /// Drops the items that `choose` names, in its own transaction: one sync, like
     /// [`Store::commit`]. What is not held, or not there, is passed over. The entries stay what
-    /// they are: hash, chain, sums and state do not change (`ENT-7`). Gives how many items went.
+    /// they are: hash, chain, sums and state do not change (`ENT-1`). Gives how many items went.
     ///
     /// # Errors
     /// Our disk is at fault, or what `choose` returns; nothing is changed then.
@@ -129,7 +129,7 @@ mod tests {
         dropped.unwrap()
     }
 
-    /// STO-17: the bytes are gone, from the row and from rows apart; everything else is as it was,
+    /// STO-2: the bytes are gone, from the row and from rows apart; everything else is as it was,
     /// and what was dropped does not come back.
     #[test]
     fn dropped_bytes_are_gone_and_nothing_else_is() {

@@ -1,4 +1,4 @@
-//! Holes (`STO-11`): hashes that a held entry names as `prev` or `dep` and that are not held.
+//! Holes (`STO-2`): hashes that a held entry names as `prev` or `dep` and that are not held.
 //!
 //! A row counts its referrers, so that it goes when the last of them does. A hash that is known to
 //! lie below the floor of a ring keeps its row as *boundary*: it is not a hole.

@@ -24,7 +24,7 @@ impl TopicNo {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct AuthorNo(pub(crate) u32);
 
-/// Bytes of a hash that `by_hash` keys carry; equal prefixes are told apart by the log (`STO-4`).
+/// Bytes of a hash that `by_hash` keys carry; equal prefixes are told apart by the log (`STO-2`).
 pub(crate) const HASH_PREFIX: usize = 8;
 
 macro_rules! joined {

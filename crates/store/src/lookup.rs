@@ -1,6 +1,6 @@
 //! Finding entries: by hash, and what stands at a place that an index names.
 //!
-//! `by_hash` keys carry the first 8 bytes of a hash, the log tells the rest (`STO-4`). Whoever
+//! `by_hash` keys carry the first 8 bytes of a hash, the log tells the rest (`STO-2`). Whoever
 //! mines equal prefixes costs one log read for each.
 
 use osier_core::{EntryHash, EntryHeader, OrderKey};

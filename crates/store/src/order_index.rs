@@ -1,4 +1,4 @@
-//! The order index: entries by (time, hash) with chunk summaries (`STO-5`), so that the
+//! The order index: entries by (time, hash) with chunk summaries (`STO-2`), so that the
 //! fingerprint of any span costs O(log n) and at most two part chunks.
 //!
 //! The chunks of a topic are kept in memory in blocks. A transaction makes a new index that shares

@@ -1,5 +1,5 @@
 //! Sorted sets of (time, id) with chunk sums, for projections: what `order` and `chunk` are to the
-//! log (`STO-5`), in tables of the projection's own.
+//! log (`STO-2`), in tables of the projection's own.
 //!
 //! A set has a number and a version. Each edit makes the next version; who edits keeps the version
 //! in a row of the same transaction, and who reads names the one of its snapshot, so that chunks

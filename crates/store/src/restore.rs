@@ -1,5 +1,5 @@
 //! What is done to the file of a store that nobody has open: a backup put in its place, free pages
-//! given back (`STO-16`).
+//! given back (`STO-7`).
 
 use std::{
     fs::{self, File, TryLockError},

@@ -1,4 +1,4 @@
-//! Rings: how much history a topic keeps, and what is removed (`STO-12`, `STO-13`).
+//! Rings: how much history a topic keeps, and what is removed (`STO-12`).
 //!
 //! The floor is a place in the range order. At or above it everything that was ever stored is
 //! held; below it only the authors' tips are, so that the state hash of a ring and of an archive
@@ -85,7 +85,7 @@ pub struct PruneReport {
 
 impl Store {
     /// Removes what the topic's retention does not keep; what is unheard is kept as well, within
-    /// bounds (`STO-18`). Snapshots taken before are not touched.
+    /// bounds (`STO-12`). Snapshots taken before are not touched.
     ///
     /// # Errors
     /// Our disk is at fault.

@@ -1,4 +1,4 @@
-//! Room on the disk (`STO-19`). A disk that is full in the middle of a write ends the store until
+//! Room on the disk (`STO-8`). A disk that is full in the middle of a write ends the store until
 //! it is opened again; so entries are refused while there is some room left, and nothing ends.
 
 use std::path::Path;

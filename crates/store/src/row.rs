@@ -1,4 +1,4 @@
-//! Values: what a row says, byte by byte (`STO-3`). Numbers are big-endian.
+//! Values: what a row says, byte by byte (`STO-2`). Numbers are big-endian.
 
 use osier_core::{EntryHash, OrderKey, Seq, SetSum, StateHash, Timestamp};
 use osier_proto::{Lsn, Summary};

@@ -117,7 +117,7 @@ impl Store {
     /// may be there once the store is opened again.
     ///
     /// # Errors
-    /// Our disk is at fault, or nearly full (`STO-19`).
+    /// Our disk is at fault, or nearly full (`STO-8`).
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
         const DOING: &str = "commit entries to";
         let room = room::check(&self.inner.path, self.inner.leaves_free);

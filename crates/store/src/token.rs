@@ -1,4 +1,4 @@
-//! Resume tokens of providers, kept in the transaction of the entries that they cover (`STO-9`).
+//! Resume tokens of providers, kept in the transaction of the entries that they cover (`CMP-20`).
 
 use osier_core::{NodeId, TopicId};
 use osier_proto::{Token, limit::TOKEN_BYTES_MAX};

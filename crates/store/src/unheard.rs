@@ -1,4 +1,4 @@
-//! Own entries that nobody else is known to have: a ring does not drop them yet (`STO-18`).
+//! Own entries that nobody else is known to have: a ring does not drop them yet (`STO-12`).
 
 use osier_core::{NodeId, OrderKey, Seq};
 use osier_proto::Lsn;

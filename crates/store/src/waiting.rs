@@ -1,4 +1,4 @@
-//! Entries of a granted topic that do not count, or not yet (`ENT-43`): they are in no sum, index
+//! Entries of a granted topic that do not count, or not yet (`ENT-40`): they are in no sum, index
 //! or log, are never served or shown, and are judged again when the owner speaks of their author.
 //!
 //! Bounded, since anybody who has the topic's secret can write them. What does not fit is dropped,

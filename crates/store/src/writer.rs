@@ -1,4 +1,4 @@
-//! Who may write in a granted topic, as far as the owner's words are known (`ENT-41`): a row for
+//! Who may write in a granted topic, as far as the owner's words are known (`ENT-40`): a row for
 //! each node that the owner has spoken of.
 
 use osier_core::{Control, Cut, EntryHash, Leave, NodeId, Seq, Ticket, TopicId, Writing};

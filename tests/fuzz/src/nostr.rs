@@ -10,7 +10,7 @@ fn text(bytes: &[u8]) -> Option<&str> {
     std::str::from_utf8(bytes).ok()
 }
 
-/// An event (NOS-2 to NOS-6), against a second reader of JSON.
+/// An event (NOS-1), against a second reader of JSON.
 pub fn event(bytes: &[u8]) {
     let Some(text) = text(bytes) else {
         return;
@@ -40,7 +40,7 @@ pub fn event(bytes: &[u8]) {
     }
 }
 
-/// A filter (NOS-10 to NOS-17).
+/// A filter (NOS-10).
 pub fn filter(bytes: &[u8]) {
     let Some(text) = text(bytes) else {
         return;
@@ -54,7 +54,7 @@ pub fn filter(bytes: &[u8]) {
     }
 }
 
-/// A frame of a client (NOS-40 to NOS-43): read, or refused with words.
+/// A frame of a client (NOS-40): read, or refused with words.
 pub fn client_message(bytes: &[u8]) {
     let Some(text) = text(bytes) else {
         return;
@@ -67,7 +67,7 @@ pub fn client_message(bytes: &[u8]) {
         }
         Err(refusal) => {
             let answer = refusal.into_message().to_json();
-            // It may repeat an id that is no legal one (NOS-42), so it need not be read as ours.
+            // It may repeat an id that is no legal one (NOS-40), so it need not be read as ours.
             serde_json::from_str::<Value>(&answer).expect("a refusal is JSON");
         }
     }
@@ -85,7 +85,7 @@ pub fn relay_message(bytes: &[u8]) {
     }
 }
 
-/// A frame of a comparison at the server's end (NOS-80 to NOS-82).
+/// A frame of a comparison at the server's end (NOS-80).
 pub fn negentropy(bytes: &[u8]) {
     let records: VectorStorage = (0..64_u8)
         .map(|n| Item {

@@ -51,7 +51,7 @@ pub fn ticket(bytes: &[u8]) {
     }
 }
 
-/// What an owner says in a control entry (ENT-30 to ENT-34).
+/// What an owner says in a control entry (ENT-33).
 pub fn control(bytes: &[u8]) {
     if let Ok(control) = Control::parse(bytes) {
         assert_eq!(control.to_bytes(), bytes, "comes back equal");

@@ -82,7 +82,7 @@ pub fn token(bytes: &[u8]) {
     }
 }
 
-/// A negentropy frame (REC-1 to REC-4): all ranges are walked, and they ascend.
+/// A negentropy frame (REC-1): all ranges are walked, and they ascend.
 pub fn range(bytes: &[u8]) {
     let Ok(frame) = Frame::decode(bytes) else {
         return;

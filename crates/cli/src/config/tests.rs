@@ -119,7 +119,7 @@ fn the_data_directory_follows_xdg() {
     assert_eq!(default_data_dir(nothing), "osier-data");
 }
 
-/// NOS-71: the example of routes is one, from a file and from the environment.
+/// NOS-32: the example of routes is one, from a file and from the environment.
 #[test]
 fn routes_are_read_in_order() {
     let text = include_str!("../../../../docs/reference/osier-routes.toml");
@@ -138,7 +138,7 @@ fn routes_are_read_in_order() {
     assert_eq!((routes.len(), routes[0].topic.as_str()), (1, "a"));
 }
 
-/// NOS-38.
+/// NOS-47.
 #[test]
 fn proxies_are_addresses_or_networks() {
     let text = "[relay]\nproxies = [\"127.0.0.1\", \"fd00::/8\"]\n";

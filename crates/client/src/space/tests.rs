@@ -30,7 +30,7 @@ async fn topics_that_are_added_at_once_are_all_listed() {
     osier.shutdown().await;
 }
 
-/// POL-23
+/// POL-6
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listed_topic_that_is_closed_is_followed_once_it_is_open() {
     let dir = tempfile::tempdir().unwrap();

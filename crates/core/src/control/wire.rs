@@ -12,7 +12,7 @@ use crate::{
     writing::Writing,
 };
 
-/// A word as it is written. A word has one form (`ENT-35`): the later variants are for what the
+/// A word as it is written. A word has one form (`ENT-33`): the later variants are for what the
 /// earlier cannot say, so that what an older version wrote, and reads, stays as it was.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Word {

@@ -1,4 +1,4 @@
-//! The signed part of an entry, and the rules that it keeps by itself (`ENT-1` to `ENT-6`).
+//! The signed part of an entry, and the rules that it keeps by itself (`ENT-1`).
 
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +105,7 @@ impl EntryHeader {
     }
 
     /// Everything that it names: `prev`, then `deps`. The entry is a member of the topic's history
-    /// whether or not these are held (`ENT-11`).
+    /// whether or not these are held (`ENT-10`).
     pub fn links(&self) -> impl Iterator<Item = EntryHash> + '_ {
         self.prev.into_iter().chain(self.deps.iter().copied())
     }
@@ -136,17 +136,17 @@ impl EntryHeader {
         }
         if self.seq.get() == 0 || (self.seq == Seq::FIRST) != self.prev.is_none() {
             return Err(rule(
-                "ENT-2: prev is absent exactly at seq 1, and seq starts at 1",
+                "ENT-1: prev is absent exactly at seq 1, and seq starts at 1",
             ));
         }
         if self.deps.len() > limit::ENTRY_DEPS_MAX || !self.deps.is_sorted_by(|a, b| a < b) {
-            return Err(rule("ENT-3: at most 64 deps, sorted, unique"));
+            return Err(rule("ENT-1: at most 64 deps, sorted, unique"));
         }
         if self.items == 0 || usize::from(self.items) > limit::ENTRY_ITEMS_MAX {
-            return Err(rule("ENT-5: 1 to 256 items"));
+            return Err(rule("ENT-1: 1 to 256 items"));
         }
         if self.body_len as usize > limit::ENTRY_BODY_BYTES_MAX {
-            return Err(rule("ENT-6: body of at most 1 MiB"));
+            return Err(rule("ENT-1: body of at most 1 MiB"));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! An entry as it travels: items, held or dropped (`ENT-5`, `ENT-7`), and the bytes as signed.
+//! An entry as it travels: items, held or dropped (`ENT-1`), and the bytes as signed.
 
 use std::fmt;
 

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use crate::support::{Fields, File, sized, unannotated};
 
 const ABOUT: &[&str] = &[
-    "The item of a control entry (specs/01-entry.md, ENT-30 to ENT-35). hex: its bytes, one line a",
+    "The item of a control entry (specs/01-entry.md, ENT-33). hex: its bytes, one line a",
     "field. yay: what it says; it is written again the same. nay: why it says nothing.",
 ];
 
-/// ENT-30 to ENT-33, ENT-35.
+/// ENT-33.
 #[test]
 fn control_vectors_hold() {
     let mut file = File::open("control.json", ABOUT);

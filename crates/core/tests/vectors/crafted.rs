@@ -1,4 +1,4 @@
-//! Signatures that some verifiers take and ours must not (`ENT-8`).
+//! Signatures that some verifiers take and ours must not (`ENT-1`).
 
 use curve25519_dalek::{
     EdwardsPoint, Scalar,

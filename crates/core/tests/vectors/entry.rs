@@ -15,7 +15,7 @@ const SECRET: [u8; 32] = [1; 32];
 const ABOUT: &[&str] = &[
     "Entries as they travel (specs/01-entry.md). hex: one line a field, hex and then its name.",
     "yay: what the entry says; it is written again the same. 'authentic' is whether its own",
-    "signature holds under strict verification (ENT-8). nay: why it is refused.",
+    "signature holds under strict verification (ENT-1). nay: why it is refused.",
     "'of' and 'keep': the first bytes of another vector. The author's secret key is 01 32 times.",
 ];
 
@@ -292,7 +292,7 @@ fn cut() -> Vec<Value> {
     cuts.collect()
 }
 
-/// ENT-4: the hash is over header bytes and signature, and nothing else.
+/// ENT-1: the hash is over header bytes and signature, and nothing else.
 #[test]
 fn the_entry_vector_of_the_hash_is_computed_by_hand() {
     let wire = minimal().bytes();

@@ -49,7 +49,7 @@ const DOMAINS: [Domain; 17] = [
     Domain::GrantedTopic,
 ];
 
-/// ENV-1 to ENV-4: contexts, canonical form, and what verifying refuses.
+/// ENV-2, ENV-3: contexts, canonical form, and what verifying refuses.
 #[test]
 fn envelope_vectors_hold() {
     let mut file = File::open("envelope.json", ABOUT);
@@ -64,7 +64,7 @@ fn envelope_vectors_hold() {
     file.close();
 }
 
-/// ENV-1: no two uses share a context, and none starts with another, so that a context and what
+/// ENV-2: no two uses share a context, and none starts with another, so that a context and what
 /// follows it cannot be read as another context.
 #[test]
 fn the_context_vectors_are_free_of_prefixes() {

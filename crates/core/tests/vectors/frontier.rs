@@ -9,10 +9,10 @@ const ABOUT: &[&str] = &[
     "State hashes (specs/01-entry.md, ENT-14): authors with their tips, each '[seq, hash]'.",
     "numbered: so many authors instead, the n-th of them, from 0, with the id BLAKE3 of n as 4",
     "big-endian bytes and one tip of seq n + 1 whose hash is BLAKE3 of the id.",
-    "sums: count and sum of hashes (ENT-12), the sum as 32 little-endian bytes.",
+    "sums: count and sum of hashes (ENT-14), the sum as 32 little-endian bytes.",
 ];
 
-/// ENT-12, ENT-14 and ENT-15.
+/// ENT-14.
 #[test]
 fn frontier_vectors_hold() {
     let mut file = File::open("frontier.json", ABOUT);

@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use crate::support::{Fields, File, hex, sized, unannotated};
 
 const ABOUT: &[&str] = &[
-    "Tickets (specs/01-entry.md, ENT-20 to ENT-23, ENT-40). text: as pasted; hex: its bytes, one a",
+    "Tickets (specs/01-entry.md, ENT-22, ENT-40). text: as pasted; hex: its bytes, one a",
     "line, without the check sum. yay: what it says and what follows from it; it is written again",
     "the same but for case and space around it. nay: why it is refused.",
     "proof: of holding the secret of the first ticket, for a connection and a request.",
 ];
 
-/// ENT-20 to ENT-23, and SES-2 for the proof.
+/// ENT-22, and SES-2 for the proof.
 #[test]
 fn ticket_vectors_hold() {
     let mut file = File::open("ticket.json", ABOUT);

@@ -57,7 +57,7 @@ impl Topic {
         self.role == Role::Archive && self.is_archive(me)
     }
 
-    /// Why a node may not write here; none if it may (`ENT-44`).
+    /// Why a node may not write here; none if it may (`ENT-40`).
     pub(super) fn may_not_write(&self, node: NodeId) -> Option<NotGranted> {
         let owner = self.ticket.owner();
         let why = match self.words.grant(node) {
@@ -89,7 +89,7 @@ impl Topic {
         cx.reply(id, changed.map(|()| Reply::Done).map_err(|_| list_full()));
     }
 
-    /// The words of the topic's owner among these entries (`ENT-30`). Nobody owns a public topic.
+    /// The words of the topic's owner among these entries (`ENT-33`). Nobody owns a public topic.
     pub(super) fn control_records(&self, entries: &[Verified<Entry>]) -> Vec<OwnerWord> {
         let owner = self.ticket.owner();
         let by_owner = entries.iter().filter(|entry| entry.signer() == owner);
@@ -104,7 +104,7 @@ impl Topic {
     }
 
     /// Grants and revocations take effect, also in the middle of a session: the verdict looks at
-    /// whom is trusted now (`POL-1`).
+    /// whom is trusted now (`POL-6`).
     pub(super) fn apply_control(&mut self, records: Vec<OwnerWord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
@@ -117,7 +117,7 @@ impl Topic {
         }
     }
 
-    /// The marker of a newly trusted provider counts from now on, unless it is too old (`POL-22`).
+    /// The marker of a newly trusted provider counts from now on, unless it is too old (`POL-2`).
     fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
         let is_complete = self.completion.is_complete();
         let doubted = self.completion.doubted;

@@ -26,7 +26,7 @@ pub(super) struct Behind {
     pub(super) lag_entries: u64,
 }
 
-/// Backs off resyncs of a topic that falls behind soon after it has caught up (`CMP-40`).
+/// Backs off resyncs of a topic that falls behind soon after it has caught up (`CMP-33`).
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct ResyncBackoff {
     count: u32,

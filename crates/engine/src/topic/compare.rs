@@ -19,9 +19,9 @@ enum ResyncReason {
     /// It is an archive that was incomplete when it was drained (`POL-5`).
     Incomplete,
     /// Trusted providers were drained in different states, and its state is not this node's. A write
-    /// between two sessions looks like that, too (`POL-27`).
+    /// between two sessions looks like that, too (`POL-6`).
     Differs,
-    /// It holds less and does not catch up, so gossip may not reach it (`GOS-11`).
+    /// It holds less and does not catch up, so gossip may not reach it (`GOS-8`).
     Stale,
 }
 
@@ -245,9 +245,9 @@ impl Topic {
     }
 
     /// Gossip can split into islands that each agree with themselves, and then no reason ever comes
-    /// up (`GOS-9`). So the drained provider that was asked longest ago is asked without one, unless
+    /// up (`GOS-8`). So the drained provider that was asked longest ago is asked without one, unless
     /// gossip shows that it agrees. Gossip is not enough for a ring with unreplicated entries
-    /// (`STO-18`).
+    /// (`STO-12`).
     pub(super) fn periodic_due(&mut self, cx: &mut Context<'_>) {
         let (interval, changed) = (self.comparisons.interval, self.comparisons.changed);
         self.comparisons.interval = interval.times(2).min(limit::PERIODIC_MAX);

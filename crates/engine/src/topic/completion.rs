@@ -1,7 +1,7 @@
 //! Whether history is complete: present facts, the policy's verdict on them, what watchers are told.
 //!
 //! The verdict is a pure function of the facts; this file only remembers what was told last, so
-//! that each thing is told once (`CMP-31`).
+//! that each thing is told once (`CMP-30`).
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
@@ -45,7 +45,7 @@ pub(super) struct Completion {
     /// Up to where history hung together before the present round.
     held_before: Held,
     /// When the present search for providers began: at the start, or when the last trusted provider
-    /// that could be reached left (`POL-15`).
+    /// that could be reached left (`POL-17`).
     pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
     pub(super) has_provider: bool,
@@ -316,7 +316,7 @@ impl Topic {
             osier_policy::Convergence::Unverified => Convergence::Unverified,
         };
 
-        // Not further back than this node itself holds it, whoever vouches for more (`CMP-36`).
+        // Not further back than this node itself holds it, whoever vouches for more (`CMP-30`).
         let own = self.held.summary.coverage;
         Synced {
             provider,
@@ -342,7 +342,7 @@ impl Topic {
             told @ (Told::Synced(_) | Told::Diverged(_)) if self.completion.is_behind() => {
                 told.clone()
             }
-            // That another is asked, or asked again, takes nothing back (`CMP-41`).
+            // That another is asked, or asked again, takes nothing back (`CMP-33`).
             told @ Told::Synced(synced) if self.is_still_vouched_for(synced) => told.clone(),
             _ => Told::Syncing,
         }

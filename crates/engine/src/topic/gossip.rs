@@ -1,4 +1,4 @@
-//! Gossip: hints out, hints in (`GOS-3`). Whatever must arrive goes over a session.
+//! Gossip: hints out, hints in (`GOS-4`). Whatever must arrive goes over a session.
 
 use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
 use osier_proto::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
@@ -15,7 +15,7 @@ use crate::{
     schedule::TopicTimer,
 };
 
-/// What another's watermark that agrees with ours is worth against one of ours (`GOS-12`).
+/// What another's watermark that agrees with ours is worth against one of ours (`GOS-8`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WatermarkWeight {
     /// Ours is superfluous.
@@ -28,7 +28,7 @@ enum WatermarkWeight {
 
 impl Topic {
     /// Tells the swarm of own entries that are durable: whole when they fit, by name otherwise
-    /// (`GOS-2`).
+    /// (`GOS-4`).
     pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
         for entry in entries {
             if !self.broadcast(Gossip::Live(entry.to_wire()), cx) {

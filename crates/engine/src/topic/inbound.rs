@@ -50,7 +50,7 @@ impl Topic {
         if is_full && self.gives_way(client).is_none() {
             return overloaded;
         }
-        // SES-20: of two that were opened at once, the smaller node's goes on; one that is already
+        // SES-5: of two that were opened at once, the smaller node's goes on; one that is already
         // under way is not doubled.
         let peer = self.peers.get(&client).filter(|peer| peer.is_answering());
         let mine = peer.and_then(|peer| peer.session.as_ref());
@@ -61,7 +61,7 @@ impl Topic {
     }
 
     /// Whether another trusted provider is half-way through bringing what this one would upload,
-    /// too. It is asked when that is done (`POL-26`).
+    /// too. It is asked when that is done (`POL-17`).
     fn is_being_filled(&self, client: NodeId, cx: &Context<'_>) -> bool {
         self.trusts(client)
             && self.peers.iter().any(|(node, peer)| {
@@ -71,7 +71,7 @@ impl Topic {
             })
     }
 
-    /// What gives way when a client that is served asks again (`SES-20`): not its first session,
+    /// What gives way when a client that is served asks again (`SES-5`): not its first session,
     /// which may still take uploads, but one that came after it.
     fn gives_way(&self, client: NodeId) -> Option<SessionKey> {
         let inbound = self.inbound.iter();

@@ -253,7 +253,7 @@ impl Topic {
 }
 
 /// Entries of a batch that the store has not taken: a ring takes none that is older than what it
-/// keeps (`STO-13`).
+/// keeps (`STO-12`).
 fn not_appended(waiting: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
     let hashes = waiting.authors.iter().map(|(_, hash, _)| hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);

@@ -51,7 +51,7 @@ impl Topic {
     }
 
     /// Who holds a token was here before: a node that starts again, perhaps with many others, which
-    /// must not all ask at one moment (`POL-28`). A joiner asks at once.
+    /// must not all ask at one moment (`POL-17`). A joiner asks at once.
     pub(super) fn pace_restart(&mut self, cx: &mut Context<'_>) {
         let at = cx.now.after(start_jitter(cx.random_u64()));
         if !self.tokens.is_empty() {
@@ -59,7 +59,7 @@ impl Topic {
                 peer.retry_at = Some(at);
             }
         }
-        // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-25`).
+        // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-17`).
         if self.is_trusted_archive(cx.me) {
             let at = cx.after_about(KNOWN_PEER_ASKS_FIRST);
             for node in self.peers_where(|id, peer| peer.may_have_news && !self.trusts(id)) {

@@ -66,7 +66,7 @@ impl Topic {
             if !archives.is_empty() || !self.vouches_for_itself() {
                 self.fall_behind(BehindCause::LinkLost, cx);
             }
-            // The nodes in the ticket may be gone for good (`GOS-7`).
+            // The nodes in the ticket may be gone for good (`GOS-8`).
             self.join_through(&self.recent_peers(), cx);
         }
     }
@@ -98,7 +98,7 @@ impl Topic {
     }
 
     /// A peer has a new link. An archive lets a stranger ask first: two sessions at once would move a
-    /// cold joiner's history twice (`POL-25`).
+    /// cold joiner's history twice (`POL-17`).
     fn welcome(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
@@ -130,7 +130,7 @@ impl Topic {
                 && !peer.is_connected()
                 && peer.session.is_none()
                 && peer.retry_at.is_none()
-                // One that refused without naming a time is not asked again (`POL-20`).
+                // One that refused without naming a time is not asked again (`POL-17`).
                 && !matches!(peer.outcome, Outcome::Refused { retry_at: None, .. })
             {
                 // Its connection may have closed while its last session was settling.
@@ -151,7 +151,7 @@ impl Topic {
         let standing = self.trust.trusted(node);
         // A peer that the rule can do without waits for room: hundreds of writers may be away.
         let is_crowded = self.is_full() && !standing.is_some_and(|it| self.rule.needs(it.role));
-        // Another provider may be sending what this one would send, too (`POL-26`).
+        // Another provider may be sending what this one would send, too (`POL-17`).
         let is_carried =
             standing.is_some() && self.peers.keys().any(|it| self.carries(*it, cx.now));
         let Some(peer) = self.peers.get_mut(&node) else {

@@ -34,7 +34,7 @@ pub(crate) struct OutboundSession {
     /// Whether it only looks whether a provider that has drained still agrees: till it finds
     /// otherwise, what that provider vouched for stands.
     pub(crate) verifies: bool,
-    /// Whether its pace is hopeless (`POL-19`).
+    /// Whether its pace is hopeless (`POL-17`).
     crawls: bool,
     /// Whether its provider was silent once, and went on.
     was_silent: bool,
@@ -303,7 +303,7 @@ impl Topic {
 
     /// A provider brings entries: sessions with trusted ones that are slow or silent are given up,
     /// for what they sent from now on would come twice. They are asked again when this one is done
-    /// (`POL-26`).
+    /// (`POL-17`).
     fn cancel_slower_sessions(&mut self, carrier: NodeId, cx: &mut Context<'_>) {
         if !self.carries(carrier, cx.now) {
             return;

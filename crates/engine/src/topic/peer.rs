@@ -132,7 +132,7 @@ impl Peer {
         self.in_sync_until.is_some() || self.comparison.in_sync && self.comparison.claim.is_none()
     }
 
-    /// A marker whose signer was not trusted is kept for a while only (`POL-22`), and not over a
+    /// A marker whose signer was not trusted is kept for a while only (`POL-2`), and not over a
     /// reason to be behind (`CMP-33`): after that it is as if the peer had not been asked.
     pub(crate) fn drop_old_marker(&mut self, now: Instant, doubted: Option<Instant>) {
         let is_old = self.proof().is_some_and(|proof| {
@@ -146,7 +146,7 @@ impl Peer {
     }
 
     /// Whether a gossip message is an old one of this signer: it has said something later since, of
-    /// what passes (`GOS-14`). Entries prove themselves, and what is of the moment has a rate.
+    /// what passes (`GOS-4`). Entries prove themselves, and what is of the moment has a rate.
     pub(crate) fn has_said_since(&mut self, message: &GossipMessage, now: Instant) -> bool {
         let [holdings, role] = &mut self.said;
         let latest = match message.body {

@@ -1,4 +1,4 @@
-//! Which of its own entries a node knows to be elsewhere (`STO-18`).
+//! Which of its own entries a node knows to be elsewhere (`STO-12`).
 //!
 //! A ring drops what is old, its own entries too. What nobody else has would be gone for good, and
 //! later entries of the chain would leave a hole that nobody can fill. So it waits for a session

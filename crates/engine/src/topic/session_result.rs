@@ -26,7 +26,7 @@ pub(crate) enum SessionResult {
     /// Something is missing, or the provider broke a rule.
     Cut(CutReason, DegradedReason),
     /// The provider would not serve: ask again after so many milliseconds, or with 0 not at all
-    /// (`POL-20`).
+    /// (`POL-17`).
     Refused(Refused, u64, DegradedReason),
     Silent,
     /// Given up because another provider sends the same: ask again when that is done.

@@ -56,7 +56,7 @@ impl Topic {
     }
 }
 
-/// Those who disagree, also where a rule is satisfied all the same (`POL-13`).
+/// Those who disagree, also where a rule is satisfied all the same (`POL-6`).
 fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
     match verdict {
         Verdict::Synced {

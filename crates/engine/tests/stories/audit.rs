@@ -1,4 +1,4 @@
-//! Asking again when nothing hints at it (`GOS-9`).
+//! Asking again when nothing hints at it (`GOS-8`).
 
 use super::{replay::nothing_held, *};
 

@@ -1,4 +1,4 @@
-//! Who brings history, and who waits meanwhile (`POL-26`).
+//! Who brings history, and who waits meanwhile (`POL-17`).
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Providers that disagree (`POL-27`), and strangers that come to count.
+//! Providers that disagree (`POL-6`), and strangers that come to count.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What ends a doubt, and what raises none (`CMP-33`, `CMP-41`).
+//! What ends a doubt, and what raises none (`CMP-33`).
 
 use osier_core::{EntryHash, Seq, testing::Chain};
 use osier_engine::Convergence;
@@ -60,7 +60,7 @@ fn a_session_from_before_a_doubt_does_not_count_after_it() {
     assert_eq!(outcome, Some("overtaken"));
 }
 
-/// `CMP-41`: an audit finds that a provider holds more, brings it, and the other one has it by
+/// `CMP-33`: an audit finds that a provider holds more, brings it, and the other one has it by
 /// then, too. What was synced stood all the time: the agreement is told anew, and nothing is taken
 /// back.
 #[test]

@@ -1,5 +1,5 @@
 //! Watermarks of other histories, and those that say nothing new to a node whose own state is
-//! another, as a ring's is (`GOS-8`, `GOS-11`).
+//! another, as a ring's is (`GOS-8`).
 
 use super::*;
 
@@ -146,7 +146,7 @@ fn watermark_ahead() {
     assert_eq!(desk.asked(), 1);
 }
 
-/// Who holds less is not asked, unless it stays behind (`GOS-11`).
+/// Who holds less is not asked, unless it stays behind (`GOS-8`).
 #[test]
 fn watermark_behind() {
     let mut desk = Desk::open(1, 1, Role::Archive);

@@ -1,4 +1,4 @@
-//! Entries that are named and not held (`GOS-8`, `CMP-10`).
+//! Entries that are named and not held (`GOS-8`, `CMP-8`).
 
 use osier_core::EntryHash;
 

@@ -390,7 +390,7 @@ fn token(of: u64) -> (NodeId, Token) {
     (node(of), TokenSeal::new(&secret(of)).seal(&point))
 }
 
-/// `POL-28`: who starts again asks a little later, and every node at its own time; who joins asks
+/// `POL-17`: who starts again asks a little later, and every node at its own time; who joins asks
 /// at once.
 #[test]
 fn a_restart_asks_spread() {
@@ -659,7 +659,7 @@ fn a_rewind_of_the_clock_is_our_own_bug() {
     assert!(rewound.is_err());
 }
 
-/// `ENT-16`, case IR-09: own entries go on in order, whatever the wall clock does.
+/// `STO-12`, case IR-09: own entries go on in order, whatever the wall clock does.
 #[test]
 fn clock_jumps_both_ways() {
     let mut desk = Desk::open(1, 1, Role::Archive);

@@ -1,4 +1,4 @@
-//! Gossip that somebody plays again (`GOS-14`).
+//! Gossip that somebody plays again (`GOS-4`).
 
 use osier_core::{EntryHash, Seq};
 

@@ -16,7 +16,7 @@ impl Desk {
     }
 }
 
-/// `STO-13`: a ring takes nothing that is older than what it keeps. When that hits its own entry,
+/// `STO-12`: a ring takes nothing that is older than what it keeps. When that hits its own entry,
 /// whoever wrote it is told.
 #[test]
 fn what_the_store_does_not_take_is_not_acknowledged() {
@@ -56,7 +56,7 @@ fn what_the_store_does_not_take_is_not_acknowledged() {
     assert!(answers.len() == 1 && refused(&answers[0]), "{answers:?}");
 }
 
-/// `ENT-16`: entries on their way to disk may push out what is older, so a ring writes later than
+/// `STO-12`: entries on their way to disk may push out what is older, so a ring writes later than
 /// they are.
 #[test]
 fn a_ring_writes_later_than_what_is_on_its_way() {
@@ -77,7 +77,7 @@ fn a_ring_writes_later_than_what_is_on_its_way() {
 }
 
 /// A ring may go on dropping after its commits were answered: what it says of itself follows
-/// (`CMP-36`). What is said of a log that it has left does not count.
+/// (`CMP-30`). What is said of a log that it has left does not count.
 #[test]
 fn what_a_ring_has_dropped_later_is_known() {
     let mut desk = Desk::open(2, 1, Role::Replay);

@@ -29,7 +29,7 @@ impl Desk {
     }
 }
 
-/// `SES-20`: who came back from a crash is served at once, and who asks again and again takes no
+/// `SES-5`: who came back from a crash is served at once, and who asks again and again takes no
 /// place of others. Its first session goes on: it may still take uploads.
 #[test]
 fn who_asks_again_gives_up_a_session_of_before() {
@@ -65,7 +65,7 @@ fn made_up_signers_fill_no_memory_and_displace_nobody_in_use() {
     desk.unreachable(key);
 }
 
-/// `SES-20`: of two sessions opened at once the smaller node's goes on.
+/// `SES-5`: of two sessions opened at once the smaller node's goes on.
 #[test]
 fn both_dial_at_once() {
     let (small, large) = if node(1) < node(2) { (1, 2) } else { (2, 1) };
@@ -81,7 +81,7 @@ fn both_dial_at_once() {
     }
 }
 
-/// `POL-25`: the joiner's own session moves what either side lacks.
+/// `POL-17`: the joiner's own session moves what either side lacks.
 #[test]
 fn an_archive_lets_a_stranger_ask_first() {
     let mut desk = Desk::open(1, 1, Role::Archive);

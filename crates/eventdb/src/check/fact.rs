@@ -50,7 +50,7 @@ impl Right {
     }
 
     /// Compares with what is stored. Where entries have been removed from the log, what they did
-    /// stays (`NOS-29`): there may be more then, and stronger facts.
+    /// stays (`NOS-27`): there may be more then, and stronger facts.
     pub(super) fn compare(
         &self,
         inner: &Inner,

@@ -231,7 +231,7 @@ impl Tally {
     }
 
     /// An event that counts by its row would be read for the sketch. That is worth only so much:
-    /// then there is no sketch, and the count goes on (`NOS-110`).
+    /// then there is no sketch, and the count goes on (`NOS-60`).
     fn want_signer(&mut self, read_max: u64) {
         self.signers += u64::from(self.sketch.is_some());
         if self.signers > read_max {

@@ -350,7 +350,7 @@ fn case_nr_26_gated_events_are_for_those_involved_on_every_path() {
     bench.check();
 }
 
-/// NOS-81: a set over the cap that would have to be gathered is refused and never cut; one that is
+/// NOS-80: a set over the cap that would have to be gathered is refused and never cut; one that is
 /// read from its index has no cap.
 #[test]
 fn case_ng_03_a_set_over_the_cap_is_refused_with_the_cap() {

@@ -18,7 +18,7 @@ fn key(bench: &Bench, text: &str) -> CoveredKey {
     CoveredKey::new(RELAY, &logs, &filter(text), None)
 }
 
-/// NOS-73, NOS-101: what is noted is there after the store was closed, under its own name only.
+/// NOS-72, NOS-101: what is noted is there after the store was closed, under its own name only.
 #[test]
 fn what_was_read_is_remembered() {
     let disk = SimDisk::new();
@@ -44,7 +44,7 @@ fn what_was_read_is_remembered() {
     bench.check();
 }
 
-/// NOS-73: of a topic that was left, and whose events went with it, nothing is known when it is
+/// NOS-72: of a topic that was left, and whose events went with it, nothing is known when it is
 /// joined again; nor of two topics what is known of one.
 #[test]
 fn what_was_read_goes_with_the_topic() {

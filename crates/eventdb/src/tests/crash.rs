@@ -1,4 +1,4 @@
-//! Crash images (`NOS-112`): at every sync of a workload, and torn between syncs, the index is that
+//! Crash images (`NOS-101`): at every sync of a workload, and torn between syncs, the index is that
 //! of the log, and holds every event that was acknowledged.
 
 use osier_nostr::{Event, testing};

@@ -58,7 +58,7 @@ fn check(bench: &Bench, events: &[Event]) {
     assert!(report.is_clean(), "{:#?}", report.findings);
 }
 
-/// NOS-113: what is hidden for good goes, each with its reason, and nothing else.
+/// NOS-27: what is hidden for good goes, each with its reason, and nothing else.
 #[test]
 fn what_is_hidden_for_good_leaves_the_log() {
     let mut bench = Bench::new();
@@ -106,7 +106,7 @@ fn what_is_hidden_for_good_leaves_the_log() {
     bench.check();
 }
 
-/// NOS-113: what one topic says takes no text out of another, whose nodes may never hear it.
+/// NOS-27: what one topic says takes no text out of another, whose nodes may never hear it.
 #[test]
 fn a_text_stays_where_nothing_hides_it() {
     let other = TopicId::from_bytes([8; 32]);
@@ -151,7 +151,7 @@ fn entries_of(pen: &mut Pen, events: &[Event], a_few: usize) -> Vec<Verified<Ent
 proptest! {
     #![proptest_config(Config { cases: 300, ..Config::default() })]
 
-    /// NOS-29, NOS-113: a node that drops, one that gets its log from it, and one that drops
+    /// NOS-27: a node that drops, one that gets its log from it, and one that drops
     /// nothing show the same, also after everything has come again in another entry.
     #[test]
     fn dropping_shows_nowhere(

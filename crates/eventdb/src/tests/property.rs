@@ -134,7 +134,7 @@ fn same_questions(bench: &Bench, events: &[Event]) -> Result<(), TestCaseError> 
 }
 
 in_shares! {
-    /// NOS-16, NOS-27, NOS-109: every plan gives what a walk over all events gives, in order, with
+    /// NOS-10, NOS-27: every plan gives what a walk over all events gives, in order, with
     /// the same end, however the reading is cut into chunks.
     fn a_plan_is_the_full_scan(
         events in history(FEW), arrival in arrival(FEW),
@@ -167,7 +167,7 @@ in_shares! {
         }
     }
 
-    /// NOS-67, NOS-110: a count is what a request without bounds would get, and its sketch is that
+    /// NOS-60: a count is what a request without bounds would get, and its sketch is that
     /// of who signed it.
     fn a_count_is_what_a_request_gets(
         events in history(FEW), arrival in arrival(FEW),
@@ -216,7 +216,7 @@ in_shares! {
         same_questions(&bench, &events)?;
     }
 
-    /// NOS-10, NOS-108: who was subscribed from the start has been told once of every event that a
+    /// NOS-10, NOS-101: who was subscribed from the start has been told once of every event that a
     /// request finds now, and of nothing else but what has been hidden since.
     fn stored_is_live(
         events in history(FEW), arrival in arrival(FEW),
@@ -257,7 +257,7 @@ in_shares! {
         }
     }
 
-    /// NOS-29, NOS-104: deletions, replacements, expirations and requests to vanish converge: the
+    /// NOS-27, NOS-101: deletions, replacements, expirations and requests to vanish converge: the
     /// index is a function of the set of events, however they came, in however many topics, and
     /// agrees with the log. What was fanned out as fresh came once.
     fn any_order_of_arrival_gives_the_same_index(
@@ -321,7 +321,7 @@ in_shares! {
 proptest! {
     #![proptest_config(cases(SOME_CASES))]
 
-    /// NOS-80, NOS-105: what is compared is what matches and may be seen, whether it is gathered or
+    /// NOS-80: what is compared is what matches and may be seen, whether it is gathered or
     /// read from a set.
     #[test]
     fn records_are_what_can_be_fetched(
@@ -359,7 +359,7 @@ proptest! {
         }
     }
 
-    /// NOS-100: what is built from the log is what was built as it came.
+    /// NOS-101: what is built from the log is what was built as it came.
     #[test]
     fn a_rebuilt_index_is_the_same(events in history(MOST), arrival in arrival(MOST)) {
         let mut bench = Bench::with(settings());

@@ -42,7 +42,7 @@ fn ring(store: &Store, of: TopicId, entries: u64) {
     store.set_topic(of, &record).unwrap();
 }
 
-/// NOS-70: what is no event is stepped over, forged ones among it.
+/// NOS-1: what is no event is stepped over, forged ones among it.
 #[test]
 fn items_that_are_no_events_are_not_indexed() {
     let mut bench = Bench::new();
@@ -104,7 +104,7 @@ fn an_event_goes_with_its_last_copy() {
     bench.check();
 }
 
-/// NOS-29: what an event did lasts when retention has removed it, also when the index is rebuilt.
+/// NOS-27: what an event did lasts when retention has removed it, also when the index is rebuilt.
 #[test]
 fn effects_outlast_the_entries_that_had_them() {
     let mut bench = Bench::new();
@@ -127,7 +127,7 @@ fn effects_outlast_the_entries_that_had_them() {
     }
 }
 
-/// NOS-102: a backup of a log that has been pruned keeps what its events did; the rest of the index
+/// NOS-101: a backup of a log that has been pruned keeps what its events did; the rest of the index
 /// is built when the backup is used.
 #[test]
 fn a_backup_keeps_what_the_log_has_lost() {
@@ -165,7 +165,7 @@ fn a_backup_keeps_what_the_log_has_lost() {
     assert_eq!(count.count, 1);
 }
 
-/// NOS-100: what was written while nobody kept the index is added when it is attached.
+/// NOS-101: what was written while nobody kept the index is added when it is attached.
 #[test]
 fn an_index_that_was_left_behind_catches_up() {
     let disk = SimDisk::new();
@@ -219,7 +219,7 @@ fn an_index_that_was_left_behind_catches_up() {
     assert_eq!((fresh.events, fresh.commit.0), (vec![third], 2));
 }
 
-/// NOS-107: while the index lacks what the log has, nothing is said to be complete.
+/// NOS-60: while the index lacks what the log has, nothing is said to be complete.
 #[test]
 fn an_index_that_is_behind_says_so() {
     let mut bench = Bench::new();
@@ -251,7 +251,7 @@ fn an_index_that_is_behind_says_so() {
     );
 }
 
-/// NOS-100: other settings, another index; the same again, the same.
+/// NOS-101: other settings, another index; the same again, the same.
 #[test]
 fn settings_that_decide_what_is_indexed_have_it_built_anew() {
     let disk = SimDisk::new();
@@ -291,7 +291,7 @@ fn settings_that_decide_what_is_indexed_have_it_built_anew() {
     bench.check();
 }
 
-/// NOS-28: gift wraps go with who received them, gated or not.
+/// NOS-27: gift wraps go with who received them, gated or not.
 #[test]
 fn vanishing_takes_gift_wraps_with_it() {
     for gate in [
@@ -323,7 +323,7 @@ fn vanishing_takes_gift_wraps_with_it() {
     }
 }
 
-/// NOS-108: fresh events come from memory or, when asked for late, from the disk.
+/// NOS-101: fresh events come from memory or, when asked for late, from the disk.
 #[test]
 fn what_is_fresh_can_be_asked_for_late() {
     let mut bench = Bench::new();
@@ -363,7 +363,7 @@ fn what_is_fresh_can_be_asked_for_late() {
     assert_eq!(bench.fresh(events.len() as u64 + 1, 9), []);
 }
 
-/// NOS-106: a follower count is kept, exact, whatever comes and goes, and its sketch follows.
+/// NOS-60: a follower count is kept, exact, whatever comes and goes, and its sketch follows.
 #[test]
 fn large_counts_are_kept_and_stay_exact() {
     let mut bench = Bench::new();
@@ -425,7 +425,7 @@ fn large_counts_are_kept_and_stay_exact() {
     bench.check();
 }
 
-/// NOS-110: a question that would read too much is refused, never cut; from rows it is answered.
+/// NOS-60: a question that would read too much is refused, never cut; from rows it is answered.
 #[test]
 fn a_question_that_reads_too_much_is_refused() {
     let mut bench = Bench::with(Settings {
@@ -458,7 +458,7 @@ fn a_question_that_reads_too_much_is_refused() {
     }
 }
 
-/// NOS-110: rows tell how many have one tag or another, but not who signed them. Where too many
+/// NOS-60: rows tell how many have one tag or another, but not who signed them. Where too many
 /// events would have to be read for that there is no sketch, and a count all the same.
 #[test]
 fn a_sketch_that_reads_too_much_is_left_out() {
@@ -519,7 +519,7 @@ fn sketches_follow_the_rule_that_is_set() {
     }
 }
 
-/// NOS-111: a check finds each kind of damage.
+/// NOS-101: a check finds each kind of damage.
 #[test]
 fn a_check_finds_what_was_changed() {
     type Damage = fn(&mut Tables<'_>, &Event);

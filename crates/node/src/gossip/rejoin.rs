@@ -1,4 +1,4 @@
-//! Neighbours that have opened another connection, and may have restarted (`GOS-13`).
+//! Neighbours that have opened another connection, and may have restarted (`GOS-8`).
 //!
 //! iroh-gossip 0.101 does not answer a join of a node that it counts as a neighbour while a request
 //! of its own to that node is open, and a request to a node that was killed stays open for as long

@@ -1,4 +1,4 @@
-//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE`: sessions, and how each ends (`NOS-84`).
+//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE`: sessions, and how each ends (`NOS-80`).
 
 use osier_core::Duration;
 
@@ -119,8 +119,8 @@ impl Connection {
         }
     }
 
-    /// Sessions whose client has not gone on for too long, though none waits for us (`NOS-83`), and
-    /// sessions that have held their snapshot for too long (`NOS-48`).
+    /// Sessions whose client has not gone on for too long, though none waits for us (`NOS-80`), and
+    /// sessions that have held their snapshot for too long (`NOS-47`).
     pub(super) fn end_old_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
         let idle_after = self.settings.neg_idle;
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);

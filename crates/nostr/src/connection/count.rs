@@ -71,7 +71,7 @@ impl Connection {
         }
     }
 
-    /// A number is known, or why there is none (`NOS-67`).
+    /// A number is known, or why there is none (`NOS-60`).
     pub(super) fn counted(
         &mut self,
         generation: Generation,
@@ -90,7 +90,7 @@ impl Connection {
         }
     }
 
-    /// Nobody waits for the counts under an id any more (`NOS-43`).
+    /// Nobody waits for the counts under an id any more (`NOS-40`).
     pub(super) fn stop_counts(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
         self.counts.retain(|generation, count| {
             let stays = count.id != *id;
@@ -103,7 +103,7 @@ impl Connection {
         });
     }
 
-    /// Counts that have been made for so long that their snapshots cost too much (`NOS-48`).
+    /// Counts that have been made for so long that their snapshots cost too much (`NOS-47`).
     pub(super) fn end_old_counts(&mut self, now: Now, out: &mut Vec<Output>) {
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |count: &&Counting| now.instant.since(count.begun_at) >= old_after;

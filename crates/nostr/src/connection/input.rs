@@ -125,7 +125,7 @@ pub enum Published {
     Refused(Reason),
 }
 
-/// How far an ephemeral event went beyond the node that took it (`NOS-34`).
+/// How far an ephemeral event went beyond the node that took it (`NOS-32`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// To the nodes of its topic; nobody knows who listens there.

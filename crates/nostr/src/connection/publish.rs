@@ -88,7 +88,7 @@ impl Connection {
         self.answer(id, said, out);
     }
 
-    /// The signer of a verified event may be whom this connection speaks for (`NOS-50`).
+    /// The signer of a verified event may be whom this connection speaks for (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
         let urls = &self.settings.urls;
         let expected = nip42::Expected {
@@ -106,7 +106,7 @@ impl Connection {
         Ok(Reason::none())
     }
 
-    /// Whether a verified event may be published here and now (`NOS-33`). What others have done
+    /// Whether a verified event may be published here and now (`NOS-32`). What others have done
     /// to it (deletion, a newer version) is seen where it is stored.
     fn admit(&self, now: Now, event: &Event) -> Result<(), Reason> {
         let settings = &self.settings;
@@ -138,7 +138,7 @@ impl Connection {
     }
 }
 
-/// What is said of an ephemeral event: who got it, as far as this node can know (`NOS-34`).
+/// What is said of an ephemeral event: who got it, as far as this node can know (`NOS-32`).
 fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
     let cut = match reach {
         Reach::Topic => return Ok(Reason::none()),
@@ -174,7 +174,7 @@ fn ok_message(id: EventId, said: Result<Reason, Reason>) -> RelayMessage {
 mod tests {
     use super::*;
 
-    /// NOS-34.
+    /// NOS-32.
     #[test]
     fn the_publisher_is_told_how_far_an_ephemeral_event_went() {
         assert_eq!(broadcast(0, Reach::Topic), Ok(Reason::none()));

@@ -73,7 +73,7 @@ struct Outlook {
 }
 
 impl Connection {
-    /// A subscription is asked for. One of the same id is replaced (`NOS-43`).
+    /// A subscription is asked for. One of the same id is replaced (`NOS-40`).
     pub(super) fn req(
         &mut self,
         now: Now,
@@ -97,7 +97,7 @@ impl Connection {
         };
         let withheld = filters.iter().any(|filter| self.viewer.may_miss(filter));
         // Those that are not served yet may be once a key is authenticated: what is new goes by who
-        // may see it (`NOS-45`).
+        // may see it (`NOS-40`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
         let served = filters
             .into_iter()
@@ -130,7 +130,7 @@ impl Connection {
             generation,
             filters: live,
         });
-        // Stored events are read, unless no filter asks for any (`NOS-17`).
+        // Stored events are read, unless no filter asks for any (`NOS-10`).
         let viewer = self.viewer.clone();
         out.push(if pages.is_empty() {
             Output::Mark { generation }
@@ -189,7 +189,7 @@ impl Connection {
         }
     }
 
-    /// Sends `EOSE`; returns what waited for it (`NOS-44`).
+    /// Sends `EOSE`; returns what waited for it (`NOS-40`).
     fn eose(&mut self, generation: Generation, end: &ScanEnd, out: &mut Vec<Output>) -> Vec<Held> {
         let (says_hints, needs_sync) = (self.settings.hints, self.settings.finish_needs_sync);
         let (
@@ -268,13 +268,13 @@ impl Connection {
         }
     }
 
-    /// Something was lost: the subscription ends, loudly, and can be asked for again (`NOS-46`).
+    /// Something was lost: the subscription ends, loudly, and can be asked for again (`NOS-40`).
     pub(super) fn lagged(&mut self, generation: Generation, out: &mut Vec<Output>) {
         let sentence = "events came faster than they could be sent; subscribe again";
         self.end(generation, Reason::new(Prefix::Error, sentence), out);
     }
 
-    /// Answers that have been read for so long that their snapshots cost too much (`NOS-48`).
+    /// Answers that have been read for so long that their snapshots cost too much (`NOS-47`).
     pub(super) fn end_old_reads(&mut self, now: Now, out: &mut Vec<Output>) {
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |subscription: &Subscription| match subscription.state {
@@ -305,7 +305,7 @@ impl Connection {
     }
 }
 
-/// Whether stored events of a filter are read (`NOS-17`).
+/// Whether stored events of a filter are read (`NOS-10`).
 fn is_read(filter: &Filter) -> bool {
     filter.limit() != Some(0)
 }

@@ -50,7 +50,7 @@ pub struct Settings {
 }
 
 /// What one key, one address and one connection may do in a minute; none for no bound. A quota is a
-/// bucket: all of it at once, and then as it fills (`NOS-35`). Those of keys and addresses, and the
+/// bucket: all of it at once, and then as it fills (`NOS-47`). Those of keys and addresses, and the
 /// connections, are the driver's to hold; they are here to be shown in NIP-11.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Quotas {
@@ -68,7 +68,7 @@ pub struct Quotas {
 
 impl Settings {
     /// The same, within the bounds that memory sets: what is enforced, and shown in NIP-11
-    /// (`NOS-90`).
+    /// (`NOS-47`).
     #[must_use]
     pub fn bounded(mut self) -> Self {
         self.page_events_max = self.page_events_max.clamp(1, limit::PAGE_EVENTS_HARD_MAX);
@@ -76,7 +76,7 @@ impl Settings {
     }
 
     /// The same at the relay's URLs with `/plain` behind them, for clients that cannot read a third
-    /// element of `EOSE` (`NOS-68`).
+    /// element of `EOSE` (`NOS-60`).
     #[must_use]
     pub fn plain(mut self) -> Self {
         self.urls = self.urls.below(Self::PLAIN);

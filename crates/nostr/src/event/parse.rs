@@ -1,4 +1,4 @@
-//! Reading an event: one pass, every bound checked as it goes (`NOS-4`, `NOS-5`, `NOS-6`).
+//! Reading an event: one pass, every bound checked as it goes (`NOS-1`).
 
 use super::{EventDraft, UnverifiedEvent};
 use crate::{

@@ -15,7 +15,7 @@ fn sample() -> Value {
     serde_json::from_str(event.json()).unwrap()
 }
 
-/// NOS-1, NOS-3: what was changed after it was signed is not an event.
+/// NOS-1: what was changed after it was signed is not an event.
 #[test]
 fn an_event_is_had_only_by_checking_it() {
     let secp = Secp256k1::verification_only();
@@ -41,7 +41,7 @@ fn an_event_is_had_only_by_checking_it() {
     assert_eq!(off_curve.verify(&secp), Err(EventForged::Signature));
 }
 
-/// NOS-4: integers outside the range are refused, never wrapped.
+/// NOS-1: integers outside the range are refused, never wrapped.
 #[test]
 fn numbers_out_of_range_are_refused() {
     for (field, number) in [
@@ -65,7 +65,7 @@ fn numbers_out_of_range_are_refused() {
     }
 }
 
-/// NOS-6: unknown keys are dropped, known ones are there exactly once.
+/// NOS-1: unknown keys are dropped, known ones are there exactly once.
 #[test]
 fn keys_are_known_and_there_once() {
     let event = testing::note(1, 100, "hello");
@@ -120,7 +120,7 @@ fn text() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(testing::cases())]
 
-    /// NOS-2: the second reader reads what we write; we read what the second writer writes.
+    /// NOS-1: the second reader reads what we write; we read what the second writer writes.
     #[test]
     fn an_event_makes_the_round_trip_through_a_second_reader(
         created_at in 0..=Seconds::MAX.get(),
@@ -149,7 +149,7 @@ proptest! {
         prop_assert_eq!(UnverifiedEvent::parse(&pretty).unwrap().trust_stored(), event);
     }
 
-    /// NOS-5: no text makes the reader panic, and what it takes the second reader takes.
+    /// NOS-1: no text makes the reader panic, and what it takes the second reader takes.
     #[test]
     fn what_is_read_the_second_reader_reads(at in any::<prop::sample::Index>(), byte: char) {
         let text = sample().to_string();
@@ -161,7 +161,7 @@ proptest! {
     }
 }
 
-/// The vectors of BIP-340, through the function that checks events (NOS-3).
+/// The vectors of BIP-340, through the function that checks events (NOS-1).
 #[test]
 fn bip_340_vectors_hold() {
     let path = concat!(

@@ -7,7 +7,7 @@ fn filter(text: &str) -> Filter {
     Filter::parse(text).unwrap()
 }
 
-/// NOS-45: an event asks those whom it concerns, not all who subscribe to its kind.
+/// NOS-40: an event asks those whom it concerns, not all who subscribe to its kind.
 #[test]
 fn a_subscription_to_one_author_is_asked_about_that_author_only() {
     let mut fanout = Fanout::new();

@@ -1,5 +1,5 @@
 //! Reading a filter. What is not understood is refused: leaving it out would widen the filter
-//! (`NOS-13`).
+//! (`NOS-10`).
 
 use super::{Filter, TagCondition, sorted};
 use crate::{
@@ -143,7 +143,7 @@ impl Parts {
         Ok(values)
     }
 
-    /// Kinds that no event can have are left out: the others still match (`NOS-14`).
+    /// Kinds that no event can have are left out: the others still match (`NOS-10`).
     fn kinds(&mut self, reader: &mut Reader<'_>) -> Result<Vec<EventKind>, FilterInvalid> {
         let mut kinds = Vec::new();
         reader.array(|reader| {
@@ -185,7 +185,7 @@ impl Parts {
 
 impl Filter {
     /// A bound outside the range of times is none where every event is on its right side, and
-    /// matches nothing where none is (`NOS-14`).
+    /// matches nothing where none is (`NOS-10`).
     fn set_time(&mut self, since: Option<Int>, until: Option<Int>) {
         let mut nothing = false;
         self.since = match since.map(seconds) {

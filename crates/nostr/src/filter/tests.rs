@@ -14,7 +14,7 @@ fn matches(filter: &Value, event: &Event) -> bool {
     parse(filter).unwrap().matches(event)
 }
 
-/// NOS-13.
+/// NOS-10.
 #[test]
 fn what_is_not_understood_is_refused() {
     for (filter, prefix) in [
@@ -49,7 +49,7 @@ fn what_is_not_understood_is_refused() {
     assert!(parse(&long).unwrap_err().reason().text().len() < 200);
 }
 
-/// NOS-10 and NOS-11.
+/// NOS-10.
 #[test]
 fn conditions_are_all_to_be_met() {
     let event = testing::event(1, 100, 7, &[&["e", &"ab".repeat(32)], &["t", "x", "y"]], "");
@@ -81,7 +81,7 @@ fn conditions_are_all_to_be_met() {
     }
 }
 
-/// NOS-14.
+/// NOS-10.
 #[test]
 fn integers_out_of_range_match_nothing_and_widen_nothing() {
     let event = testing::event(1, 100, 1, &[], "");
@@ -102,7 +102,7 @@ fn integers_out_of_range_match_nothing_and_widen_nothing() {
     }
 }
 
-/// NOS-15: the first tag and its first value are kept for NIP-45.
+/// NOS-10: the first tag and its first value are kept for NIP-45.
 #[test]
 fn order_is_forgotten_but_for_what_came_first() {
     let one = parse(&json!({"kinds": [7, 1, 7], "#t": ["a", "b"]})).unwrap();
@@ -152,7 +152,7 @@ fn filter_json() -> impl Strategy<Value = Value> {
 proptest! {
     #![proptest_config(testing::cases())]
 
-    /// NOS-15: printing and reading return the same filter, and print the same text.
+    /// NOS-10: printing and reading return the same filter, and print the same text.
     #[test]
     fn a_filter_is_read_as_it_was_printed(json in filter_json()) {
         let filter = parse(&json).unwrap();

@@ -13,7 +13,7 @@ fn read_string(text: &str) -> Result<String, Fault> {
     ended.map_err(|malformed| malformed.fault)
 }
 
-/// NOS-5.
+/// NOS-1.
 #[test]
 fn strings_that_readers_disagree_on_are_refused() {
     assert_eq!(read_string("\"a\nb\""), Err(Fault::RawControl));

@@ -208,7 +208,7 @@ fn filter(reader: &mut Reader<'_>, target: Target) -> Result<Filter, Refusal> {
 }
 
 /// The rest of `["NEG-OPEN", id, filter, frame]`; the filter may be the only one of a list
-/// (`NOS-85`).
+/// (`NOS-80`).
 fn neg_open(reader: &mut Reader<'_>) -> Result<ClientMessage, Refusal> {
     let id = subscription_id(reader, Target::Negentropy)?;
     let target = || Target::Negentropy(id.clone());

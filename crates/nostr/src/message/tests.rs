@@ -89,7 +89,7 @@ fn a_refusal_carries_the_id_that_it_refuses() {
     );
 }
 
-/// NOS-85.
+/// NOS-80.
 #[test]
 fn a_session_may_be_opened_with_a_list_of_one_filter() {
     let plain = ClientMessage::parse(r#"["NEG-OPEN","n",{"kinds":[1]},"61"]"#).unwrap();
@@ -106,7 +106,7 @@ fn a_session_may_be_opened_with_a_list_of_one_filter() {
     }
 }
 
-/// NOS-61: hints of any shape are read, and unknown ones say nothing.
+/// NOS-60: hints of any shape are read, and unknown ones say nothing.
 #[test]
 fn a_hint_of_any_shape_is_no_reason_to_drop_the_message() {
     for (text, finish, more) in [

@@ -7,8 +7,8 @@ use crate::{event::Event, key::EventId, time::Seconds};
 
 /// What decides between two events of one address, and the place of an event in an answer.
 ///
-/// Ordered as answers are: the newest first, in one second the lowest id first (`NOS-16`). The
-/// first of an address is its winner (`NOS-22`), so that nodes agree whatever came first.
+/// Ordered as answers are: the newest first, in one second the lowest id first (`NOS-10`). The
+/// first of an address is its winner (`NOS-27`), so that nodes agree whatever came first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Version {
     /// The event's time.
@@ -48,7 +48,7 @@ impl PartialOrd for Version {
 mod tests {
     use super::*;
 
-    /// NOS-16 and NOS-22.
+    /// NOS-10, NOS-27.
     #[test]
     fn the_newest_comes_first_and_the_lowest_id_breaks_ties() {
         let version = |seconds, byte| Version {

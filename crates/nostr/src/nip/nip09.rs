@@ -23,7 +23,7 @@ pub enum Deletion {
     },
 }
 
-/// What an event asks to delete; nothing unless it is a deletion request (`NOS-23`).
+/// What an event asks to delete; nothing unless it is a deletion request (`NOS-27`).
 pub fn deletions(event: &Event) -> Vec<Deletion> {
     if event.kind() != EventKind::DELETION {
         return Vec::new();
@@ -39,7 +39,7 @@ pub fn deletions(event: &Event) -> Vec<Deletion> {
         .collect()
 }
 
-/// Whether a request by this key deletes the event (`NOS-23`): its signer's does, and for a gift
+/// Whether a request by this key deletes the event (`NOS-27`): its signer's does, and for a gift
 /// wrap, which is signed by a key that nobody keeps, its recipient's (NIP-59). Deletion requests
 /// and requests to vanish are deleted by nobody.
 pub fn may_delete(by: &PublicKey, target: &Event) -> bool {
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-23.
+    /// NOS-27.
     #[test]
     fn only_what_is_the_signers_own_is_deleted() {
         let (own, other) = (testing::pubkey(1), testing::pubkey(2));

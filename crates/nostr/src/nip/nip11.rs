@@ -2,7 +2,7 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/11.md>.
 //!
 //! What is written here is taken from the settings that are enforced, so that the document cannot
-//! promise anything else (`NOS-90`).
+//! promise anything else (`NOS-47`).
 
 use crate::{
     connection::Settings,
@@ -70,7 +70,7 @@ pub struct TopicState {
     pub state: String,
 }
 
-/// The NIPs that are switched on, each of which passes its own test (`NOS-91`).
+/// The NIPs that are switched on, each of which passes its own test (`NOS-47`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     let mut nips = vec![1, 9, 11, 40, 42, 62, 70];
     let mut add = |on: bool, more: &[u16]| nips.extend(more.iter().copied().filter(|_| on));
@@ -83,7 +83,7 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     nips
 }
 
-/// The document, as JSON (`NOS-90`).
+/// The document, as JSON (`NOS-47`).
 pub fn document(
     identity: &Identity,
     settings: &Settings,

@@ -22,7 +22,7 @@ pub fn committed(event: &Event) -> Option<u32> {
     nonce.get(2)?.parse().ok()
 }
 
-/// Whether the event has the work that is asked for (`NOS-30`). One that commits to less got
+/// Whether the event has the work that is asked for (`NOS-32`). One that commits to less got
 /// lucky, and does not count.
 ///
 /// # Errors
@@ -57,7 +57,7 @@ mod tests {
         assert_eq!(of(&"f".repeat(64)), 0);
     }
 
-    /// NOS-30.
+    /// NOS-32.
     #[test]
     fn a_commitment_to_less_does_not_count() {
         let event = |target: &str| testing::event(1, 1, 1, &[&["nonce", "1", target]], "");

@@ -4,7 +4,7 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/04.md>.
 //!
 //! What a client is told depends on its filter and its keys, never on what is stored: otherwise
-//! the answer would give away that something is (`NOS-26`).
+//! the answer would give away that something is (`NOS-27`).
 
 use std::collections::BTreeSet;
 
@@ -88,7 +88,7 @@ impl Viewer {
     }
 
     /// Whether this viewer may see the event: it is not gated, or one of the keys signed it or
-    /// is named in a `p` tag (`NOS-25`).
+    /// is named in a `p` tag (`NOS-27`).
     pub fn sees(&self, event: &Event) -> bool {
         !self.gate.covers(event.kind()) || self.is_involved(event)
     }
@@ -101,7 +101,7 @@ impl Viewer {
         self.keys.contains(&event.pubkey()) || named.any(|key| self.keys.contains(&key))
     }
 
-    /// What this viewer gets for a filter, known before anything is looked up (`NOS-26`).
+    /// What this viewer gets for a filter, known before anything is looked up (`NOS-27`).
     pub fn access(&self, filter: &Filter) -> Access {
         let kinds = filter.kinds().unwrap_or_default();
         let purely_gated = !kinds.is_empty() && kinds.iter().all(|kind| self.gate.covers(*kind));
@@ -116,7 +116,7 @@ impl Viewer {
         }
     }
 
-    /// Whether gated events may match that this viewer does not see (`NOS-26`).
+    /// Whether gated events may match that this viewer does not see (`NOS-27`).
     pub fn may_miss(&self, filter: &Filter) -> bool {
         let all_own = |mut named: Box<dyn Iterator<Item = Option<PublicKey>> + '_>| {
             named.all(|key| key.is_some_and(|key| self.keys.contains(&key)))
@@ -171,7 +171,7 @@ impl Access {
         }
     }
 
-    /// What a request of several filters gets: it is refused when each of them is (`NOS-26`).
+    /// What a request of several filters gets: it is refused when each of them is (`NOS-27`).
     pub fn of_any(all: impl IntoIterator<Item = Self>) -> Self {
         all.into_iter()
             .min_by_key(|access| access.severity())
@@ -214,7 +214,7 @@ mod tests {
         Filter::parse(&named).unwrap()
     }
 
-    /// NOS-25.
+    /// NOS-27.
     #[test]
     fn only_those_involved_see_what_is_gated() {
         let wrap = testing::event(1, 1, 1059, &[&["p", &testing::pubkey(2).to_string()]], "");
@@ -224,7 +224,7 @@ mod tests {
         assert!(Viewer::new(Gate::open()).sees(&wrap));
     }
 
-    /// NOS-26.
+    /// NOS-27.
     #[test]
     fn access_is_told_from_filter_and_keys_alone() {
         for (text, nobody, as_one, may_miss) in [

@@ -11,7 +11,7 @@ pub fn expiration(event: &Event) -> Option<Seconds> {
     value.parse().ok().filter(|_| plain).and_then(Seconds::new)
 }
 
-/// Whether the event has expired: from its second of expiration on (`NOS-24`).
+/// Whether the event has expired: from its second of expiration on (`NOS-27`).
 pub fn is_expired(event: &Event, now: Seconds) -> bool {
     expiration(event).is_some_and(|at| at <= now)
 }
@@ -21,7 +21,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-24.
+    /// NOS-27.
     #[test]
     fn an_event_expires_at_its_second() {
         let now = Seconds::new(1_000).unwrap();

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The URL of a relay in one form: scheme and host in lower case, the port left out where the
-/// scheme implies it, no slash at the end, no fragment (`NOS-51`).
+/// scheme implies it, no slash at the end, no fragment (`NOS-40`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RelayUrl(Box<str>);
 
@@ -111,7 +111,7 @@ pub struct Expected<'a> {
     pub now: Seconds,
 }
 
-/// Whether a verified event authenticates its signer on this connection (`NOS-50`).
+/// Whether a verified event authenticates its signer on this connection (`NOS-40`).
 ///
 /// # Errors
 /// The reason to give.
@@ -155,7 +155,7 @@ mod tests {
         RelayUrl::parse(one).is_some() && RelayUrl::parse(one) == RelayUrl::parse(two)
     }
 
-    /// NOS-51.
+    /// NOS-40.
     #[test]
     fn urls_that_mean_the_same_are_equal() {
         for (one, two) in [

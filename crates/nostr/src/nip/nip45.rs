@@ -3,7 +3,7 @@
 //! Two rules for sketches are about. The merged NIP reads one hex digit of the filter's first tag
 //! value, adds 8, and keeps leading zeros + 1. An early draft took the character as a byte modulo
 //! 24, 16 where there is no tag, and kept leading zeros alone. Sketches of different rules must
-//! not be merged (`NOS-64`).
+//! not be merged (`NOS-60`).
 
 use sha2::{Digest, Sha256};
 
@@ -34,7 +34,7 @@ impl Offset {
 }
 
 impl HllRule {
-    /// The offset for a filter; none if the rule has none, and then no sketch is made (`NOS-64`).
+    /// The offset for a filter; none if the rule has none, and then no sketch is made (`NOS-60`).
     pub fn offset(self, filter: &Filter) -> Option<Offset> {
         match (self, filter.first_tag_value()) {
             (_, Some(value)) => Some(self.offset_of_value(value)),
@@ -55,13 +55,13 @@ impl HllRule {
         }
     }
 
-    /// Takes in the signer of an event that is counted (`NOS-65`).
+    /// Takes in the signer of an event that is counted (`NOS-60`).
     pub fn add(self, sketch: &mut Sketch, offset: Offset, key: &PublicKey) {
         let (register, rank) = self.contribution(offset, key);
         sketch.raise(register, rank);
     }
 
-    /// The register that a signer raises, and to what (`NOS-65`).
+    /// The register that a signer raises, and to what (`NOS-60`).
     pub fn contribution(self, offset: Offset, key: &PublicKey) -> (u8, u8) {
         let (register, tail) = match key.as_bytes().get(usize::from(offset.0)..) {
             Some([register, tail @ ..]) => (*register, tail),
@@ -117,7 +117,7 @@ pub struct Total {
     pub sketch: Option<Sketch>,
 }
 
-/// Adds up the answers of several relays (`NOS-66`). None if no relay answered.
+/// Adds up the answers of several relays (`NOS-60`). None if no relay answered.
 pub fn total(answers: &[RelayCount]) -> Option<Total> {
     let mut total: Option<Total> = None;
     let mut differs = false;
@@ -159,7 +159,7 @@ mod tests {
             .map(Offset::get)
     }
 
-    /// NOS-64.
+    /// NOS-60.
     #[test]
     fn an_offset_is_read_from_the_first_tag_value() {
         let hex = format!("{}a{}", "0".repeat(32), "0".repeat(31));

@@ -16,7 +16,7 @@ pub struct Vanish {
 }
 
 /// What an event asks to vanish, if it is a request that names all relays or one of ours
-/// (`NOS-28`). A request that names others only is kept like any event and has no effect here.
+/// (`NOS-27`). A request that names others only is kept like any event and has no effect here.
 pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
     let named = |url: &str| url == ALL_RELAYS || urls.contain(url);
     let asks = event.kind() == EventKind::VANISH && event.values("relay").any(named);
@@ -31,7 +31,7 @@ mod tests {
     use super::*;
     use crate::{nip::nip42::RelayUrl, testing};
 
-    /// NOS-28.
+    /// NOS-27.
     #[test]
     fn only_requests_that_name_us_count() {
         let urls: RelayUrls = RelayUrl::parse("wss://us").into_iter().collect();

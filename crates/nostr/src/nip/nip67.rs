@@ -62,7 +62,7 @@ impl Hints {
         (!said.is_empty()).then_some(out)
     }
 
-    /// Takes in a hint of a relay; one that is not known is ignored (`NOS-61`).
+    /// Takes in a hint of a relay; one that is not known is ignored (`NOS-60`).
     pub fn read(&mut self, hint: &str) {
         match hint {
             "finish" => self.finish = true,
@@ -73,7 +73,7 @@ impl Hints {
     }
 
     /// Whether a client that got these has everything: only `finish` says so, and only if nothing
-    /// else contradicts it (`NOS-61`).
+    /// else contradicts it (`NOS-60`).
     pub const fn is_complete(self) -> bool {
         self.finish && !self.more && !self.auth
     }

@@ -20,7 +20,7 @@ fn has_mark(tags: &[Tag]) -> bool {
         .any(|tag| tag.name() == "-" && tag.value().is_none())
 }
 
-/// Whether a client with these keys may publish the event (`NOS-31`): a protected one only as
+/// Whether a client with these keys may publish the event (`NOS-32`): a protected one only as
 /// its author, and no repost that embeds a protected one.
 ///
 /// # Errors
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// NOS-31.
+    /// NOS-32.
     #[test]
     fn protected_events_come_from_their_author_alone() {
         let event = testing::event(1, 1, 1, &[&["-"]], "");

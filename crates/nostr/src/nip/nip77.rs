@@ -47,7 +47,7 @@ impl NegEnd {
         }
     }
 
-    /// More records match than a session may have: never cut silently (`NOS-81`).
+    /// More records match than a session may have: never cut silently (`NOS-80`).
     pub fn too_many(cap: u64) -> Self {
         let sentence = format!("this query has more than {cap} records");
         Self {
@@ -57,14 +57,14 @@ impl NegEnd {
     }
 
     /// The client's sessions, or all together, hold as many records as there is memory for
-    /// (`NOS-86`).
+    /// (`NOS-80`).
     pub fn crowded() -> Self {
         let sentence = "too many records are being compared, by you or by all clients together; \
                         close other sessions, or try again later";
         Self::new(Prefix::RateLimited, sentence)
     }
 
-    /// The session has taken so long that its snapshot costs too much (`NOS-48`).
+    /// The session has taken so long that its snapshot costs too much (`NOS-47`).
     pub fn too_long() -> Self {
         Self::new(Prefix::Closed, "the session took too long; open another")
     }
@@ -98,7 +98,7 @@ impl NegSession {
     }
 
     /// Answers a frame. One of another version is answered with the byte of the version spoken
-    /// here, and the session stays open (`NOS-82`).
+    /// here, and the session stays open (`NOS-80`).
     ///
     /// # Errors
     /// If the bytes are not a frame, the rounds are used up, or the snapshot cannot be read. The

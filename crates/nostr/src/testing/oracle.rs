@@ -99,7 +99,7 @@ impl Oracle {
         }
     }
 
-    /// What a `COUNT` gets: the size of the union, each filter with its own limit (`NOS-67`).
+    /// What a `COUNT` gets: the size of the union, each filter with its own limit (`NOS-60`).
     pub fn count(&self, filters: &[Filter], viewer: &Viewer, now: Seconds) -> u64 {
         let of = |filter: &Filter| {
             let most = usize::try_from(filter.limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX);

@@ -24,7 +24,7 @@ fn filled(settings: Settings, notes: u64) -> World {
     world
 }
 
-/// NOS-67.
+/// NOS-60.
 #[test]
 fn case_ct_01_a_count_knows_no_page() {
     let mut world = filled(Settings::default(), 1_200);
@@ -46,7 +46,7 @@ fn case_ct_01_a_count_knows_no_page() {
     assert_eq!(ask(r#"{"kinds":[1],"limit":10}"#), 10);
 }
 
-/// NOS-65.
+/// NOS-60.
 #[test]
 fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     let p = filter(&format!(r##"{{"#p":["{}"]}}"##, "0".repeat(64)));
@@ -80,7 +80,7 @@ fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     assert_eq!(draft.registers()[0], 31 * 8 - offset.get() * 8);
 }
 
-/// NOS-66.
+/// NOS-60.
 #[test]
 fn case_ct_05_counts_are_merged_and_not_added() {
     let p = filter(&format!(r##"{{"#p":["{}"]}}"##, "0".repeat(64)));
@@ -118,7 +118,7 @@ fn case_ct_05_counts_are_merged_and_not_added() {
     assert_eq!(total(&[RelayCount::Missing]), None);
 }
 
-/// NOS-67.
+/// NOS-60.
 #[test]
 fn case_ct_06_a_refused_count_gives_no_number() {
     let mut world = world();
@@ -256,7 +256,7 @@ fn case_ct_10_four_ends_are_told_apart() {
     assert_eq!(end, Step::Ended(Ending::Silent { notice }));
 }
 
-/// NOS-75: what was not asked for is no answer, and does not put the end off.
+/// NOS-72: what was not asked for is no answer, and does not put the end off.
 #[test]
 fn events_that_were_not_asked_for_are_passed_over() {
     let (patience, start) = (Duration::from_secs(5), Instant::START);
@@ -278,7 +278,7 @@ fn events_that_were_not_asked_for_are_passed_over() {
     assert_eq!(send(&wanted), Step::Event(wanted.into()));
 }
 
-/// NOS-61: the reading half.
+/// NOS-60: the reading half.
 #[test]
 fn case_ct_09_hints_of_any_shape_are_read() {
     for (text, complete) in [

@@ -7,7 +7,7 @@ use osier_nostr::{
 
 use crate::support::{count, event_ids, ids, is_ok, named, verb, world};
 
-/// NOS-2 and NOS-5.
+/// NOS-1.
 #[test]
 fn case_nr_19_one_event_has_one_id_however_it_is_escaped() {
     let content = "\u{1}\u{8}\u{c}\u{7f}\u{2028}/\u{1f469}\u{200d}\u{1f4bb}";
@@ -38,7 +38,7 @@ fn case_nr_19_one_event_has_one_id_however_it_is_escaped() {
     );
 }
 
-/// NOS-4 and NOS-14.
+/// NOS-1, NOS-10.
 #[test]
 fn case_nr_21_integers_out_of_range_do_not_wrap() {
     let mut world = world();
@@ -67,7 +67,7 @@ fn case_nr_21_integers_out_of_range_do_not_wrap() {
     }
 }
 
-/// NOS-42.
+/// NOS-40.
 #[test]
 fn case_nr_22_a_bad_id_is_refused_with_the_id() {
     let mut world = world();
@@ -83,7 +83,7 @@ fn case_nr_22_a_bad_id_is_refused_with_the_id() {
     }
 }
 
-/// NOS-50 and NOS-52.
+/// NOS-40.
 #[test]
 fn case_nr_25_several_keys_on_one_connection() {
     let mut world = world();

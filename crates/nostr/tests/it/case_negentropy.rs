@@ -126,7 +126,7 @@ fn a_notice_beside_an_answer_refuses_nothing() {
     assert_eq!(asking.tick(later), Step::None);
 }
 
-/// NOS-81.
+/// NOS-80.
 #[test]
 fn case_ng_03_too_many_records_are_refused_with_the_cap() {
     let settings = Settings {
@@ -155,7 +155,7 @@ fn case_ng_03_too_many_records_are_refused_with_the_cap() {
     }
 }
 
-/// NOS-23 and NOS-80.
+/// NOS-27, NOS-80.
 #[test]
 fn case_ng_05_a_deleted_event_does_not_come_back() {
     let x = testing::note(1, 10, "x");
@@ -178,7 +178,7 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
     assert_eq!(set(&b, &filter("{}")), set(&a, &filter("{}")));
 }
 
-/// NOS-82.
+/// NOS-80.
 #[test]
 fn case_ng_07_malformed_and_foreign_frames_harm_nobody_else() {
     let mut world = world();
@@ -255,7 +255,7 @@ fn case_ng_10_a_large_set_against_a_small_one_ends() {
     assert_eq!((have.len(), need.len()), (0, 0));
 }
 
-/// NOS-83 and NOS-84.
+/// NOS-80.
 #[test]
 fn a_session_is_idle_by_its_own_progress() {
     let mut world = world();

@@ -16,7 +16,7 @@ fn three(world: &mut World) -> Vec<Event> {
     notes
 }
 
-/// NOS-17.
+/// NOS-10.
 #[test]
 fn case_nr_01_limit_zero_is_live_only() {
     let mut world = world();
@@ -40,7 +40,7 @@ fn case_nr_01_limit_zero_is_live_only() {
     );
 }
 
-/// NOS-11 and NOS-13.
+/// NOS-10.
 #[test]
 fn case_nr_02_the_empty_filter_is_everything_and_unknown_keys_are_refused() {
     let mut world = world();
@@ -67,7 +67,7 @@ fn case_nr_02_the_empty_filter_is_everything_and_unknown_keys_are_refused() {
     );
 }
 
-/// NOS-11.
+/// NOS-10.
 #[test]
 fn case_nr_03_an_empty_list_matches_nothing_and_harms_nobody() {
     let mut world = world();
@@ -110,7 +110,7 @@ fn case_nr_04_filters_are_or_each_with_its_limit_each_event_once() {
     assert!(frames.last().unwrap().starts_with("[\"EOSE\""));
 }
 
-/// NOS-16.
+/// NOS-10.
 #[test]
 fn case_nr_05_ties_are_broken_by_the_lowest_id() {
     let mut world = world();

@@ -41,7 +41,7 @@ fn done() -> ScanEnd {
     }
 }
 
-/// NOS-43: what a slow scan still says for a replaced request is dropped.
+/// NOS-40: what a slow scan still says for a replaced request is dropped.
 #[test]
 fn case_nr_15_a_replaced_subscription_is_silent() {
     let mut out = Vec::new();
@@ -113,7 +113,7 @@ fn case_nr_15_an_id_that_was_refused_can_be_used_again() {
     assert_eq!(event_ids(&world.frames(id)), ids([&wrap]));
 }
 
-/// NOS-51.
+/// NOS-40.
 #[test]
 fn case_nr_23_relay_urls_are_compared_in_one_form() {
     let secp = secp256k1::Secp256k1::verification_only();
@@ -156,7 +156,7 @@ fn case_nr_23_relay_urls_are_compared_in_one_form() {
     }
 }
 
-/// NOS-46: a gap is never silent.
+/// NOS-40: a gap is never silent.
 #[test]
 fn case_nr_30_a_subscriber_that_lags_is_told() {
     let mut out = Vec::new();
@@ -198,7 +198,7 @@ fn case_nr_30_a_subscriber_that_lags_is_told() {
     assert_eq!(count(&texts(&out), "[\"CLOSED\",\"s\",\"error: "), 1);
 }
 
-/// NOS-48: a request that holds a snapshot ends in time, whatever the client still does.
+/// NOS-47: a request that holds a snapshot ends in time, whatever the client still does.
 #[test]
 fn a_snapshot_is_not_held_for_ever() {
     let mut out = Vec::new();
@@ -237,7 +237,7 @@ fn a_snapshot_is_not_held_for_ever() {
     }
 }
 
-/// NOS-43, NOS-47: nobody waits for a count that was closed, and nothing is said for it.
+/// NOS-40, NOS-47: nobody waits for a count that was closed, and nothing is said for it.
 #[test]
 fn a_count_can_be_closed() {
     let mut out = Vec::new();
@@ -263,7 +263,7 @@ fn a_count_can_be_closed() {
     assert_eq!(texts(&out), [r#"["COUNT","d",{"count":7}]"#]);
 }
 
-/// NOS-36: what a client asks for takes memory for as long as it is open, and is bounded by that
+/// NOS-47: what a client asks for takes memory for as long as it is open, and is bounded by that
 /// and not by the number of requests.
 #[test]
 fn the_filters_of_open_requests_have_a_bound() {
@@ -302,7 +302,7 @@ fn the_filters_of_open_requests_have_a_bound() {
     assert_eq!(say(&format!(r#"["COUNT","more",{many}]"#)), [""; 0]);
 }
 
-/// NOS-53: what follows an `AUTH` waits until it has been checked, or refused unchecked.
+/// NOS-40: what follows an `AUTH` waits until it has been checked, or refused unchecked.
 #[test]
 fn what_follows_an_auth_waits_for_it() {
     let mut out = Vec::new();

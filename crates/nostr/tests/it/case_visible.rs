@@ -26,7 +26,7 @@ fn shown(oracle: &Oracle, text: &str) -> Vec<String> {
     ids(oracle.matching(&filter(text), &nobody(), now()))
 }
 
-/// NOS-21 and NOS-22.
+/// NOS-27.
 #[test]
 fn case_nr_08_the_lowest_id_wins_on_every_node() {
     let mut versions = [
@@ -64,7 +64,7 @@ fn case_nr_08_the_lowest_id_wins_on_every_node() {
     );
 }
 
-/// NOS-23 and NOS-32.
+/// NOS-27, NOS-32.
 #[test]
 fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
     let mut world = world();
@@ -116,7 +116,7 @@ fn case_nr_10_deletion_by_address_is_bounded_by_its_time() {
     ));
 }
 
-/// NOS-24.
+/// NOS-27.
 #[test]
 fn case_nr_12_expired_events_are_on_no_path() {
     let mut world = world();
@@ -148,7 +148,7 @@ fn case_nr_12_expired_events_are_on_no_path() {
     );
 }
 
-/// NOS-25, NOS-26 and NOS-27.
+/// NOS-27.
 #[test]
 fn case_nr_26_what_is_gated_is_gated_on_every_path() {
     let mut world = world();
@@ -200,7 +200,7 @@ fn case_nr_26_what_is_gated_is_gated_on_every_path() {
     assert_eq!(count(&frames, "[\"NEG-ERR\",\"g\",\"auth-required: "), 1);
 }
 
-/// NOS-90 and NOS-91. The headers are sent by the driver.
+/// NOS-47. The headers are sent by the driver.
 #[test]
 fn case_nr_27_the_document_says_what_is_enforced() {
     assert!(nip11::is_asked_for(
@@ -249,7 +249,7 @@ fn case_nr_27_the_document_says_what_is_enforced() {
     assert_eq!(event_ids(&frames).len(), 300);
 }
 
-/// NOS-28.
+/// NOS-27.
 #[test]
 fn vanishing_takes_everything_up_to_its_second() {
     let mut oracle = Oracle::default();
@@ -270,7 +270,7 @@ fn vanishing_takes_everything_up_to_its_second() {
     assert_eq!(shown(&oracle, "{}"), expected);
 }
 
-/// NOS-45: clients send all filters of a relay in one request, and authenticate when they are asked
+/// NOS-40: clients send all filters of a relay in one request, and authenticate when they are asked
 /// to. What is new for their key then comes by that request.
 #[test]
 fn letters_come_live_to_a_request_from_before_the_key() {

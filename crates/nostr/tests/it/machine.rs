@@ -53,7 +53,7 @@ fn end(commit: u64) -> ScanEnd {
     }
 }
 
-/// NOS-43: for a request that is over, whatever comes is ignored.
+/// NOS-40: for a request that is over, whatever comes is ignored.
 #[test]
 fn nothing_is_sent_for_a_request_that_is_over() {
     let event = testing::note(1, 5, "x");
@@ -118,7 +118,7 @@ fn nothing_is_sent_for_a_request_that_is_over() {
     }
 }
 
-/// NOS-44: live events wait for `EOSE`, and those of the snapshot are not sent twice.
+/// NOS-40: live events wait for `EOSE`, and those of the snapshot are not sent twice.
 #[test]
 fn stored_and_live_meet_without_a_hole_or_a_double() {
     let mut machine = Machine::new();
@@ -174,7 +174,7 @@ fn stored_and_live_meet_without_a_hole_or_a_double() {
     );
 }
 
-/// NOS-46: large events that wait for `EOSE` are bounded by their bytes, long before their number.
+/// NOS-40: large events that wait for `EOSE` are bounded by their bytes, long before their number.
 #[test]
 fn held_events_have_a_bound_in_bytes() {
     let mut machine = Machine::new();
@@ -197,7 +197,7 @@ fn held_events_have_a_bound_in_bytes() {
     assert!((limit::HELD_BYTES_MAX..limit::HELD_BYTES_MAX + over).contains(&held));
 }
 
-/// NOS-17: what was durable before a request that wants live events only is not live, however late
+/// NOS-10: what was durable before a request that wants live events only is not live, however late
 /// it is told.
 #[test]
 fn limit_zero_begins_where_it_is_asked() {
@@ -225,7 +225,7 @@ fn limit_zero_begins_where_it_is_asked() {
     assert_eq!((live(3), live(4)), (0, 1));
 }
 
-/// NOS-17 and NOS-44 in one request: its snapshot is younger than itself, so of the filter that
+/// NOS-10, NOS-40 in one request: its snapshot is younger than itself, so of the filter that
 /// wants live events only it has sent nothing.
 #[test]
 fn what_a_snapshot_holds_is_live_for_a_filter_that_was_not_read() {
@@ -250,7 +250,7 @@ fn what_a_snapshot_holds_is_live_for_a_filter_that_was_not_read() {
     assert_eq!((live(&read, 4), live(&unread, 4)), (1, 1));
 }
 
-/// NOS-43: the client takes a refusal for the end of whatever has that id.
+/// NOS-40: the client takes a refusal for the end of whatever has that id.
 #[test]
 fn a_refusal_ends_what_is_open_under_its_id() {
     let stop = Output::Stop {
@@ -346,7 +346,7 @@ fn unanswered_events_make_the_client_wait() {
     assert!(refused[0].contains(",false,\"rate-limited: "));
 }
 
-/// NOS-33, NOS-31 and NOS-30: admission.
+/// NOS-32: admission.
 #[test]
 fn what_is_not_to_be_published_is_refused_with_a_reason() {
     let admit = |event: osier_nostr::Event| {

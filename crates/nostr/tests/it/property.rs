@@ -121,7 +121,7 @@ fn visible(oracle: &Oracle) -> BTreeSet<EventId> {
 proptest! {
     #![proptest_config(cases())]
 
-    /// NOS-45: the index finds what a walk over all filters finds, whatever was registered,
+    /// NOS-40: the index finds what a walk over all filters finds, whatever was registered,
     /// replaced and removed before.
     #[test]
     fn fan_out_is_the_walk(
@@ -160,7 +160,7 @@ proptest! {
         }
     }
 
-    /// NOS-67 and NOS-27: a count is the length of the answer.
+    /// NOS-60, NOS-27: a count is the length of the answer.
     #[test]
     fn count_is_req(
         filters in prop::collection::vec(filter(), 1..4),
@@ -187,7 +187,7 @@ proptest! {
         prop_assert_eq!(records.as_slice().len() as u64, first);
     }
 
-    /// NOS-29: deletion, replacement and vanishing converge in any order of arrival, and from
+    /// NOS-27: deletion, replacement and vanishing converge in any order of arrival, and from
     /// any two halves.
     #[test]
     fn the_fate_of_events_does_not_depend_on_their_order(
@@ -223,7 +223,7 @@ proptest! {
         prop_assert_eq!(joined, ledger(&events));
     }
 
-    /// NOS-29: what is hidden from all stays hidden as more comes in.
+    /// NOS-27: what is hidden from all stays hidden as more comes in.
     #[test]
     fn what_is_hidden_stays_hidden(events in history()) {
         let mut oracle = Oracle::default();
@@ -237,7 +237,7 @@ proptest! {
         }
     }
 
-    /// NOS-22: of one address at most one is shown, and it is the newest.
+    /// NOS-27: of one address at most one is shown, and it is the newest.
     #[test]
     fn at_most_one_version_is_shown(events in prop::collection::vec(event(), 1..20)) {
         let mut oracle = Oracle::default();
@@ -253,7 +253,7 @@ proptest! {
         }
     }
 
-    /// NOS-62 and NOS-65: a sketch of a union is the merge of the sketches.
+    /// NOS-60: a sketch of a union is the merge of the sketches.
     #[test]
     fn a_sketch_of_a_union_is_the_merge(
         one in prop::collection::vec(any::<[u8; 32]>(), 0..40),

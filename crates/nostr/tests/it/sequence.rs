@@ -54,7 +54,7 @@ fn written(id: &str) -> String {
 proptest! {
     #![proptest_config(cases())]
 
-    /// NOS-40 and NOS-43.
+    /// NOS-40.
     #[test]
     fn events_come_only_for_what_is_open(all in prop::collection::vec(said(), 1..24)) {
         let mut world = world();

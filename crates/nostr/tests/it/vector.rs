@@ -44,7 +44,7 @@ fn check(name: &str, about: &str, lists: &[(&str, Vec<Value>)]) {
     assert_eq!(made, golden, "{name} holds nothing else");
 }
 
-/// NOS-2 to NOS-6.
+/// NOS-1.
 #[test]
 fn event_vectors_hold() {
     let secp = Secp256k1::verification_only();
@@ -114,7 +114,7 @@ fn event_texts() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// NOS-11 to NOS-15.
+/// NOS-10.
 #[test]
 fn filter_vectors_hold() {
     let hex = "ab".repeat(32);
@@ -157,7 +157,7 @@ fn filter_vectors_hold() {
     check("nostr-filter.json", about, &[("filters", vectors)]);
 }
 
-/// NOS-40 to NOS-42, NOS-60 and NOS-61.
+/// NOS-40, NOS-60.
 #[test]
 fn message_vectors_hold() {
     let event = testing::note(1, 1_700_000_000, "hello").json().to_owned();
@@ -220,7 +220,7 @@ fn message_vectors_hold() {
     );
 }
 
-/// NOS-64 and NOS-65.
+/// NOS-60.
 #[test]
 fn hll_vectors_hold() {
     let hex = format!("{}c{}", "0".repeat(32), "0".repeat(31));

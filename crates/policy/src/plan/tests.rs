@@ -34,7 +34,7 @@ fn set(facts: &mut TestFacts, n: u64, outcome: TestOutcome) {
     facts.providers.get_mut(&node(n)).unwrap().outcome = outcome;
 }
 
-/// `POL-19`: the best alone; rank, then role, then node id.
+/// `POL-17`: the best alone; rank, then role, then node id.
 #[test]
 fn best_is_asked_alone() {
     let mut facts = facts([
@@ -50,7 +50,7 @@ fn best_is_asked_alone() {
     assert_eq!(next(&facts, 0), []);
 }
 
-/// `POL-19`: while the first streams well nobody else is asked; when it is done, all the others
+/// `POL-17`: while the first streams well nobody else is asked; when it is done, all the others
 /// verify, those first whom the rule cannot do without.
 #[test]
 fn others_verify_once_the_first_is_done() {
@@ -74,7 +74,7 @@ fn others_verify_once_the_first_is_done() {
     assert_eq!(next_to_ask(Rule::FirstTrusted, &facts, at_ms(0), 0), []);
 }
 
-/// `POL-19`: slow in the first second, or a pause later on, brings in the next; one at a time.
+/// `POL-17`: slow in the first second, or a pause later on, brings in the next; one at a time.
 #[test]
 fn slow_first_is_hedged() {
     let mut facts = facts([
@@ -94,7 +94,7 @@ fn slow_first_is_hedged() {
     assert_eq!(next(&facts, 2_500), [node(3)]);
 }
 
-/// `POL-19`: the next in rank before one that failed, however good its rank.
+/// `POL-17`: the next in rank before one that failed, however good its rank.
 #[test]
 fn next_in_rank_follows_a_failure() {
     let ends = [
@@ -120,7 +120,7 @@ fn next_in_rank_follows_a_failure() {
     }
 }
 
-/// `POL-19`: of those who verify, one that the rule needs comes first even if it failed before.
+/// `POL-17`: of those who verify, one that the rule needs comes first even if it failed before.
 #[test]
 fn needed_one_is_asked_again_before_others_verify() {
     let mut facts = facts([
@@ -133,7 +133,7 @@ fn needed_one_is_asked_again_before_others_verify() {
     assert_eq!(next(&facts, 1), [node(4), node(3), node(2)]);
 }
 
-/// `POL-20`: neither before the provider's own time nor before ours.
+/// `POL-17`: neither before the provider's own time nor before ours.
 #[test]
 fn retry_times_are_kept() {
     let refused = |retry_at| Outcome::Refused {
@@ -158,7 +158,7 @@ fn retry_times_are_kept() {
     assert_eq!(wake_at(&facts, at_ms(4_000)), None);
 }
 
-/// `POL-22`: strangers only when there is nobody else, one at a time, and they hold up nobody.
+/// `POL-2`: strangers only when there is nobody else, one at a time, and they hold up nobody.
 #[test]
 fn strangers_come_last() {
     let mut facts = facts([

@@ -27,7 +27,7 @@ fn facts(version: u64, topics: &[(u8, TopicState)]) -> SpaceFacts {
     }
 }
 
-/// `POL-23`: each state of the control topic and of two topics.
+/// `POL-6`: each state of the control topic and of two topics.
 #[test]
 fn whole_table() {
     for control in [Pending, Synced, Degraded] {
@@ -60,7 +60,7 @@ fn whole_table() {
     }
 }
 
-/// `POL-23`: a topic that is not joined is waited for; one that is not listed is not.
+/// `POL-6`: a topic that is not joined is waited for; one that is not listed is not.
 #[test]
 fn only_the_manifest_counts() {
     let mut facts = facts(1, &[(1, Synced), (2, Synced)]);
@@ -83,7 +83,7 @@ fn only_the_manifest_counts() {
     assert_eq!(space_verdict(&facts), empty);
 }
 
-/// Row "manifest grows while joining", `POL-24`: synced, withdrawn with the reason, synced again.
+/// Row "manifest grows while joining", `POL-6`: synced, withdrawn with the reason, synced again.
 #[test]
 fn manifest_grows() {
     let steps = [
@@ -121,7 +121,7 @@ fn manifest_grows() {
     }
 }
 
-/// `POL-24`: the other reasons.
+/// `POL-6`: the other reasons.
 #[test]
 fn withdrawn_when_something_falls_behind() {
     let synced = space_verdict(&facts(1, &[(1, Synced)]));

@@ -15,7 +15,7 @@ const fn standing(rank: u16, role: Role) -> Standing {
     }
 }
 
-/// `POL-3`: a two-node topic works with no grant at all.
+/// `POL-2`: a two-node topic works with no grant at all.
 #[test]
 fn owner_is_an_archive_without_a_grant() {
     let list = TrustList::new(node(1));
@@ -25,7 +25,7 @@ fn owner_is_an_archive_without_a_grant() {
     assert_eq!(entry.source, TrustSource::Owner);
 }
 
-/// `POL-3`: nobody owns a public topic, and the all-zero id is not trusted there.
+/// `POL-2`: nobody owns a public topic, and the all-zero id is not trusted there.
 #[test]
 fn public_topic_trusts_nobody() {
     let list = TrustList::new(NodeId::NOBODY);
@@ -79,7 +79,7 @@ fn entries_are_what_is_trusted() {
     }
 }
 
-/// `POL-1`: of too many grants the same ones are kept in any order.
+/// `POL-6`: of too many grants the same ones are kept in any order.
 #[test]
 fn grants_beyond_the_bound_are_the_worst() {
     let many = limit::TRUST_GRANTS_MAX + 3;
@@ -98,7 +98,7 @@ fn grants_beyond_the_bound_are_the_worst() {
     assert!(forwards.trusted(node(3)).is_some());
 }
 
-/// `POL-1`: of two standings for one node the better counts, in either order.
+/// `POL-6`: of two standings for one node the better counts, in either order.
 #[test]
 fn better_of_two_grants_counts() {
     let mut list = TrustList::new(NodeId::NOBODY);

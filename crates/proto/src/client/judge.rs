@@ -1,4 +1,4 @@
-//! Judging a marker (`CMP-6` to `CMP-12`): against what was received and stored, never at its word.
+//! Judging a marker (`CMP-6`, `CMP-8`): against what was received and stored, never at its word.
 
 mod bound;
 mod evidence;
@@ -79,7 +79,7 @@ impl Parked {
     }
 }
 
-/// What is missing may be asked for once (`CMP-11`).
+/// What is missing may be asked for once (`CMP-8`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,
@@ -286,7 +286,7 @@ impl ClientSession {
         Ok(Judgement::Ask(missing.into_iter().collect()))
     }
 
-    /// `CMP-9` and `CMP-10`, on a view as of now: every vouched head is held, and every hole of
+    /// `CMP-8`, on a view as of now: every vouched head is held, and every hole of
     /// ours is a hole of theirs.
     fn judge_holdings(&mut self, gone: bool) -> Result<Judgement, Fault> {
         let view = self.config.source.view(self.config.topic)?;

@@ -83,7 +83,7 @@ pub(super) fn choose(
     Ok(chosen)
 }
 
-/// Whether what the token says still holds in this store (`SES-6`).
+/// Whether what the token says still holds in this store (`CMP-20`).
 fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool {
     let now = view.point();
     point.store == now.store

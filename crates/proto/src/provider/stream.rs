@@ -52,7 +52,7 @@ impl LogFlow {
     }
 }
 
-/// The one chance of a client to ask again for what is missing (`CMP-11`).
+/// The one chance of a client to ask again for what is missing (`CMP-8`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,

@@ -31,7 +31,7 @@ pub(super) struct Uploads {
     wanted: Wanted,
     intake: Intake,
     ended: bool,
-    /// Some of what came was not stored, since its authors may not write (`ENT-43`).
+    /// Some of what came was not stored, since its authors may not write (`ENT-40`).
     withheld: bool,
 }
 

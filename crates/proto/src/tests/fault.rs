@@ -309,7 +309,7 @@ fn uploads_other_than_the_wanted_are_a_fault() {
     assert_eq!(provider_rule(&pair), Rule::NotAsked);
 }
 
-/// CMP-11: a client asks again once, in order, and within bounds.
+/// CMP-8: a client asks again once, in order, and within bounds.
 #[test]
 fn a_greedy_repair_is_a_fault() {
     for (hashes, last) in [

@@ -356,7 +356,7 @@ fn a_ring_without_entries_is_drained_at_once() {
     assert!(pair.client.is_over());
 }
 
-/// SES-16: bytes of a large message are progress, a drip of single bytes is not, and either tells
+/// SES-13: bytes of a large message are progress, a drip of single bytes is not, and either tells
 /// that the peer lives.
 #[test]
 fn bytes_that_move_are_progress() {
@@ -384,7 +384,7 @@ fn bytes_that_move_are_progress() {
     assert!(pair.client.deadline().is_some_and(|at| at.as_nanos() > 0));
 }
 
-/// SES-16: heads are compared in slices, and who compares says so between them.
+/// SES-13: heads are compared in slices, and who compares says so between them.
 #[test]
 fn a_long_comparison_is_done_in_slices_with_signs_of_life() {
     let mut author = chain(3);

@@ -1,4 +1,4 @@
-//! The rows of the matrix about markers: one short test each (`CMP-6` to `CMP-12`).
+//! The rows of the matrix about markers: one short test each (`CMP-6`, `CMP-8`).
 
 use osier_core::{EntryHash, NodeId, RequestId, SessionId};
 
@@ -384,7 +384,7 @@ fn asking(answer: impl Fn(&Arc<MemorySource>, Vec<EntryHash>) -> Vec<EntryHash> 
     })
 }
 
-/// CMP-10: what gossip names meanwhile is no matter of the session.
+/// CMP-8: what gossip names meanwhile is no matter of the session.
 #[test]
 fn a_hole_that_opens_after_asking_does_not_cut() {
     let pair = asking(|client, lacking| {
@@ -400,7 +400,7 @@ fn a_hole_that_opens_after_asking_does_not_cut() {
     );
 }
 
-/// CMP-11: an answer that leaves out what it was asked for explains nothing.
+/// CMP-8: an answer that leaves out what it was asked for explains nothing.
 #[test]
 fn an_answer_that_says_nothing_of_a_hole_is_cut() {
     let pair = asking(|_, _| Vec::new());

@@ -148,7 +148,7 @@ fn a_fork_falls_through_from_heads_to_ranges() {
     assert_equal(&client, &provider);
 }
 
-/// SES-6: how far a client has got since its token is looked for in some megabytes of the log,
+/// CMP-20: how far a client has got since its token is looked for in some megabytes of the log,
 /// however few entries those are.
 #[test]
 fn a_token_is_not_followed_through_much_of_the_log() {

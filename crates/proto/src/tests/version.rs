@@ -1,4 +1,4 @@
-//! SES-4: nodes of both wire versions have sessions with each other.
+//! SES-5: nodes of both wire versions have sessions with each other.
 
 use osier_core::{Away, Completeness, Timestamp};
 

@@ -1,4 +1,4 @@
-//! A revocation that takes entries out of the log in the middle of a session (`ENT-43`). The two
+//! A revocation that takes entries out of the log in the middle of a session (`ENT-40`). The two
 //! sides compare what they held when it began.
 
 use osier_core::testing::with_bad_signature;

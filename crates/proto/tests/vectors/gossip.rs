@@ -1,4 +1,4 @@
-//! Every message of a swarm (GOS-1, GOS-4, GOS-10): `gossip.json`.
+//! Every message of a swarm (GOS-4, GOS-10): `gossip.json`.
 
 use osier_core::{KeyCache, encode_canonical};
 use osier_proto::{
@@ -21,7 +21,7 @@ const ABOUT: &[&str] = &[
     "again the same. nay: why it is refused.",
 ];
 
-/// GOS-1, GOS-4, GOS-10.
+/// GOS-4, GOS-10.
 #[test]
 fn gossip_vectors_hold() {
     let mut file = File::open("gossip.json", ABOUT);

@@ -1,4 +1,4 @@
-//! Markers (CMP-1, CMP-2, CMP-6): `marker.json`.
+//! Markers (CMP-6): `marker.json`.
 
 use osier_core::{
     Domain, EnvelopeError, KeyCache, Payload, Signed, decode_canonical, encode_canonical,
@@ -20,7 +20,7 @@ const ABOUT: &[&str] = &[
     "holes: the digest over holes in hash order.",
 ];
 
-/// CMP-1, CMP-2.
+/// CMP-6.
 #[test]
 fn marker_vectors_hold() {
     let mut file = File::open("marker.json", ABOUT);

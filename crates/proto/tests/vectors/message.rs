@@ -1,4 +1,4 @@
-//! Every message of the wire (SES-1), and frames (SES-3): `message.json`.
+//! Every message of the wire (SES-1), and frames (SES-1): `message.json`.
 
 use osier_core::decode_canonical;
 use osier_proto::{FrameDecoder, Message, encode_frame, limit::FRAME_BYTES_MAX};
@@ -16,7 +16,7 @@ const ABOUT: &[&str] = &[
     "frames: a message and the length before it; what is left is what a reader still waits for.",
 ];
 
-/// SES-1, SES-3.
+/// SES-1.
 #[test]
 fn message_vectors_hold() {
     let mut file = File::open("message.json", ABOUT);

@@ -1,5 +1,5 @@
 //! A responder that saves rounds, over a set that is cut for nothing at some places: what a relay's
-//! sessions do (`REC-6`).
+//! sessions do (`REC-1`).
 
 use std::{convert::Infallible, ops::Range};
 

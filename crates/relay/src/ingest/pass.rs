@@ -1,4 +1,4 @@
-//! Ephemeral events of clients on their way to who listens (`NOS-34`): judged, passed on to the
+//! Ephemeral events of clients on their way to who listens (`NOS-32`): judged, passed on to the
 //! topic's other nodes, handed out here, answered.
 
 use std::{panic::AssertUnwindSafe, sync::Arc};

@@ -1,5 +1,5 @@
 //! How much waits, all clients together and of each, and who is to be woken when it is less
-//! (`NOS-39`).
+//! (`NOS-47`).
 
 use std::{
     collections::BTreeMap,
@@ -151,7 +151,7 @@ mod tests {
         }
     }
 
-    /// NOS-39.
+    /// NOS-47.
     #[test]
     fn a_full_room_is_closed_to_those_who_fill_it() {
         let room = Arc::new(Room::of(100, 80));
@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(room.bytes.load(Ordering::SeqCst), 0);
     }
 
-    /// NOS-39: who has nothing waiting any more has its turn, however full it is.
+    /// NOS-47: who has nothing waiting any more has its turn, however full it is.
     #[test]
     fn each_client_gets_an_event_in() {
         let room = Arc::new(Room::of(100, 80));
@@ -188,7 +188,7 @@ mod tests {
         assert!(room.is_overfull());
     }
 
-    /// NOS-39: one client cannot fill the room.
+    /// NOS-47: one client cannot fill the room.
     #[test]
     fn a_client_has_its_share() {
         let room = Arc::new(Room::of(100, 20));

@@ -96,7 +96,7 @@ impl Mirror {
 mod tests {
     use super::*;
 
-    /// NOS-76: what a relay offers is taken in bounded parts, whatever it claims to have.
+    /// NOS-72: what a relay offers is taken in bounded parts, whatever it claims to have.
     #[test]
     fn what_is_offered_is_bounded() {
         let frame = || vec![EventId::from_bytes([7; 32]); limit::MIRROR_NEED_MAX / 10];

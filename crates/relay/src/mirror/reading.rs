@@ -1,4 +1,4 @@
-//! What of a relay need not be read again (`NOS-73`).
+//! What of a relay need not be read again (`NOS-72`).
 
 use osier_eventdb::{CoveredKey, EventDbError, EventIndex};
 use osier_nostr::{Coverage, Filter, Seconds, Span, nip::nip42::RelayUrl};

@@ -121,7 +121,7 @@ impl Link {
         let message = self.next(doing, limit::MIRROR_TICK).await?;
         let now = self.now();
         match message.map_or(Step::None, |message| asking.handle(now, message)) {
-            // Time passes while the relay speaks of something else, too (`NOS-74`).
+            // Time passes while the relay speaks of something else, too (`NOS-72`).
             Step::None => Ok(asking.tick(now)),
             Step::Authenticate(challenge) => {
                 self.authenticate(doing, &challenge).await?;

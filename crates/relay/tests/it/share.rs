@@ -17,7 +17,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
     !matches!(stream.read(&mut byte).await, Ok(1))
 }
 
-/// NOS-37: who opens connections and says nothing does not take them from others for ever, nor more
+/// NOS-47: who opens connections and says nothing does not take them from others for ever, nor more
 /// than there are.
 #[tokio::test(flavor = "multi_thread")]
 async fn handshakes_have_a_bound() {
@@ -76,7 +76,7 @@ fn status(outcome: Result<impl Sized, Error>) -> u16 {
     }
 }
 
-/// NOS-38: behind a proxy that is believed each client has the bounds of its own address, whatever
+/// NOS-47: behind a proxy that is believed each client has the bounds of its own address, whatever
 /// it says of itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_behind_a_proxy_are_told_apart() {
@@ -102,7 +102,7 @@ async fn clients_behind_a_proxy_are_told_apart() {
     running.stop().await;
 }
 
-/// NOS-38: nobody is believed who is not named.
+/// NOS-47: nobody is believed who is not named.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_is_not_taken_from_just_anybody() {
     let running = Running::start(|settings| {
@@ -117,7 +117,7 @@ async fn an_address_is_not_taken_from_just_anybody() {
     running.stop().await;
 }
 
-/// NOS-53: what is sent right behind an `AUTH` finds it checked.
+/// NOS-40: what is sent right behind an `AUTH` finds it checked.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_can_follow_an_auth_at_once() {
     let running = Running::start(|_| {}).await;

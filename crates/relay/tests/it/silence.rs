@@ -119,7 +119,7 @@ async fn a_relay_that_stops_says_goodbye() {
     again.expect("nothing holds the store").shutdown().await;
 }
 
-/// NOS-49: who closes gets a close frame back, and not a connection that just ends.
+/// NOS-40: who closes gets a close frame back, and not a connection that just ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_closes_gets_an_answer() {
     let running = Running::start(|_| {}).await;

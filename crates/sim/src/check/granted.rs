@@ -1,5 +1,5 @@
 //! Granted topics: no honest node counts, and so serves or shows, what its author may not write as
-//! far as the node knows the owner's words (`ENT-41`). Made of the words and the entries alone,
+//! far as the node knows the owner's words (`ENT-40`). Made of the words and the entries alone,
 //! not of what the store says of them.
 
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use crate::{event::NodeIndex, world::World};
 
 /// Whether an author is a node that has lost its disk, of whom one of two nodes holds two entries
 /// at one place: it has written before it learnt what it had written before, and a ring that has
-/// dropped the one cannot tell that the other is a fork (`STO-13`).
+/// dropped the one cannot tell that the other is a fork (`STO-12`).
 pub(super) fn has_forked(
     world: &World,
     nodes: [NodeIndex; 2],

@@ -10,7 +10,7 @@ use crate::{
     event::NodeIndex,
 };
 
-/// A provider's silence at the start of a session, and the search for a provider (`POL-15`,
+/// A provider's silence at the start of a session, and the search for a provider (`POL-17`,
 /// `POL-17`).
 const START: Time = 5 * SEC;
 
@@ -43,7 +43,7 @@ impl Checks {
         }
     }
 
-    /// The owner has said whose word counts: the search for a provider may begin afresh (`POL-15`).
+    /// The owner has said whose word counts: the search for a provider may begin afresh (`POL-17`).
     pub(crate) fn heeded(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         self.asked(now, node, topic);
     }

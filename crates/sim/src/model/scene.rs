@@ -31,11 +31,11 @@ const WAKES_MAX: u32 = 4096;
 /// What must never happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Broken {
-    /// `HistorySynced`, and the client lacks what the provider's snapshot held (`CMP-12`).
+    /// `HistorySynced`, and the client lacks what the provider's snapshot held (`CMP-8`).
     FalseComplete(String),
     /// The application waits past its deadline (`POL-17`).
     Overdue(String),
-    /// A session has no end, or two (`CMP-32`).
+    /// A session has no end, or two (`CMP-30`).
     Ends(String),
 }
 

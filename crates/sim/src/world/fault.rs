@@ -205,7 +205,7 @@ impl World {
         let view = self.nodes[from].vault.store.view(topic);
         let mut summary = view.expect("memory can be read").summary();
         change(&mut summary);
-        // Later than all that the node has said so far (GOS-1).
+        // Later than all that the node has said so far (GOS-4).
         let wall = self.nodes[from].clock.read(self.now).wall;
         self.next_command += 1;
         let message = GossipMessage {

@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// Nobody says that more is complete here than this node itself holds (`CMP-36`).
+    /// Nobody says that more is complete here than this node itself holds (`CMP-30`).
     fn check_own_extent(&mut self, index: NodeIndex, topic: TopicId, synced: &Synced) {
         let node = &self.nodes[index];
         let up = node.up.as_ref().expect("a running engine speaks");

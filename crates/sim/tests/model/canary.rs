@@ -15,7 +15,7 @@ fn found(canary: Canary, budget: Budget) -> Found {
     found
 }
 
-/// `CMP-12`: a disk that forgets makes complete what is not.
+/// `CMP-8`: a disk that forgets makes complete what is not.
 #[test]
 fn finds_a_false_complete() {
     let budget = Budget {
@@ -48,7 +48,7 @@ fn finds_a_wait_without_a_word() {
     assert!(matches!(found.broken, Some((Broken::Overdue(_), _))));
 }
 
-/// `CMP-32`: a session whose end is not told.
+/// `CMP-30`: a session whose end is not told.
 #[test]
 fn finds_a_session_without_an_end() {
     let found = found(Canary::LostEnd, Budget::default());

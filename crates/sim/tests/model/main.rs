@@ -3,8 +3,8 @@
 //! is and why the search is sound.
 //!
 //! Each search has a budget of things that go wrong and ends when all paths within it are tried. In
-//! all of them nothing is complete that is not (`CMP-12`), nobody waits past its deadline without a
-//! word (`POL-17`), each start has one end (`CMP-32`), and complete can be reached.
+//! all of them nothing is complete that is not (`CMP-8`), nobody waits past its deadline without a
+//! word (`POL-17`), each start has one end (`CMP-30`), and complete can be reached.
 //!
 //! `OSIER_MODEL_DEEP=1` lets one thing more of each kind go wrong; that takes minutes to hours.
 

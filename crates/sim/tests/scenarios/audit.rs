@@ -1,4 +1,4 @@
-//! Asking again when nothing hints at it (`GOS-9`).
+//! Asking again when nothing hints at it (`GOS-8`).
 
 use osier_core::Role;
 use osier_engine::SyncEvent;
@@ -6,7 +6,7 @@ use osier_sim::{NodeSpec, SEC};
 
 use crate::support::{entries, no_violation, reaches, sessions_begun, start_all, world};
 
-/// GOS-9: a swarm that has fallen into two, each of which agrees with itself. Nothing lags, nobody
+/// GOS-8: a swarm that has fallen into two, each of which agrees with itself. Nothing lags, nobody
 /// loses a link to a provider, no hint crosses: an audit finds it within a minute.
 #[test]
 fn islands_of_gossip_are_joined_by_an_audit() {
@@ -71,7 +71,7 @@ fn a_deaf_client_audits_ever_less_often() {
     assert_eq!(news.collect::<Vec<_>>(), []);
 }
 
-/// `GOS-14`: a member of both islands tells one what the other said before it went on. Nobody else
+/// `GOS-4`: a member of both islands tells one what the other said before it went on. Nobody else
 /// can say otherwise there, and an audit finds it all the same.
 #[test]
 fn what_was_said_before_joins_no_islands() {

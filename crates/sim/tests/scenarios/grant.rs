@@ -40,7 +40,7 @@ fn three() -> World {
     joined_through(&[0, 1], specs)
 }
 
-/// An archive that the owner has granted completes a joiner while the owner is away (`ENT-30`).
+/// An archive that the owner has granted completes a joiner while the owner is away (`ENT-33`).
 #[test]
 fn a_granted_archive_stands_in_for_its_owner() {
     let mut world = three();
@@ -78,7 +78,7 @@ fn an_archive_without_a_grant_is_a_stranger() {
     assert!(world.told(2, 0).iter().any(|(_, event)| failed(event)));
 }
 
-/// What was taken back no longer counts, though the provider has drained (`POL-1`).
+/// What was taken back no longer counts, though the provider has drained (`POL-6`).
 #[test]
 fn a_revoked_archive_no_longer_counts() {
     let mut world = three();
@@ -103,7 +103,7 @@ fn a_revoked_archive_no_longer_counts() {
 }
 
 /// A grant outlives the node's restart, and the ring that dropped the entry that said it
-/// (`ENT-34`).
+/// (`ENT-33`).
 #[test]
 fn a_ring_that_restarts_still_knows_the_grant() {
     let specs = vec![

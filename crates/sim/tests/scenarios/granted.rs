@@ -1,4 +1,4 @@
-//! Granted topics on the simulator (`ENT-40` to `ENT-44`): what nobody let a node write is counted,
+//! Granted topics on the simulator (`ENT-40`): what nobody let a node write is counted,
 //! served and shown nowhere, and all come to hold the same after late words.
 
 use osier_core::{Control, EntryHash, Role, Seq};
@@ -134,7 +134,7 @@ fn an_entry_that_overtakes_its_grant_waits() {
     agree(&mut world, &[0, 1, 2], 6);
 }
 
-/// `ENT-42`: a revocation that comes late cuts off what was counted before, everywhere, and a later
+/// `ENT-40`: a revocation that comes late cuts off what was counted before, everywhere, and a later
 /// grant gives it back.
 #[test]
 fn a_late_revocation_leaves_the_same_everywhere() {
@@ -192,7 +192,7 @@ fn a_writer_that_restarts_between_goes_on() {
     agree(&mut world, &[0, 1], 8);
 }
 
-/// `ENT-34`: who knows only a ring, which has dropped what was said long ago, learns the grants.
+/// `ENT-33`: who knows only a ring, which has dropped what was said long ago, learns the grants.
 #[test]
 fn a_joiner_learns_the_grants_from_a_ring() {
     let ring = NodeSpec::replay(5);

@@ -1,4 +1,4 @@
-//! Watermarks: ahead, behind, forged (`GOS-3`, `GOS-8`, `GOS-11`).
+//! Watermarks: ahead, behind, forged (`GOS-4`, `GOS-8`).
 
 use osier_core::{EntryHash, StateHash};
 use osier_engine::{BehindCause, SyncEvent, TopicPhase};
@@ -88,7 +88,7 @@ fn watermark_forged() {
     assert!(is_behind_by_a_watermark(&world, 1));
 }
 
-/// GOS-11: a node that gossip does not reach any more is heard to stay behind: the archive asks it
+/// GOS-8: a node that gossip does not reach any more is heard to stay behind: the archive asks it
 /// once it has spoken, before its next audit would.
 #[test]
 fn who_stays_behind_is_roused() {

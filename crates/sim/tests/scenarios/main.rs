@@ -166,7 +166,7 @@ fn case_ir_04_two_islands_become_one() {
     reaches(&mut world, 6, 30, 20 * SEC);
 }
 
-/// CMP-36: a ring that an archive vouches for says no more than it holds itself, and blames nobody
+/// CMP-30: a ring that an archive vouches for says no more than it holds itself, and blames nobody
 /// for its own floor.
 #[test]
 fn a_ring_says_no_more_than_it_holds() {

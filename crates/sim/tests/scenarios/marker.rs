@@ -1,4 +1,4 @@
-//! Markers that lie, come early, late, twice, never or in floods (`CMP-6` to `CMP-12`).
+//! Markers that lie, come early, late, twice, never or in floods (`CMP-6`, `CMP-8`).
 
 use osier_engine::SyncEvent;
 use osier_sim::{Lie, NodeSpec, SEC, World};
@@ -178,7 +178,7 @@ fn truncated_as_complete() {
     never_counts(Lie::Truncates);
 }
 
-/// CMP-12, POL-18: a marker that comes when nobody waits any more is welcome.
+/// CMP-8, POL-17: a marker that comes when nobody waits any more is welcome.
 #[test]
 fn marker_that_is_late() {
     let mut world = alone_with_liar(Lie::LateMarker, |_| {});
@@ -202,7 +202,7 @@ fn marker_that_never_comes() {
     )));
 }
 
-/// SES-16: signs of life are no progress, however many come in place of the marker.
+/// SES-13: signs of life are no progress, however many come in place of the marker.
 #[test]
 fn marker_that_gives_way_to_signs_of_life() {
     let mut world = alone_with_liar(Lie::Murmurs, |_| {});

@@ -104,7 +104,7 @@ impl Minority {
     }
 }
 
-/// POL-10: whatever fewer than half of them do, what the majority's word completes is complete.
+/// POL-6: whatever fewer than half of them do, what the majority's word completes is complete.
 #[test]
 fn strict_majority_is_never_wrong() {
     for seed in 0..58 {
@@ -121,7 +121,7 @@ fn strict_majority_is_never_wrong() {
     }
 }
 
-/// POL-6, POL-13: no lie about what was sent completes anything. One that leaves something out and
+/// POL-6: no lie about what was sent completes anything. One that leaves something out and
 /// signs truly for the rest cannot be told from an honest provider by itself: its word stands until
 /// the next one has been asked, and then it is named.
 #[test]

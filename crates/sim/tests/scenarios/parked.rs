@@ -1,5 +1,5 @@
-//! Markers of providers that are not trusted yet, and trust that changes under way (`POL-1`,
-//! `POL-22`).
+//! Markers of providers that are not trusted yet, and trust that changes under way (`POL-6`,
+//! `POL-2`).
 
 use osier_core::{Control, NodeId, Role, SessionId};
 use osier_engine::{SyncEvent, TopicPhase};
@@ -82,7 +82,7 @@ fn is_vouched_anew(world: &mut World, provider: NodeId, session: SessionId) {
     assert_ne!(with, Some(session), "another session vouches");
 }
 
-/// `POL-22`: a marker that came before its signer was trusted counts for 60 s.
+/// `POL-2`: a marker that came before its signer was trusted counts for 60 s.
 #[test]
 fn a_grant_after_59_seconds_finds_the_marker() {
     let mut world = strangers();
@@ -96,7 +96,7 @@ fn a_grant_after_59_seconds_finds_the_marker() {
     assert_eq!(vouched(&world, 2), Some((archive, Some(session))));
 }
 
-/// `POL-22`: after that it is dropped, and the provider is asked again.
+/// `POL-2`: after that it is dropped, and the provider is asked again.
 #[test]
 fn a_grant_after_61_seconds_asks_again() {
     let mut world = strangers();
@@ -157,7 +157,7 @@ fn under_way() -> World {
     world
 }
 
-/// `POL-1`: a grant in the middle of the session of a stranger makes its end count.
+/// `POL-6`: a grant in the middle of the session of a stranger makes its end count.
 #[test]
 fn a_grant_during_a_session_counts() {
     let mut world = under_way();
@@ -173,7 +173,7 @@ fn a_grant_during_a_session_counts() {
     assert_eq!(vouched(&world, 2).map(|(by, _)| by), Some(archive));
 }
 
-/// `POL-1`: what is taken back in the middle of a session does not count at its end; the same by
+/// `POL-6`: what is taken back in the middle of a session does not count at its end; the same by
 /// the node's own list, edited twice.
 #[test]
 fn trust_taken_back_during_a_session_does_not_count() {

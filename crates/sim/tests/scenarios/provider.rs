@@ -1,4 +1,4 @@
-//! Providers that restart, never end, disagree, or keep only the newest (`POL-5` to `POL-13`).
+//! Providers that restart, never end, disagree, or keep only the newest (`POL-5`, `POL-6`).
 
 use osier_core::{Coverage, Role};
 use osier_engine::{Convergence, Rule, SyncEvent, TopicPhase};
@@ -51,7 +51,7 @@ fn never_ending_stream() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Syncing));
 }
 
-/// POL-19: a stream that does not end keeps nobody from an honest provider for ever, and a drip
+/// POL-17: a stream that does not end keeps nobody from an honest provider for ever, and a drip
 /// that does not end for hours neither.
 #[test]
 fn one_that_never_ends_does_not_keep_others_away() {
@@ -279,7 +279,7 @@ fn author_with_a_dep_or_prev_that_never_existed() {
     assert_eq!(Some(said.dangling), holes(2));
 }
 
-/// POL-13: what was written between two sessions is no disagreement: who is asked again agrees.
+/// POL-6: what was written between two sessions is no disagreement: who is asked again agrees.
 #[test]
 fn writes_during_a_join_are_no_disagreement() {
     for rule in [Rule::StrictMajority, Rule::StorageFirst] {

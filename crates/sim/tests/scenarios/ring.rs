@@ -1,4 +1,4 @@
-//! What a ring keeps (`STO-18`).
+//! What a ring keeps (`STO-12`).
 
 use osier_core::Role;
 use osier_sim::{MS, NodeSpec, SEC, World};

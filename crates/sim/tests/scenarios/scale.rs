@@ -56,7 +56,7 @@ fn space(world: &World, node: usize, manifest: &SpaceManifest) -> SpaceVerdict {
     })
 }
 
-/// POL-23: "space synced" is of one manifest; when that grows it is taken back, and said again.
+/// POL-6: "space synced" is of one manifest; when that grows it is taken back, and said again.
 #[test]
 fn manifest_grows_while_joining() {
     let mut owner = NodeSpec::archive();
@@ -151,7 +151,7 @@ const EQUAL_BYTES: u64 = 2_048;
 /// first had sent and this node had not stored, a stream window and a batch.
 const TWICE_MAX: u64 = (64 * 1024 + 256 * 1024) / BODY_BYTES as u64 + 1;
 
-/// POL-19: the best one carries the bulk. The others verify by equal summaries, the liar too.
+/// POL-17: the best one carries the bulk. The others verify by equal summaries, the liar too.
 #[test]
 fn best_provider_carries_the_bulk() {
     let world = cold_join([0, 1, 2], [None, Some(Lie::WrongLast)], |_| {});

@@ -1,4 +1,4 @@
-//! Providers that are silent, and those that are only slow (`POL-17`, `SES-16`).
+//! Providers that are silent, and those that are only slow (`POL-17`, `SES-13`).
 
 use osier_core::Role;
 use osier_engine::{DegradedReason, SyncEvent};
@@ -51,7 +51,7 @@ fn one_entry_each_400_ms() {
     )));
 }
 
-/// SES-16: a whole batch in one frame takes longer than a provider may be silent. Its bytes move,
+/// SES-13: a whole batch in one frame takes longer than a provider may be silent. Its bytes move,
 /// so it is not.
 #[test]
 fn a_batch_on_a_slow_link_is_no_silence() {
@@ -72,7 +72,7 @@ fn a_batch_on_a_slow_link_is_no_silence() {
     )));
 }
 
-/// SES-16: comparing heads takes longer than a provider may be silent, on either side. Who compares
+/// SES-13: comparing heads takes longer than a provider may be silent, on either side. Who compares
 /// says so, and nobody is given up. Takes seconds: a long comparison needs a long history.
 #[test]
 fn a_slow_comparison_is_no_silence() {
@@ -114,7 +114,7 @@ fn a_slow_comparison_is_no_silence() {
     }
 }
 
-/// `CMP-40`: a writer whom gossip cannot follow, for 20 s. The other says that it is behind, and so
+/// `CMP-33`: a writer whom gossip cannot follow, for 20 s. The other says that it is behind, and so
 /// again after each time that it has caught up, but not ten times a second; and it has all soon
 /// after the last entry.
 #[test]
@@ -134,7 +134,7 @@ fn a_long_burst_is_caught_up_on_now_and_then() {
     assert!((3..=20).contains(&times), "told behind {times} times");
 }
 
-/// `SES-22`: a transfer that takes longer than a snapshot may be held is split into several sessions,
+/// `SES-13`: a transfer that takes longer than a snapshot may be held is split into several sessions,
 /// and the application hears of no fault.
 #[test]
 fn a_long_transfer_releases_its_snapshots() {

@@ -1,4 +1,4 @@
-//! What was told stands while its voucher does, and is in doubt only for a reason (`CMP-41`).
+//! What was told stands while its voucher does, and is in doubt only for a reason (`CMP-33`).
 
 use osier_core::Role;
 use osier_engine::SyncEvent;

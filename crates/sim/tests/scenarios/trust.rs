@@ -1,4 +1,4 @@
-//! Trust that changes while a session is under way (`POL-1`, `POL-22`).
+//! Trust that changes while a session is under way (`POL-6`, `POL-2`).
 
 use osier_core::{Control, Role};
 use osier_engine::TopicPhase;

@@ -19,7 +19,7 @@ use crate::{
 type Last = ((u64, EntryHash), Leave);
 
 impl Checking<'_> {
-    /// `ENT-41` to `ENT-43`.
+    /// `ENT-40`.
     pub(super) fn check_writers(&mut self) -> Result<(), Cause> {
         let tables = self.tables;
         let owner = writer::owner(&tables.topic, self.no)?;

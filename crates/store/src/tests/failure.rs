@@ -28,7 +28,7 @@ fn count(store: &Store) -> u64 {
     store.snapshot(topic()).unwrap().summary().set.count()
 }
 
-/// STO-19.
+/// STO-8.
 #[test]
 fn a_nearly_full_disk_takes_no_entries_and_is_read() {
     let folder = tempfile::tempdir().unwrap();

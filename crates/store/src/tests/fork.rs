@@ -1,4 +1,4 @@
-//! Authors who have forked stay known (`STO-21`).
+//! Authors who have forked stay known (`STO-2`).
 
 use osier_core::{
     Forks, TopicId,

@@ -1,5 +1,5 @@
-//! Granted topics: what counts is a function of the owner's words and of what came (`ENT-41` to
-//! `ENT-43`), in any order.
+//! Granted topics: what counts is a function of the owner's words and of what came (`ENT-40` to
+//! `ENT-40`), in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,7 +117,7 @@ fn chain(n: u64, length: usize) -> Vec<Verified<Entry>> {
     (0..length).map(|_| chain.next(b"x")).collect()
 }
 
-/// `ENT-41`, `ENT-43`: what comes before its grant waits and counts nowhere.
+/// `ENT-40`: what comes before its grant waits and counts nowhere.
 #[test]
 fn an_entry_waits_for_its_grant() {
     let store = granted(Retention::All);
@@ -130,7 +130,7 @@ fn an_entry_waits_for_its_grant() {
     assert_eq!(held(&store, &entries), [true; 3]);
 }
 
-/// `ENT-42`: a revocation leaves the chain that it names, and a later grant gives the rest back.
+/// `ENT-40`: a revocation leaves the chain that it names, and a later grant gives the rest back.
 #[test]
 fn a_revocation_cuts_off_what_comes_after_and_beside() {
     let store = granted(Retention::All);
@@ -171,7 +171,7 @@ fn a_revocation_of_everything_leaves_no_author() {
     assert_eq!(done.summary.authors, 4);
 }
 
-/// `ENT-43`: an outsider's entries take no more than their room, and what was dropped is
+/// `ENT-40`: an outsider's entries take no more than their room, and what was dropped is
 /// remembered as missed.
 #[test]
 fn what_waits_is_bounded_and_what_is_dropped_is_missed() {
@@ -183,7 +183,7 @@ fn what_waits_is_bounded_and_what_is_dropped_is_missed() {
     assert_eq!((done.released.len(), done.missed), (most, true));
 }
 
-/// `ENT-34`, `STO-12`: a ring keeps the owner's words, for those who join through it.
+/// `ENT-33`, `STO-12`: a ring keeps the owner's words, for those who join through it.
 #[test]
 fn a_ring_keeps_the_owners_words() {
     let store = granted(Retention::Newest { entries: 2 });

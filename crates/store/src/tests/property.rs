@@ -49,7 +49,7 @@ fn store_all(
 proptest! {
     #![proptest_config(config())]
 
-    /// Everything that a view answers is what walking all entries answers (`STO-10`).
+    /// Everything that a view answers is what walking all entries answers (`STO-2`).
     #[test]
     fn a_store_answers_as_the_model_does(
         steps in steps(70),

@@ -1,4 +1,4 @@
-//! Restoring and compacting (`STO-16`).
+//! Restoring and compacting (`STO-7`).
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Rings (`STO-12`, `STO-13`): what a ring holds, and that it agrees with an archive.
+//! Rings (`STO-12`): what a ring holds, and that it agrees with an archive.
 
 use std::collections::BTreeSet;
 
@@ -187,7 +187,7 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
     clean(&ring);
 }
 
-/// `STO-18`: what nobody else has is kept, and what is above it, until that is too much.
+/// `STO-12`: what nobody else has is kept, and what is above it, until that is too much.
 #[test]
 fn own_entries_that_nobody_else_has_are_kept() {
     let me = chain(1, topic(), 100);
@@ -232,7 +232,7 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     clean(&store);
 }
 
-/// `STO-18`: a ring that never meets anybody keeps so many of its own entries and no more.
+/// `STO-12`: a ring that never meets anybody keeps so many of its own entries and no more.
 #[test]
 fn own_entries_that_nobody_else_has_have_a_bound() {
     let over = 500;

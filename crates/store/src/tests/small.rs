@@ -206,7 +206,7 @@ fn a_projection_sees_what_comes_and_what_goes() {
     assert_eq!(*seen.dropped.lock().unwrap(), [1, 2, 3].map(Lsn::new));
 }
 
-/// `check` finds each kind of damage (`STO-14`).
+/// `check` finds each kind of damage (`STO-7`).
 #[test]
 fn a_check_finds_what_was_changed() {
     type Damage = fn(&mut Tables<'_>);

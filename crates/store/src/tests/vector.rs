@@ -1,4 +1,4 @@
-//! Golden vectors of keys and rows: `specs/vectors/store.json` (`STO-2`, `STO-3`).
+//! Golden vectors of keys and rows: `specs/vectors/store.json` (`STO-2`).
 
 use std::{fs, path::PathBuf};
 

@@ -9,7 +9,7 @@ use crate::{
     verdict,
 };
 
-/// Row "two providers disagree", `POL-13`: it is said, both camps are named, and the rule decides
+/// Row "two providers disagree", `POL-6`: it is said, both camps are named, and the rule decides
 /// whether there is an answer all the same.
 #[test]
 fn two_providers_disagree() {
@@ -42,7 +42,7 @@ fn two_providers_disagree() {
     }
 }
 
-/// Row "majority disagrees with the best rank", `POL-10`: the majority is followed, and the best
+/// Row "majority disagrees with the best rank", `POL-6`: the majority is followed, and the best
 /// of it speaks.
 #[test]
 fn majority_disagrees_with_the_best_rank() {
@@ -70,7 +70,7 @@ fn majority_disagrees_with_the_best_rank() {
     );
 }
 
-/// `POL-11`: only the role counts, all who drained are heard, and the best of two camps wins.
+/// `POL-6`: only the role counts, all who drained are heard, and the best of two camps wins.
 #[test]
 fn quorum_counts_a_role() {
     let mut facts = facts([
@@ -99,7 +99,7 @@ fn quorum_counts_a_role() {
     assert_eq!(failure(&ended), Some((Failure::Exhausted, &reasons[..])));
 }
 
-/// `POL-13`: how many say the same.
+/// `POL-6`: how many say the same.
 #[test]
 fn convergence_counts_those_who_drained_alike() {
     let archive = |outcome| provider(1, Role::Archive, outcome);

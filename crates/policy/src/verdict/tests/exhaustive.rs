@@ -155,7 +155,7 @@ fn compare(facts: &mut TestFacts, rules: &[Rule]) {
     }
 }
 
-/// `POL-4`, `POL-5`, `POL-14`: what is said is on the word of one who may say it.
+/// `POL-2`, `POL-5`, `POL-6`: what is said is on the word of one who may say it.
 fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     let trusted = facts.providers.values().filter(|p| p.trust.is_some());
     let open = trusted
@@ -178,7 +178,7 @@ fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     assert!(proof.coverage.reaches(coverage));
 }
 
-/// `POL-15`, `POL-16`: nobody waits for nothing, and every failure has its reasons. Who is waited
+/// `POL-17`, `POL-6`: nobody waits for nothing, and every failure has its reasons. Who is waited
 /// for is being asked, or is asked now, or comes after someone who is.
 fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let streams = |p: &TestProvider| matches!(p.outcome, Outcome::Streaming { .. });

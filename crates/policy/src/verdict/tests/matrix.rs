@@ -23,7 +23,7 @@ fn replay_only_is_never_complete() {
     }
 }
 
-/// `POL-8`: a ring that starts above what was held leaves a gap, and says so.
+/// `POL-6`: a ring that starts above what was held leaves a gap, and says so.
 #[test]
 fn ring_above_what_was_held_is_too_shallow() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(150), 1)))]);
@@ -58,7 +58,7 @@ fn archive_that_appears_later_completes() {
     assert_eq!(said(&storage_first(&facts)), Some((node(2), COMPLETE)));
 }
 
-/// Row "archive dies, replay remains", `POL-4`, `POL-6`: in whatever way it dies.
+/// Row "archive dies, replay remains", `POL-2`, `POL-6`: in whatever way it dies.
 #[test]
 fn replay_remains_when_the_archive_dies() {
     let ends = [
@@ -87,7 +87,7 @@ fn replay_remains_when_the_archive_dies() {
     assert_eq!(verdict.still_pending(), 0);
 }
 
-/// Row "provider never answers", `POL-18`: its deadline frees the rule, and a late marker counts.
+/// Row "provider never answers", `POL-17`: its deadline frees the rule, and a late marker counts.
 #[test]
 fn silent_provider_steps_aside_until_its_marker_comes() {
     let silent = || Outcome::Silent {
@@ -162,7 +162,7 @@ fn trust_list_edited_during_session() {
     assert_eq!(counts(&trust), None, "denied here");
 }
 
-/// Row "no network, then network", `POL-15`, `POL-16`: looked for, not found, found after all.
+/// Row "no network, then network", `POL-17`, `POL-6`: looked for, not found, found after all.
 #[test]
 fn no_network_then_network() {
     let mut owner = provider(100, Role::Archive, Outcome::Unasked);
@@ -180,7 +180,7 @@ fn no_network_then_network() {
     assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
 }
 
-/// `POL-15`: the first to be refused is not the end while another may still connect.
+/// `POL-17`: the first to be refused is not the end while another may still connect.
 #[test]
 fn nothing_fails_while_another_may_connect() {
     let mut late = provider(2, Role::Archive, Outcome::Unasked);

@@ -195,7 +195,7 @@ impl<'a> Row<'a> {
     }
 }
 
-/// `POL-19`: rank, then archive before replay before peer, then node id.
+/// `POL-17`: rank, then archive before replay before peer, then node id.
 fn compare(a: &Row<'_>, b: &Row<'_>) -> Ordering {
     let place = |role: Role| match role {
         Role::Archive => 1,
@@ -214,7 +214,7 @@ fn best_first<'a>(rows: &[Row<'a>]) -> Vec<Row<'a>> {
     rows
 }
 
-/// `POL-8`: the lowest floor, then the best.
+/// `POL-6`: the lowest floor, then the best.
 fn deepest<'a>(rows: &[Row<'a>]) -> Option<Row<'a>> {
     let order = |a: &Row<'a>, b: &Row<'a>| a.floor().cmp(&b.floor()).then(compare(a, b));
     rows.iter().copied().min_by(order)

@@ -1,4 +1,4 @@
-//! The order in which facts arrive cannot matter (`POL-1`).
+//! The order in which facts arrive cannot matter (`POL-6`).
 
 use osier_core::{Coverage, NodeId, Role};
 

@@ -1,4 +1,4 @@
-//! The proof that a provider has been drained (`CMP-12`). Only the judge can make one.
+//! The proof that a provider has been drained (`CMP-8`). Only the judge can make one.
 
 use osier_core::{Completeness, Coverage, EntryHash, NodeId, SessionId, SetSum, StateHash};
 
@@ -19,7 +19,7 @@ impl Counted {
     }
 }
 
-/// Every head that the provider vouches for is held (`CMP-9`).
+/// Every head that the provider vouches for is held (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Covered(());
 
@@ -29,7 +29,7 @@ impl Covered {
     }
 }
 
-/// Every hole is the provider's too (`CMP-10`).
+/// Every hole is the provider's too (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Closed {
     dangling: u64,

@@ -1,5 +1,5 @@
 //! Entries that came in a session and were not stored, since their authors may not write in this
-//! granted topic as far as is known (`ENT-43`). What the owner says later in the session can let
+//! granted topic as far as is known (`ENT-40`). What the owner says later in the session can let
 //! them in; else what the provider vouches for is not what is held here, and nobody is to blame.
 
 use std::collections::BTreeSet;

@@ -107,7 +107,7 @@ fn every_event_is_read_whatever_the_page() {
     }
 }
 
-/// NOS-73: a second with more events than a page cannot be read, and is never called complete,
+/// NOS-72: a second with more events than a page cannot be read, and is never called complete,
 /// whatever a page of the relay is: three seconds of 150 events, the newest of them alone, or the
 /// oldest.
 #[test]
@@ -199,7 +199,7 @@ fn hints_end_paging() {
     assert_eq!(pages.doubt(), Some(DENSE));
 }
 
-/// NOS-73: a relay that sends in another order says nothing by the oldest that it sent, unless that
+/// NOS-72: a relay that sends in another order says nothing by the oldest that it sent, unless that
 /// is all that it has.
 #[test]
 fn what_comes_in_another_order_covers_nothing() {
