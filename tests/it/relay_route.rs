@@ -191,3 +191,24 @@ fn a_route_to_nowhere_is_refused() {
     let (code, said) = run(&format!("{served}{}", route.replace("essays", "articles")));
     assert!(code == 2 && said.contains("not served"), "{code}: {said}");
 }
+
+/// A node has made its own `lobby` before it joins a friend's.
+#[test]
+fn a_name_means_one_topic_for_commands_and_for_the_relay() {
+    let (friend, mut node) = (Node::start(), Node::start());
+    let id_at = |node: &Node| node.status("lobby")["id"].as_str().unwrap().to_owned();
+    let (theirs, own) = (id_at(&friend), id_at(&node));
+    let joined = crate::support::run(&node.data(), &["topic", "join", &friend.ticket("lobby")]);
+    let said = String::from_utf8_lossy(&joined.stderr);
+    assert!(
+        said.contains(&format!("The name means {}", &theirs[..8])),
+        "{said}"
+    );
+    for round in 1..=2 {
+        node.publish_lines("lobby", &["by command".to_owned()]);
+        Client::connect(&node).publish_all([&testing::note(1, round, "by the relay")]);
+        friend.until_status("lobby", |status| status["entries"] == 2 * round);
+        assert_eq!(entries(&node, &own), 0);
+        node = Node::start_in(node.stop());
+    }
+}

@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     config::{Config, RelayConfig},
-    destination::{self, Candidate, FIRST_TOPIC},
+    destination::{self, FIRST_TOPIC},
     exit::Exit,
     failure::{Failure, Outcome},
     output::Output,
@@ -156,17 +156,38 @@ async fn keep_mirroring(mirror: Mirror, target: Target, order: Order) {
 }
 
 /// The topic that a route names.
-fn topic(osier: &Osier, wanted: &str) -> Outcome<Topic> {
-    let (candidates, topics) = candidates(osier)?;
-    let at = destination::named(&candidates, wanted);
-    let at = at.map_err(|why| no_topic(ROUTE, wanted, why))?;
-    Ok(topics[at].clone())
+fn topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Outcome<Topic> {
+    let failed = |error| store_failure::from(&error);
+    let topics = destination::candidates(osier).map_err(failed)?;
+    let id = destination::named(&topics, &relay.topics, wanted);
+    let id = id.map_err(|why| no_topic(ROUTE, wanted, why))?;
+    osier.topic(id).map_err(failed)
 }
 
-/// What a setting can name, and the topics behind it.
-fn candidates(osier: &Osier) -> Outcome<(Vec<Candidate>, Vec<Topic>)> {
-    let all = Candidate::all(osier).map_err(|error| store_failure::from(&error))?;
-    Ok(all.into_iter().unzip())
+/// The topic of events that no route takes, if there is one.
+fn default_topic(osier: &Osier, relay: &RelayConfig) -> Outcome<Option<Topic>> {
+    let failed = |error| store_failure::from(&error);
+    let topics = destination::candidates(osier).map_err(failed)?;
+    let id = destination::of_the_rest(&topics, &relay.topics, &relay.topic);
+    let id = id.map_err(|why| no_topic(DEFAULT, &relay.topic, why))?;
+    id.map(|id| osier.topic(id)).transpose().map_err(failed)
+}
+
+/// Where events go after a topic was joined, made or left, if a name in the settings means another
+/// topic now. While the settings name none, the relay goes on as it was.
+pub(crate) fn changed_target(osier: &Osier, config: &Config, old: &Target) -> Option<Target> {
+    if !takes_events(config) {
+        return None;
+    }
+    let topic = default_topic(osier, &config.relay).ok()??;
+    let new = routed(osier, &config.relay, Some(topic)).ok()?;
+    let is_same = new.topics().map(Topic::id).eq(old.topics().map(Topic::id));
+    (!is_same).then_some(new)
+}
+
+/// Whether Nostr events come in by themselves, from clients or from mirrored relays.
+fn takes_events(config: &Config) -> bool {
+    config.listen_relay.is_some() || !config.relay.mirrors.is_empty()
 }
 
 fn no_topic(key: &str, wanted: &str, why: &str) -> Failure {
@@ -182,13 +203,10 @@ fn no_topic(key: &str, wanted: &str, why: &str) -> Failure {
 /// there is more than one way; that, and a choice that the node made, is said.
 pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Outcome<Target> {
     let relay = &config.relay;
-    if config.listen_relay.is_none() && relay.mirrors.is_empty() {
+    if !takes_events(config) {
         return Ok(Target::default());
     }
-    let (candidates, topics) = candidates(osier)?;
-    let at = destination::of_the_rest(&candidates, &relay.topic);
-    let at = at.map_err(|why| no_topic(DEFAULT, &relay.topic, why))?;
-    let topic = at.map(|at| topics[at].clone());
+    let topic = default_topic(osier, relay)?;
     match &topic {
         None => out.note(
             "no topic is chosen for Nostr events, so none are taken but those of routes: set \
@@ -209,7 +227,7 @@ pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Outcome<Tar
 fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Outcome<Target> {
     let mut target = default.map(Target::to).unwrap_or_default();
     for route in &relay.routes {
-        target.route(route.filter.clone(), topic(osier, &route.topic)?);
+        target.route(route.filter.clone(), topic(osier, relay, &route.topic)?);
     }
     let served = |topic: &Topic| relay.topics.is_empty() || relay.topics.contains(&topic.id());
     if let Some(hidden) = target.topics().find(|topic| !served(topic)) {

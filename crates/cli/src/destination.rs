@@ -1,81 +1,70 @@
 //! Which topic takes the events that no route takes, by `relay.topic`: one rule for the relay and
 //! for `osier nostr` without `--topic`.
 
-use osier::{Osier, Topic};
+use osier::{Osier, TopicId, TopicLabel, Unresolved};
 use serde_json::Value;
 
 /// The topic that a node makes for itself when it starts without any. It is also what `relay.topic`
 /// says when nobody has chosen, so it may be missing.
 pub(crate) const FIRST_TOPIC: &str = "lobby";
 
-/// A topic as a setting names it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Candidate {
-    /// Its id, 64 hex digits.
-    pub(crate) id: String,
-    name: String,
-    /// Whether this node owns it.
-    owned: bool,
+/// The topics that can take events: all but those that hold the list of a space.
+pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
+    let (mut topics, spaces) = (osier.topic_labels()?, osier.spaces()?);
+    topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
+    Ok(topics)
 }
 
-impl Candidate {
-    /// The topics that can take events: all but those that hold the list of a space.
-    pub(crate) fn all(osier: &Osier) -> osier::Result<Vec<(Self, Topic)>> {
-        let spaces = osier.spaces()?;
-        let is_space = |topic: &Topic| spaces.iter().any(|space| space.id() == topic.id());
-        let candidate = |topic: Topic| {
-            let candidate = Self {
-                id: topic.id().to_string(),
-                name: topic.name().to_owned(),
-                owned: topic.owner() == osier.id(),
-            };
-            (candidate, topic)
-        };
-        let topics = osier.topics()?.into_iter();
-        Ok(topics.filter(|it| !is_space(it)).map(candidate).collect())
-    }
+/// The same, of what the local API answers.
+pub(crate) fn listed(topics: &Value, spaces: &Value) -> Vec<TopicLabel> {
+    let spaces = || spaces["spaces"].as_array().into_iter().flatten();
+    let mut topics = labels(topics);
+    topics.retain(|topic| spaces().all(|space| space["id"] != topic.id.to_string()));
+    topics
+}
 
-    /// The same, of what the local API answers.
-    pub(crate) fn listed(topics: &Value, spaces: &Value) -> Vec<Self> {
-        let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-        let (topics, spaces) = (list(&topics["topics"]), list(&spaces["spaces"]));
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let is_space = |topic: &&Value| spaces.iter().any(|space| space["id"] == topic["id"]);
-        let candidate = |topic: &Value| Self {
-            id: text(&topic["id"]),
-            name: text(&topic["name"]),
+/// Every topic in an answer to `GET /v1/topics`.
+pub(crate) fn labels(topics: &Value) -> Vec<TopicLabel> {
+    let label = |topic: &Value| {
+        Some(TopicLabel {
+            id: topic["id"].as_str()?.parse().ok()?,
+            name: topic["name"].as_str()?.to_owned(),
             owned: topic["owned"] == true,
-        };
-        let topics = topics.iter().filter(|it| !is_space(it));
-        topics.map(candidate).collect()
-    }
+            yields: topic["owned"] == true && topic["entries"] == 0,
+        })
+    };
+    let topics = topics["topics"].as_array().into_iter().flatten();
+    topics.filter_map(label).collect()
 }
 
-/// The place of the topic that a setting names: by whole id, by name, or by the start of an id. Of
-/// several of one name it is the node's own. If there is none, why.
-pub(crate) fn named(topics: &[Candidate], wanted: &str) -> Result<usize, &'static str> {
-    let find = |fits: &dyn Fn(&Candidate) -> bool| topics.iter().position(fits);
-    let found = find(&|it| it.id == wanted)
-        .or_else(|| find(&|it| it.name == wanted && it.owned))
-        .or_else(|| find(&|it| it.name == wanted));
-    if let Some(at) = found {
-        return Ok(at);
-    }
-    let starts = |at: &usize| !wanted.is_empty() && topics[*at].id.starts_with(wanted);
-    match (0..topics.len()).filter(starts).collect::<Vec<_>>()[..] {
-        [at] => Ok(at),
-        [] => Err("there is no such topic that takes events"),
-        _ => Err("several ids start so"),
+/// The topic that a setting names, one of those `served` if any fits; or why there is none.
+pub(crate) fn named(
+    topics: &[TopicLabel],
+    served: &[TopicId],
+    wanted: &str,
+) -> Result<TopicId, &'static str> {
+    let mut preferred = topics.to_vec();
+    preferred.retain(|topic| served.contains(&topic.id));
+    let resolve = |topics| TopicLabel::resolve(topics, wanted, 1);
+    match resolve(&preferred).or_else(|_| resolve(topics)) {
+        Ok(topic) => Ok(topic.id),
+        // A command can ask which one is meant; a node has to start.
+        Err(Unresolved::Ambiguous(several)) if several[0].name == wanted => {
+            Ok(several.iter().find(|it| it.owned).unwrap_or(&several[0]).id)
+        }
+        Err(Unresolved::Ambiguous(_)) => Err("several ids start so"),
+        Err(Unresolved::Unknown) => Err("there is no such topic that takes events"),
     }
 }
 
 /// The same for `relay.topic`. Where nobody has chosen, the only topic is meant; of several, none.
 pub(crate) fn of_the_rest(
-    topics: &[Candidate],
+    topics: &[TopicLabel],
+    served: &[TopicId],
     wanted: &str,
-) -> Result<Option<usize>, &'static str> {
-    match named(topics, wanted) {
-        Err(_) if wanted == FIRST_TOPIC => Ok((topics.len() == 1).then_some(0)),
+) -> Result<Option<TopicId>, &'static str> {
+    match named(topics, served, wanted) {
+        Err(_) if wanted == FIRST_TOPIC => Ok((topics.len() == 1).then(|| topics[0].id)),
         found => found.map(Some),
     }
 }
@@ -86,47 +75,56 @@ mod tests {
 
     use super::*;
 
-    fn topics(named: &[(&str, &str, bool)]) -> Vec<Candidate> {
-        let candidate = |(id, name, owned): &(&str, &str, bool)| Candidate {
-            id: (*id).to_owned(),
+    fn id(start: &str) -> TopicId {
+        format!("{start:0<64}").parse().unwrap()
+    }
+
+    fn topics(named: &[(&str, &str, bool)]) -> Vec<TopicLabel> {
+        let label = |(start, name, owned): &(&str, &str, bool)| TopicLabel {
+            id: id(start),
             name: (*name).to_owned(),
             owned: *owned,
+            yields: false,
         };
-        named.iter().map(candidate).collect()
+        named.iter().map(label).collect()
     }
 
     #[test]
     fn by_id_name_and_start_of_id() {
-        let topics = topics(&[
+        let mut topics = topics(&[
             ("abcd12", "lobby", false),
             ("abcd99", "lobby", true),
             ("ffff00", "news", false),
         ]);
-        assert_eq!(named(&topics, "abcd12"), Ok(0));
-        assert_eq!(named(&topics, "lobby"), Ok(1));
-        assert_eq!(named(&topics, "ff"), Ok(2));
-        assert!(named(&topics, "abcd").is_err());
-        assert!(named(&topics, "").is_err());
+        let (joined, own) = (id("abcd12"), id("abcd99"));
+        assert_eq!(named(&topics, &[], "abcd12"), Ok(joined));
+        assert_eq!(named(&topics, &[], "lobby"), Ok(own));
+        assert_eq!(named(&topics, &[], "ff"), Ok(id("ffff00")));
+        assert!(named(&topics, &[], "abcd").is_err());
+        assert!(named(&topics, &[], "").is_err());
+        topics[1].yields = true;
+        assert_eq!(named(&topics, &[], "lobby"), Ok(joined));
+        assert_eq!(named(&topics, &[own], "lobby"), Ok(own));
     }
 
     #[test]
     fn only_the_default_may_be_missing() {
         let one = topics(&[("aa", "a", true)]);
-        assert_eq!(of_the_rest(&one, FIRST_TOPIC), Ok(Some(0)));
-        assert!(of_the_rest(&one, "b").is_err());
+        assert_eq!(of_the_rest(&one, &[], FIRST_TOPIC), Ok(Some(id("aa"))));
+        assert!(of_the_rest(&one, &[], "b").is_err());
         let two = topics(&[("aa", "a", true), ("bb", "b", true)]);
-        assert_eq!(of_the_rest(&two, FIRST_TOPIC), Ok(None));
-        assert_eq!(of_the_rest(&two, "b"), Ok(Some(1)));
+        assert_eq!(of_the_rest(&two, &[], FIRST_TOPIC), Ok(None));
+        assert_eq!(of_the_rest(&two, &[], "b"), Ok(Some(id("bb"))));
     }
 
     #[test]
     fn the_list_of_a_space_takes_no_events() {
-        let listed = json!({ "topics": [
-            { "id": "aa", "name": "lobby", "owned": true },
-            { "id": "bb", "name": "notes", "owned": false },
+        let (space, notes) = (id("aa").to_string(), id("bb").to_string());
+        let all = json!({ "topics": [
+            { "id": space, "name": "lobby", "owned": true },
+            { "id": notes, "name": "notes", "owned": false },
         ] });
-        let spaces = json!({ "spaces": [{ "id": "aa", "name": "lobby" }] });
-        let found = Candidate::listed(&listed, &spaces);
-        assert_eq!(found, topics(&[("bb", "notes", false)]));
+        let spaces = json!({ "spaces": [{ "id": space, "name": "lobby" }] });
+        assert_eq!(listed(&all, &spaces), topics(&[("bb", "notes", false)]));
     }
 }

@@ -35,6 +35,7 @@
 //! | `builder` | [`Builder`]: how a node is opened |
 //! | `node` | [`Osier`]: an open node |
 //! | `topic` | [`Topic`]: write, read, follow, trust |
+//! | `resolve` | [`TopicLabel`]: which topic a name means |
 //! | `owner` | what a topic's owner says: [`Topic::grant`], [`Topic::revoke`] |
 //! | `space` | [`Space`]: several topics as one |
 //! | `stream` | [`Watch`]: the stream |
@@ -53,6 +54,7 @@ mod owner;
 mod page;
 mod position;
 mod record;
+mod resolve;
 mod space;
 mod stream;
 mod topic;
@@ -83,6 +85,7 @@ pub use self::{
     node::{CheckReport, Osier},
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
+    resolve::{TopicLabel, Unresolved},
     space::{Space, SpaceEvent, SpaceMember, SpaceState, SpaceWatch},
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},

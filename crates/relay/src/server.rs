@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_nostr::nip::nip11::{self, Identity, Retention};
-use tokio::{net::TcpListener, task::JoinSet};
+use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
@@ -49,6 +49,7 @@ pub struct Attached {
 /// A relay that runs. Dropping it ends it: clients are told, and nobody waits until they have read.
 #[derive(Debug)]
 pub struct Server {
+    target: watch::Sender<Target>,
     address: SocketAddr,
     front: Arc<Front>,
     stop: CancellationToken,
@@ -203,7 +204,7 @@ impl Attached {
         let relay = Relay::start(clock, nostr, hub, index.clone(), completion);
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         let purging = purge::run(index.clone(), clock, settings.drop_hidden);
-        let target = target.into();
+        let (retarget, target) = watch::channel(target.into());
         let passer = Passer {
             waiting: relay.ingest.passing(),
             target: target.clone(),
@@ -235,6 +236,7 @@ impl Attached {
         tasks.spawn(purging);
         tasks.spawn(look(Arc::clone(&front), settings));
         Ok(Server {
+            target: retarget,
             address,
             front,
             stop,
@@ -256,6 +258,11 @@ fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, Relay
 }
 
 impl Server {
+    /// Events that are published from now on go to this target.
+    pub fn retarget(&self, target: Target) {
+        self.target.send_modify(|old| old.reroute(target));
+    }
+
     /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address

@@ -39,6 +39,12 @@ impl Target {
         self.topics.values()
     }
 
+    /// Takes over the routes of another. Its own topics stay known, for events on their way to them.
+    pub(crate) fn reroute(&mut self, new: Self) {
+        self.routes = new.routes;
+        self.topics.extend(new.topics);
+    }
+
     /// Where an event goes; none if no topic takes it.
     pub(crate) fn of(&self, event: &Event) -> Option<TopicId> {
         self.routes.topic_of(event)

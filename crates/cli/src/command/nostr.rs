@@ -11,7 +11,8 @@ use crate::{
     api::topic_path,
     args::{CountArgs, MirrorArgs, NostrCommand},
     bridge::event_key,
-    destination::{self, Candidate},
+    config::RelayConfig,
+    destination,
     exit::Exit,
     failure::{Failure, Outcome},
     interrupt,
@@ -118,22 +119,23 @@ fn path(context: &Context, reach: &Reach, args: &MirrorArgs) -> Outcome<String> 
             let topic = reach.api.get(&topic_path(named))?;
             topic["id"].as_str().unwrap_or_default().to_owned()
         }
-        None => published_to(reach, &context.config.relay.topic)?,
+        None => published_to(reach, &context.config.relay)?,
     };
     Ok(format!("{}/nostr/mirror", topic_path(&id)))
 }
 
 /// The topic of published events, as the relay finds it.
-fn published_to(reach: &Reach, wanted: &str) -> Outcome<String> {
-    let topics = Candidate::listed(&reach.api.get("/v1/topics")?, &reach.api.get("/v1/spaces")?);
+fn published_to(reach: &Reach, relay: &RelayConfig) -> Outcome<String> {
+    let wanted = &relay.topic;
+    let topics = destination::listed(&reach.api.get("/v1/topics")?, &reach.api.get("/v1/spaces")?);
     let missing = |what: String| {
         let next = "Name a topic with --topic, or set relay.topic; `osier topic ls` lists them";
         Failure::new(Exit::NotFound, what).next(next)
     };
-    let found = destination::of_the_rest(&topics, wanted);
+    let found = destination::of_the_rest(&topics, &relay.topics, wanted);
     let found = found.map_err(|why| missing(format!("relay.topic is {wanted:?}")).because(why))?;
-    let at = found.ok_or_else(|| missing("no topic takes published events".to_owned()))?;
-    Ok(topics[at].id.clone())
+    let id = found.ok_or_else(|| missing("no topic takes published events".to_owned()))?;
+    Ok(id.to_string())
 }
 
 /// What no node need be asked about.

@@ -61,10 +61,13 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Outco
     }
     let attached = bridge::attach(context.out, bridge, osier)?;
     let intake = Intake::of(&attached, osier, config);
-    let target = bridge::target(context.out, osier, config)?;
+    let mut topic_changes = osier.topic_changes();
+    let mut target = bridge::target(context.out, osier, config)?;
     let mut mirrors = bridge::mirrors(config, &attached, &target);
     let relay = match config.listen_relay {
-        Some(_) => Some(bridge::serve(context.out, config, attached, target).await?),
+        Some(_) => {
+            Some(bridge::serve(context.out, config, attached.clone(), target.clone()).await?)
+        }
         None => None,
     };
     let token = osier.new_token().map_err(failed)?;
@@ -84,8 +87,24 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Outco
     let link = console.link().map_err(failed)?;
     announce(context, osier, &run, &link)?;
     let reports = tokio::spawn(report::follow_all(context.out, osier.clone()));
+    let follow_names = async {
+        while topic_changes.changed().await.is_ok() {
+            if let Some(new) = bridge::changed_target(osier, config, &target) {
+                if let Some(relay) = &relay {
+                    relay.retarget(new.clone());
+                }
+                mirrors = bridge::mirrors(config, &attached, &new);
+                let ids: Vec<String> = new.topics().map(|it| it.id().short()).collect();
+                context
+                    .out
+                    .note(&format!("published events go to {} now", ids.join(", ")));
+                target = new;
+            }
+        }
+    };
     let ended = tokio::select! {
         () = interrupted() => Ok(()),
+        () = follow_names => Ok(()),
         error = osier.failed() => Err(failed(error)),
     };
     context.out.note("stopping; Ctrl-C again ends it at once");

@@ -1,12 +1,13 @@
 //! `osier topic`: make, join, look at, leave.
 
-use osier::{Ticket, Writing};
+use osier::{Ticket, TopicLabel, Writing};
 use serde_json::{Value, json};
 
 use super::{Context, declare_complete, status};
 use crate::{
     api::topic_path,
     args::TopicCommand,
+    destination,
     exit::Exit,
     failure::Outcome,
     reach::{Missing, Reach},
@@ -47,6 +48,28 @@ fn new(context: &Context, name: &str, writing: Writing) -> Outcome {
     ));
     context.out.either(&made, ticket)?;
     tell_of_missing_address(context, &reach);
+    tell_of_namesakes(context, &reach, name)
+}
+
+/// Owners choose names, so a node can come to have several topics of one name.
+fn tell_of_namesakes(context: &Context, reach: &Reach, name: &str) -> Outcome {
+    let mut topics = destination::labels(&reach.api.get("/v1/topics")?);
+    topics.retain(|topic| topic.name == name);
+    if topics.len() < 2 {
+        return Ok(());
+    }
+    let ids: Vec<String> = topics.iter().map(|topic| topic.id.short()).collect();
+    let meaning = match TopicLabel::resolve(&topics, name, 1) {
+        Ok(meant) => format!(
+            "The name means {} while this node's own is empty; `osier topic leave ID` removes one",
+            meant.id.short()
+        ),
+        Err(_) => "Name one by its id, in commands and in relay.topic".to_owned(),
+    };
+    let ids = ids.join(", ");
+    context.out.note(&format!(
+        "several topics are called {name} here: {ids}. {meaning}"
+    ));
     Ok(())
 }
 
@@ -82,7 +105,7 @@ fn join(context: &Context, ticket: &str, role: Option<String>, delete_history: b
             .out
             .note(&format!("it syncs once `osier run --data-dir {dir}` runs"));
     }
-    Ok(())
+    tell_of_namesakes(context, &reach, name)
 }
 
 /// Whether the node takes part in a ticket's topic already. What is no ticket is told by the API.

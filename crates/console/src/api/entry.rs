@@ -76,7 +76,7 @@ pub(crate) async fn page(
     Path(named): Path<String>,
     Params(page): Params<Page>,
 ) -> ApiResult<Json<EntryPage>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let order = order(page.order.as_deref(), page.after.as_deref())?;
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
@@ -137,7 +137,7 @@ pub(crate) async fn publish(
     Params(only): Params<OnlyIf>,
     request: Request,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     // In a task of its own: a write goes on when its client goes away, and whoever writes next must
     // wait until it is durable.
     let writing = tokio::spawn(write(shared, topic, only.own_seq, request));

@@ -59,7 +59,7 @@ pub(crate) async fn stream(
     Params(from): Params<From>,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let last = headers
         .get("last-event-id")
         .and_then(|value| value.to_str().ok());

@@ -32,7 +32,7 @@ pub(crate) async fn add(
     Path((named, node)): Path<(String, String)>,
     Body(standing): Body<Standing>,
 ) -> ApiResult<Json<Trusted>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
     let (rank, role) = read_standing(&standing)?;
     topic.grant(node, rank, role).await?;
@@ -66,7 +66,7 @@ pub(crate) async fn remove(
     Path((named, node)): Path<(String, String)>,
     Params(revocation): Params<Revocation>,
 ) -> ApiResult<Json<Distrusted>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
     match revocation.after.as_deref() {
         None => topic.revoke(node).await?,

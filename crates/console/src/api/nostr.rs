@@ -28,7 +28,7 @@ pub(crate) async fn import(
     Path(named): Path<String>,
     lines: Bytes,
 ) -> ApiResult<Json<Value>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let bridge = bridge(&shared)?;
     let _writing = shared.writes.read().await;
     let imported = bridge.import(topic, lines).await;
@@ -52,7 +52,7 @@ pub(crate) async fn mirror(
     Path(named): Path<String>,
     Body(order): Body<Value>,
 ) -> ApiResult<Json<Value>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let mirrored = bridge(&shared)?.mirror(topic, order);
     let ended = tokio::select! {
         ended = mirrored => ended,

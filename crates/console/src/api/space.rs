@@ -87,7 +87,7 @@ pub(crate) async fn put(
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<Listed>> {
     let space = space(&shared, &named).await?;
-    let topic = resolve::topic(&shared.osier, &topic).await?;
+    let topic = resolve::topic(&shared.osier, &topic)?;
     let version = space.add(&topic).await?;
     let space = hex(space.id());
     Ok(Json(Listed { space, version }))
@@ -105,8 +105,15 @@ pub(crate) async fn remove(
     let space = space(&shared, &named).await?;
     // Of what is listed: this node may have left it.
     let listed = space.state().await?.topics.into_iter();
-    let listed: Vec<_> = listed.map(|topic| (topic.id, topic.name)).collect();
-    let version = space.remove(resolve::listed(&listed, &topic)?).await?;
+    let listed: Vec<_> = listed
+        .map(|topic| osier::TopicLabel {
+            id: topic.id,
+            name: topic.name,
+            owned: false,
+            yields: false,
+        })
+        .collect();
+    let version = space.remove(resolve::among(&listed, &topic)?).await?;
     let space = hex(space.id());
     Ok(Json(Listed { space, version }))
 }
@@ -143,7 +150,7 @@ fn messages(
 }
 
 async fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
-    let control = resolve::topic(&shared.osier, named).await?;
+    let control = resolve::topic(&shared.osier, named)?;
     Ok(shared.osier.space(control.id())?)
 }
 

@@ -133,7 +133,7 @@ pub(crate) async fn show(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Json<shape::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     Ok(Json(describe(&topic).await?))
 }
 
@@ -145,7 +145,7 @@ pub(crate) async fn ticket(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Json<TicketOf>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     Ok(Json(TicketOf {
         topic: hex(topic.id()),
         name: topic.name().to_owned(),
@@ -162,7 +162,7 @@ pub(crate) async fn rule(
     Path(named): Path<String>,
     Body(set): Body<SetRule>,
 ) -> ApiResult<Json<shape::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let rule = set.rule.parse().map_err(|error: osier::RuleTextInvalid| {
         ApiError::bad(error.to_string(), "the default is storage-first")
     })?;
@@ -180,7 +180,7 @@ pub(crate) async fn declare_complete(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Json<shape::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     topic.declare_complete().await?;
     Ok(Json(describe(&topic).await?))
 }
@@ -195,7 +195,7 @@ pub(crate) async fn leave(
     Path(named): Path<String>,
     Params(leave): Params<Leave>,
 ) -> ApiResult<Json<Left>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let (id, name) = (topic.id(), topic.name().to_owned());
     if !leave.delete_history {
         check_deletion(&topic.info().await?, "leaving it")?;

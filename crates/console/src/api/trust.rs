@@ -21,7 +21,7 @@ pub(crate) async fn list(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Json<Trust>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let trust = topic.trust_list()?.iter().map(Trusted::new).collect();
     let topic = hex(topic.id());
     Ok(Json(Trust { topic, trust }))
@@ -36,7 +36,7 @@ pub(crate) async fn show(
     State(shared): State<Shared>,
     Path((named, node)): Path<(String, String)>,
 ) -> ApiResult<Json<Trusted>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
     let found = topic.trust_list()?.into_iter().find(|it| it.node == node);
     let absent = || ApiError::not_found("this node is not on the trust list", "PUT it there");
@@ -53,7 +53,7 @@ pub(crate) async fn add(
     Path((named, node)): Path<(String, String)>,
     Body(standing): Body<Standing>,
 ) -> ApiResult<Json<Trusted>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
     let (rank, role) = read_standing(&standing)?;
     topic.trust(node, rank, role).await?;
@@ -74,7 +74,7 @@ pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, node)): Path<(String, String)>,
 ) -> ApiResult<Json<Distrusted>> {
-    let topic = resolve::topic(&shared.osier, &named).await?;
+    let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
     topic.distrust(node).await?;
     let node = hex(node);

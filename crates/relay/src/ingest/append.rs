@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use osier::{Fault, Kind, TopicId};
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use super::room::Held;
 use crate::{
@@ -49,7 +49,7 @@ pub(crate) struct Appender {
     /// What is held already.
     pub(crate) index: EventIndex,
     /// Where it goes.
-    pub(crate) target: Target,
+    pub(crate) target: watch::Receiver<Target>,
     /// The time.
     pub(crate) clock: Clock,
 }
@@ -142,7 +142,7 @@ impl Appender {
             }
             match judge.admit(&it.event).map(Admission::answer) {
                 Ok(None) => {
-                    let Some(topic) = self.target.of(&it.event) else {
+                    let Some(topic) = self.target.borrow().of(&it.event) else {
                         it.answer(Published::Refused(no_topic()));
                         continue;
                     };
@@ -162,7 +162,8 @@ impl Appender {
             self.index.db().vouch(event);
         }
         let entries = bodies(events.iter().map(|(event, _)| event));
-        let written = match self.target.topic(topic) {
+        let known = self.target.borrow().topic(topic).cloned();
+        let written = match known {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
             None => Err(osier::Error::UnknownTopic(topic)),
         };

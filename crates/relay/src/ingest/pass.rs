@@ -6,6 +6,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 use futures_util::FutureExt;
 use osier::{Kind, PassedOn};
 use osier_nostr::{Event, Published, Reach};
+use tokio::sync::watch;
 
 use super::append::{Pending, Waiting};
 use crate::{ephemeral::Ephemeral, target::Target};
@@ -16,7 +17,7 @@ pub(crate) struct Passer {
     /// What waits.
     pub(crate) waiting: Arc<Waiting>,
     /// Where it goes.
-    pub(crate) target: Target,
+    pub(crate) target: watch::Receiver<Target>,
     /// What judges it and hands it out.
     pub(crate) ephemeral: Arc<Ephemeral>,
 }
@@ -57,7 +58,8 @@ impl Passer {
 
     /// Passes an event on to other nodes.
     async fn reach(&self, event: &Event) -> Reach {
-        let topic = self.target.of(event).and_then(|id| self.target.topic(id));
+        let id = self.target.borrow().of(event);
+        let topic = id.and_then(|id| self.target.borrow().topic(id).cloned());
         let Some(topic) = topic else {
             return Reach::Alone;
         };
