@@ -108,7 +108,7 @@ pub struct Commit {
     /// A provider's token for these entries.
     pub token: Option<(NodeId, Token)>,
     /// What the topic's owner says in those of the entries that are its control entries.
-    pub control: Vec<OwnerWord>,
+    pub control: Vec<ControlRecord>,
     /// A change of the trust list: rank and role, or none for distrust.
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
     /// In a ring: own entries from here on are not known to be anywhere else, and must not be
@@ -119,7 +119,7 @@ pub struct Commit {
 
 /// What the topic's owner says in one of its control entries (`ENT-33`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OwnerWord {
+pub struct ControlRecord {
     /// Where the entry stands in the owner's chain.
     pub seq: Seq,
     pub hash: EntryHash,

@@ -7,7 +7,7 @@ use super::{Topic, ingest::Origin};
 use crate::{
     context::Context,
     input::CommandId,
-    output::{CommandError, NotGranted, NotGrantedBecause, OwnerWord, Reply},
+    output::{CommandError, ControlRecord, NotGranted, NotGrantedBecause, Reply},
 };
 
 /// A row of the node's own trust list: rank and role, or none for a node that is distrusted.
@@ -90,11 +90,11 @@ impl Topic {
     }
 
     /// The words of the topic's owner among these entries (`ENT-33`). Nobody owns a public topic.
-    pub(super) fn control_records(&self, entries: &[Verified<Entry>]) -> Vec<OwnerWord> {
+    pub(super) fn control_records(&self, entries: &[Verified<Entry>]) -> Vec<ControlRecord> {
         let owner = self.ticket.owner();
         let by_owner = entries.iter().filter(|entry| entry.signer() == owner);
         let records = by_owner.filter_map(|entry| {
-            Some(OwnerWord {
+            Some(ControlRecord {
                 seq: entry.header().seq(),
                 hash: entry.hash(),
                 control: Control::of(entry)?,
@@ -105,7 +105,7 @@ impl Topic {
 
     /// Grants and revocations take effect, also in the middle of a session: the verdict looks at
     /// whom is trusted now (`POL-6`).
-    pub(super) fn apply_control(&mut self, records: Vec<OwnerWord>, cx: &mut Context<'_>) {
+    pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
             changed |= self.words.note(record.seq, record.hash, record.control);

@@ -11,7 +11,7 @@ use crate::{
     context::Context,
     event::{BehindCause, EntryPhase, SyncEvent},
     input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
-    output::{CommandError, Commit, Output, OwnerWord, Reply},
+    output::{CommandError, Commit, ControlRecord, Output, Reply},
 };
 
 /// Where a batch came from, and so who is told when it is durable.
@@ -40,7 +40,7 @@ pub(super) struct Batch {
     /// The greatest place in range order among them.
     newest: Option<OrderKey>,
     /// What the topic's owner says in them.
-    control: Vec<OwnerWord>,
+    control: Vec<ControlRecord>,
 }
 
 impl Topic {
