@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use osier_core::{Control, EntryHash, KeyCache, Kind, NodeId, Role, Seq, SignedEntry, Writing};
-use osier_policy::{OwnerWords, Rank};
+use osier_policy::{AccessList, Rank};
 use osier_proto::{Source, ViewError};
 use osier_store::ControlRow;
 
@@ -117,9 +117,9 @@ impl Topic {
     }
 
     /// What the owner has said, as far as this node knows.
-    pub(crate) fn words(&self) -> Result<OwnerWords> {
+    pub(crate) fn words(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
         let rows = rows.iter().map(ControlRow::said);
-        Ok(OwnerWords::read(rows))
+        Ok(AccessList::read(rows))
     }
 }

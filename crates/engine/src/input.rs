@@ -5,7 +5,7 @@ use osier_core::{
     Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
     TopicId, TopicNotes, Verified,
 };
-use osier_policy::{OwnerWords, Rank, Rule};
+use osier_policy::{AccessList, Rank, Rule};
 use osier_proto::{
     ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, StorePoint, Summary, Token,
 };
@@ -129,7 +129,7 @@ pub struct TopicSetup {
     /// Tokens of last sessions, by provider.
     pub tokens: Vec<(NodeId, Token)>,
     /// What the owner has said, as far as this node knows (`ENT-33`).
-    pub words: OwnerWords,
+    pub words: AccessList,
     /// What the store holds.
     pub summary: Summary,
     /// Where the log stands.

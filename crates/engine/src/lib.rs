@@ -53,7 +53,7 @@ pub use input::{
     TopicSetup,
 };
 // The driver and the application's library name these without depending on the policy.
-pub use osier_policy::{OwnerWords, Rank, Rule, RuleTextInvalid};
+pub use osier_policy::{AccessList, Rank, Rule, RuleTextInvalid};
 pub use output::{
     CommandError, Commit, ControlRecord, GrantSession, NotGranted, NotGrantedBecause, OpenSession,
     Output, PassedOn, Reply,

@@ -27,7 +27,7 @@ use osier_core::{
     Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
     Timestamp, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{Held as HeldBefore, OwnerWords, Rule, TrustList};
+use osier_policy::{AccessList, Held as HeldBefore, Rule, TrustList};
 use osier_proto::{Lsn, Summary, Token};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -77,7 +77,7 @@ pub(crate) struct Topic {
     rule: Rule,
     trust: TrustList,
     /// What the owner has said: grants, revocations.
-    words: OwnerWords,
+    words: AccessList,
     tokens: BTreeMap<NodeId, Token>,
     peers: BTreeMap<NodeId, Peer>,
     /// Peers whose record goes to disk with the next commit.

@@ -1,7 +1,7 @@
 //! How a topic begins: from its record, and from O(1) readings of the store.
 
 use osier_core::{NodeId, Role, Ticket, TopicId};
-use osier_engine::{OwnerWords, Rank, Rule, TopicSetup};
+use osier_engine::{AccessList, Rank, Rule, TopicSetup};
 use osier_proto::{View, ViewError};
 use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord, TrustRow};
 
@@ -138,7 +138,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
     let words = store.control(topic).map_err(failed("reading grants"))?;
     let words = words.iter().map(ControlRow::said);
-    let words = OwnerWords::read(words);
+    let words = AccessList::read(words);
     let tokens = store
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;

@@ -17,13 +17,14 @@
 //! | `plan` | whom to ask next |
 //! | `deadline` | when a provider counts as silent or slow, when a search has failed |
 //! | `backoff` | when to try again |
-//! | `words` | what the owner's grants, revocations and manifests add up to |
+//! | `access_list` | what the owner's grants, revocations and manifests add up to |
 //! | `space` | when a group of topics is complete |
 //! | `limit` | every bound with unit, reason and consequence |
 //!
 //! Deliberately absent: a boolean that says "complete". A [`Verdict::Synced`] carries the proof of
 //! the provider that it rests on, and only a session machine makes proofs.
 
+mod access_list;
 mod backoff;
 mod deadline;
 mod facts;
@@ -39,8 +40,8 @@ mod tally;
 mod testing;
 mod trust;
 mod verdict;
-mod words;
 
+pub use access_list::AccessList;
 pub use backoff::{Backoff, start_jitter};
 pub use deadline::{
     HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER_PROGRESS, SILENT_AFTER_START,
@@ -60,5 +61,4 @@ pub use tally::still_pending;
 pub use trust::{
     OwnMark, Rank, RankTextInvalid, Standing, TrustEntry, TrustList, TrustListFull, TrustSource,
 };
-pub use verdict::{Camp, Convergence, Verdict, Voucher, verdict};
-pub use words::OwnerWords;
+pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};

@@ -7,7 +7,7 @@ use osier_core::{Coverage, NodeId, Role};
 use crate::{
     facts::{Facts, Search},
     outcome::Proof,
-    tally::{self, Seat},
+    tally::{self, Candidate},
 };
 
 /// What an archive can say by itself.
@@ -21,16 +21,16 @@ pub(crate) enum OwnWord {
     Insufficient,
 }
 
-pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, seats: &[Seat<'_, P>]) -> OwnWord {
+pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> OwnWord {
     if !facts.me.has_everything {
         return OwnWord::Insufficient;
     }
-    let archives = || seats.iter().filter(|seat| seat.is_archive());
+    let archives = || candidates.iter().filter(|candidate| candidate.is_archive());
     let open = tally::open(archives());
     if !open.is_empty() {
         return OwnWord::Waits(open);
     }
-    if !archives().all(Seat::is_accounted_for) {
+    if !archives().all(Candidate::is_accounted_for) {
         return OwnWord::Insufficient;
     }
     let others = still_to_compare(facts, facts.me.is_behind);
@@ -45,15 +45,17 @@ pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, seats: &[Seat<'_, P>]) -> Own
 /// markers name (`CMP-3`). Unlike a verdict this cannot wait, so a session that is open with an
 /// archive that is in sync does not count, and neither do the latest entries of writers.
 pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
-    let seats = tally::seats(facts);
+    let candidates = tally::candidates(facts);
     // A complete archive has accounted for the nodes that this one cannot reach.
-    let is_vouched_for = seats
+    let is_vouched_for = candidates
         .iter()
         .any(|it| it.coverage() == Some(Coverage::Complete));
-    let archives = seats.iter().filter(|seat| {
-        seat.is_archive() && !seat.is_accounted_for() && (seat.is_open() || !is_vouched_for)
+    let archives = candidates.iter().filter(|candidate| {
+        candidate.is_archive()
+            && !candidate.is_accounted_for()
+            && (candidate.is_open() || !is_vouched_for)
     });
-    let mut unseen: BTreeSet<NodeId> = archives.map(|seat| seat.node).collect();
+    let mut unseen: BTreeSet<NodeId> = archives.map(|candidate| candidate.node).collect();
     if !is_vouched_for {
         unseen.extend(still_to_compare(facts, false));
     }
@@ -74,7 +76,7 @@ fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> 
     awaited.map(|(node, _)| *node).collect()
 }
 
-impl<P: Proof> Seat<'_, P> {
+impl<P: Proof> Candidate<'_, P> {
     /// Whether it is trusted to keep everything.
     pub(crate) fn is_archive(&self) -> bool {
         self.standing.role == Role::Archive

@@ -14,7 +14,7 @@ use crate::{
     limit,
     outcome::{Outcome, Proof},
     rule::Rule,
-    tally::{self, Seat},
+    tally::{self, Candidate},
 };
 
 /// Whom to open a session with now, in this order: connected ones, each once, none who streams or
@@ -55,23 +55,35 @@ fn trusted_to_ask<P: Proof>(
     now: Instant,
     in_flight_max: usize,
 ) -> Vec<NodeId> {
-    let seats = tally::seats(facts);
-    let streams = || seats.iter().filter(|seat| is_streaming(seat.provider));
+    let candidates = tally::candidates(facts);
+    let streams = || {
+        candidates
+            .iter()
+            .filter(|candidate| is_streaming(candidate.provider))
+    };
     let free = in_flight_max.saturating_sub(streams().count());
-    let mut ready: Vec<_> = seats.iter().filter(|s| is_ready(s.provider, now)).collect();
-    if seats.iter().any(|seat| seat.proof().is_some()) {
-        let is_needed = |seat: &Seat<'_, P>| rule.needs(seat.standing.role);
-        ready.sort_by_key(|seat| (Reverse(is_needed(seat)), was_tried(seat.provider)));
+    let mut ready: Vec<_> = candidates
+        .iter()
+        .filter(|s| is_ready(s.provider, now))
+        .collect();
+    if candidates
+        .iter()
+        .any(|candidate| candidate.proof().is_some())
+    {
+        let is_needed = |candidate: &Candidate<'_, P>| rule.needs(candidate.standing.role);
+        ready.sort_by_key(|candidate| {
+            (Reverse(is_needed(candidate)), was_tried(candidate.provider))
+        });
         ready.truncate(free);
         return nodes(&ready);
     }
-    if streams().any(|seat| !seat.provider.outcome.is_slow(now)) {
+    if streams().any(|candidate| !candidate.provider.outcome.is_slow(now)) {
         return Vec::new();
     }
     if ready.is_empty() {
         return strangers(facts, now);
     }
-    ready.sort_by_key(|seat| was_tried(seat.provider));
+    ready.sort_by_key(|candidate| was_tried(candidate.provider));
     ready.truncate(free.min(1));
     nodes(&ready)
 }
@@ -135,8 +147,8 @@ const fn was_tried<P>(provider: &ProviderFacts<P>) -> bool {
     !matches!(provider.outcome, Outcome::Unasked)
 }
 
-fn nodes<P>(seats: &[&Seat<'_, P>]) -> Vec<NodeId> {
-    seats.iter().map(|seat| seat.node).collect()
+fn nodes<P>(candidates: &[&Candidate<'_, P>]) -> Vec<NodeId> {
+    candidates.iter().map(|candidate| candidate.node).collect()
 }
 
 #[cfg(test)]

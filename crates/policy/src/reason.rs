@@ -5,7 +5,7 @@ use osier_core::{Coverage, Instant, OrderKey};
 use crate::{
     outcome::{CutReason, Outcome, Phase, Proof, RefuseReason},
     rule::Rule,
-    tally::Seat,
+    tally::Candidate,
 };
 
 /// Why no provider can make the topic complete now (`POL-6`).
@@ -52,8 +52,8 @@ pub enum Reason {
 }
 
 /// Why a seat whose role counts has come to nothing under a rule.
-pub(crate) fn reason<P: Proof>(seat: &Seat<'_, P>, rule: Rule) -> Reason {
-    match &seat.provider.outcome {
+pub(crate) fn reason<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reason {
+    match &candidate.provider.outcome {
         Outcome::Lost => Reason::Lost,
         Outcome::Silent { phase } => Reason::Silent { phase: *phase },
         Outcome::Cut(reason) => Reason::Cut(*reason),
@@ -61,14 +61,16 @@ pub(crate) fn reason<P: Proof>(seat: &Seat<'_, P>, rule: Rule) -> Reason {
             reason: *reason,
             retry_at: *retry_at,
         },
-        Outcome::Drained(_) | Outcome::Unasked | Outcome::Streaming { .. } => drained(seat, rule),
+        Outcome::Drained(_) | Outcome::Unasked | Outcome::Streaming { .. } => {
+            drained(candidate, rule)
+        }
     }
 }
 
 /// Why one who drained did not suffice; who neither drained nor failed is not here.
-fn drained<P: Proof>(seat: &Seat<'_, P>, rule: Rule) -> Reason {
-    match (rule, seat.coverage()) {
-        (_, None) if seat.is_incomplete_archive() => Reason::Incomplete,
+fn drained<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reason {
+    match (rule, candidate.coverage()) {
+        (_, None) if candidate.is_incomplete_archive() => Reason::Incomplete,
         (_, None) => Reason::NotConnected,
         (Rule::StorageFirst, Some(Coverage::From { floor })) => Reason::TooShallow { floor },
         (_, Some(_)) => Reason::NotEnough,

@@ -7,7 +7,7 @@ use osier_core::{Coverage, NodeId, Role};
 use crate::{
     facts::Held,
     outcome::Proof,
-    tally::{self, Seat},
+    tally::{self, Candidate},
 };
 
 /// When a topic's history is complete.
@@ -31,12 +31,16 @@ pub enum Rule {
 
 impl Rule {
     /// What it makes of the seats, which are given best first.
-    pub(crate) fn judge<'a, P: Proof>(self, seats: &'a [Seat<'a, P>], held: Held) -> Ruling<'a, P> {
+    pub(crate) fn judge<'a, P: Proof>(
+        self,
+        candidates: &'a [Candidate<'a, P>],
+        held: Held,
+    ) -> RuleResult<'a, P> {
         match self {
-            Self::StorageFirst => storage_first(seats, held),
-            Self::FirstTrusted => first_trusted(seats),
-            Self::StrictMajority => strict_majority(seats),
-            Self::Quorum { n, .. } => quorum(self, seats, n),
+            Self::StorageFirst => storage_first(candidates, held),
+            Self::FirstTrusted => first_trusted(candidates),
+            Self::StrictMajority => strict_majority(candidates),
+            Self::Quorum { n, .. } => quorum(self, candidates, n),
         }
     }
 
@@ -63,9 +67,9 @@ impl Rule {
 }
 
 /// What a rule makes of the seats.
-pub(crate) enum Ruling<'a, P> {
+pub(crate) enum RuleResult<'a, P> {
     /// It is satisfied, on the word of this one.
-    Synced(&'a Seat<'a, P>),
+    Synced(&'a Candidate<'a, P>),
     /// It is not, and these may still change that; never empty.
     Waits(Vec<NodeId>),
     /// It is not, and nobody who is here can change that.
@@ -73,48 +77,60 @@ pub(crate) enum Ruling<'a, P> {
 }
 
 /// `POL-6`.
-fn storage_first<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>], held: Held) -> Ruling<'a, P> {
-    let complete = |seat: &&Seat<'_, P>| seat.coverage() == Some(Coverage::Complete);
-    let complete = seats.iter().find(complete);
+fn storage_first<'a, P: Proof + 'a>(
+    candidates: &'a [Candidate<'a, P>],
+    held: Held,
+) -> RuleResult<'a, P> {
+    let complete = |candidate: &&Candidate<'_, P>| candidate.coverage() == Some(Coverage::Complete);
+    let complete = candidates.iter().find(complete);
     // One that will not be done within the hour is not waited for beside one that is complete.
-    let is_awaited = |seat: &&Seat<'_, P>| {
-        seat.is_archive() && !(complete.is_some() && seat.provider.outcome.is_crawling())
+    let is_awaited = |candidate: &&Candidate<'_, P>| {
+        candidate.is_archive() && !(complete.is_some() && candidate.provider.outcome.is_crawling())
     };
-    let archives = tally::open(seats.iter().filter(is_awaited));
+    let archives = tally::open(candidates.iter().filter(is_awaited));
     if !archives.is_empty() {
-        return Ruling::Waits(archives);
+        return RuleResult::Waits(archives);
     }
     if let Some(archive) = complete {
-        return Ruling::Synced(archive);
+        return RuleResult::Synced(archive);
     }
-    let joins_held = |seat: &&Seat<'_, P>| seat.coverage().is_some_and(|c| held.is_reached_by(&c));
-    match tally::deepest(seats.iter().filter(joins_held)) {
-        Some(seat) => Ruling::Synced(seat),
-        None => waits_or_ended(seats),
+    let joins_held = |candidate: &&Candidate<'_, P>| {
+        candidate.coverage().is_some_and(|c| held.is_reached_by(&c))
+    };
+    match tally::deepest(candidates.iter().filter(joins_held)) {
+        Some(candidate) => RuleResult::Synced(candidate),
+        None => waits_or_ended(candidates),
     }
 }
 
 /// `POL-6`. "First" cannot mean first in time, or the order would matter: of those who drained,
 /// the one that reaches back furthest speaks.
-fn first_trusted<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>]) -> Ruling<'a, P> {
-    match tally::deepest(seats) {
-        Some(seat) => Ruling::Synced(seat),
-        None => waits_or_ended(seats),
+fn first_trusted<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
+    match tally::deepest(candidates) {
+        Some(candidate) => RuleResult::Synced(candidate),
+        None => waits_or_ended(candidates),
     }
 }
 
 /// `POL-6`.
-fn strict_majority<'a, P: Proof + 'a>(seats: &'a [Seat<'a, P>]) -> Ruling<'a, P> {
-    let voters: Vec<_> = seats.iter().filter(|seat| seat.has_vote()).collect();
+fn strict_majority<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
+    let voters: Vec<_> = candidates
+        .iter()
+        .filter(|candidate| candidate.has_vote())
+        .collect();
     let of = voters.len();
     agreement(&voters, |agreed| agreed * 2 > of)
 }
 
 /// `POL-6`.
-fn quorum<'a, P: Proof + 'a>(rule: Rule, seats: &'a [Seat<'a, P>], n: NonZeroU32) -> Ruling<'a, P> {
-    let voters: Vec<_> = seats
+fn quorum<'a, P: Proof + 'a>(
+    rule: Rule,
+    candidates: &'a [Candidate<'a, P>],
+    n: NonZeroU32,
+) -> RuleResult<'a, P> {
+    let voters: Vec<_> = candidates
         .iter()
-        .filter(|seat| rule.counts(seat.standing.role))
+        .filter(|candidate| rule.counts(candidate.standing.role))
         .collect();
     let enough = usize::try_from(n.get()).unwrap_or(usize::MAX);
     agreement(&voters, |agreed| agreed >= enough)
@@ -122,29 +138,29 @@ fn quorum<'a, P: Proof + 'a>(rule: Rule, seats: &'a [Seat<'a, P>], n: NonZeroU32
 
 /// Satisfied by a camp that is large enough; of several the one with the best member.
 fn agreement<'a, P: Proof + 'a>(
-    voters: &[&'a Seat<'a, P>],
+    voters: &[&'a Candidate<'a, P>],
     enough: impl Fn(usize) -> bool,
-) -> Ruling<'a, P> {
+) -> RuleResult<'a, P> {
     let camps = tally::camps(voters.iter().copied());
     let winner = camps.iter().find(|camp| enough(camp.members.len()));
-    let members = voters.iter().copied().filter(|seat| {
-        let state = seat.proof().map(Proof::state);
+    let members = voters.iter().copied().filter(|candidate| {
+        let state = candidate.proof().map(Proof::state);
         winner.is_some_and(|camp| state == Some(camp.state))
     });
     match tally::deepest(members) {
-        Some(seat) => Ruling::Synced(seat),
+        Some(candidate) => RuleResult::Synced(candidate),
         None => waits_or_ended(voters.iter().copied()),
     }
 }
 
 fn waits_or_ended<'a, P: Proof + 'a>(
-    seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
-) -> Ruling<'a, P> {
-    let open = tally::open(seats);
+    candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
+) -> RuleResult<'a, P> {
+    let open = tally::open(candidates);
     if open.is_empty() {
-        Ruling::Ended
+        RuleResult::Ended
     } else {
-        Ruling::Waits(open)
+        RuleResult::Waits(open)
     }
 }
 

@@ -6,17 +6,17 @@ use crate::{
     facts::{Facts, ProviderFacts},
     outcome::{Outcome, Proof},
     trust::Standing,
-    verdict::Camp,
+    verdict::AgreementGroup,
 };
 
 /// The number of trusted, connected providers whose outcome is still open (`POL-6`).
 pub fn still_pending<P: Proof>(facts: &Facts<P>) -> u32 {
-    count(&open(&seats(facts)))
+    count(&open(&candidates(facts)))
 }
 
 /// A trusted provider.
 #[derive(Debug)]
-pub(crate) struct Seat<'a, P> {
+pub(crate) struct Candidate<'a, P> {
     pub(crate) node: NodeId,
     pub(crate) standing: Standing,
     pub(crate) provider: &'a ProviderFacts<P>,
@@ -24,7 +24,7 @@ pub(crate) struct Seat<'a, P> {
     is_complete: bool,
 }
 
-impl<'a, P: Proof> Seat<'a, P> {
+impl<'a, P: Proof> Candidate<'a, P> {
     /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-2`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
         self.provider.proof()
@@ -64,18 +64,18 @@ impl<'a, P: Proof> Seat<'a, P> {
 }
 
 /// Every trusted provider, best first: by rank, then role, then node id (`POL-17`).
-pub(crate) fn seats<P: Proof>(facts: &Facts<P>) -> Vec<Seat<'_, P>> {
+pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
     let trusted = facts.providers.iter().filter_map(|(node, provider)| {
-        Some(Seat {
+        Some(Candidate {
             node: *node,
             standing: provider.trust?,
             provider,
             is_complete: provider.proof().is_some_and(|it| completes(it, facts)),
         })
     });
-    let mut seats: Vec<_> = trusted.collect();
-    seats.sort_unstable_by_key(|seat| (seat.standing, seat.node));
-    seats
+    let mut candidates: Vec<_> = trusted.collect();
+    candidates.sort_unstable_by_key(|candidate| (candidate.standing, candidate.node));
+    candidates
 }
 
 /// An outdated provider lacks at most what the nodes that it names hold. A client that has drained
@@ -99,22 +99,24 @@ fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
 
 /// Those whose outcome is open, best first.
 pub(crate) fn open<'a, P: Proof + 'a>(
-    seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
+    candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<NodeId> {
-    let open = seats.into_iter().filter(|seat| seat.is_open());
-    open.map(|seat| seat.node).collect()
+    let open = candidates
+        .into_iter()
+        .filter(|candidate| candidate.is_open());
+    open.map(|candidate| candidate.node).collect()
 }
 
 /// The drained one that reaches back furthest; of equals the best (`POL-6`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
-    seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
-) -> Option<&'a Seat<'a, P>> {
-    let drained = seats
+    candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
+) -> Option<&'a Candidate<'a, P>> {
+    let drained = candidates
         .into_iter()
-        .filter_map(|seat| Some((seat, floor(seat.coverage()?))));
+        .filter_map(|candidate| Some((candidate, floor(candidate.coverage()?))));
     drained
         .min_by_key(|(_, floor)| *floor)
-        .map(|(seat, _)| seat)
+        .map(|(candidate, _)| candidate)
 }
 
 /// `None`, the lowest, when nothing has been dropped.
@@ -127,18 +129,18 @@ const fn floor(coverage: Coverage) -> Option<OrderKey> {
 
 /// The drained ones by state hash: each camp and its members best first (`POL-6`).
 pub(crate) fn camps<'a, P: Proof + 'a>(
-    seats: impl IntoIterator<Item = &'a Seat<'a, P>>,
-) -> Vec<Camp> {
-    let mut camps: Vec<Camp> = Vec::new();
-    for seat in seats {
-        let Some(state) = seat.proof().map(Proof::state) else {
+    candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
+) -> Vec<AgreementGroup> {
+    let mut camps: Vec<AgreementGroup> = Vec::new();
+    for candidate in candidates {
+        let Some(state) = candidate.proof().map(Proof::state) else {
             continue;
         };
         match camps.iter_mut().find(|camp| camp.state == state) {
-            Some(camp) => camp.members.push(seat.node),
-            None => camps.push(Camp {
+            Some(camp) => camp.members.push(candidate.node),
+            None => camps.push(AgreementGroup {
                 state,
-                members: vec![seat.node],
+                members: vec![candidate.node],
             }),
         }
     }
@@ -146,7 +148,7 @@ pub(crate) fn camps<'a, P: Proof + 'a>(
 }
 
 /// The members of the camp with this state.
-pub(crate) fn camp(camps: &[Camp], state: StateHash) -> &[NodeId] {
+pub(crate) fn camp(camps: &[AgreementGroup], state: StateHash) -> &[NodeId] {
     let found = camps.iter().find(|camp| camp.state == state);
     found.map_or(&[], |camp| &camp.members)
 }

@@ -7,8 +7,8 @@ use crate::{
     outcome::Proof,
     own_word::{OwnWord, own_word},
     reason::{Failure, Reason, reason},
-    rule::{Rule, Ruling},
-    tally::{self, Seat},
+    rule::{Rule, RuleResult},
+    tally::{self, Candidate},
 };
 
 /// What a topic's facts add up to.
@@ -36,7 +36,7 @@ pub enum Verdict<P> {
     /// ask for agreement end so.
     Diverged {
         /// At least two, each with members best first, the camp of the best member first.
-        camps: Vec<Camp>,
+        camps: Vec<AgreementGroup>,
         /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
@@ -90,13 +90,13 @@ pub enum Convergence {
     /// They do not.
     Diverged {
         /// At least two, each with members best first, the camp of the best member first.
-        camps: Vec<Camp>,
+        camps: Vec<AgreementGroup>,
     },
 }
 
 /// Providers who drained in the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Camp {
+pub struct AgreementGroup {
     /// What they agree on.
     pub state: StateHash,
     /// Best first; never empty.
@@ -108,12 +108,12 @@ pub struct Camp {
 /// A verdict may go from `Synced` to `Pending`, when an archive turns up or a provider leaves.
 /// What was said before stays true of the snapshot that it named.
 pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
-    let seats = tally::seats(facts);
-    let still_pending = tally::count(&tally::open(&seats));
+    let candidates = tally::candidates(facts);
+    let still_pending = tally::count(&tally::open(&candidates));
     // Where others must agree, the node's own word does only while it knows of nobody.
-    if seats.is_empty() || !rule.asks_for_agreement() {
-        match own_word(facts, &seats) {
-            OwnWord::Complete => return complete(rule, facts, &seats, still_pending),
+    if candidates.is_empty() || !rule.asks_for_agreement() {
+        match own_word(facts, &candidates) {
+            OwnWord::Complete => return complete(rule, facts, &candidates, still_pending),
             OwnWord::Waits(waiting) => {
                 return Verdict::Pending {
                     waiting,
@@ -123,27 +123,32 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
             OwnWord::Insufficient => {}
         }
     }
-    match rule.judge(&seats, facts.me.held) {
-        Ruling::Synced(seat) => synced(seat, &seats, still_pending),
-        Ruling::Waits(waiting) => Verdict::Pending {
+    match rule.judge(&candidates, facts.me.held) {
+        RuleResult::Synced(candidate) => synced(candidate, &candidates, still_pending),
+        RuleResult::Waits(waiting) => Verdict::Pending {
             waiting,
             still_pending,
         },
-        Ruling::Ended if may_change(&seats, facts.search) => Verdict::Pending {
+        RuleResult::Ended if may_change(&candidates, facts.search) => Verdict::Pending {
             waiting: Vec::new(),
             still_pending,
         },
-        Ruling::Ended => ended(rule, &seats, still_pending),
+        RuleResult::Ended => ended(rule, &candidates, still_pending),
     }
 }
 
 /// Whether a search that goes on may bring an answer (`POL-17`): someone who is trusted may turn
 /// up, or, when nobody who is trusted is here, come to be; and an archive that has not everything
 /// itself may get it.
-fn may_change<P: Proof>(seats: &[Seat<'_, P>], search: Search) -> bool {
-    let here = seats.iter().filter(|seat| seat.provider.connected).count();
+fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool {
+    let here = candidates
+        .iter()
+        .filter(|candidate| candidate.provider.connected)
+        .count();
     search == Search::Looking
-        && (here == 0 || here < seats.len() || seats.iter().any(Seat::is_incomplete_archive))
+        && (here == 0
+            || here < candidates.len()
+            || candidates.iter().any(Candidate::is_incomplete_archive))
 }
 
 /// This node has everything. Where a complete archive has drained, its proof says so, too, and is
@@ -151,15 +156,15 @@ fn may_change<P: Proof>(seats: &[Seat<'_, P>], search: Search) -> bool {
 fn complete<P: Proof>(
     rule: Rule,
     facts: &Facts<P>,
-    seats: &[Seat<'_, P>],
+    candidates: &[Candidate<'_, P>],
     still_pending: u32,
 ) -> Verdict<P> {
-    if let Ruling::Synced(seat) = rule.judge(seats, facts.me.held)
-        && seat.coverage() == Some(Coverage::Complete)
+    if let RuleResult::Synced(candidate) = rule.judge(candidates, facts.me.held)
+        && candidate.coverage() == Some(Coverage::Complete)
     {
-        return synced(seat, seats, still_pending);
+        return synced(candidate, candidates, still_pending);
     }
-    let camps = tally::camps(seats);
+    let camps = tally::camps(candidates);
     let agree = tally::count(tally::camp(&camps, facts.me.state));
     let convergence = match (camps.len(), agree) {
         (0 | 1, 0) => Convergence::Unverified,
@@ -174,21 +179,27 @@ fn complete<P: Proof>(
     }
 }
 
-fn synced<P: Proof>(seat: &Seat<'_, P>, seats: &[Seat<'_, P>], still_pending: u32) -> Verdict<P> {
-    let proof = seat.proof().expect("a rule is satisfied by a drained seat");
+fn synced<P: Proof>(
+    candidate: &Candidate<'_, P>,
+    candidates: &[Candidate<'_, P>],
+    still_pending: u32,
+) -> Verdict<P> {
+    let proof = candidate
+        .proof()
+        .expect("a rule is satisfied by a drained seat");
     Verdict::Synced {
         by: Voucher::Provider {
-            node: seat.node,
+            node: candidate.node,
             proof: proof.clone(),
         },
-        coverage: seat.coverage().expect("a voucher has coverage"),
-        convergence: convergence(proof.state(), tally::camps(seats)),
+        coverage: candidate.coverage().expect("a voucher has coverage"),
+        convergence: convergence(proof.state(), tally::camps(candidates)),
         still_pending,
     }
 }
 
 /// `POL-6`. All drained trusted providers are heard, whether or not they count for the rule.
-fn convergence(state: StateHash, camps: Vec<Camp>) -> Convergence {
+fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
     }
@@ -199,34 +210,43 @@ fn convergence(state: StateHash, camps: Vec<Camp>) -> Convergence {
 }
 
 /// Nobody is left: a disagreement under a rule that asks for agreement, or a failure.
-fn ended<P: Proof>(rule: Rule, seats: &[Seat<'_, P>], still_pending: u32) -> Verdict<P> {
-    let camps = tally::camps(seats.iter().filter(|seat| rule.counts(seat.standing.role)));
+fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
+    let camps = tally::camps(
+        candidates
+            .iter()
+            .filter(|candidate| rule.counts(candidate.standing.role)),
+    );
     if rule.asks_for_agreement() && camps.len() > 1 {
         return Verdict::Diverged {
             camps,
             still_pending,
         };
     }
-    failed(rule, seats, still_pending)
+    failed(rule, candidates, still_pending)
 }
 
 /// `POL-6`.
-fn failed<P: Proof>(rule: Rule, seats: &[Seat<'_, P>], still_pending: u32) -> Verdict<P> {
-    let why = |seat: &Seat<'_, P>| {
-        if rule.counts(seat.standing.role) {
-            reason(seat, rule)
+fn failed<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
+    let why = |candidate: &Candidate<'_, P>| {
+        if rule.counts(candidate.standing.role) {
+            reason(candidate, rule)
         } else {
             Reason::RoleNotCounted
         }
     };
-    let anyone = seats.iter().any(|seat| seat.provider.connected);
+    let anyone = candidates
+        .iter()
+        .any(|candidate| candidate.provider.connected);
     Verdict::Failed {
         failure: if anyone {
             Failure::Exhausted
         } else {
             Failure::NoProvider
         },
-        reasons: seats.iter().map(|seat| (seat.node, why(seat))).collect(),
+        reasons: candidates
+            .iter()
+            .map(|candidate| (candidate.node, why(candidate)))
+            .collect(),
         still_pending,
     }
 }

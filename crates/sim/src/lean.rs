@@ -16,7 +16,7 @@ use osier_core::{
     Duration, Forks, Instant, NodeId, NodeSecret, Role, Ticket, Timestamp, TopicNotes,
 };
 use osier_engine::{
-    AskId, Commit, Engine, EngineConfig, Input, Now, OpenSession, Output, OwnerWords, Rank, Rule,
+    AccessList, AskId, Commit, Engine, EngineConfig, Input, Now, OpenSession, Output, Rank, Rule,
     SessionEvent, SessionKey, SyncEvent, TopicSetup,
 };
 use osier_proto::{
@@ -152,7 +152,7 @@ impl Lean {
                 .map(|(node, rank, role)| (*node, Some((*rank, *role))))
                 .collect(),
             tokens: self.tokens.clone().into_iter().collect(),
-            words: OwnerWords::default(),
+            words: AccessList::default(),
             summary: osier_proto::View::summary(&view),
             point: osier_proto::View::point(&view),
             holes: osier_proto::View::hole_count(&view),

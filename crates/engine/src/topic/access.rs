@@ -1,7 +1,7 @@
 //! Whose word counts and who may write: the node's own trust list, and what the owner has said.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{OwnMark, OwnerWords, Rank, Standing, TrustEntry, TrustList, TrustListFull};
+use osier_policy::{AccessList, OwnMark, Rank, Standing, TrustEntry, TrustList, TrustListFull};
 
 use super::{Topic, ingest::Origin};
 use crate::{
@@ -17,7 +17,7 @@ type OwnEntry = Option<(Rank, Role)>;
 pub(super) type TrustChange = (NodeId, OwnEntry);
 
 /// The trust list that a topic starts with.
-pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &OwnerWords) -> TrustList {
+pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &AccessList) -> TrustList {
     let mut trust = TrustList::new(owner);
     for (node, entry) in own {
         // A stored list was bounded when it was stored.

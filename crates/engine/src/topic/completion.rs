@@ -5,8 +5,8 @@
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    Camp, CutReason, Facts, Held, Me, Proof, ProviderFacts, Reason, Search, Verdict, Voucher,
-    next_to_ask, no_provider_at, verdict, wake_at,
+    AgreementGroup, CutReason, Facts, Held, Me, Proof, ProviderFacts, Reason, Search, Verdict,
+    Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
@@ -30,7 +30,7 @@ enum Told {
     /// Nothing that still stands: history is on its way.
     Syncing,
     Synced(Synced),
-    Diverged(Vec<Camp>),
+    Diverged(Vec<AgreementGroup>),
     Failed,
 }
 
@@ -440,7 +440,7 @@ fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Ve
     (Told::Synced(new), events)
 }
 
-fn tell_diverged(told: &Told, camps: Vec<Camp>) -> (Told, Vec<SyncEvent>) {
+fn tell_diverged(told: &Told, camps: Vec<AgreementGroup>) -> (Told, Vec<SyncEvent>) {
     let new = Told::Diverged(camps.clone());
     if *told == new {
         return (new, Vec::new());
@@ -450,7 +450,7 @@ fn tell_diverged(told: &Told, camps: Vec<Camp>) -> (Told, Vec<SyncEvent>) {
 }
 
 /// Camps as watchers are told of them.
-pub(super) fn as_told(camps: Vec<Camp>) -> Vec<(StateHash, Vec<NodeId>)> {
+pub(super) fn as_told(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
     let pairs = camps.into_iter().map(|camp| (camp.state, camp.members));
     pairs.collect()
 }

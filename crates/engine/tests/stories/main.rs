@@ -23,9 +23,9 @@ use osier_core::{
     testing::{Chain, secret},
 };
 use osier_engine::{
-    AskId, BehindCause, CommandId, DegradedReason, Engine, EngineConfig, Input, Now, Output,
-    OwnerWords, PassedOn, Rank, Reply, SessionEvent, SessionKey, SyncEvent, TopicPhase,
-    TopicReport, TopicSetup, limit,
+    AccessList, AskId, BehindCause, CommandId, DegradedReason, Engine, EngineConfig, Input, Now,
+    Output, PassedOn, Rank, Reply, SessionEvent, SessionKey, SyncEvent, TopicPhase, TopicReport,
+    TopicSetup, limit,
 };
 use osier_policy::Rule;
 use osier_proto::{
@@ -69,7 +69,7 @@ fn setup(owner: u64, role: Role) -> TopicSetup {
         rule: Rule::default(),
         trust: Vec::new(),
         tokens: Vec::new(),
-        words: OwnerWords::default(),
+        words: AccessList::default(),
         summary: Summary::empty(),
         point: StorePoint {
             store: StoreId::from_bytes([0; 16]),

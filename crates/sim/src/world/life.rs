@@ -4,7 +4,7 @@ use osier_core::{
     CompletenessRecord, Control, Entry, EntryHash, Note, Role, Seq, Ticket, Timestamp, TopicId,
     Verified,
 };
-use osier_engine::{CommandId, Engine, EngineConfig, Input, OwnerWords, TopicSetup};
+use osier_engine::{AccessList, CommandId, Engine, EngineConfig, Input, TopicSetup};
 use osier_proto::{Source, StoreId};
 use osier_store::{Batch, ControlRow, Retention, TopicRecord};
 
@@ -96,7 +96,7 @@ impl World {
         let tokens = vault.store.tokens(id).expect("memory can be read");
         let words = vault.store.control(id).expect("memory can be read");
         let words = words.iter().map(ControlRow::said);
-        let mut words = OwnerWords::read(words);
+        let mut words = AccessList::read(words);
         if spec.outsider {
             // It tells itself that it is granted, after all that the owner will ever say.
             let last = Seq::new(u64::MAX).expect("not zero");

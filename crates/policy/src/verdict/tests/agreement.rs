@@ -4,7 +4,7 @@ use osier_core::Role;
 
 use super::{COMPLETE, failure, quorum, refused, said, storage_first, waiting};
 use crate::{
-    Camp, Convergence, Failure, Outcome, Reason, Rule, Verdict, Voucher,
+    AgreementGroup, Convergence, Failure, Outcome, Reason, Rule, Verdict, Voucher,
     testing::{TestFacts, drained, facts, from, node, provider, state, stranger, streaming_since},
     verdict,
 };
@@ -17,7 +17,7 @@ fn two_providers_disagree() {
         (node(1), provider(2, Role::Archive, drained(COMPLETE, 1))),
         (node(2), provider(1, Role::Archive, drained(COMPLETE, 2))),
     ]);
-    let camp = |n: u64, s: u8| Camp {
+    let camp = |n: u64, s: u8| AgreementGroup {
         state: state(s),
         members: vec![node(n)],
     };

@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use osier_core::{Coverage, NodeId, OrderKey, Role, StateHash};
 
 use crate::{
-    Camp, Convergence, Failure, Held, Outcome, Proof, Reason, Rule, Search, Standing, Verdict,
-    Voucher,
+    AgreementGroup, Convergence, Failure, Held, Outcome, Proof, Reason, Rule, Search, Standing,
+    Verdict, Voucher,
     testing::{Drain, TestFacts, TestProvider},
 };
 
@@ -300,7 +300,7 @@ fn waits_for(rule: Rule, all: &[Row<'_>]) -> Vec<NodeId> {
     best_first(&waiting).iter().map(|row| row.node).collect()
 }
 
-fn camps(rows: &Vec<Row<'_>>) -> Vec<Camp> {
+fn camps(rows: &Vec<Row<'_>>) -> Vec<AgreementGroup> {
     let drained: Vec<_> = rows
         .iter()
         .filter(|r| r.drained().is_some())
@@ -310,7 +310,7 @@ fn camps(rows: &Vec<Row<'_>>) -> Vec<Camp> {
     let is_first = |i: &usize| ranked[..*i].iter().all(|r| r.state() != ranked[*i].state());
     let leaders = (0..ranked.len()).filter(is_first).map(|i| ranked[i]);
     leaders
-        .map(|leader| Camp {
+        .map(|leader| AgreementGroup {
             state: leader.state().unwrap(),
             members: ranked
                 .iter()

@@ -15,13 +15,13 @@ type Place = (Seq, EntryHash);
 /// The words of a topic's owner, as far as they have an effect. Who makes one sees to it that only
 /// the owner's words come in (`ENT-33`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct OwnerWords {
+pub struct AccessList {
     /// The last word on each node; `None` is a revocation.
     standings: BTreeMap<NodeId, (Place, Option<Standing>)>,
     manifest: Option<(Place, Manifest)>,
 }
 
-impl OwnerWords {
+impl AccessList {
     /// What kept words add up to: of each the seq and hash of its entry and the entry's item. An
     /// item that this version cannot read says nothing.
     pub fn read<'a>(kept: impl IntoIterator<Item = (Seq, EntryHash, &'a [u8])>) -> Self {
@@ -115,8 +115,8 @@ mod tests {
         Control::Space(Manifest::new(version, &[ticket]).unwrap())
     }
 
-    fn words(said: &[(u64, u8, Control)]) -> OwnerWords {
-        let mut words = OwnerWords::default();
+    fn words(said: &[(u64, u8, Control)]) -> AccessList {
+        let mut words = AccessList::default();
         for (seq, hash, control) in said {
             let hash = EntryHash::from_bytes([*hash; 32]);
             words.note(Seq::new(*seq).unwrap(), hash, control.clone());
