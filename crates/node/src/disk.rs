@@ -16,14 +16,14 @@ use osier_engine::{Commit, DiskError, RingReport, TopicReport};
 use tokio::sync::mpsc;
 
 use crate::{
-    arrival::{Arrival, DiskAnswer},
+    driver_event::{DiskAnswer, DriverEvent},
     error::NodeError,
     limit::{
         COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_LOOKED_AT_EVERY, MERGE_BYTES_MAX,
         MERGE_ENTRIES_MAX,
     },
+    log_throttle::LogThrottle,
     metric::SharedCounters,
-    seldom::Seldom,
 };
 
 /// What one commit did, by topic.
@@ -82,7 +82,7 @@ impl Disk {
     /// Starts the thread; answers go to `answers`, which ends when the thread does.
     pub(crate) fn start(
         rows: impl Rows,
-        answers: mpsc::Sender<Arrival>,
+        answers: mpsc::Sender<DriverEvent>,
         counters: SharedCounters,
     ) -> Result<Self, NodeError> {
         let queue = Arc::new(Queue::default());
@@ -198,10 +198,10 @@ fn bytes(commit: &Commit) -> usize {
 fn run(
     mut rows: impl Rows,
     queue: &Queue,
-    answers: &mpsc::Sender<Arrival>,
+    answers: &mpsc::Sender<DriverEvent>,
     counters: &SharedCounters,
 ) -> Option<String> {
-    let mut refused = Seldom::default();
+    let mut refused = LogThrottle::default();
     // A driver that is gone wants no answer; what waits is written all the same.
     let tell = |arrival| drop(answers.blocking_send(arrival));
     loop {
@@ -217,7 +217,7 @@ fn run(
         // A write that works shows that the disk does, and nothing else is done with it.
         let works = !commits.is_empty() && outcomes.iter().all(Result::is_ok) && !rows.is_untidy();
         while let Some((topic, forks)) = rows.changed_forks() {
-            tell(Arrival::Forks { topic, forks });
+            tell(DriverEvent::Forks { topic, forks });
         }
         for (commit, result) in commits.iter().zip(outcomes) {
             if let Err(error) = &result {
@@ -230,10 +230,10 @@ fn run(
                 batch: commit.batch,
                 result,
             };
-            tell(Arrival::Disk(answer));
+            tell(DriverEvent::Disk(answer));
         }
         if let Some(report) = rows.tidy() {
-            tell(Arrival::Pruned(report));
+            tell(DriverEvent::Pruned(report));
         }
         if !works && let Some(cause) = rows.failure() {
             return Some(cause);
@@ -397,7 +397,7 @@ mod tests {
         let mut disk = Disk::start(Broken, answers, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
         let answer = answered.blocking_recv();
-        assert!(matches!(answer, Some(Arrival::Disk(answer)) if answer.result.is_err()));
+        assert!(matches!(answer, Some(DriverEvent::Disk(answer)) if answer.result.is_err()));
         disk.push(commit(2, 1));
         assert!(answered.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
@@ -429,8 +429,8 @@ mod tests {
         disk.push(commit(7, 1));
         go.send(()).unwrap();
         let order = (0..4).map(|_| match answered.blocking_recv() {
-            Some(Arrival::Disk(answer)) => answer.batch.0,
-            Some(Arrival::Pruned(report)) => report.holes,
+            Some(DriverEvent::Disk(answer)) => answer.batch.0,
+            Some(DriverEvent::Pruned(report)) => report.holes,
             other => panic!("{other:?}"),
         });
         assert_eq!(order.collect::<Vec<_>>(), [2, 7, 1, 0]);
@@ -464,7 +464,7 @@ mod tests {
         (0..3).for_each(|_| go.send(()).unwrap());
         disk.close().unwrap().join().unwrap();
         let mut failed = Vec::new();
-        while let Ok(Arrival::Disk(answer)) = answered.try_recv() {
+        while let Ok(DriverEvent::Disk(answer)) = answered.try_recv() {
             if answer.result.is_err() {
                 failed.push(answer.batch.0);
             }

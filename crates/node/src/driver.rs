@@ -23,29 +23,32 @@ use tokio::{
 };
 
 use crate::{
-    arrival::{Answer, Arrival, Command, DiskAnswer, SwarmNews},
     clock::Clock,
     disk::Disk,
+    driver_event::{Answer, Command, DiskAnswer, DriverEvent, SwarmNews},
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
     limit::SESSION_ORDERS_MAX,
     metric::SharedCounters,
-    net::{Ask, Connections, Decision, Order, blocking, is_local, open_session, retain_dialable},
+    net::{
+        Ask, Connections, Decision, SessionCommand, blocking, is_local, open_session,
+        retain_dialable,
+    },
     watch::Watchers,
 };
 
 /// What arrives, by where it comes from: so that the disk and the handle go before peers.
 #[derive(Debug)]
-pub(crate) struct Arrivals {
+pub(crate) struct DriverQueues {
     /// From the disk thread.
-    pub(crate) disk: mpsc::Receiver<Arrival>,
+    pub(crate) disk: mpsc::Receiver<DriverEvent>,
     /// From handles.
     pub(crate) commands: mpsc::Receiver<Command>,
     /// From sessions and connections.
-    pub(crate) network: mpsc::Receiver<Arrival>,
+    pub(crate) network: mpsc::Receiver<DriverEvent>,
     /// From swarms.
-    pub(crate) gossip: mpsc::Receiver<Arrival>,
+    pub(crate) gossip: mpsc::Receiver<DriverEvent>,
     /// From watchers that were too slow.
     pub(crate) watchers: Arc<Notify>,
 }
@@ -61,7 +64,7 @@ pub(crate) struct Driver {
     pub(crate) watchers: Watchers,
     pub(crate) listeners: Listeners,
     pub(crate) counters: SharedCounters,
-    pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<Order>>,
+    pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
     pub(crate) replies: BTreeMap<CommandId, Answer<Reply>>,
     pub(crate) last_command: u64,
@@ -71,11 +74,11 @@ pub(crate) struct Driver {
 
 impl Driver {
     /// Runs until told to stop, or until nobody is left to work for or with; gives whom to tell.
-    pub(crate) async fn run(&mut self, arrivals: &mut Arrivals) -> Option<oneshot::Sender<()>> {
+    pub(crate) async fn run(&mut self, arrivals: &mut DriverQueues) -> Option<oneshot::Sender<()>> {
         loop {
             match self.next(arrivals).await {
-                Arrival::Command(Command::Stop { answer }) => return Some(answer),
-                Arrival::Abandoned => return None,
+                DriverEvent::Command(Command::Stop { answer }) => return Some(answer),
+                DriverEvent::Abandoned => return None,
                 arrival if signs(&arrival) => blocking(|| self.take(arrival)),
                 arrival => self.take(arrival),
             }
@@ -83,47 +86,47 @@ impl Driver {
     }
 
     /// What the disk and open sessions still say; commands are taken no more.
-    pub(crate) async fn next_of_peers(&self, arrivals: &mut Arrivals) -> Arrival {
+    pub(crate) async fn next_of_peers(&self, arrivals: &mut DriverQueues) -> DriverEvent {
         tokio::select! {
             biased;
             Some(arrival) = arrivals.disk.recv() => arrival,
             Some(arrival) = arrivals.network.recv() => arrival,
-            else => Arrival::Abandoned,
+            else => DriverEvent::Abandoned,
         }
     }
 
-    async fn next(&self, arrivals: &mut Arrivals) -> Arrival {
+    async fn next(&self, arrivals: &mut DriverQueues) -> DriverEvent {
         let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
         let room = !self.disk.is_behind();
         let due = wake.unwrap_or_else(tokio::time::Instant::now);
         tokio::select! {
             biased;
-            arrival = arrivals.disk.recv() => arrival.unwrap_or(Arrival::Abandoned),
-            () = sleep_until(due), if wake.is_some() => Arrival::Due,
+            arrival = arrivals.disk.recv() => arrival.unwrap_or(DriverEvent::Abandoned),
+            () = sleep_until(due), if wake.is_some() => DriverEvent::Due,
             command = arrivals.commands.recv() => {
-                command.map_or(Arrival::Abandoned, Arrival::Command)
+                command.map_or(DriverEvent::Abandoned, DriverEvent::Command)
             }
-            () = arrivals.watchers.notified() => Arrival::WatcherReady,
+            () = arrivals.watchers.notified() => DriverEvent::WatcherReady,
             Some(arrival) = arrivals.network.recv(), if room => arrival,
             Some(arrival) = arrivals.gossip.recv(), if room => arrival,
         }
     }
 
     /// Hands an arrival to the engine and carries out what it asks.
-    pub(crate) fn take(&mut self, arrival: Arrival) {
+    pub(crate) fn take(&mut self, arrival: DriverEvent) {
         let now = self.clock.now();
         match arrival {
-            Arrival::Disk(DiskAnswer { batch, result }) => {
+            DriverEvent::Disk(DiskAnswer { batch, result }) => {
                 self.disk.answered();
                 self.input(Input::Durable { batch, result });
                 self.answer_closed();
             }
-            Arrival::Pruned(report) => self.input(Input::Pruned(report)),
-            Arrival::Forks { topic, forks } => self.input(Input::Forks { topic, forks }),
-            Arrival::Command(command) => self.command(command, now),
-            Arrival::Asked(ask) => self.asked(ask),
-            Arrival::Session { key, event } => self.session(key, event),
-            Arrival::Reached {
+            DriverEvent::Pruned(report) => self.input(Input::Pruned(report)),
+            DriverEvent::Forks { topic, forks } => self.input(Input::Forks { topic, forks }),
+            DriverEvent::Command(command) => self.command(command, now),
+            DriverEvent::Asked(ask) => self.asked(ask),
+            DriverEvent::Session { key, event } => self.session(key, event),
+            DriverEvent::Reached {
                 topic,
                 peer,
                 address,
@@ -132,14 +135,14 @@ impl Driver {
                 peer,
                 address,
             }),
-            Arrival::PeerLost { peer } => self.input(Input::PeerLost { peer }),
-            Arrival::Swarm { topic, news } => self.input(swarm_input(topic, news)),
-            Arrival::WatcherReady => {
+            DriverEvent::PeerLost { peer } => self.input(Input::PeerLost { peer }),
+            DriverEvent::Swarm { topic, news } => self.input(swarm_input(topic, news)),
+            DriverEvent::WatcherReady => {
                 let engine = &self.engine;
                 self.watchers.catch_up(|topic| engine.state(topic, now));
             }
-            Arrival::Due => self.input(Input::Tick),
-            Arrival::Abandoned => {}
+            DriverEvent::Due => self.input(Input::Tick),
+            DriverEvent::Abandoned => {}
         }
     }
 
@@ -216,14 +219,16 @@ impl Driver {
                 ok,
                 withheld,
             } => {
-                let order = Order::Durable {
+                let order = SessionCommand::Durable {
                     batch,
                     ok,
                     withheld,
                 };
                 self.order(key, order);
             }
-            Output::CancelSession { key, reason } => self.order(key, Order::Cancel(reason)),
+            Output::CancelSession { key, reason } => {
+                self.order(key, SessionCommand::Cancel(reason))
+            }
             Output::JoinGossip {
                 topic,
                 swarm,
@@ -269,7 +274,7 @@ impl Driver {
 
     /// Tells a session. One that does not take its orders is not what the engine thinks it is:
     /// without orders to come it is cut off.
-    fn order(&mut self, key: SessionKey, order: Order) {
+    fn order(&mut self, key: SessionKey, order: SessionCommand) {
         let Some(orders) = self.sessions.get(&key) else {
             return;
         };
@@ -282,17 +287,17 @@ impl Driver {
     pub(crate) fn cancel_sessions(&mut self) {
         let keys: Vec<SessionKey> = self.sessions.keys().copied().collect();
         for key in keys {
-            self.order(key, Order::Cancel(FailureReason::Restarting));
+            self.order(key, SessionCommand::Cancel(FailureReason::Restarting));
         }
     }
 }
 
 /// Whether the engine may sign thousands of entries for it: own writes that come, or that waited
 /// for the disk. Other tasks go on meanwhile.
-fn signs(arrival: &Arrival) -> bool {
+fn signs(arrival: &DriverEvent) -> bool {
     matches!(
         arrival,
-        Arrival::Disk(_) | Arrival::Command(Command::Publish { .. })
+        DriverEvent::Disk(_) | DriverEvent::Command(Command::Publish { .. })
     )
 }
 

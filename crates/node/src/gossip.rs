@@ -35,14 +35,14 @@ use self::{
     wire::{Frame, Incoming, MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    arrival::Arrival,
+    driver_event::DriverEvent,
     limit::{
         GOODBYE_WITHIN, GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_SPARE_AFTER,
         GOSSIP_UNUSED_AFTER,
     },
+    log_throttle::LogThrottle,
     metric::SharedCounters,
     net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
-    seldom::Seldom,
 };
 
 /// All swarms of a node; clones are the same ones.
@@ -55,7 +55,7 @@ pub(crate) struct Swarms {
 struct Inner {
     endpoint: Endpoint,
     book: PeerBook,
-    news: mpsc::Sender<Arrival>,
+    news: mpsc::Sender<DriverEvent>,
     counters: SharedCounters,
     state: Mutex<State>,
     /// The state has something for the driver, or another deadline.
@@ -75,7 +75,7 @@ struct Inner {
 struct State {
     overlay: Overlay,
     links: Links,
-    dropped: Seldom,
+    dropped: LogThrottle,
 }
 
 impl Swarms {
@@ -83,7 +83,7 @@ impl Swarms {
     pub(crate) fn start(
         endpoint: &Endpoint,
         book: PeerBook,
-        news: mpsc::Sender<Arrival>,
+        news: mpsc::Sender<DriverEvent>,
         counters: SharedCounters,
         seed: [u8; 32],
     ) -> Self {
@@ -93,7 +93,7 @@ impl Swarms {
     fn start_with(
         endpoint: &Endpoint,
         book: PeerBook,
-        news: mpsc::Sender<Arrival>,
+        news: mpsc::Sender<DriverEvent>,
         counters: SharedCounters,
         seed: [u8; 32],
         spare_after: Duration,
@@ -105,7 +105,7 @@ impl Swarms {
             state: Mutex::new(State {
                 overlay: Overlay::new(endpoint.id(), seed, Arc::clone(&counters)),
                 links: Links::default(),
-                dropped: Seldom::default(),
+                dropped: LogThrottle::default(),
             }),
             counters,
             has_news: Notify::new(),
@@ -256,7 +256,7 @@ impl Inner {
                 Some((topic, news)) => {
                     if self
                         .news
-                        .send(Arrival::Swarm { topic, news })
+                        .send(DriverEvent::Swarm { topic, news })
                         .await
                         .is_err()
                     {

@@ -12,8 +12,8 @@ use osier_store::{Store, TopicRecord};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    arrival::{Answer, Command},
     config::NodeConfig,
+    driver_event::{Answer, Command},
     ephemeral::EphemeralStream,
     error::NodeError,
     metric::{NodeMetrics, SharedCounters},

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `handle` | [`Node`]: what callers hold |
 //! | `config`, `start`, `topic` | how a node begins, and how a topic does |
-//! | `driver`, `arrival` | one select, one engine, one closed enum of what can arrive |
+//! | `driver`, `driver_event` | one select, one engine, one closed enum of what can arrive |
 //! | `disk`, `rows` | the thread that owns every write and merges what waits; the store's side |
 //! | `net` | connections, streams, sessions |
 //! | `gossip` | swarms, and the watchdog of the gossip actor |
@@ -15,23 +15,23 @@
 //! | `ephemeral` | those who listen for what is of the moment |
 //! | `shutdown` | how a node ends |
 //! | `clock`, `entropy` | time and randomness |
-//! | `limit`, `metric`, `seldom`, `error` | bounds, counters, log lines, what can go wrong |
+//! | `limit`, `metric`, `log_throttle`, `error` | bounds, counters, log lines, what can go wrong |
 
-mod arrival;
 mod clock;
 mod config;
 mod disk;
 mod driver;
+mod driver_event;
 mod entropy;
 mod ephemeral;
 mod error;
 mod gossip;
 mod handle;
 mod limit;
+mod log_throttle;
 mod metric;
 mod net;
 mod rows;
-mod seldom;
 mod shared;
 mod shutdown;
 mod start;

@@ -7,9 +7,9 @@ mod dial;
 mod endpoint;
 mod local_network;
 mod own;
+mod reporter;
 mod session;
 mod stream;
-mod teller;
 mod transport;
 
 pub(crate) use accept::{Acceptor, Ask, Decision};
@@ -18,7 +18,7 @@ pub(crate) use connection::Connections;
 pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use own::OwnAddresses;
-pub(crate) use session::{Order, blocking};
+pub(crate) use session::{SessionCommand, blocking};
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
 /// The protocol of sessions (`SES-1`).

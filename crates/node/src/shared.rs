@@ -11,7 +11,9 @@ use osier_proto::{Source, TokenSeal};
 use tokio::sync::{Semaphore, mpsc};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{arrival::Arrival, clock::Clock, limit::ASKS_WAITING_MAX, metric::SharedCounters};
+use crate::{
+    clock::Clock, driver_event::DriverEvent, limit::ASKS_WAITING_MAX, metric::SharedCounters,
+};
 
 /// Shared by the tasks of connections and sessions.
 pub(crate) struct Shared {
@@ -26,7 +28,7 @@ pub(crate) struct Shared {
     /// What is counted.
     pub(crate) counters: SharedCounters,
     /// To the driver.
-    pub(crate) arrivals: mpsc::Sender<Arrival>,
+    pub(crate) arrivals: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
     /// Every task of a connection, so that a shutdown can wait for them.
@@ -45,7 +47,7 @@ impl Shared {
         source: Arc<dyn Source>,
         clock: Clock,
         counters: SharedCounters,
-        arrivals: mpsc::Sender<Arrival>,
+        arrivals: mpsc::Sender<DriverEvent>,
     ) -> Self {
         Self {
             seal: TokenSeal::new(&me),

@@ -19,7 +19,7 @@ use tokio::{
 
 use crate::{
     disk::DiskThread,
-    driver::{Arrivals, Driver},
+    driver::{Driver, DriverQueues},
     error::NodeError,
     limit::GOODBYE_WITHIN,
 };
@@ -31,7 +31,7 @@ pub(crate) type Why = Arc<OnceLock<NodeError>>;
 /// node.
 pub(crate) async fn run_to_end(
     mut driver: Driver,
-    mut arrivals: Arrivals,
+    mut arrivals: DriverQueues,
     acceptor: JoinHandle<()>,
     why: Why,
 ) {
@@ -52,7 +52,7 @@ pub(crate) async fn run_to_end(
 }
 
 /// Ends sessions and connections, and waits for what is on its way to disk.
-async fn say_goodbye(driver: &mut Driver, arrivals: &mut Arrivals) {
+async fn say_goodbye(driver: &mut Driver, arrivals: &mut DriverQueues) {
     end_sessions(driver, arrivals).await;
     driver.connections.close_all(CloseCode::Cancelled);
     drain_disk(driver, arrivals).await;
@@ -62,7 +62,7 @@ async fn say_goodbye(driver: &mut Driver, arrivals: &mut Arrivals) {
 /// closes with the last clone of its endpoint, or the store.
 async fn close(
     mut driver: Driver,
-    mut arrivals: Arrivals,
+    mut arrivals: DriverQueues,
     acceptor: JoinHandle<()>,
     why: &OnceLock<NodeError>,
 ) {
@@ -99,7 +99,7 @@ async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
 }
 
 /// Tells every session's peer, and takes what sessions still say.
-async fn end_sessions(driver: &mut Driver, arrivals: &mut Arrivals) {
+async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
     // First: what ends from here on is nobody's fault, and nothing new is begun.
     driver.input(Input::Stop);
     let net = driver.connections.net().clone();
@@ -118,7 +118,7 @@ async fn end_sessions(driver: &mut Driver, arrivals: &mut Arrivals) {
 }
 
 /// Waits until nothing is on its way to disk, so that every write is answered.
-async fn drain_disk(driver: &mut Driver, arrivals: &mut Arrivals) {
+async fn drain_disk(driver: &mut Driver, arrivals: &mut DriverQueues) {
     while driver.disk.in_flight() > 0 {
         match arrivals.disk.recv().await {
             Some(arrival) => driver.take(arrival),

@@ -13,7 +13,7 @@ use crate::{
     clock::Clock,
     config::NodeConfig,
     disk::Disk,
-    driver::{Arrivals, Driver},
+    driver::{Driver, DriverQueues},
     entropy::random_bytes,
     ephemeral::Listeners,
     error::NodeError,
@@ -83,7 +83,7 @@ pub(crate) async fn start(
         seed,
     };
     let watchers = Watchers::new(Arc::clone(&counters));
-    let arrivals = Arrivals {
+    let arrivals = DriverQueues {
         disk: from_disk,
         commands,
         network,

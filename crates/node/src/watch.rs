@@ -17,7 +17,7 @@ use osier_proto::Lsn;
 use tokio::sync::{Notify, mpsc};
 
 use crate::{
-    arrival::Told,
+    driver_event::Told,
     error::NodeError,
     limit::{WATCHER_EVENTS_MAX, WATCHERS_PER_TOPIC_MAX},
     metric::SharedCounters,

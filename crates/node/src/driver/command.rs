@@ -5,7 +5,7 @@ use osier_engine::{CommandId, Input, Now, Reply, TopicState};
 
 use super::Driver;
 use crate::{
-    arrival::{Answer, Command},
+    driver_event::{Answer, Command},
     error::NodeError,
     handle::unknown,
 };

@@ -21,7 +21,7 @@ use super::{
     wire::{MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    arrival::SwarmNews,
+    driver_event::SwarmNews,
     limit::{GOSSIP_HEADER_BYTES, GOSSIP_WAITING_MAX},
     metric::SharedCounters,
     net::node_id,

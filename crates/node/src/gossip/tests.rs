@@ -11,8 +11,8 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::*;
 use crate::{
-    arrival::SwarmNews,
     config::NodeConfig,
+    driver_event::SwarmNews,
     net::{Bound, GOSSIP_ALPN, addresses, bind, node_id},
 };
 
@@ -68,7 +68,7 @@ pub(super) fn hello() -> Frame {
 struct Node {
     swarms: Swarms,
     bound: Bound,
-    news: mpsc::Receiver<Arrival>,
+    news: mpsc::Receiver<DriverEvent>,
 }
 
 impl Node {
@@ -121,7 +121,7 @@ impl Node {
     async fn until(&mut self, what: &str, is_it: impl Fn(&SwarmNews) -> bool) {
         let search = async {
             while let Some(arrival) = self.news.recv().await {
-                let Arrival::Swarm { news, .. } = arrival else {
+                let DriverEvent::Swarm { news, .. } = arrival else {
                     continue;
                 };
                 if is_it(&news) {
@@ -320,8 +320,8 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     // Nobody knows yet where it is.
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
-    let is_up = |news: &Arrival| {
-        let Arrival::Swarm { news, .. } = news else {
+    let is_up = |news: &DriverEvent| {
+        let DriverEvent::Swarm { news, .. } = news else {
             return false;
         };
         matches!(news, SwarmNews::Neighbor { up: true, .. })

@@ -17,7 +17,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Connections, Protocol, node_id, session::Order};
+use super::{Connections, Protocol, node_id, session::SessionCommand};
 use crate::{
     gossip::Swarms,
     limit::{
@@ -49,7 +49,7 @@ pub(crate) enum Decision {
         /// How.
         grant: Box<GrantSession>,
         /// The driver's orders to the session.
-        orders: mpsc::Receiver<Order>,
+        orders: mpsc::Receiver<SessionCommand>,
     },
     /// Do not.
     Refuse(Refuse),
@@ -98,7 +98,7 @@ impl Acceptor {
         }
     }
 
-    async fn shake_hands(&self, incoming: Incoming, place: Place) {
+    async fn shake_hands(&self, incoming: Incoming, place: ConnectionPermit) {
         let seen = match incoming.remote_addr() {
             IncomingAddr::Ip(address) => Some(address),
             _ => None,
@@ -173,7 +173,7 @@ struct Counts {
 #[derive(Debug)]
 enum Verdict {
     /// It has a place.
-    Admit(Place),
+    Admit(ConnectionPermit),
     /// Its address may be forged: it has to show that it receives what is sent there.
     Verify,
     /// There is no place.
@@ -182,7 +182,7 @@ enum Verdict {
 
 /// A connection's place; given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct ConnectionPermit {
     admission: Admission,
     origin: Origin,
 }
@@ -204,7 +204,7 @@ impl Admission {
         }
         counts.all += 1;
         counts.by_origin.insert(origin, of_origin + 1);
-        Verdict::Admit(Place {
+        Verdict::Admit(ConnectionPermit {
             admission: self.clone(),
             origin,
         })
@@ -223,7 +223,7 @@ impl Admission {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         self.admission.give_back(self.origin);
     }
@@ -237,7 +237,7 @@ mod tests {
         Origin::network(ip.parse().unwrap())
     }
 
-    fn admit(admission: &Admission, origin: Origin) -> Option<Place> {
+    fn admit(admission: &Admission, origin: Origin) -> Option<ConnectionPermit> {
         match admission.admit(origin, true) {
             Verdict::Admit(place) => Some(place),
             _ => None,

@@ -13,11 +13,11 @@ use osier_proto::CloseCode;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    PeerBook, Probation, Protocol, accept::Place, dial::answer, endpoint_id, node_id,
+    PeerBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
     transport::connect,
 };
 use crate::{
-    arrival::Arrival,
+    driver_event::DriverEvent,
     limit::{CONNECTIONS_PER_PEER_MAX, PROBE_WITHIN},
     shared::Shared,
 };
@@ -135,7 +135,7 @@ impl Connections {
     /// Serves a new connection and makes it the one to use; one that the peer has opened has a
     /// place. `IR-03`: an older one never stands in its way, and is closed as soon as it is known to
     /// be dead.
-    pub(crate) fn adopt(self: &Arc<Self>, connection: Connection, place: Option<Place>) {
+    pub(crate) fn adopt(self: &Arc<Self>, connection: Connection, place: Option<ConnectionPermit>) {
         let peer = node_id(connection.remote_id());
         let incoming = place.is_some();
         let probation = if incoming {
@@ -230,7 +230,7 @@ impl Connections {
     /// Tells the driver when the last connection to a peer is gone.
     async fn left(&self, peer: NodeId) {
         if self.forget_closed(peer) {
-            let _ = self.net.arrivals.send(Arrival::PeerLost { peer }).await;
+            let _ = self.net.arrivals.send(DriverEvent::PeerLost { peer }).await;
         }
     }
 

@@ -14,12 +14,12 @@ use tokio::{
 
 use super::{
     Ask, Connections, Decision, Probation, binding, node_id,
-    session::{Machine, Order, Runner, blocking},
+    reporter::{SessionReporter, Side},
+    session::{Machine, Runner, SessionCommand, blocking},
     stream::Wire,
-    teller::{Side, Teller},
 };
 use crate::{
-    arrival::Arrival,
+    driver_event::DriverEvent,
     limit::{DIAL_WITHIN, HELLO_WITHIN},
     shared::Shared,
 };
@@ -28,28 +28,28 @@ use crate::{
 pub(crate) async fn open_session(
     connections: Arc<Connections>,
     open: Box<OpenSession>,
-    orders: mpsc::Receiver<Order>,
+    orders: mpsc::Receiver<SessionCommand>,
 ) {
     let net = Arc::clone(connections.net());
-    let teller = Teller::new(open.key, Side::Client, net);
-    let task = run_client(connections, *open, orders, teller.clone());
-    teller.supervise(task).await;
+    let reporter = SessionReporter::new(open.key, Side::Client, net);
+    let task = run_client(connections, *open, orders, reporter.clone());
+    reporter.supervise(task).await;
 }
 
 async fn run_client(
     connections: Arc<Connections>,
     open: OpenSession,
-    mut orders: mpsc::Receiver<Order>,
-    teller: Teller,
+    mut orders: mpsc::Receiver<SessionCommand>,
+    reporter: SessionReporter,
 ) {
     connections.book().note_all(open.provider, &open.addresses);
     let reached = tokio::select! {
         reached = reach(&connections, &open) => reached,
-        Some(Order::Cancel(reason)) = orders.recv() => return teller.failed(reason).await,
+        Some(SessionCommand::Cancel(reason)) = orders.recv() => return reporter.failed(reason).await,
     };
     let (binding, send, recv) = match reached {
         Ok(reached) => reached,
-        Err(cause) => return teller.fail(&cause).await,
+        Err(cause) => return reporter.fail(&cause).await,
     };
     let net = connections.net();
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
@@ -58,13 +58,13 @@ async fn run_client(
     match blocking(|| ClientSession::new(config, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
-            Runner::new(Box::new(machine), wire, orders, teller)
+            Runner::new(Box::new(machine), wire, orders, reporter)
                 .run()
                 .await;
         }
         Err(error) => {
             wire.abort(CloseCode::Internal);
-            teller.faulty(Fault::Local(error)).await;
+            reporter.faulty(Fault::Local(error)).await;
         }
     }
 }
@@ -113,7 +113,7 @@ pub(super) async fn answer(
         hello: Box::new(hello.clone()),
         decide,
     };
-    if net.arrivals.send(Arrival::Asked(ask)).await.is_err() {
+    if net.arrivals.send(DriverEvent::Asked(ask)).await.is_err() {
         return wire.abort(CloseCode::Cancelled);
     }
     let decision = decided.await;
@@ -124,16 +124,16 @@ pub(super) async fn answer(
             if let Some(news) = super::reached(grant.topic, &connection) {
                 let _ = net.arrivals.send(news).await;
             }
-            let teller = Teller::new(grant.key, Side::Provider, Arc::clone(&net));
+            let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));
             let task = serve(
                 &net,
                 (peer, binding),
                 (*grant, hello),
                 orders,
                 wire,
-                &teller,
+                &reporter,
             );
-            teller.clone().supervise(task).await;
+            reporter.clone().supervise(task).await;
         }
         Ok(Decision::Refuse(refuse)) => {
             wire.push(&Message::Refuse(refuse));
@@ -152,9 +152,9 @@ async fn serve(
     net: &Arc<Shared>,
     (client, binding): (osier_core::NodeId, [u8; 32]),
     (grant, hello): (GrantSession, Hello),
-    orders: mpsc::Receiver<Order>,
+    orders: mpsc::Receiver<SessionCommand>,
     mut wire: Wire,
-    teller: &Teller,
+    reporter: &SessionReporter,
 ) {
     let config = ProviderConfig {
         me: net.me.clone(),
@@ -174,14 +174,14 @@ async fn serve(
         Ok(machine) => {
             net.counters.sessions_granted.one();
             let machine: Machine = Box::new(machine);
-            Runner::new(machine, wire, orders, teller.clone())
+            Runner::new(machine, wire, orders, reporter.clone())
                 .run()
                 .await;
         }
         Err(refuse) => {
             wire.push(&Message::Refuse(refuse));
             wire.close(CloseCode::Done).await;
-            teller.fail("refused").await;
+            reporter.fail("refused").await;
         }
     }
 }

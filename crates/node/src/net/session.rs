@@ -13,14 +13,14 @@ use tokio::{
 };
 
 use super::{
+    reporter::SessionReporter,
     stream::{Exchanged, Wire},
-    teller::Teller,
 };
 use crate::{limit::OUTBOX_BYTES_MAX, shared::Shared};
 
 /// What the driver tells a session.
 #[derive(Debug, Clone)]
-pub(crate) enum Order {
+pub(crate) enum SessionCommand {
     /// A batch is on disk, or is not.
     Durable {
         /// The session's number for it.
@@ -41,8 +41,8 @@ pub(crate) type Machine = Box<dyn Session + Send>;
 pub(crate) struct Runner {
     machine: Machine,
     wire: Wire,
-    orders: mpsc::Receiver<Order>,
-    teller: Teller,
+    orders: mpsc::Receiver<SessionCommand>,
+    reporter: SessionReporter,
     net: Arc<Shared>,
     /// For the driver, oldest first. While any wait, the stream is not read.
     told: VecDeque<SessionEvent>,
@@ -57,15 +57,15 @@ impl Runner {
     pub(crate) fn new(
         machine: Machine,
         wire: Wire,
-        orders: mpsc::Receiver<Order>,
-        teller: Teller,
+        orders: mpsc::Receiver<SessionCommand>,
+        reporter: SessionReporter,
     ) -> Self {
         Self {
             machine,
             wire,
             orders,
-            net: Arc::clone(teller.net()),
-            teller,
+            net: Arc::clone(reporter.net()),
+            reporter,
             told: VecDeque::new(),
             code: CloseCode::Cancelled,
             unread: true,
@@ -89,7 +89,7 @@ impl Runner {
             let writes = self.wire.waiting_bytes() > 0;
             tokio::select! {
                 biased;
-                () = self.teller.tell_next(&mut self.told), if !self.told.is_empty() => {}
+                () = self.reporter.tell_next(&mut self.told), if !self.told.is_empty() => {}
                 order = self.orders.recv(), if orders_open => {
                     orders_open = order.is_some();
                     blocking(|| self.obey(order));
@@ -180,10 +180,10 @@ impl Runner {
 
     /// Does as told. Without orders to come, the driver has seen the end or has given the session
     /// up.
-    fn obey(&mut self, order: Option<Order>) {
+    fn obey(&mut self, order: Option<SessionCommand>) {
         let now = self.net.clock.at();
         match order {
-            Some(Order::Durable {
+            Some(SessionCommand::Durable {
                 batch,
                 ok,
                 withheld,
@@ -191,8 +191,8 @@ impl Runner {
                 self.machine.withheld(withheld);
                 self.machine.durable(batch, ok, now);
             }
-            Some(Order::Cancel(reason)) => self.machine.cancel(reason, now),
-            None if self.teller.has_ended() => {}
+            Some(SessionCommand::Cancel(reason)) => self.machine.cancel(reason, now),
+            None if self.reporter.has_ended() => {}
             None => self.machine.cancel(FailureReason::Cancelled, now),
         }
     }

@@ -23,7 +23,7 @@ use tokio::time::{sleep, timeout};
 
 use super::SYNC_ALPN;
 use crate::{
-    arrival::Arrival,
+    driver_event::DriverEvent,
     limit::{
         CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
         KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
@@ -119,7 +119,7 @@ pub(crate) async fn connect(
 }
 
 /// News for the driver of where a connection reaches a member of a topic.
-pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Arrival> {
+pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverEvent> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
     let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
@@ -128,7 +128,7 @@ pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Arrival
         _ => return None,
     };
     let peer = super::node_id(connection.remote_id());
-    Some(Arrival::Reached {
+    Some(DriverEvent::Reached {
         topic,
         peer,
         address,

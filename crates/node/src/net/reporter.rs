@@ -14,7 +14,7 @@ use futures_util::FutureExt;
 use osier_engine::{SessionEvent, SessionKey};
 use osier_proto::{ClientEnd, FailureReason, Fault, ProviderEnd};
 
-use crate::{arrival::Arrival, shared::Shared};
+use crate::{driver_event::DriverEvent, shared::Shared};
 
 /// Which end a session has when its machine gives none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,15 +27,15 @@ pub(crate) enum Side {
 
 /// Tells the driver what comes of one session, and that it has ended, once.
 #[derive(Debug, Clone)]
-pub(crate) struct Teller {
+pub(crate) struct SessionReporter {
     key: SessionKey,
     side: Side,
     net: Arc<Shared>,
     ended: Arc<AtomicBool>,
 }
 
-impl Teller {
-    /// The teller of a session that has not ended.
+impl SessionReporter {
+    /// The reporter of a session that has not ended.
     pub(crate) fn new(key: SessionKey, side: Side, net: Arc<Shared>) -> Self {
         Self {
             key,
@@ -50,7 +50,7 @@ impl Teller {
         if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
             return;
         }
-        let arrival = Arrival::Session {
+        let arrival = DriverEvent::Session {
             key: self.key,
             event,
         };
@@ -70,7 +70,7 @@ impl Teller {
         if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
             return;
         }
-        permit.send(Arrival::Session {
+        permit.send(DriverEvent::Session {
             key: self.key,
             event,
         });

@@ -7,12 +7,12 @@ const TOLD_EVERY: Duration = Duration::from_secs(10);
 
 /// What has happened and was not told of.
 #[derive(Debug, Default)]
-pub(crate) struct Seldom {
+pub(crate) struct LogThrottle {
     untold: u64,
     told: Option<Instant>,
 }
 
-impl Seldom {
+impl LogThrottle {
     /// Counts one; how many there are to tell of, if it is time.
     pub(crate) fn one(&mut self, now: Instant) -> Option<u64> {
         self.untold += 1;
@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn the_first_is_told_at_once_and_the_others_together() {
-        let mut seldom = Seldom::default();
+        let mut seldom = LogThrottle::default();
         let start = Instant::now();
         assert_eq!(seldom.one(start), Some(1));
         for _ in 0..500 {

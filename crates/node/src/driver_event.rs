@@ -19,7 +19,7 @@ pub(crate) type Answer<T> = oneshot::Sender<Result<T, NodeError>>;
 
 /// What the driver wakes for.
 #[derive(Debug)]
-pub(crate) enum Arrival {
+pub(crate) enum DriverEvent {
     /// The disk has answered.
     Disk(DiskAnswer),
     /// A ring has dropped more of what it does not keep.
