@@ -7,7 +7,7 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `server` | binding, serving, ending |
-//! | `auth`, `door` | token, `Origin` and `Host`; one-time links |
+//! | `auth`, `login_link` | token, `Origin` and `Host`; one-time links |
 //! | `api` | one file a group of paths |
 //! | `shape` | what is answered, one type a shape |
 //! | `word` | why a topic is not complete, in sentences |
@@ -19,10 +19,10 @@
 
 mod api;
 mod auth;
-mod door;
 mod error;
 pub mod json;
 pub mod limit;
+mod login_link;
 mod metric;
 mod openapi;
 mod server;

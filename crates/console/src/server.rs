@@ -25,8 +25,8 @@ use tower_http::cors::CorsLayer;
 use crate::{
     api,
     auth::{self, Guard, Origins},
-    door::Doors,
     limit,
+    login_link::LoginLinks,
     metric::Metrics,
     openapi,
     shape::RelayNumbers,
@@ -136,7 +136,7 @@ pub(crate) struct Shared {
     pub(crate) streams_max: usize,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) relay: Option<RelayFigures>,
-    pub(crate) doors: Doors,
+    pub(crate) login_links: LoginLinks,
     /// What `/openapi.json` says.
     pub(crate) description: Arc<Value>,
     /// Held for reading by every write, and for writing by one that depends on what was there.
@@ -151,7 +151,7 @@ pub(crate) struct Shared {
 #[derive(Debug)]
 pub struct Console {
     address: SocketAddr,
-    doors: Doors,
+    login_links: LoginLinks,
     ending: CancellationToken,
     task: JoinHandle<std::io::Result<()>>,
 }
@@ -171,7 +171,7 @@ impl Console {
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
         let address = listener.local_addr().map_err(bind)?;
         let ending = CancellationToken::new();
-        let doors = Doors::new(address, &settings.token);
+        let login_links = LoginLinks::new(address, &settings.token);
         let guard = Guard::new(&settings.token, address.port(), origins);
         let shared = Shared {
             osier,
@@ -179,7 +179,7 @@ impl Console {
             streams_max: settings.streams_max,
             metrics: Arc::default(),
             relay: settings.relay.clone(),
-            doors: doors.clone(),
+            login_links: login_links.clone(),
             description: Arc::default(),
             writes: Arc::default(),
             nostr: settings.nostr.clone(),
@@ -191,7 +191,7 @@ impl Console {
         let task = tokio::spawn(serve.into_future());
         Ok(Self {
             address,
-            doors,
+            login_links,
             ending,
             task,
         })
@@ -207,7 +207,7 @@ impl Console {
     /// # Errors
     /// If the operating system gives no randomness.
     pub fn link(&self) -> osier::Result<String> {
-        self.doors.link()
+        self.login_links.link()
     }
 
     /// Takes no new request, ends the event streams, and lets the other requests finish, for as

@@ -14,7 +14,7 @@ use crate::{
 #[utoipa::path(post, path = "/v1/links", tag = "dashboard",
     responses((status = 201, body = Link)))]
 pub(crate) async fn make(State(shared): State<Shared>) -> ApiResult<(StatusCode, Json<Link>)> {
-    let link = shared.doors.link()?;
+    let link = shared.login_links.link()?;
     let expires_s = limit::LINK_LIFETIME_S;
     Ok((StatusCode::CREATED, Json(Link { link, expires_s })))
 }
@@ -26,8 +26,8 @@ pub(crate) async fn redeem(
     State(shared): State<Shared>,
     Body(used): Body<UseLink>,
 ) -> ApiResult<Json<Token>> {
-    if shared.doors.redeem(&used.code) {
-        let token = shared.doors.token().to_owned();
+    if shared.login_links.redeem(&used.code) {
+        let token = shared.login_links.token().to_owned();
         return Ok(Json(Token { token }));
     }
     let error = "this link was used, is too old, or is of an earlier run of the node";

@@ -19,7 +19,7 @@ use crate::limit;
 
 /// The links that were made and not used.
 #[derive(Clone)]
-pub(crate) struct Doors {
+pub(crate) struct LoginLinks {
     address: SocketAddr,
     token: Arc<str>,
     codes: Arc<Mutex<VecDeque<Code>>>,
@@ -30,13 +30,13 @@ struct Code {
     until: Instant,
 }
 
-impl std::fmt::Debug for Doors {
+impl std::fmt::Debug for LoginLinks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Doors({})", self.address)
     }
 }
 
-impl Doors {
+impl LoginLinks {
     pub(crate) fn new(address: SocketAddr, token: &str) -> Self {
         Self {
             address,
@@ -81,8 +81,8 @@ impl Doors {
 mod tests {
     use super::*;
 
-    fn doors() -> Doors {
-        Doors::new("127.0.0.1:1".parse().unwrap(), "secret")
+    fn login_links() -> LoginLinks {
+        LoginLinks::new("127.0.0.1:1".parse().unwrap(), "secret")
     }
 
     fn code(link: &str) -> &str {
@@ -91,24 +91,24 @@ mod tests {
 
     #[test]
     fn a_code_opens_once() {
-        let doors = doors();
-        let link = doors.link().unwrap();
-        assert!(!doors.redeem("") && !doors.redeem("0"));
-        assert!(doors.redeem(code(&link)));
-        assert!(!doors.redeem(code(&link)));
+        let login_links = login_links();
+        let link = login_links.link().unwrap();
+        assert!(!login_links.redeem("") && !login_links.redeem("0"));
+        assert!(login_links.redeem(code(&link)));
+        assert!(!login_links.redeem(code(&link)));
         assert!(!format!("{doors:?}").contains("secret"));
     }
 
     #[test]
     fn old_codes_and_the_oldest_of_too_many_are_not_good() {
-        let doors = doors();
-        let first = doors.link().unwrap();
+        let login_links = login_links();
+        let first = login_links.link().unwrap();
         for _ in 0..limit::LINKS_MAX {
-            doors.link().unwrap();
+            login_links.link().unwrap();
         }
-        assert!(!doors.redeem(code(&first)));
-        let link = doors.link().unwrap();
-        doors.lock().back_mut().unwrap().until = Instant::now();
-        assert!(!doors.redeem(code(&link)));
+        assert!(!login_links.redeem(code(&first)));
+        let link = login_links.link().unwrap();
+        login_links.lock().back_mut().unwrap().until = Instant::now();
+        assert!(!login_links.redeem(code(&link)));
     }
 }
