@@ -10,7 +10,7 @@ use std::{
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-use crate::{door::Full, http, quota::Place, server::Front};
+use crate::{connection_limiter::Full, http, quota::Place, server::Front};
 
 /// Time until accepting is tried again after a failure.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -59,13 +59,13 @@ fn greet(
     } else {
         Place::of(from)
     };
-    let guest = front.handshakes.enter(place)?;
+    let permit = front.handshakes.enter(place)?;
     let (own, stop) = (Arc::clone(front), stop.clone());
     front.tasks.spawn(async move {
         // Nothing that is half done keeps the relay from stopping.
         stop.run_until_cancelled(http::serve(own, stream, from))
             .await;
-        drop(guest);
+        drop(permit);
     });
     Ok(())
 }

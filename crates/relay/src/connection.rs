@@ -23,7 +23,7 @@ use tokio_tungstenite::tungstenite::{
 
 use crate::{
     limit,
-    peer::{Farewell, Live, Mail, Peer, Rest, Scanned},
+    peer::{CloseReason, ConnectionEvent, Live, Peer, Rest, Scanned},
     quota::Place,
     relay::Relay,
     scan::{Cursor, Read, Session, Wanted, Work},
@@ -56,7 +56,7 @@ pub(crate) struct Connection {
 
 /// What a connection woke for.
 enum Woke {
-    Mail,
+    ConnectionEvent,
     /// A paused answer may go on.
     Room,
     Frame(Option<Result<Message, Error>>),
@@ -126,7 +126,7 @@ impl Connection {
         loop {
             self.carry_out();
             let end = match self.wake().await {
-                Woke::Mail => self.mail(),
+                Woke::ConnectionEvent => self.mail(),
                 Woke::Room => {
                     self.resume();
                     None
@@ -154,7 +154,7 @@ impl Connection {
             })
             .await;
             for mail in self.peer.take_mail() {
-                if let Mail::Verified {
+                if let ConnectionEvent::Verified {
                     purpose,
                     id,
                     outcome,
@@ -177,7 +177,7 @@ impl Connection {
                 .waits(!wrote.all, wrote.some, || self.relay.clock.millis());
             let waiting = self.socket.waiting_bytes();
             if self.peer.has_mail(waiting < limit::OUT_BYTES_LOW) {
-                return Poll::Ready(Woke::Mail);
+                return Poll::Ready(Woke::ConnectionEvent);
             }
             // One answer at a time goes on: each may bring as much as there is room for.
             let paused = !self.scans.is_empty() && self.scans.values().all(Option::is_some);
@@ -214,14 +214,16 @@ impl Connection {
         let mut end = None;
         for mail in self.peer.take_mail() {
             match mail {
-                Mail::Verified {
+                ConnectionEvent::Verified {
                     purpose,
                     id,
                     outcome,
                 } => self.verified(purpose, id, outcome),
-                Mail::Published { id, outcome } => self.handle(Input::Published { id, outcome }),
-                Mail::Scanned(scanned) => self.scanned(*scanned),
-                Mail::Counted {
+                ConnectionEvent::Published { id, outcome } => {
+                    self.handle(Input::Published { id, outcome })
+                }
+                ConnectionEvent::Scanned(scanned) => self.scanned(*scanned),
+                ConnectionEvent::Counted {
                     generation,
                     outcome,
                 } => {
@@ -232,7 +234,7 @@ impl Connection {
                         outcome,
                     });
                 }
-                Mail::NegAnswered {
+                ConnectionEvent::NegAnswered {
                     generation,
                     outcome,
                     session,
@@ -245,10 +247,10 @@ impl Connection {
                         });
                     }
                 }
-                Mail::Lost => self.lost(),
-                Mail::Tick => self.handle(Input::Tick),
-                Mail::Ping => self.socket.ping(),
-                Mail::Close(farewell) => end = end.or_else(|| Some(close(farewell))),
+                ConnectionEvent::Lost => self.lost(),
+                ConnectionEvent::Tick => self.handle(Input::Tick),
+                ConnectionEvent::Ping => self.socket.ping(),
+                ConnectionEvent::Close(farewell) => end = end.or_else(|| Some(close(farewell))),
             }
         }
         if end.is_none() && self.socket.waiting_bytes() < limit::OUT_BYTES_LOW {
@@ -463,7 +465,7 @@ fn next_after<T>(all: &BTreeMap<Generation, T>, last: Generation) -> Option<Gene
     next.map(|(generation, _)| *generation)
 }
 
-fn close(farewell: Farewell) -> End {
+fn close(farewell: CloseReason) -> End {
     End::Close(farewell.code(), farewell.sentence())
 }
 
@@ -500,7 +502,7 @@ mod tests {
                 .peer
                 .take_mail()
                 .iter()
-                .any(|it| matches!(it, Mail::Tick));
+                .any(|it| matches!(it, ConnectionEvent::Tick));
             assert_eq!(ticks, !connection.wanted.is_empty(), "{text}");
             connection.wanted.keys().map(|it| it.0).collect::<Vec<_>>()
         };
@@ -528,8 +530,10 @@ mod tests {
         connection.carry_out();
         connection.verifying = 1;
         let event = osier_nostr::testing::note(1, 1, "x");
-        connection.peer.post(Mail::Close(Farewell::Stopping));
-        connection.peer.post(Mail::Verified {
+        connection
+            .peer
+            .post(ConnectionEvent::Close(CloseReason::Stopping));
+        connection.peer.post(ConnectionEvent::Verified {
             purpose: Purpose::Publish,
             id: event.id(),
             outcome: Ok(Box::new(event.clone())),

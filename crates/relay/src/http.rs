@@ -21,7 +21,7 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response;
 
 use crate::{
     connection::Connection,
-    door::{Full as NoRoom, Guest},
+    connection_limiter::{ConnectionPermit, Full as NoRoom},
     limit,
     quota::Place,
     server::Front,
@@ -126,8 +126,8 @@ fn plain(status: StatusCode, text: &'static str) -> Answer {
 
 /// Opens a WebSocket, if there is room for one more.
 fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> Answer {
-    let guest = match front.door.enter(Place::of(ip)) {
-        Ok(guest) => guest,
+    let permit = match front.limiter.enter(Place::of(ip)) {
+        Ok(permit) => permit,
         Err(NoRoom::All) => {
             return plain(
                 StatusCode::SERVICE_UNAVAILABLE,
@@ -157,7 +157,7 @@ fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> An
     let opened = Arc::clone(front);
     front.tasks.spawn(async move {
         match upgraded.await {
-            Ok(upgraded) => open(&opened, settings, upgraded, guest).await,
+            Ok(upgraded) => open(&opened, settings, upgraded, permit).await,
             Err(error) => tracing::debug!(%error, %ip, "an upgrade failed"),
         }
     });
@@ -165,7 +165,12 @@ fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> An
 }
 
 /// Starts the connection's own task: a small one, that lives long.
-async fn open(front: &Front, settings: Arc<Settings>, upgraded: Upgraded, guest: Guest) {
+async fn open(
+    front: &Front,
+    settings: Arc<Settings>,
+    upgraded: Upgraded,
+    permit: ConnectionPermit,
+) {
     let Ok(parts) = upgraded.downcast::<TokioIo<TcpStream>>() else {
         tracing::error!("an upgraded connection is no TCP stream: this is a bug");
         return;
@@ -178,11 +183,11 @@ async fn open(front: &Front, settings: Arc<Settings>, upgraded: Upgraded, guest:
     let socket = Socket::new(parts.io.into_inner(), parts.read_buf.to_vec()).await;
     let relay = Arc::clone(&front.relay);
     let id = relay.next_connection();
-    let mut connection = Connection::open(relay, (id, guest.place()), &challenge, socket);
+    let mut connection = Connection::open(relay, (id, permit.place()), &challenge, socket);
     connection.hold_to(settings);
     front.tasks.spawn(async move {
         connection.run().await;
-        drop(guest);
+        drop(permit);
     });
 }
 

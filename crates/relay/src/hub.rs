@@ -13,7 +13,7 @@ use osier_nostr::{Commit, ConnectionId, Event, Fanout, Filter, Moving, RequestKe
 
 use crate::{
     limit,
-    peer::{Farewell, Live, Mail, Peer},
+    peer::{CloseReason, ConnectionEvent, Live, Peer},
 };
 
 /// Everybody who is connected.
@@ -51,7 +51,7 @@ impl Hub {
         let mut shard = self.shard(peer.id);
         shard.peers.insert(peer.id, Arc::clone(peer));
         if shard.is_closed {
-            peer.post(Mail::Close(Farewell::Stopping));
+            peer.post(ConnectionEvent::Close(CloseReason::Stopping));
         }
     }
 
@@ -60,7 +60,7 @@ impl Hub {
         for mut shard in self.all() {
             shard.is_closed = true;
             for peer in shard.peers.values() {
-                peer.post(Mail::Close(Farewell::Stopping));
+                peer.post(ConnectionEvent::Close(CloseReason::Stopping));
             }
         }
     }
@@ -161,7 +161,7 @@ impl Hub {
     /// New events were lost: every subscription ends, and can be asked for again (`NOS-40`).
     pub(crate) fn lose(&self) {
         for peer in self.peers(|_| true) {
-            peer.post(Mail::Lost);
+            peer.post(ConnectionEvent::Lost);
         }
     }
 
@@ -246,7 +246,8 @@ mod tests {
             }
             hub.look(tick % limit::LOOK_PARTS, now, ping, gone);
             let mail = peers.iter().flat_map(|peer| peer.take_mail());
-            let (pings, others): (Vec<_>, Vec<_>) = mail.partition(|it| matches!(it, Mail::Ping));
+            let (pings, others): (Vec<_>, Vec<_>) =
+                mail.partition(|it| matches!(it, ConnectionEvent::Ping));
             assert!(pings.len() <= 20, "{} at once", pings.len());
             assert!(pings.is_empty() || now >= ping);
             assert!(others.is_empty() || now >= gone);
@@ -271,7 +272,7 @@ mod tests {
         for peer in &peers {
             let mail = peer.take_mail();
             assert!(
-                matches!(mail[0], Mail::Close(Farewell::Stopping)),
+                matches!(mail[0], ConnectionEvent::Close(CloseReason::Stopping)),
                 "{mail:?}"
             );
         }

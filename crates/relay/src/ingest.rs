@@ -22,7 +22,7 @@ use self::{
 };
 pub(crate) use self::{
     append::{Appender, no_topic},
-    pass::Passer,
+    pass::EphemeralForwarder,
 };
 use crate::{limit, peer::Peer, workers::Workers};
 

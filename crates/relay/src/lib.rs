@@ -13,20 +13,20 @@
 //! | module | what it holds |
 //! | --- | --- |
 //! | `server` | [`Bridge`], [`Server`]: starting, accepting, ending |
-//! | `accept`, `http`, `door`, `proxies` | before the upgrade: NIP-11, who may come in |
-//! | `connection`, `socket`, `gather` | one client: a task, a WebSocket, its writes |
+//! | `accept`, `http`, `connection_limiter`, `proxies` | before the upgrade: NIP-11, who may come in |
+//! | `connection`, `socket`, `write_coalescer` | one client: a task, a WebSocket, its writes |
 //! | `peer`, `hub` | inboxes with bounds; the live fan-out |
 //! | `ingest` | published events: verified, judged, appended in batches |
 //! | `ephemeral` | events of the moment, from clients and from other nodes |
 //! | `quota`, `rates` | how often each of many may do something |
 //! | `import` | events that come from files |
 //! | `judge` | what of a batch may be written |
-//! | `scan`, `gathered` | stored events, counts, comparisons, a bounded turn at a time |
+//! | `scan`, `memory_budget` | stored events, counts, comparisons, a bounded turn at a time |
 //! | `purge` | expired events leave the index |
 //! | `target` | [`Target`]: which events go to which topic |
 //! | `topics`, `feed` | how complete the topics are; what has come into them |
 //! | `mirror` | this node as a client of other relays |
-//! | `workers`, `turns` | threads with a queue in which clients take turns |
+//! | `workers`, `fair_queue` | threads with a queue in which clients take turns |
 //! | `figures`, `tally` | [`Figures`]: what it is doing now, and has done |
 //! | `relay`, `settings`, `clock` | what all share |
 //! | [`limit`] | every bound with unit, reason and consequence |
@@ -37,19 +37,19 @@
 mod accept;
 mod clock;
 mod connection;
-mod door;
+mod connection_limiter;
 mod ephemeral;
 mod error;
+mod fair_queue;
 mod feed;
 mod figures;
-mod gather;
-mod gathered;
 mod http;
 mod hub;
 mod import;
 mod ingest;
 mod judge;
 pub mod limit;
+mod memory_budget;
 mod mirror;
 mod peer;
 mod proxies;
@@ -66,8 +66,8 @@ mod target;
 #[cfg(test)]
 mod testing;
 mod topics;
-mod turns;
 mod workers;
+mod write_coalescer;
 
 pub use error::RelayError;
 pub use figures::{Figures, Refusals};

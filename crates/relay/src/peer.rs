@@ -23,7 +23,7 @@ use crate::{
 
 /// What comes for a connection from elsewhere in the relay.
 #[derive(Debug)]
-pub(crate) enum Mail {
+pub(crate) enum ConnectionEvent {
     /// An event has been checked.
     Verified {
         /// What for.
@@ -65,7 +65,7 @@ pub(crate) enum Mail {
     /// Ask the client for a sign of life.
     Ping,
     /// Close the connection.
-    Close(Farewell),
+    Close(CloseReason),
 }
 
 /// A part of the stored events of a request.
@@ -99,7 +99,7 @@ pub(crate) struct Live {
 
 /// Why the relay closes a connection: a WebSocket close code and a sentence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Farewell {
+pub(crate) enum CloseReason {
     /// The relay stops.
     Stopping,
     /// Nothing has been heard for too long.
@@ -139,7 +139,7 @@ pub(crate) struct Peer {
 
 #[derive(Debug, Default)]
 struct Inbox {
-    mail: VecDeque<Mail>,
+    mail: VecDeque<ConnectionEvent>,
     live: VecDeque<(Generation, Arc<Live>)>,
     live_bytes: usize,
     overflowed: bool,
@@ -166,7 +166,7 @@ impl Peer {
 
     /// Puts something into the inbox. Its sender bounds how much it sends: each is an answer to
     /// something that the connection has asked for, which is counted there.
-    pub(crate) fn post(&self, mail: Mail) {
+    pub(crate) fn post(&self, mail: ConnectionEvent) {
         self.lock().mail.push_back(mail);
         self.waker.wake();
     }
@@ -182,7 +182,9 @@ impl Peer {
             inbox.overflowed = true;
             inbox.live = VecDeque::new();
             inbox.live_bytes = 0;
-            inbox.mail.push_front(Mail::Close(Farewell::Unread));
+            inbox
+                .mail
+                .push_front(ConnectionEvent::Close(CloseReason::Unread));
         } else {
             inbox.live.push_back((generation, Arc::clone(live)));
         }
@@ -209,7 +211,7 @@ impl Peer {
     }
 
     /// Takes all mail. What held it is given back to the allocator, since most inboxes stay empty.
-    pub(crate) fn take_mail(&self) -> VecDeque<Mail> {
+    pub(crate) fn take_mail(&self) -> VecDeque<ConnectionEvent> {
         std::mem::take(&mut self.lock().mail)
     }
 
@@ -298,17 +300,17 @@ impl Peer {
         let waiting_since = self.waiting_since_ms.load(Ordering::Relaxed);
         let stalled_after = u64::try_from(limit::STALLED_AFTER.as_millis()).unwrap_or(u64::MAX);
         if waiting_since != 0 && now_ms.saturating_sub(waiting_since) >= stalled_after {
-            self.post(Mail::Close(Farewell::Stalled));
+            self.post(ConnectionEvent::Close(CloseReason::Stalled));
         } else if !self.listens.load(Ordering::Relaxed) {
             // What it is not let say is not missed.
         } else if heard >= gone_after_ms {
-            self.post(Mail::Close(Farewell::Gone));
+            self.post(ConnectionEvent::Close(CloseReason::Gone));
         } else if heard >= ping_after_ms && asked >= ping_after_ms {
             self.asked_ms.store(now_ms, Ordering::Relaxed);
-            self.post(Mail::Ping);
+            self.post(ConnectionEvent::Ping);
         }
         if self.wants_ticks.load(Ordering::Relaxed) {
-            self.post(Mail::Tick);
+            self.post(ConnectionEvent::Tick);
         }
     }
 
@@ -322,7 +324,7 @@ fn size(live: &Live) -> usize {
     live.event.json().len() + 64
 }
 
-impl Farewell {
+impl CloseReason {
     /// The close code of RFC 6455 and its registry.
     pub(crate) const fn code(self) -> u16 {
         match self {
@@ -373,7 +375,10 @@ mod tests {
         }
         let mail = peer.take_mail();
         assert!(
-            matches!(mail.front(), Some(Mail::Close(Farewell::Unread))),
+            matches!(
+                mail.front(),
+                Some(ConnectionEvent::Close(CloseReason::Unread))
+            ),
             "{mail:?}"
         );
         assert_eq!(mail.len(), 1);
@@ -387,7 +392,7 @@ mod tests {
         assert!(!peer.has_mail(false) && peer.has_mail(true));
         assert_eq!(peer.take_live(2_500).len(), 1);
         assert_eq!(peer.take_live(1).len(), 1, "at least one");
-        peer.post(Mail::Tick);
+        peer.post(ConnectionEvent::Tick);
         assert!(peer.has_mail(false));
     }
 
@@ -400,13 +405,16 @@ mod tests {
             peer.take_mail().pop_front()
         };
         assert!(look(29).is_none());
-        assert!(matches!(look(31), Some(Mail::Ping)));
+        assert!(matches!(look(31), Some(ConnectionEvent::Ping)));
         assert!(look(40).is_none(), "once in a while");
         peer.heard(41);
         assert!(look(70).is_none());
-        assert!(matches!(look(75), Some(Mail::Ping)));
-        assert!(matches!(look(106), Some(Mail::Ping)));
-        assert!(matches!(look(131), Some(Mail::Close(Farewell::Gone))));
+        assert!(matches!(look(75), Some(ConnectionEvent::Ping)));
+        assert!(matches!(look(106), Some(ConnectionEvent::Ping)));
+        assert!(matches!(
+            look(131),
+            Some(ConnectionEvent::Close(CloseReason::Gone))
+        ));
     }
 
     /// A client that reads slowly is not read from, so its answers to pings are not seen.
@@ -421,9 +429,12 @@ mod tests {
         assert!(look(31).is_none() && look(500).is_none());
         peer.listens(true, || 600);
         assert!(look(629).is_none());
-        assert!(matches!(look(631), Some(Mail::Ping)));
+        assert!(matches!(look(631), Some(ConnectionEvent::Ping)));
         peer.listens(true, || 650);
-        assert!(matches!(look(691), Some(Mail::Close(Farewell::Gone))));
+        assert!(matches!(
+            look(691),
+            Some(ConnectionEvent::Close(CloseReason::Gone))
+        ));
     }
 
     /// NOS-47.
@@ -460,10 +471,10 @@ mod tests {
     #[test]
     fn a_farewell_fits_into_a_close_frame() {
         for farewell in [
-            Farewell::Stopping,
-            Farewell::Gone,
-            Farewell::Stalled,
-            Farewell::Unread,
+            CloseReason::Stopping,
+            CloseReason::Gone,
+            CloseReason::Stalled,
+            CloseReason::Unread,
         ] {
             assert!(farewell.sentence().len() <= 123);
         }

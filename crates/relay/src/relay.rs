@@ -14,10 +14,10 @@ use osier_nostr::{ConnectionId, ScanEnd, Settings};
 
 use crate::{
     clock::Clock,
-    gathered::Gathered,
     hub::Hub,
     ingest::Ingest,
     limit,
+    memory_budget::MemoryBudget,
     quota::Quota,
     scan::{Read, Reader},
     tally::Tally,
@@ -63,7 +63,7 @@ impl Relay {
             completion,
             clock,
             neg_items_max: settings.neg_items_max,
-            gathered: Gathered::of(
+            gathered: MemoryBudget::of(
                 limit::NEG_ITEMS_HELD_MAX,
                 limit::NEG_ITEMS_HELD_PER_CLIENT_MAX,
             ),

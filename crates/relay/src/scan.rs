@@ -20,9 +20,9 @@ use osier_nostr::{
 
 use crate::{
     clock::Clock,
-    gathered::{Gathered, Held},
     limit,
-    peer::{Mail, Peer, Rest, Scanned},
+    memory_budget::{MemoryBudget, Reservation},
+    peer::{ConnectionEvent, Peer, Rest, Scanned},
     topics::Completion,
     workers::Job,
 };
@@ -101,14 +101,14 @@ pub(crate) struct Cursor {
 #[derive(Debug)]
 pub(crate) struct Opening {
     gathering: Gathering,
-    held: Held,
+    held: Reservation,
     frame: Vec<u8>,
 }
 
 /// What came of a turn.
 enum Turned {
     /// Who waits is told.
-    Done(Mail),
+    Done(ConnectionEvent),
     /// There is more to be read before.
     Left(Work),
 }
@@ -118,7 +118,7 @@ enum Turned {
 pub(crate) struct Session {
     records: Records,
     responder: NegSession,
-    _held: Held,
+    _held: Reservation,
 }
 
 /// What readers share.
@@ -133,7 +133,7 @@ pub(crate) struct Reader {
     /// Records that are gathered for one negentropy session.
     pub(crate) neg_items_max: u64,
     /// And for all of them.
-    pub(crate) gathered: Arc<Gathered>,
+    pub(crate) gathered: Arc<MemoryBudget>,
 }
 
 impl Read {
@@ -171,7 +171,7 @@ impl Drop for Asker {
 
 impl Work {
     /// How it is told that the work has failed.
-    fn failure(&self) -> fn(Generation, Reason) -> Mail {
+    fn failure(&self) -> fn(Generation, Reason) -> ConnectionEvent {
         match self {
             Self::Open { .. } | Self::Scan { .. } => failed_scan,
             Self::Count { .. } | Self::Counting(_) => failed_count,
@@ -277,7 +277,7 @@ impl Reader {
         let view = self.index.view()?;
         Ok(Box::new(Opening {
             gathering: view.start_records(filter, viewer, now, self.neg_items_max),
-            held: Gathered::begin(&self.gathered, peer),
+            held: MemoryBudget::begin(&self.gathered, peer),
             frame,
         }))
     }
@@ -321,7 +321,7 @@ impl Reader {
 }
 
 /// A turn of a scan.
-fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> Mail {
+fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> ConnectionEvent {
     let budget = Budget {
         events: limit::SCAN_EVENTS,
         bytes: limit::SCAN_BYTES,
@@ -341,7 +341,7 @@ fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> Mail {
         }),
     };
     let events = events.iter().map(|hit| hit.event().clone()).collect();
-    Mail::Scanned(Box::new(Scanned {
+    ConnectionEvent::Scanned(Box::new(Scanned {
         generation,
         events,
         rest,
@@ -355,16 +355,16 @@ fn go_on_counting(generation: Generation, mut count: Box<Count>) -> Turned {
         Ok(Some(answer)) => Ok(Box::new(answer)),
         Err(error) => Err(trouble(&error)),
     };
-    Turned::Done(Mail::Counted {
+    Turned::Done(ConnectionEvent::Counted {
         generation,
         outcome,
     })
 }
 
 /// The next frame of a comparison.
-fn answer(generation: Generation, mut session: Box<Session>, frame: &[u8]) -> Mail {
+fn answer(generation: Generation, mut session: Box<Session>, frame: &[u8]) -> ConnectionEvent {
     match session.responder.answer(&session.records, frame) {
-        Ok(frame) => Mail::NegAnswered {
+        Ok(frame) => ConnectionEvent::NegAnswered {
             generation,
             outcome: Ok(frame),
             session: Some(session),
@@ -373,30 +373,30 @@ fn answer(generation: Generation, mut session: Box<Session>, frame: &[u8]) -> Ma
     }
 }
 
-fn neg_end(generation: Generation, end: NegEnd) -> Mail {
+fn neg_end(generation: Generation, end: NegEnd) -> ConnectionEvent {
     if let Some(trouble) = &end.trouble {
         tracing::error!(%trouble, "a comparison failed");
     }
-    Mail::NegAnswered {
+    ConnectionEvent::NegAnswered {
         generation,
         outcome: Err(end),
         session: None,
     }
 }
 
-fn failed_session(generation: Generation, reason: Reason) -> Mail {
+fn failed_session(generation: Generation, reason: Reason) -> ConnectionEvent {
     neg_end(generation, NegEnd::because(reason))
 }
 
-fn failed_count(generation: Generation, reason: Reason) -> Mail {
-    Mail::Counted {
+fn failed_count(generation: Generation, reason: Reason) -> ConnectionEvent {
+    ConnectionEvent::Counted {
         generation,
         outcome: Err(reason),
     }
 }
 
-fn failed_scan(generation: Generation, reason: Reason) -> Mail {
-    Mail::Scanned(Box::new(Scanned {
+fn failed_scan(generation: Generation, reason: Reason) -> ConnectionEvent {
+    ConnectionEvent::Scanned(Box::new(Scanned {
         generation,
         events: Vec::new(),
         rest: Rest::Ended(ScanEnd::Failed(reason)),
@@ -429,7 +429,7 @@ mod tests {
             completion: Arc::new(Completion::new(watch::channel(0).1)),
             clock: bench.clock,
             neg_items_max: 10_000,
-            gathered: Gathered::of(held_max, held_max),
+            gathered: MemoryBudget::of(held_max, held_max),
         }
     }
 
@@ -464,8 +464,10 @@ mod tests {
                 left = reader.run(read);
             }
             match peer.take_mail().pop_front() {
-                Some(Mail::Counted { outcome, .. }) => assert_eq!(outcome.unwrap().count, NOTES),
-                Some(Mail::NegAnswered { session, .. }) => {
+                Some(ConnectionEvent::Counted { outcome, .. }) => {
+                    assert_eq!(outcome.unwrap().count, NOTES)
+                }
+                Some(ConnectionEvent::NegAnswered { session, .. }) => {
                     let held = session.unwrap().records.gathered();
                     assert_eq!(held, Some(NOTES));
                 }
@@ -492,7 +494,7 @@ mod tests {
         let read = Read::new(&peer, Generation(1), &wanted, work("NEG-OPEN"));
         assert!(reader.run(read).is_none(), "in its first turn");
         match peer.take_mail().pop_front() {
-            Some(Mail::NegAnswered { outcome, .. }) => {
+            Some(ConnectionEvent::NegAnswered { outcome, .. }) => {
                 assert_eq!(
                     outcome.unwrap_err().reason.prefix(),
                     Some(Prefix::RateLimited)
@@ -501,7 +503,7 @@ mod tests {
             other => panic!("{other:?}"),
         }
         assert!(
-            Gathered::begin(&reader.gathered, &peer).set(100),
+            MemoryBudget::begin(&reader.gathered, &peer).set(100),
             "all is given back"
         );
         drop(reader);

@@ -11,14 +11,14 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     accept,
     clock::Clock,
-    door::Door,
+    connection_limiter::ConnectionLimiter,
     ephemeral::Ephemeral,
     error::RelayError,
     feed::{Feeder, Stretch},
     figures::Figures,
     hub::Hub,
     import::Importer,
-    ingest::{Appender, Passer},
+    ingest::{Appender, EphemeralForwarder},
     limit,
     mirror::Mirror,
     proxies::Proxies,
@@ -61,9 +61,9 @@ pub struct Server {
 #[derive(Debug)]
 pub(crate) struct Front {
     pub(crate) relay: Arc<Relay>,
-    pub(crate) door: Arc<Door>,
+    pub(crate) limiter: Arc<ConnectionLimiter>,
     /// Who has connected by TCP and is not through the door yet.
-    pub(crate) handshakes: Arc<Door>,
+    pub(crate) handshakes: Arc<ConnectionLimiter>,
     /// Whose word counts on where clients come from.
     pub(crate) proxies: Proxies,
     /// Connections, from the first byte.
@@ -205,7 +205,7 @@ impl Attached {
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         let purging = purge::run(index.clone(), clock, settings.drop_hidden);
         let (retarget, target) = watch::channel(target.into());
-        let passer = Passer {
+        let forwarder = EphemeralForwarder {
             waiting: relay.ingest.passing(),
             target: target.clone(),
             ephemeral,
@@ -219,8 +219,14 @@ impl Attached {
         let front = Arc::new(Front {
             plain: Arc::new(osier_nostr::Settings::clone(&relay.settings).plain()),
             relay,
-            door: Door::new(settings.connections_max, settings.connections_per_ip_max),
-            handshakes: Door::new(settings.handshakes_max, settings.handshakes_per_ip_max),
+            limiter: ConnectionLimiter::new(
+                settings.connections_max,
+                settings.connections_per_ip_max,
+            ),
+            handshakes: ConnectionLimiter::new(
+                settings.handshakes_max,
+                settings.handshakes_per_ip_max,
+            ),
             proxies: settings.proxies.clone(),
             tasks: TaskTracker::new(),
             handshake_within: settings.handshake_within,
@@ -232,7 +238,7 @@ impl Attached {
         tasks.spawn(accept::run(listener, Arc::clone(&front), stop.clone()));
         tasks.spawn(followed.run());
         tasks.spawn(appender.run());
-        tasks.spawn(passer.run());
+        tasks.spawn(forwarder.run());
         tasks.spawn(purging);
         tasks.spawn(look(Arc::clone(&front), settings));
         Ok(Server {

@@ -17,11 +17,11 @@ use tokio_tungstenite::{
     },
 };
 
-use crate::{gather::Gather, limit};
+use crate::{limit, write_coalescer::WriteCoalescer};
 
 /// A WebSocket, with what waits to be written to it.
 pub(crate) struct Socket {
-    stream: WebSocketStream<Gather<TcpStream>>,
+    stream: WebSocketStream<WriteCoalescer<TcpStream>>,
     waiting: VecDeque<Frame>,
     waiting_bytes: usize,
     ping: bool,
@@ -48,7 +48,7 @@ impl Socket {
             .max_write_buffer_size(2 * nostr_limit::MESSAGE_BYTES_MAX)
             .max_message_size(Some(nostr_limit::MESSAGE_BYTES_MAX))
             .max_frame_size(Some(nostr_limit::MESSAGE_BYTES_MAX));
-        let stream = Gather::new(stream);
+        let stream = WriteCoalescer::new(stream);
         let stream =
             WebSocketStream::from_partially_read(stream, read, Role::Server, Some(config)).await;
         Self {
@@ -158,7 +158,7 @@ impl Socket {
 }
 
 /// Writes what waits, ends our side, and reads on until the client has ended its own.
-async fn hang_up(socket: &mut Gather<TcpStream>) -> Option<()> {
+async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     use tokio::io::AsyncWriteExt;
     socket.shutdown().await.ok()?;
     let mut left = limit::CLOSE_BYTES_MAX;

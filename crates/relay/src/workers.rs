@@ -8,7 +8,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use crate::turns::Turns;
+use crate::fair_queue::FairQueue;
 
 /// What is to be done, and for whom.
 pub(crate) trait Job: Send + 'static {
@@ -32,7 +32,7 @@ struct Queue<J> {
 
 #[derive(Debug)]
 struct State<J> {
-    jobs: Turns<J>,
+    jobs: FairQueue<J>,
     closed: bool,
 }
 
@@ -50,7 +50,7 @@ impl<J: Job> Workers<J> {
     ) -> io::Result<Self> {
         let queue = Arc::new(Queue {
             state: Mutex::new(State {
-                jobs: Turns::new(),
+                jobs: FairQueue::new(),
                 closed: false,
             }),
             changed: Condvar::new(),
@@ -128,7 +128,7 @@ impl<J> Drop for Workers<J> {
     fn drop(&mut self) {
         let mut state = self.queue.lock();
         state.closed = true;
-        let unwanted = std::mem::replace(&mut state.jobs, Turns::new());
+        let unwanted = std::mem::replace(&mut state.jobs, FairQueue::new());
         drop(state);
         // Outside of the lock: a job gives back what it holds.
         drop(unwanted);

@@ -13,12 +13,12 @@ use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
 use tokio::sync::{Notify, watch};
 
-use super::room::Held;
+use super::room::IngestPermit;
 use crate::{
     clock::Clock,
     judge::Judge,
     limit,
-    peer::{Mail, Peer},
+    peer::{ConnectionEvent, Peer},
     scan::trouble,
     target::Target,
 };
@@ -37,7 +37,7 @@ pub(super) struct Pending {
     peer: Arc<Peer>,
     event: Event,
     answered: bool,
-    _held: Held,
+    _held: IngestPermit,
 }
 
 /// Writes what waits, batch by batch: what comes while a batch is on its way to disk goes into the
@@ -58,7 +58,7 @@ pub(crate) struct Appender {
 type Fresh = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
 
 impl Waiting {
-    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, held: Held) {
+    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, held: IngestPermit) {
         self.lock().push_back(Pending {
             peer: Arc::clone(peer),
             event,
@@ -197,7 +197,7 @@ impl Pending {
     fn tell(&mut self, outcome: Published) {
         self.answered = true;
         let id = self.event.id();
-        self.peer.post(Mail::Published { id, outcome });
+        self.peer.post(ConnectionEvent::Published { id, outcome });
     }
 }
 
@@ -252,11 +252,11 @@ mod tests {
         let said: Vec<_> = peer.take_mail().into_iter().collect();
         match &said[..] {
             [
-                Mail::Published {
+                ConnectionEvent::Published {
                     outcome: Published::Stored,
                     ..
                 },
-                Mail::Published {
+                ConnectionEvent::Published {
                     outcome: Published::Refused(reason),
                     ..
                 },

@@ -13,7 +13,7 @@ use crate::{ephemeral::Ephemeral, target::Target};
 
 /// Passes on what waits, one after the other.
 #[derive(Debug)]
-pub(crate) struct Passer {
+pub(crate) struct EphemeralForwarder {
     /// What waits.
     pub(crate) waiting: Arc<Waiting>,
     /// Where it goes.
@@ -22,7 +22,7 @@ pub(crate) struct Passer {
     pub(crate) ephemeral: Arc<Ephemeral>,
 }
 
-impl Passer {
+impl EphemeralForwarder {
     /// Runs until it is dropped.
     pub(crate) async fn run(self) {
         loop {

@@ -26,7 +26,7 @@ pub(super) struct Room {
 
 /// Bytes of a client that wait; given back when it is dropped.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct IngestPermit {
     room: Arc<Room>,
     peer: Arc<Peer>,
     bytes: usize,
@@ -44,10 +44,10 @@ impl Room {
     }
 
     /// Takes room, whether or not there is any.
-    pub(super) fn hold(room: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> Held {
+    pub(super) fn hold(room: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
         peer.publishing.fetch_add(bytes, Ordering::SeqCst);
         room.bytes.fetch_add(bytes, Ordering::SeqCst);
-        Held {
+        IngestPermit {
             room: Arc::clone(room),
             peer: Arc::clone(peer),
             bytes,
@@ -99,7 +99,7 @@ impl Room {
     }
 }
 
-impl Drop for Held {
+impl Drop for IngestPermit {
     fn drop(&mut self) {
         self.room.free(&self.peer, self.bytes);
     }
@@ -177,7 +177,7 @@ mod tests {
     fn each_client_gets_an_event_in() {
         let room = Arc::new(Room::of(100, 80));
         let [one, two] = [1, 2].map(Client::new);
-        let _others: Vec<Held> = (3..6)
+        let _others: Vec<IngestPermit> = (3..6)
             .map(|id| Room::hold(&room, &Client::new(id).peer, 50))
             .collect();
         let first = Room::hold(&room, &one.peer, 10);

@@ -8,9 +8,9 @@ use std::{
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use super::room::Held;
+use super::room::IngestPermit;
 use crate::{
-    peer::{Mail, Peer},
+    peer::{ConnectionEvent, Peer},
     workers::Job,
 };
 
@@ -20,7 +20,7 @@ pub(super) struct Check {
     pub(super) peer: Arc<Peer>,
     pub(super) purpose: Purpose,
     pub(super) event: UnverifiedEvent,
-    pub(super) _held: Held,
+    pub(super) _held: IngestPermit,
 }
 
 impl Job for Check {
@@ -35,7 +35,7 @@ pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
     // A panic is a bug, and no reason to leave a client without an answer.
     let verified = catch_unwind(AssertUnwindSafe(|| event.verify(secp).map(Box::new)));
-    let told = verified.map(|outcome| Mail::Verified {
+    let told = verified.map(|outcome| ConnectionEvent::Verified {
         purpose,
         id,
         outcome,
@@ -43,6 +43,6 @@ pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
     peer.post(told.unwrap_or_else(|_| {
         let sentence = "the relay failed at this event; that is a bug";
         let outcome = Published::Refused(Reason::new(Prefix::Error, sentence));
-        Mail::Published { id, outcome }
+        ConnectionEvent::Published { id, outcome }
     }));
 }

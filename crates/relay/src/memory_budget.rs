@@ -9,7 +9,7 @@ use crate::peer::Peer;
 
 /// Records that may be held.
 #[derive(Debug)]
-pub(crate) struct Gathered {
+pub(crate) struct MemoryBudget {
     most: u64,
     /// Of one client.
     share_max: u64,
@@ -18,15 +18,15 @@ pub(crate) struct Gathered {
 
 /// Records of one session; given back when it is dropped.
 #[derive(Debug)]
-pub(crate) struct Held {
-    of: Arc<Gathered>,
+pub(crate) struct Reservation {
+    of: Arc<MemoryBudget>,
     /// What all sessions of the client hold. Not its peer: a session may lie in the mail of that
     /// one, and would keep it, and itself, for ever.
     own: Arc<AtomicU64>,
     count: u64,
 }
 
-impl Gathered {
+impl MemoryBudget {
     /// Room for so many, and for so many of one client.
     pub(crate) fn of(most: u64, share_max: u64) -> Arc<Self> {
         Arc::new(Self {
@@ -37,8 +37,8 @@ impl Gathered {
     }
 
     /// A session of a client that holds nothing yet.
-    pub(crate) fn begin(gathered: &Arc<Self>, peer: &Peer) -> Held {
-        Held {
+    pub(crate) fn begin(gathered: &Arc<Self>, peer: &Peer) -> Reservation {
+        Reservation {
             of: Arc::clone(gathered),
             own: Arc::clone(&peer.comparing),
             count: 0,
@@ -46,7 +46,7 @@ impl Gathered {
     }
 }
 
-impl Held {
+impl Reservation {
     /// From now on the session holds so many. False, and nothing has changed, if there is no room
     /// for more than it had.
     pub(crate) fn set(&mut self, count: u64) -> bool {
@@ -73,7 +73,7 @@ fn change(sum: &AtomicU64, (from, to): (u64, u64), most: u64) -> bool {
     outcome.is_ok()
 }
 
-impl Drop for Held {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.set(0);
     }
@@ -92,25 +92,25 @@ mod tests {
     /// NOS-80.
     #[test]
     fn sessions_share_one_bound_and_give_back_what_they_held() {
-        let gathered = Gathered::of(100, 100);
-        let mut all = [1, 2, 3].map(|id| Gathered::begin(&gathered, &peer(id)));
+        let gathered = MemoryBudget::of(100, 100);
+        let mut all = [1, 2, 3].map(|id| MemoryBudget::begin(&gathered, &peer(id)));
         let [first, second, third] = &mut all;
         assert!(first.set(30) && first.set(60) && !second.set(41));
         assert!(second.set(40) && !second.set(41) && !first.set(61));
         assert!(third.set(0), "what costs nothing");
         assert!(first.set(50) && third.set(10) && !third.set(11));
         drop(all);
-        assert!(Gathered::begin(&gathered, &peer(1)).set(100));
+        assert!(MemoryBudget::begin(&gathered, &peer(1)).set(100));
         assert_eq!(gathered.held.load(Ordering::SeqCst), 0);
     }
 
     /// NOS-80: one client leaves room to the others, in however many sessions it asks.
     #[test]
     fn a_client_has_its_share() {
-        let gathered = Gathered::of(100, 60);
+        let gathered = MemoryBudget::of(100, 60);
         let (one, two) = (peer(1), peer(2));
-        let [mut first, mut second] = [(); 2].map(|()| Gathered::begin(&gathered, &one));
-        let mut other = Gathered::begin(&gathered, &two);
+        let [mut first, mut second] = [(); 2].map(|()| MemoryBudget::begin(&gathered, &one));
+        let mut other = MemoryBudget::begin(&gathered, &two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));
         assert!(other.set(40) && !other.set(41));
         assert_eq!(two.comparing.load(Ordering::SeqCst), 40, "as before");

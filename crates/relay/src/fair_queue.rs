@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// Jobs that wait, each owner's in the order in which they came.
 #[derive(Debug)]
-pub(crate) struct Turns<J> {
+pub(crate) struct FairQueue<J> {
     of: BTreeMap<u64, VecDeque<J>>,
     /// Owners with jobs, whose turn is next first.
     order: VecDeque<u64>,
 }
 
-impl<J> Turns<J> {
+impl<J> FairQueue<J> {
     /// No jobs.
     pub(crate) const fn new() -> Self {
         Self {
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn an_owner_with_many_jobs_waits_for_itself() {
-        let mut turns = Turns::new();
+        let mut turns = FairQueue::new();
         (0..1_000).for_each(|n| turns.push(1, (1, n)));
         turns.push(2, (2, 0));
         turns.push(3, (3, 0));

@@ -9,7 +9,7 @@ use crate::quota::Place;
 
 /// Counts who is in.
 #[derive(Debug)]
-pub(crate) struct Door {
+pub(crate) struct ConnectionLimiter {
     connections_max: usize,
     per_ip_max: usize,
     inside: Mutex<Inside>,
@@ -23,8 +23,8 @@ struct Inside {
 
 /// Somebody who is in, until it is dropped.
 #[derive(Debug)]
-pub(crate) struct Guest {
-    door: Arc<Door>,
+pub(crate) struct ConnectionPermit {
+    limiter: Arc<ConnectionLimiter>,
     place: Place,
 }
 
@@ -37,7 +37,7 @@ pub(crate) enum Full {
     Ip,
 }
 
-impl Door {
+impl ConnectionLimiter {
     /// Nobody is in.
     pub(crate) fn new(connections_max: usize, per_ip_max: usize) -> Arc<Self> {
         Arc::new(Self {
@@ -48,7 +48,7 @@ impl Door {
     }
 
     /// Lets somebody in.
-    pub(crate) fn enter(self: &Arc<Self>, place: Place) -> Result<Guest, Full> {
+    pub(crate) fn enter(self: &Arc<Self>, place: Place) -> Result<ConnectionPermit, Full> {
         let mut inside = self.lock();
         if inside.all >= self.connections_max {
             return Err(Full::All);
@@ -61,8 +61,8 @@ impl Door {
         inside.by_place.insert(place, own + 1);
         inside.all += 1;
         drop(inside);
-        Ok(Guest {
-            door: Arc::clone(self),
+        Ok(ConnectionPermit {
+            limiter: Arc::clone(self),
             place,
         })
     }
@@ -72,16 +72,16 @@ impl Door {
     }
 }
 
-impl Guest {
+impl ConnectionPermit {
     /// Where it comes from.
     pub(crate) fn place(&self) -> Place {
         self.place
     }
 }
 
-impl Drop for Guest {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut inside = self.door.lock();
+        let mut inside = self.limiter.lock();
         inside.all -= 1;
         if let Some(own) = inside.by_place.get_mut(&self.place) {
             *own -= 1;
@@ -100,29 +100,29 @@ mod tests {
 
     #[test]
     fn an_address_has_a_share_and_all_have_a_bound() {
-        let door = Door::new(4, 2);
+        let limiter = ConnectionLimiter::new(4, 2);
         let ip = |n: u8| Place::of([192, 0, 2, n].into());
-        let first = door.enter(ip(1)).unwrap();
-        let _second = door.enter(ip(1)).unwrap();
-        assert_eq!(door.enter(ip(1)).unwrap_err(), Full::Ip);
+        let first = limiter.enter(ip(1)).unwrap();
+        let _second = limiter.enter(ip(1)).unwrap();
+        assert_eq!(limiter.enter(ip(1)).unwrap_err(), Full::Ip);
         let mapped: IpAddr = "::ffff:192.0.2.1".parse().unwrap();
         assert_eq!(
-            door.enter(Place::of(mapped)).unwrap_err(),
+            limiter.enter(Place::of(mapped)).unwrap_err(),
             Full::Ip,
             "the same address"
         );
-        let _other = [door.enter(ip(2)).unwrap(), door.enter(ip(3)).unwrap()];
-        assert_eq!(door.enter(ip(4)).unwrap_err(), Full::All);
+        let _other = [limiter.enter(ip(2)).unwrap(), limiter.enter(ip(3)).unwrap()];
+        assert_eq!(limiter.enter(ip(4)).unwrap_err(), Full::All);
         drop(first);
-        let again = door.enter(ip(1));
+        let again = limiter.enter(ip(1));
         assert!(again.is_ok());
-        assert_eq!(door.lock().by_place.len(), 3);
+        assert_eq!(limiter.lock().by_place.len(), 3);
     }
 
     #[test]
     fn a_proxy_on_this_machine_has_the_share_of_all() {
-        let door = Door::new(4, 2);
-        let guests: Vec<_> = (0..4).map(|_| door.enter(Place::HERE)).collect();
+        let limiter = ConnectionLimiter::new(4, 2);
+        let guests: Vec<_> = (0..4).map(|_| limiter.enter(Place::HERE)).collect();
         assert!(guests.iter().all(Result::is_ok));
     }
 }

@@ -16,14 +16,14 @@ use crate::limit::WRITE_BYTES;
 
 /// A stream whose writes wait for a flush, or for [`WRITE_BYTES`].
 #[derive(Debug)]
-pub(crate) struct Gather<S> {
+pub(crate) struct WriteCoalescer<S> {
     stream: S,
     waiting: Vec<u8>,
     /// How many of them have been written.
     written: usize,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Gather<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> WriteCoalescer<S> {
     /// Nothing waits.
     pub(crate) fn new(stream: S) -> Self {
         Self {
@@ -52,7 +52,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Gather<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Gather<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteCoalescer<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -62,7 +62,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Gather<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Gather<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for WriteCoalescer<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -95,7 +95,7 @@ mod tests {
     #[tokio::test]
     async fn small_writes_go_together_and_the_buffer_goes_away() {
         let (near, mut far) = tokio::io::duplex(1 << 20);
-        let mut gather = Gather::new(near);
+        let mut gather = WriteCoalescer::new(near);
         for _ in 0..100 {
             gather.write_all(b"0123456789").await.unwrap();
         }
@@ -110,7 +110,7 @@ mod tests {
     #[tokio::test]
     async fn what_waits_has_a_bound() {
         let (near, mut far) = tokio::io::duplex(1_000);
-        let mut gather = Gather::new(near);
+        let mut gather = WriteCoalescer::new(near);
         let chunk = vec![7; 40_000];
         gather.write_all(&chunk).await.unwrap();
         gather.write_all(&chunk).await.unwrap();
