@@ -174,7 +174,7 @@ impl<'a> Writer<'a> {
                 continue;
             };
             if let Some(hidden) = self.hidden(&event)? {
-                self.doom(&event, hidden)?;
+                self.purge_hidden(&event, hidden)?;
                 gone.push(event);
             }
             if gone.len() == REMOVE_STEP {

@@ -9,13 +9,15 @@ use std::task::Poll;
 use osier_nostr::{CountAnswer, Filter, Seconds, nip::nip17::Viewer};
 
 use self::{one::One, union::Union};
-use crate::{asker::Asker, error::EventDbError, turn::Turn, view::EventView};
+use crate::{
+    error::EventDbError, query_context::QueryContext, view::EventView, work_budget::WorkBudget,
+};
 
 /// A count under way, as of one snapshot. It can be kept for as long as others take their turns,
 /// and be sent between threads.
 #[derive(Debug)]
 pub struct Count {
-    asker: Asker,
+    asker: QueryContext,
     of: Of,
 }
 
@@ -39,7 +41,7 @@ impl Count {
             _ => Of::Union(Union::of(filters)),
         };
         Self {
-            asker: Asker::new(view, viewer, now),
+            asker: QueryContext::new(view, viewer, now),
             of,
         }
     }
@@ -50,7 +52,7 @@ impl Count {
     /// # Errors
     /// Our disk is at fault, or too many events would have to be read.
     pub fn next(&mut self, rows: usize) -> Result<Option<CountAnswer>, EventDbError> {
-        let turn = &mut Turn::of(rows);
+        let turn = &mut WorkBudget::of(rows);
         let counted = match &mut self.of {
             Of::One(one) => one.count(&mut self.asker, turn),
             Of::Union(union) => union.count(&mut self.asker, turn),

@@ -12,8 +12,8 @@ use crate::{
     key::{self, Facet, FacetKey},
     limit,
     row::{EventRow, FacetRow, damaged},
-    turn::Turn,
     view::Inner,
+    work_budget::WorkBudget,
 };
 
 /// An event that may match.
@@ -70,7 +70,7 @@ impl Cursor {
     pub(crate) fn next(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         match self {
             Self::Facet(cursor) => cursor.next(inner, turn),
@@ -114,7 +114,7 @@ impl FacetCursor {
     fn next(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         // Where few rows are of the kinds that are asked for, this may go on for long.
         while self.ahead.is_empty() && !self.is_done {
@@ -126,7 +126,7 @@ impl FacetCursor {
         Poll::Ready(Ok(self.ahead.pop_front()))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut Turn) -> Result<(), redb::Error> {
+    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut rows = 0;
         let mut last = self.from;
         let mut is_end = true;
@@ -210,7 +210,7 @@ impl SetCursor {
         }
     }
 
-    fn next(&mut self, turn: &mut Turn) -> Poll<Result<Option<Candidate>, redb::Error>> {
+    fn next(&mut self, turn: &mut WorkBudget) -> Poll<Result<Option<Candidate>, redb::Error>> {
         while self.ahead.is_empty() && !self.is_done {
             if turn.is_over() {
                 return Poll::Pending;
@@ -241,7 +241,7 @@ impl SetCursor {
     }
 
     /// Reads on towards the past; a second that may not be whole is left for the next time.
-    fn read_before(&mut self, turn: &mut Turn) -> Result<(), redb::Error> {
+    fn read_before(&mut self, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut items = self.set.before(&self.before, self.step)?;
         turn.rows(items.len() + 1);
         let is_all = items.len() < self.step;
@@ -263,7 +263,7 @@ impl SetCursor {
     }
 
     /// Reads on in a second.
-    fn read_within(&mut self, from: Item, turn: &mut Turn) -> Result<(), redb::Error> {
+    fn read_within(&mut self, from: Item, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let items = self.set.from(&from, self.step)?;
         turn.rows(items.len() + 1);
         let same = items.iter().take_while(|item| item.time == from.time);

@@ -7,8 +7,8 @@ use osier_nostr::{EventId, Seconds};
 use crate::{
     key, limit,
     row::{EventRow, damaged},
-    turn::Turn,
     view::Inner,
+    work_budget::WorkBudget,
 };
 
 /// Reads them in the order in which they expired.
@@ -33,7 +33,7 @@ impl Expired {
     pub(crate) fn next(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<(EventId, EventRow)>, redb::Error>> {
         if turn.is_over() {
             return Poll::Pending;
@@ -50,7 +50,7 @@ impl Expired {
         Poll::Ready(Ok(Some((id, row))))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut Turn) -> Result<(), redb::Error> {
+    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let Some(from) = self.from.take() else {
             return Ok(());
         };

@@ -9,20 +9,20 @@ use osier_nostr::{Filter, Seconds, nip::nip17::Viewer};
 use osier_store::{Item, ViewError};
 
 use crate::{
-    asker::Asker,
     cursor::Candidate,
     error::{Cause, EventDbError},
     expired::Expired,
     key::{self, FacetKey},
     merge::Merge,
     overlay::Overlay,
-    plan::{self, Plan, Way},
+    plan::{self, AccessPath, Plan},
+    query_context::QueryContext,
     records::Records,
     row::{FacetRow, damaged, unreadable},
     sets,
-    turn::Turn,
     view::EventView,
     walk::Walk,
+    work_budget::WorkBudget,
 };
 
 /// Records that are being gathered, as of one snapshot. It can be kept for as long as others take
@@ -37,7 +37,7 @@ pub struct Gathering {
 /// What is asked for, by whom.
 #[derive(Debug)]
 struct Asked {
-    asker: Asker,
+    asker: QueryContext,
     filter: Filter,
     /// Records that may be gathered.
     cap: u64,
@@ -88,7 +88,7 @@ impl Gathering {
         cap: u64,
     ) -> Self {
         let asked = Asked {
-            asker: Asker::new(view, viewer, now),
+            asker: QueryContext::new(view, viewer, now),
             filter,
             cap,
         };
@@ -104,7 +104,7 @@ impl Gathering {
     /// # Errors
     /// Our disk is at fault, or too many events would have to be read.
     pub fn next(&mut self, rows: usize) -> Result<Option<Records>, EventDbError> {
-        let gathered = self.gather(&mut Turn::of(rows));
+        let gathered = self.gather(&mut WorkBudget::of(rows));
         gathered.map_err(|cause| EventDbError::new("gather records of", cause))
     }
 
@@ -119,7 +119,7 @@ impl Gathering {
         }
     }
 
-    fn gather(&mut self, turn: &mut Turn) -> Result<Option<Records>, Cause> {
+    fn gather(&mut self, turn: &mut WorkBudget) -> Result<Option<Records>, Cause> {
         let source = match self.source.take() {
             Some(source) => source,
             None => Source::of(&self.asked, turn)?,
@@ -135,7 +135,7 @@ impl Gathering {
 }
 
 impl Source {
-    fn of(asked: &Asked, turn: &mut Turn) -> Result<Self, Cause> {
+    fn of(asked: &Asked, turn: &mut WorkBudget) -> Result<Self, Cause> {
         let (inner, filter) = (asked.asker.inner(), &asked.filter);
         let mut plan = Plan::of(inner, filter, &asked.asker.viewer, turn)?;
         let set = sets::asked(inner.db.settings(), filter);
@@ -155,7 +155,7 @@ impl Source {
         for way in plan.open {
             match way {
                 // Without a limit of the client's the order does not matter.
-                Way::Facets(facets) if facets.is_whole() && filter.limit().is_none() => {
+                AccessPath::Facets(facets) if facets.is_whole() && filter.limit().is_none() => {
                     walks.push(Walk::new(facets));
                 }
                 way => slow.push(way),
@@ -171,7 +171,7 @@ impl Source {
         }))
     }
 
-    fn gather(self, asked: &mut Asked, turn: &mut Turn) -> Result<Step, Cause> {
+    fn gather(self, asked: &mut Asked, turn: &mut WorkBudget) -> Result<Step, Cause> {
         Ok(match self {
             Self::Rows(mut rows) => match rows.gather(asked, turn)? {
                 Poll::Pending => Step::More(Self::Rows(rows)),
@@ -186,7 +186,7 @@ impl Source {
 }
 
 impl Rows {
-    fn gather(&mut self, asked: &mut Asked, turn: &mut Turn) -> Poll<Result<(), Cause>> {
+    fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         ready!(self.walk(&asked.asker, turn))?;
         while (self.items.len() as u64) < self.most {
             let Some(candidate) = ready!(self.merge.next(asked.asker.inner(), turn))? else {
@@ -199,7 +199,7 @@ impl Rows {
         Poll::Ready(Ok(()))
     }
 
-    fn walk(&mut self, asker: &Asker, turn: &mut Turn) -> Poll<Result<(), Cause>> {
+    fn walk(&mut self, asker: &QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         let (items, most) = (&mut self.items, self.most);
         let mut each = |key: &FacetKey, row: &FacetRow| -> Result<bool, Cause> {
             if !row.expires.is_over(asker.now) {
@@ -227,7 +227,7 @@ impl Rows {
 }
 
 impl Set {
-    fn gather(&mut self, asked: &mut Asked, turn: &mut Turn) -> Poll<Result<(), Cause>> {
+    fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         while let Some(candidate) = ready!(self.gated.next(asked.asker.inner(), turn))? {
             if asked.gets(&candidate, turn)? {
                 self.plus.insert(item(&candidate));
@@ -248,7 +248,7 @@ impl Set {
     }
 
     /// Puts what was found into the overlay: each place costs a look into the set.
-    fn lay(&mut self, turn: &mut Turn) -> Poll<Result<(), ViewError>> {
+    fn lay(&mut self, turn: &mut WorkBudget) -> Poll<Result<(), ViewError>> {
         while !turn.is_over() {
             turn.rows(2);
             if let Some(item) = self.minus.pop_first() {
@@ -273,7 +273,7 @@ impl Set {
 
 impl Asked {
     /// Whether a candidate is compared: whether who asks could fetch it.
-    fn gets(&mut self, candidate: &Candidate, turn: &mut Turn) -> Result<bool, Cause> {
+    fn gets(&mut self, candidate: &Candidate, turn: &mut WorkBudget) -> Result<bool, Cause> {
         self.asker.gets(&self.filter, candidate, turn)
     }
 }

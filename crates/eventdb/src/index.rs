@@ -157,7 +157,7 @@ impl EventIndex {
                     gone.extend(writer.load(id)?);
                 }
                 for event in &gone {
-                    writer.doom(event, osier_nostr::Hidden::Expired)?;
+                    writer.purge_hidden(event, osier_nostr::Hidden::Expired)?;
                 }
                 writer.change(&[], &gone)?;
                 if ids.len() < limit::PURGE_STEP_EVENTS {

@@ -33,11 +33,11 @@
 //! | `verify`, `recent` | which items are events; what was used lately |
 //! | `fact` | what events did to others, on disk |
 //! | `facet`, `sets`, `sketch` | under what an event is found, compared and counted |
-//! | `apply`, `doom` | the write path; which texts may leave the log |
+//! | `apply`, `purge` | the write path; which texts may leave the log |
 //! | `plan`, `cursor`, `merge`, `walk` | from a filter to candidates, in order or not |
-//! | `search`, `asker` | the candidates of a filter; which of them who asks gets |
+//! | `search`, `query_context` | the candidates of a filter; which of them who asks gets |
 //! | `view`, `scan`, `count`, `gather` | the read path |
-//! | `turn` | how much is read before others have their turn |
+//! | `work_budget` | how much is read before others have their turn |
 //! | `records`, `overlay`, `expired` | what is compared; what sets and kept counts still hold |
 //! | `check` | is it what the log says |
 //! | `error` | what went wrong |
@@ -46,14 +46,12 @@
 //! copy of any event's text on disk.
 
 mod apply;
-mod asker;
 mod build;
 mod check;
 mod count;
 mod covered;
 mod cursor;
 mod db;
-mod doom;
 mod error;
 mod expired;
 mod facet;
@@ -66,6 +64,8 @@ mod merge;
 mod meta;
 mod overlay;
 mod plan;
+mod purge;
+mod query_context;
 mod recent;
 mod records;
 mod row;
@@ -75,10 +75,10 @@ mod search;
 mod sets;
 mod settings;
 mod sketch;
-mod turn;
 mod verify;
 mod view;
 mod walk;
+mod work_budget;
 
 pub use build::RebuildReport;
 pub use check::{CheckReport, Finding};

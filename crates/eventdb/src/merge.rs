@@ -10,8 +10,8 @@ use osier_nostr::nip::nip01::Version;
 
 use crate::{
     cursor::{Candidate, Cursor},
-    turn::Turn,
     view::Inner,
+    work_budget::WorkBudget,
 };
 
 /// The streams of one filter, merged.
@@ -40,7 +40,7 @@ impl Merge {
     pub(crate) fn next(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         loop {
             if turn.is_over() {

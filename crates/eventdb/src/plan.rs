@@ -25,22 +25,22 @@ use crate::{
     limit,
     row::decode_version,
     sets, sketch,
-    turn::Turn,
     view::Inner,
+    work_budget::WorkBudget,
 };
 
 /// How a filter is answered.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     /// What is not gated.
-    pub(crate) open: Vec<Way>,
+    pub(crate) open: Vec<AccessPath>,
     /// What is gated and involves the viewer; never certain.
     pub(crate) gated: Vec<Cursor>,
 }
 
 /// One way to find candidates.
 #[derive(Debug)]
-pub(crate) enum Way {
+pub(crate) enum AccessPath {
     /// What has been looked up.
     List(Vec<Candidate>),
     /// Events with any of these facets.
@@ -80,11 +80,11 @@ impl Facets {
 struct Dimension {
     facets: Vec<Facet>,
     is_disjoint: bool,
-    what: What,
+    what: ConditionKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum What {
+enum ConditionKind {
     Authors,
     Tag(Letter),
     Kinds,
@@ -104,7 +104,7 @@ impl Plan {
         inner: &Inner,
         filter: &Filter,
         viewer: &Viewer,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<Self, redb::Error> {
         if filter.matches_nothing() {
             return Ok(Self::default());
@@ -124,12 +124,12 @@ impl Plan {
         let mut cursors = self.gated;
         for way in self.open {
             match way {
-                Way::List(list) => cursors.push(Cursor::list(list)),
-                Way::Set(set, window) => {
+                AccessPath::List(list) => cursors.push(Cursor::list(list)),
+                AccessPath::Set(set, window) => {
                     let cursor = SetCursor::new(inner.set(set)?, window, true);
                     cursors.push(Cursor::Set(Box::new(cursor)));
                 }
-                Way::Facets(own) => cursors.extend(own.any.iter().map(|facet| {
+                AccessPath::Facets(own) => cursors.extend(own.any.iter().map(|facet| {
                     let kinds = own.kinds.clone();
                     Cursor::Facet(FacetCursor::new(facet, own.window, kinds, own.is_certain))
                 })),
@@ -154,7 +154,11 @@ fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
     viewer.keys().iter().map(cursor).collect()
 }
 
-fn open(inner: &Inner, filter: &Filter, turn: &mut Turn) -> Result<Vec<Way>, redb::Error> {
+fn open(
+    inner: &Inner,
+    filter: &Filter,
+    turn: &mut WorkBudget,
+) -> Result<Vec<AccessPath>, redb::Error> {
     let gate = &inner.db.settings().gate;
     let kinds: Option<Vec<EventKind>> = filter.kinds().map(|kinds| {
         kinds
@@ -207,7 +211,7 @@ fn by_id(
         }
     }
     Ok(Plan {
-        open: vec![Way::List(open)],
+        open: vec![AccessPath::List(open)],
         gated: vec![Cursor::list(gated)],
     })
 }
@@ -218,7 +222,7 @@ fn by_address(
     filter: &Filter,
     authors: &[PublicKey],
     kinds: &[EventKind],
-) -> Result<Way, redb::Error> {
+) -> Result<AccessPath, redb::Error> {
     let is_certain = filter.tags().is_empty();
     let mut found = Vec::new();
     for pubkey in authors {
@@ -239,15 +243,15 @@ fn by_address(
             }
         }
     }
-    Ok(Way::List(found))
+    Ok(AccessPath::List(found))
 }
 
 fn by_facet(
     inner: &Inner,
     filter: &Filter,
     kinds: Option<Vec<EventKind>>,
-    turn: &mut Turn,
-) -> Result<Way, redb::Error> {
+    turn: &mut WorkBudget,
+) -> Result<AccessPath, redb::Error> {
     let window = window(filter);
     let mut dimensions = dimensions(filter);
     let conditions = dimensions.len();
@@ -256,21 +260,23 @@ fn by_facet(
         dimensions.push(Dimension {
             facets,
             is_disjoint: true,
-            what: What::Kinds,
+            what: ConditionKind::Kinds,
         });
     }
     let Some(chosen) = choose(inner, dimensions, window, turn)? else {
-        return Ok(Way::Set(sets::ALL, window));
+        return Ok(AccessPath::Set(sets::ALL, window));
     };
-    let open_conditions = conditions - usize::from(chosen.what != What::Kinds);
+    let open_conditions = conditions - usize::from(chosen.what != ConditionKind::Kinds);
     let first = filter.tags().first().filter(|tag| tag.values().len() == 1);
-    Ok(Way::Facets(Facets {
+    Ok(AccessPath::Facets(Facets {
         any: chosen.facets,
         window,
-        kinds: kinds.filter(|_| chosen.what != What::Kinds).map(Into::into),
+        kinds: kinds
+            .filter(|_| chosen.what != ConditionKind::Kinds)
+            .map(Into::into),
         is_certain: open_conditions == 0,
         is_disjoint: chosen.is_disjoint,
-        has_sketch: first.is_some_and(|tag| chosen.what == What::Tag(tag.letter())),
+        has_sketch: first.is_some_and(|tag| chosen.what == ConditionKind::Tag(tag.letter())),
     }))
 }
 
@@ -279,7 +285,7 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
     let authors = filter.authors().map(|authors| Dimension {
         facets: authors.iter().map(key::author).collect(),
         is_disjoint: true,
-        what: What::Authors,
+        what: ConditionKind::Authors,
     });
     let tags = filter.tags().iter().map(|condition| {
         let letter = condition.letter();
@@ -290,7 +296,7 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
         Dimension {
             facets: values.map(|value| key::tag(letter, value)).collect(),
             is_disjoint: condition.values().len() == 1,
-            what: What::Tag(letter),
+            what: ConditionKind::Tag(letter),
         }
     });
     authors.into_iter().chain(tags).collect()
@@ -301,7 +307,7 @@ fn choose(
     inner: &Inner,
     mut dimensions: Vec<Dimension>,
     window: Window,
-    turn: &mut Turn,
+    turn: &mut WorkBudget,
 ) -> Result<Option<Dimension>, redb::Error> {
     if dimensions.len() < 2 {
         return Ok(dimensions.pop());
@@ -310,7 +316,11 @@ fn choose(
     for dimension in dimensions {
         // Rows of authors and tags show the kind; rows of a kind show nothing else, so that each
         // of its events has to be read.
-        let weight = if dimension.what == What::Kinds { 16 } else { 1 };
+        let weight = if dimension.what == ConditionKind::Kinds {
+            16
+        } else {
+            1
+        };
         let events = probe(inner, &dimension.facets, window, turn)?.saturating_mul(weight);
         if best.as_ref().is_none_or(|(fewest, _)| events < *fewest) {
             best = Some((events, dimension));
@@ -324,7 +334,7 @@ fn probe(
     inner: &Inner,
     facets: &[Facet],
     window: Window,
-    turn: &mut Turn,
+    turn: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
     let looked_at = facets.len().min(limit::PROBE_VALUES_MAX);
     let mut events = 0;
@@ -340,7 +350,7 @@ fn probe_one(
     inner: &Inner,
     facet: &Facet,
     window: Window,
-    turn: &mut Turn,
+    turn: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
     let (from, to) = window.keys(facet);
     if from > to {

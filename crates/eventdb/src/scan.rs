@@ -10,7 +10,10 @@ use osier_nostr::{
     nip::{nip01::Version, nip17::Viewer},
 };
 
-use crate::{asker::Asker, error::EventDbError, search::Search, turn::Turn, view::EventView};
+use crate::{
+    error::EventDbError, query_context::QueryContext, search::Search, view::EventView,
+    work_budget::WorkBudget,
+};
 
 /// How much one call of [`Scan::next`] gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,7 +92,7 @@ pub struct ScanOutcome {
 /// A scan under way. It can be kept for as long as its reader takes, and be sent between threads.
 #[derive(Debug)]
 pub struct Scan {
-    asker: Asker,
+    asker: QueryContext,
     pages: Vec<PageScan>,
     /// Whether a turn has ended while it was looked for what is behind full pages.
     has_looked: bool,
@@ -133,7 +136,7 @@ impl Scan {
             rest: None,
         };
         Self {
-            asker: Asker::new(view, viewer, now),
+            asker: QueryContext::new(view, viewer, now),
             pages: pages.into_iter().map(page).collect(),
             has_looked: false,
             is_over: false,
@@ -156,7 +159,7 @@ impl Scan {
 
     fn read(&mut self, budget: Budget) -> Result<ScanChunk, redb::Error> {
         let mut chunk = ScanChunk::default();
-        let (mut bytes, mut turn) = (0, Turn::of(budget.rows));
+        let (mut bytes, mut turn) = (0, WorkBudget::of(budget.rows));
         while !self.is_over && chunk.events.len() < budget.events.max(1) {
             let mut first: Option<Version> = None;
             for page in &mut self.pages {
@@ -191,7 +194,7 @@ impl Scan {
 
     /// How it ended. Who waits for the end waits for one whole turn of looking ahead at most: a few
     /// matches may be hidden among any number of events that have to be read.
-    fn outcome(&mut self, turn: &mut Turn) -> Result<Option<ScanOutcome>, redb::Error> {
+    fn outcome(&mut self, turn: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
         let more = match self.look_ahead(turn)? {
             Poll::Ready(more) => Some(more),
             Poll::Pending if self.has_looked => None,
@@ -207,7 +210,7 @@ impl Scan {
     }
 
     /// Whether there is something behind the full pages that no other page gave out.
-    fn look_ahead(&mut self, turn: &mut Turn) -> Poll<Result<bool, redb::Error>> {
+    fn look_ahead(&mut self, turn: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
         for at in 0..self.pages.len() {
             while let Some(event) = ready!(self.pages[at].next_behind(&self.asker, turn))? {
                 if !self.pages.iter().any(|page| page.gave(&event)) {
@@ -221,7 +224,11 @@ impl Scan {
 
 impl PageScan {
     /// Finds out what comes next; not yet if the turn is over before.
-    fn look(&mut self, asker: &Asker, turn: &mut Turn) -> Poll<Result<(), redb::Error>> {
+    fn look(
+        &mut self,
+        asker: &QueryContext,
+        turn: &mut WorkBudget,
+    ) -> Poll<Result<(), redb::Error>> {
         if !matches!(self.head, Head::Unknown) {
             return Poll::Ready(Ok(()));
         }
@@ -241,7 +248,11 @@ impl PageScan {
 
     /// The same for a full page: only its last second may still have something. It is searched by
     /// itself, since the next match of another second may be far.
-    fn look_at_rest(&mut self, asker: &Asker, turn: &mut Turn) -> Poll<Result<(), redb::Error>> {
+    fn look_at_rest(
+        &mut self,
+        asker: &QueryContext,
+        turn: &mut WorkBudget,
+    ) -> Poll<Result<(), redb::Error>> {
         let last = self.given_to.filter(|_| self.has_room_in_second());
         if let Some(last) = last {
             let (filter, search) = self.rest.get_or_insert_with(|| {
@@ -271,8 +282,8 @@ impl PageScan {
     /// The next event that matches and has no room in the page.
     fn next_behind(
         &mut self,
-        asker: &Asker,
-        turn: &mut Turn,
+        asker: &QueryContext,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Event>, redb::Error>> {
         while matches!(self.head, Head::Full) {
             let found = ready!(self.search.next(asker, &self.page.filter, turn))?;

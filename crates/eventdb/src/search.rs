@@ -4,7 +4,10 @@ use std::task::Poll;
 
 use osier_nostr::Filter;
 
-use crate::{asker::Asker, cursor::Candidate, merge::Merge, plan::Plan, turn::Turn};
+use crate::{
+    cursor::Candidate, merge::Merge, plan::Plan, query_context::QueryContext,
+    work_budget::WorkBudget,
+};
 
 /// A search, always for the same filter and asker. How it is done is worked out when its turn has
 /// come.
@@ -17,9 +20,9 @@ impl Search {
     /// The next candidate; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
-        asker: &Asker,
+        asker: &QueryContext,
         filter: &Filter,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         if turn.is_over() {
             return Poll::Pending;

@@ -2,7 +2,9 @@
 
 use std::task::{Poll, ready};
 
-use crate::{error::Cause, key::FacetKey, plan::Facets, row::FacetRow, turn::Turn, view::Inner};
+use crate::{
+    error::Cause, key::FacetKey, plan::Facets, row::FacetRow, view::Inner, work_budget::WorkBudget,
+};
 
 /// How far the ranges have been read.
 #[derive(Debug)]
@@ -31,7 +33,7 @@ impl Walk {
     pub(crate) fn each(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
         each: Each<'_>,
     ) -> Poll<Result<(), Cause>> {
         while let Some(facet) = self.facets.any.get(self.at) {
@@ -51,7 +53,7 @@ impl Walk {
     fn range(
         &mut self,
         inner: &Inner,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
         (from, last): (FacetKey, FacetKey),
         each: Each<'_>,
     ) -> Poll<Result<bool, Cause>> {

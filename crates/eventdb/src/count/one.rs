@@ -9,18 +9,18 @@ use osier_nostr::{
 use osier_store::{Bound, RangeSet, Storage};
 
 use crate::{
-    asker::Asker,
     cursor::{Candidate, Window},
     error::Cause,
     expired::Expired,
     key::{self, Facet, FacetKey},
     merge::Merge,
-    plan::{self, Facets, Plan, Way},
+    plan::{self, AccessPath, Facets, Plan},
+    query_context::QueryContext,
     row::{EventRow, FacetRow, unreadable},
     sets, sketch,
-    turn::Turn,
     view::Inner,
     walk::Walk,
+    work_budget::WorkBudget,
 };
 
 /// A filter, what has been counted of it, and what is left.
@@ -73,8 +73,8 @@ impl One {
 
     pub(super) fn count(
         &mut self,
-        asker: &mut Asker,
-        turn: &mut Turn,
+        asker: &mut QueryContext,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
         let Self {
             filter,
@@ -99,10 +99,10 @@ impl One {
 impl Left {
     /// Works out how a filter is counted, and begins with what is kept of it.
     fn of(
-        asker: &Asker,
+        asker: &QueryContext,
         filter: &Filter,
         tally: &mut Tally,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<Self, Cause> {
         let inner = asker.inner();
         let rule = inner.db.settings().hll_rule;
@@ -117,7 +117,7 @@ impl Left {
         let (mut walks, mut slow) = (Vec::new(), Vec::new());
         for way in plan.open {
             match way {
-                Way::Facets(facets) if counts_as_it_is(&facets, tally) => {
+                AccessPath::Facets(facets) if counts_as_it_is(&facets, tally) => {
                     walks.push(Walk::new(facets));
                 }
                 way => slow.push(way),
@@ -126,8 +126,8 @@ impl Left {
         // What is left has other kinds: nothing is counted twice.
         plan.open = slow;
         let has_sketch = plan.open.iter().all(|way| match way {
-            Way::Facets(facets) => facets.has_sketch && facets.is_disjoint,
-            Way::List(_) | Way::Set(..) => false,
+            AccessPath::Facets(facets) => facets.has_sketch && facets.is_disjoint,
+            AccessPath::List(_) | AccessPath::Set(..) => false,
         });
         Ok(Self {
             kept: kept.map(|kept| (kept, Expired::by(asker.now))),
@@ -140,10 +140,10 @@ impl Left {
     /// What has expired and has not been purged does not count.
     fn take_expired(
         &mut self,
-        asker: &Asker,
+        asker: &QueryContext,
         filter: &Filter,
         tally: &mut Tally,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<(), Cause>> {
         let Some((kept, expired)) = &mut self.kept else {
             return Poll::Ready(Ok(()));
@@ -160,9 +160,9 @@ impl Left {
 
     fn walk(
         &mut self,
-        asker: &Asker,
+        asker: &QueryContext,
         tally: &mut Tally,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<(), Cause>> {
         let mut each = |_: &FacetKey, row: &FacetRow| -> Result<bool, Cause> {
             if !row.expires.is_over(asker.now) {
@@ -179,10 +179,10 @@ impl Left {
 
     fn merge(
         &mut self,
-        asker: &mut Asker,
+        asker: &mut QueryContext,
         filter: &Filter,
         tally: &mut Tally,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<(), Cause>> {
         while let Some(candidate) = ready!(self.merge.next(asker.inner(), turn))? {
             tally.look(asker, filter, &candidate, self.has_sketch, turn)?;
@@ -206,11 +206,11 @@ impl Tally {
 
     fn look(
         &mut self,
-        asker: &mut Asker,
+        asker: &mut QueryContext,
         filter: &Filter,
         candidate: &Candidate,
         has_sketch: bool,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<(), Cause> {
         let row = candidate.row.filter(|row| has_sketch && row.rank > 0);
         if row.is_none() && candidate.is_certain {

@@ -4,7 +4,7 @@ use std::task::{Poll, ready};
 
 use osier_nostr::{CountAnswer, Filter, nip::nip01::Version};
 
-use crate::{asker::Asker, error::Cause, search::Search, turn::Turn};
+use crate::{error::Cause, query_context::QueryContext, search::Search, work_budget::WorkBudget};
 
 /// The filters in step: what several match comes from all of them at once.
 #[derive(Debug)]
@@ -49,8 +49,8 @@ impl Union {
 
     pub(super) fn count(
         &mut self,
-        asker: &mut Asker,
-        turn: &mut Turn,
+        asker: &mut QueryContext,
+        turn: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
         loop {
             for stream in &mut self.streams {
@@ -75,7 +75,7 @@ impl Union {
 
 impl Stream {
     /// Finds out what comes next.
-    fn look(&mut self, asker: &mut Asker, turn: &mut Turn) -> Poll<Result<(), Cause>> {
+    fn look(&mut self, asker: &mut QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         if self.head != Head::Unknown {
             return Poll::Ready(Ok(()));
         }

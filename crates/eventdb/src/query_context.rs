@@ -8,13 +8,13 @@ use osier_nostr::{
 use crate::{
     cursor::Candidate,
     error::Cause,
-    turn::Turn,
     view::{EventView, Inner},
+    work_budget::WorkBudget,
 };
 
 /// Who asks, when, and of which snapshot.
 #[derive(Debug)]
-pub(crate) struct Asker {
+pub(crate) struct QueryContext {
     pub(crate) view: EventView,
     pub(crate) viewer: Viewer,
     pub(crate) now: Seconds,
@@ -22,7 +22,7 @@ pub(crate) struct Asker {
     read: u64,
 }
 
-impl Asker {
+impl QueryContext {
     pub(crate) fn new(view: EventView, viewer: &Viewer, now: Seconds) -> Self {
         Self {
             view,
@@ -42,7 +42,7 @@ impl Asker {
         &self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<Option<Event>, redb::Error> {
         if candidate
             .row
@@ -63,7 +63,7 @@ impl Asker {
         &mut self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<Option<Event>, Cause> {
         self.read += u64::from(!candidate.is_certain);
         if self.read > self.read_max() {
@@ -77,7 +77,7 @@ impl Asker {
         &mut self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut Turn,
+        turn: &mut WorkBudget,
     ) -> Result<bool, Cause> {
         if !candidate.is_certain {
             return Ok(self.read(filter, candidate, turn)?.is_some());

@@ -57,7 +57,11 @@ fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error>
 impl Writer<'_> {
     /// An event that is in the index is hidden, and is about to leave it: so may its text, wherever
     /// it stands beside what hides it.
-    pub(crate) fn doom(&mut self, event: &Event, hidden: Hidden) -> Result<(), redb::Error> {
+    pub(crate) fn purge_hidden(
+        &mut self,
+        event: &Event,
+        hidden: Hidden,
+    ) -> Result<(), redb::Error> {
         let row = self.tables.event.get(event.id().as_bytes())?;
         let row = row.map(|row| EventRow::decode(row.value())).transpose()?;
         let first = row.map(|row| row.place);

@@ -5,7 +5,7 @@ use osier_nostr::Event;
 /// Index rows that one call may still look at. A step that has begun is finished, so a call may
 /// read somewhat more than it was given, and always gets somewhere.
 #[derive(Debug)]
-pub(crate) struct Turn {
+pub(crate) struct WorkBudget {
     left: usize,
 }
 
@@ -16,7 +16,7 @@ const EVENT_ROWS: usize = 4;
 /// events stays one turn, and a turn holds few of the largest.
 const ROW_BYTES: usize = 256;
 
-impl Turn {
+impl WorkBudget {
     /// A turn of so many rows.
     pub(crate) fn of(rows: usize) -> Self {
         Self { left: rows.max(1) }
