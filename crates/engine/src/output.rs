@@ -113,7 +113,7 @@ pub struct Commit {
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
     /// In a ring: own entries from here on are not known to be anywhere else, and must not be
     /// dropped yet (`STO-12`).
-    pub unheard: Option<(NodeId, Seq)>,
+    pub unreplicated: Option<(NodeId, Seq)>,
     pub notes: Vec<Note>,
 }
 

@@ -278,7 +278,7 @@ mod tests {
             token: None,
             control: Vec::new(),
             trust: None,
-            unheard: None,
+            unreplicated: None,
             notes: Vec::new(),
         }
     }

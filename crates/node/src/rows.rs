@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{Forks, TopicId};
 use osier_engine::{Commit, DiskError, RingReport, TopicReport};
 use osier_store::{
-    Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unheard,
+    Batch, Committed, CommittedTopic, ControlRow, Retention, Store, StoreError, Unreplicated,
 };
 
 use self::merge::{Merge, new_entries};
@@ -21,7 +21,7 @@ pub(crate) struct StoreRows {
     /// New entries of each topic since it was last pruned.
     unpruned: BTreeMap<TopicId, usize>,
     /// Rings that hold more than they keep after one step, with what is unheard in them.
-    pruning: BTreeMap<TopicId, Option<Unheard>>,
+    pruning: BTreeMap<TopicId, Option<Unreplicated>>,
     /// Whether a removal of a topic may have been cut off by the end of the last run.
     has_leftovers: bool,
     /// Whether an older release may have left forks that are not listed.
@@ -66,8 +66,8 @@ impl Rows for StoreRows {
     }
 
     fn tidy(&mut self) -> Option<RingReport> {
-        if let Some((&topic, &unheard)) = self.pruning.first_key_value() {
-            return self.prune_on(topic, unheard);
+        if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
+            return self.prune_on(topic, unreplicated);
         }
         if self.has_leftovers {
             self.has_leftovers = self.store.clear_removed().unwrap_or_else(|error| {
@@ -135,11 +135,11 @@ impl StoreRows {
     /// Rings lose what they do not keep, now and then. What one step leaves is tidied.
     fn prune(&mut self, commit: &Commit, committed: &mut CommittedTopic) -> Result<(), StoreError> {
         let topic = commit.topic;
-        let unheard = commit
-            .unheard
-            .map(|(author, from)| Unheard { author, from });
+        let unreplicated = commit
+            .unreplicated
+            .map(|(author, from)| Unreplicated { author, from });
         if let Some(known) = self.pruning.get_mut(&topic) {
-            *known = unheard;
+            *known = unreplicated;
             return Ok(());
         }
         let unpruned = self.unpruned.entry(topic).or_insert(PRUNE_EVERY_ENTRIES);
@@ -152,18 +152,22 @@ impl StoreRows {
         if record.is_none_or(|record| record.retention == Retention::All) {
             return Ok(());
         }
-        let pruned = self.store.prune_step(topic, self.now_ms(), unheard)?;
+        let pruned = self.store.prune_step(topic, self.now_ms(), unreplicated)?;
         committed.summary = pruned.summary;
         committed.hole_count = pruned.holes;
         if !pruned.done {
-            self.pruning.insert(topic, unheard);
+            self.pruning.insert(topic, unreplicated);
         }
         Ok(())
     }
 
     /// One more step.
-    fn prune_on(&mut self, topic: TopicId, unheard: Option<Unheard>) -> Option<RingReport> {
-        let step = self.store.prune_step(topic, self.now_ms(), unheard);
+    fn prune_on(
+        &mut self,
+        topic: TopicId,
+        unreplicated: Option<Unreplicated>,
+    ) -> Option<RingReport> {
+        let step = self.store.prune_step(topic, self.now_ms(), unreplicated);
         if !step.as_ref().is_ok_and(|step| !step.done) {
             self.pruning.remove(&topic);
         }
@@ -231,7 +235,7 @@ mod tests {
             token: None,
             control: Vec::new(),
             trust: None,
-            unheard: None,
+            unreplicated: None,
             notes: Vec::new(),
         }
     }

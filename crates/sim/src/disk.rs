@@ -13,7 +13,7 @@ use osier_eventdb::{EventDb, EventIndex};
 use osier_policy::Rank;
 use osier_proto::{Lsn, Source, StoreId};
 use osier_store::{
-    Batch, Committed, CommittedTopic, ControlRow, Fate, Store, StoreOptions,
+    Batch, Committed, CommittedTopic, ControlRow, InsertOutcome, Store, StoreOptions,
     testing::{DiskFault, SimDisk},
 };
 
@@ -158,7 +158,7 @@ impl Vault {
     }
 
     fn report(&mut self, commits: &[Commit], committed: Committed) -> Outcomes {
-        let mut fates: BTreeMap<TopicId, VecDeque<(EntryHash, Fate)>> = BTreeMap::new();
+        let mut fates: BTreeMap<TopicId, VecDeque<(EntryHash, InsertOutcome)>> = BTreeMap::new();
         let mut topics = committed.topics;
         for (topic, of_topic) in &mut topics {
             fates.insert(*topic, std::mem::take(&mut of_topic.entries).into());
@@ -183,18 +183,22 @@ impl Vault {
         &self,
         commit: &Commit,
         of_topic: &mut CommittedTopic,
-        fates: &[(EntryHash, Fate)],
+        fates: &[(EntryHash, InsertOutcome)],
     ) -> TopicReport {
         let mut appended: Vec<(Lsn, EntryHash)> = fates
             .iter()
             .filter_map(|(hash, fate)| match fate {
-                Fate::New(lsn) => Some((*lsn, *hash)),
-                Fate::Duplicate | Fate::BelowFloor | Fate::Withheld => None,
+                InsertOutcome::New(lsn) => Some((*lsn, *hash)),
+                InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => {
+                    None
+                }
             })
             .collect();
         appended.append(&mut of_topic.released);
         appended.sort_unstable();
-        let withheld = fates.iter().filter(|(_, fate)| *fate == Fate::Withheld);
+        let withheld = fates
+            .iter()
+            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
         let new: BTreeSet<EntryHash> = appended.iter().map(|(_, hash)| *hash).collect();
         let authors: BTreeSet<NodeId> = commit.entries.iter().map(Verified::signer).collect();
         let (forked, later): (Vec<_>, Vec<_>) = std::mem::take(&mut of_topic.forked)

@@ -113,7 +113,7 @@ impl Committed {
     pub fn new_entries(&self) -> usize {
         let fates = self.topics.values().flat_map(|topic| &topic.entries);
         fates
-            .filter(|(_, fate)| matches!(fate, Fate::New(_)))
+            .filter(|(_, fate)| matches!(fate, InsertOutcome::New(_)))
             .count()
     }
 }
@@ -122,7 +122,7 @@ impl Committed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedTopic {
     /// Every entry of the batch, in its order.
-    pub entries: Vec<(EntryHash, Fate)>,
+    pub entries: Vec<(EntryHash, InsertOutcome)>,
     /// Authors that were not known to have forked before.
     pub forked: Vec<ForkProof>,
     /// Places of the new entries that opened holes: they name what is not held, and what nobody had
@@ -147,7 +147,7 @@ pub struct CommittedTopic {
 
 /// What became of one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Fate {
+pub enum InsertOutcome {
     /// Stored at this place.
     New(Lsn),
     /// Held already, or earlier in the same batch.

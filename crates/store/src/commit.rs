@@ -15,14 +15,13 @@ use redb::ReadableTable;
 
 use crate::{
     author::Author,
-    batch::{Batch, Committed, CommittedTopic, Fate},
+    batch::{Batch, Committed, CommittedTopic, InsertOutcome},
     causal,
     control::{self, ControlRow},
     drop::drop_entries,
     error::Cause,
     fork,
     frontier_tree::FrontierTree,
-    gate,
     hole::{self, Missing},
     key::{self, TopicNo},
     lookup::{hash_at, head_at, lsn_of, place_at},
@@ -33,7 +32,7 @@ use crate::{
     row::{Fork, Point},
     schema::Tables,
     store::Writing,
-    token, topic, trust, write_rows, writer,
+    token, topic, trust, write_acl, write_rows, writer,
 };
 
 /// Writes a batch in the transaction.
@@ -53,7 +52,9 @@ pub(crate) fn run(writing: &mut Writing<'_>, batch: &Batch) -> Result<Committed,
         let (entries, words) = (batch.entries(&topic), words.remove(&topic));
         let words = words.unwrap_or_default();
         let done = match writer::owner(&tables.topic, no)? {
-            Some(owner) => gate::store(writing, &mut tables, topic, no, owner, entries, &words)?,
+            Some(owner) => {
+                write_acl::store(writing, &mut tables, topic, no, owner, entries, &words)?
+            }
             None if entries.is_empty() => continue,
             None => store_topic(writing, &mut tables, topic, no, entries)?,
         };
@@ -111,7 +112,7 @@ pub(crate) struct Work<'b> {
     pub(crate) entries: &'b [Verified<Entry>],
     pub(crate) point: Point,
     /// What becomes of each entry of the batch; none until it is known.
-    fates: Vec<Option<Fate>>,
+    fates: Vec<Option<InsertOutcome>>,
     /// Entries not held before, by their place in the batch; once placed, in the order of the log.
     fresh: Vec<usize>,
     /// The same by hash, with those that are refused later.
@@ -169,7 +170,7 @@ impl<'b> Work<'b> {
             before = Some(place);
             let may_be_held = last.is_some_and(|last| place <= last);
             if again || may_be_held && tables.order.get(&key::order(self.no, &place))?.is_some() {
-                self.fates[at] = Some(Fate::Duplicate);
+                self.fates[at] = Some(InsertOutcome::Duplicate);
             } else {
                 self.fresh.push(at);
             }
@@ -224,7 +225,7 @@ impl<'b> Work<'b> {
 
     fn refuse(&mut self, at: usize) {
         let entry = &self.entries[at];
-        self.fates[at] = Some(Fate::BelowFloor);
+        self.fates[at] = Some(InsertOutcome::BelowFloor);
         self.below.insert(entry.hash());
         let seq = entry.header().seq();
         if let Some(author) = self.authors.get_mut(&entry.header().author()) {
@@ -365,7 +366,7 @@ impl<'b> Work<'b> {
         let mut last = self.point.last.get();
         for &at in &self.fresh {
             last += 1;
-            self.fates[at] = Some(Fate::New(Lsn::new(last)));
+            self.fates[at] = Some(InsertOutcome::New(Lsn::new(last)));
         }
         self.point.last = Lsn::new(last);
     }
@@ -374,7 +375,7 @@ impl<'b> Work<'b> {
     pub(crate) fn stored(&self) -> impl Iterator<Item = (Lsn, &'b Verified<Entry>)> + '_ {
         let entries = self.entries;
         self.fresh.iter().map(move |&at| match self.fates[at] {
-            Some(Fate::New(lsn)) => (lsn, &entries[at]),
+            Some(InsertOutcome::New(lsn)) => (lsn, &entries[at]),
             _ => unreachable!("fresh entries have got places"),
         })
     }
@@ -414,7 +415,7 @@ impl<'b> Work<'b> {
     /// Whether an entry is stored with this batch.
     fn has_come(&self, hash: &EntryHash) -> bool {
         let at = self.places.get(hash);
-        at.is_some_and(|&at| matches!(self.fates[at], Some(Fate::New(_))))
+        at.is_some_and(|&at| matches!(self.fates[at], Some(InsertOutcome::New(_))))
     }
 
     /// Closes the holes whose entries have come; which they were, sorted.

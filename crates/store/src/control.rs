@@ -8,7 +8,7 @@ use redb::ReadableTable;
 use crate::{
     error::{Cause, StoreError},
     key::{self, TopicNo},
-    row::Cut,
+    row::RowReader,
     schema::{ReadTables, Tables},
     store::Store,
     topic::{check_size, number},
@@ -76,8 +76,8 @@ pub(crate) fn kept(
     let rows = table.range::<&[u8; 44]>(&from..=&to)?;
     for row in rows.rev().take(WORDS_KEPT_MAX) {
         let (key, _) = row?;
-        let mut cut = Cut::new("control key", &key.value()[12..]);
-        hashes.push(cut.hash()?);
+        let mut reader = RowReader::new("control key", &key.value()[12..]);
+        hashes.push(reader.hash()?);
     }
     hashes.reverse();
     Ok(hashes)
@@ -109,11 +109,11 @@ pub(crate) fn rows(
     let mut rows = Vec::new();
     for row in table.range::<&[u8; 44]>(&from..=&to)? {
         let (key, value) = row?;
-        let mut cut = Cut::new("control key", &key.value()[4..]);
-        let seq = Seq::new(cut.u64()?).ok_or(Cause::damaged("control key"))?;
+        let mut reader = RowReader::new("control key", &key.value()[4..]);
+        let seq = Seq::new(reader.u64()?).ok_or(Cause::damaged("control key"))?;
         rows.push(ControlRow {
             seq,
-            hash: cut.hash()?,
+            hash: reader.hash()?,
             bytes: Bytes::copy_from_slice(value.value()),
         });
     }

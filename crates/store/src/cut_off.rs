@@ -25,11 +25,10 @@ use crate::{
     log,
     lookup::{head_at, row_at},
     order_index::OrderIndex,
-    point,
+    point, quarantine,
     row::{Fork, HeadRow, Point},
     schema::Tables,
     store::Writing,
-    waiting,
 };
 
 /// Takes these entries of these authors out; which they were.
@@ -119,7 +118,7 @@ fn set_aside(
             entries.push((header.seq(), lsn));
         }
         entries.sort_unstable();
-        let room = usize::try_from(waiting::WAITING_PER_AUTHOR_MAX).unwrap_or(usize::MAX);
+        let room = usize::try_from(quarantine::WAITING_PER_AUTHOR_MAX).unwrap_or(usize::MAX);
         // One more than fits, so that it is noted that something was missed.
         for (_, lsn) in entries.into_iter().take(room.saturating_add(1)) {
             let row = row_at(&tables.log, no, lsn)?;
@@ -127,7 +126,7 @@ fn set_aside(
             let wire = log::decode(row.value(), &body)?;
             drop(row);
             let entry = SignedEntry::parse(wire).map_err(Cause::damaged)?;
-            waiting::put(tables, no, &entry.trust_stored())?;
+            quarantine::put(tables, no, &entry.trust_stored())?;
         }
     }
     Ok(gone)

@@ -13,7 +13,7 @@ use redb::{ReadableTable, Table};
 use crate::{
     error::Cause,
     key::{self, TopicNo},
-    row::{Cut, HeadRow},
+    row::{HeadRow, RowReader},
 };
 
 const WHAT: &str = "frontier row";
@@ -85,12 +85,12 @@ impl Branch {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Cause> {
-        let mut cut = Cut::new(WHAT, bytes);
-        let (there, branches) = (cut.u16()?, cut.u16()?);
+        let mut reader = RowReader::new(WHAT, bytes);
+        let (there, branches) = (reader.u16()?, reader.u16()?);
         let mut branch = Self::EMPTY;
         for (at, top) in branch.0.iter_mut().enumerate() {
             if there >> at & 1 == 1 {
-                let hash = cut.fixed()?;
+                let hash = reader.fixed()?;
                 let is_branch = branches >> at & 1 == 1;
                 *top = if is_branch {
                     Top::Branch(hash)
@@ -99,7 +99,7 @@ impl Branch {
                 };
             }
         }
-        cut.end()?;
+        reader.end()?;
         if branches & !there == 0 {
             Ok(branch)
         } else {

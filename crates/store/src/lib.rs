@@ -19,11 +19,11 @@
 //! | `room` | what is left free on the disk |
 //! | `schema`, `key`, `row`, `log` | tables, keys, values |
 //! | `batch`, `commit`, `write_rows` | the write path |
-//! | `gate`, `writer`, `waiting`, `cut_off` | who may write in a granted topic |
+//! | `write_acl`, `writer`, `quarantine`, `cut_off` | who may write in a granted topic |
 //! | `causal` | what is named comes first in the log |
 //! | `author`, `hole`, `frontier_tree`, `order_index` | what a batch changes besides the log |
 //! | `snapshot`, `order_view`, `open_chunk`, `lookup` | the read path |
-//! | `retention`, `unheard`, `drop` | rings |
+//! | `retention`, `unreplicated`, `drop` | rings |
 //! | `forget` | topics that are removed |
 //! | `fork` | which authors have forked |
 //! | `note` | whether the node has everything, and where others were reached |
@@ -51,7 +51,6 @@ mod error;
 mod forget;
 mod fork;
 mod frontier_tree;
-mod gate;
 mod gone;
 mod hole;
 mod item;
@@ -67,6 +66,7 @@ mod order_index;
 mod order_view;
 mod point;
 mod projection;
+mod quarantine;
 mod range_set;
 mod restore;
 mod retention;
@@ -80,13 +80,13 @@ pub mod testing;
 mod token;
 mod topic;
 mod trust;
-mod unheard;
-mod waiting;
+mod unreplicated;
+mod write_acl;
 mod write_rows;
 mod writer;
 
 pub use backup::BackupReport;
-pub use batch::{Batch, Committed, CommittedTopic, Fate};
+pub use batch::{Batch, Committed, CommittedTopic, InsertOutcome};
 pub use check::{CheckReport, FINDINGS_MAX, Finding};
 pub use control::{ControlRow, WORDS_KEPT_MAX};
 pub use error::{StoreError, StoreFault};
@@ -99,6 +99,9 @@ pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};
 pub use osier_proto::{Lsn, StoreId, ViewError};
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use projection::{LogChange, Projection};
+pub use quarantine::{
+    WAITING_BYTES_MAX, WAITING_BYTES_PER_AUTHOR_MAX, WAITING_MAX, WAITING_PER_AUTHOR_MAX,
+};
 pub use range_set::{RangeSet, RangeSets};
 pub use restore::{Compacted, Restored, compact, restore};
 pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention};
@@ -107,10 +110,7 @@ pub use snapshot::Snapshot;
 pub use store::Store;
 pub use topic::{TOPIC_RECORD_BYTES_MAX, TopicRecord};
 pub use trust::TrustRow;
-pub use unheard::{UNHEARD_KEPT_MAX, UNHEARD_STRETCH_MAX, Unheard};
-pub use waiting::{
-    WAITING_BYTES_MAX, WAITING_BYTES_PER_AUTHOR_MAX, WAITING_MAX, WAITING_PER_AUTHOR_MAX,
-};
+pub use unreplicated::{UNHEARD_KEPT_MAX, UNHEARD_STRETCH_MAX, Unreplicated};
 
 #[cfg(test)]
 mod tests;

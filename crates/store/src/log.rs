@@ -21,7 +21,7 @@ use osier_proto::Lsn;
 use crate::{
     error::Cause,
     key::{self, TopicNo},
-    row::Cut,
+    row::RowReader,
 };
 
 const WHAT: &str = "log row";
@@ -88,34 +88,34 @@ pub(crate) fn decode(
     body: &dyn Fn(u16) -> Result<Option<Bytes>, Cause>,
 ) -> Result<WireEntry, Cause> {
     let row = Bytes::copy_from_slice(row);
-    let mut cut = Cut::new(WHAT, &row);
-    let (header, signature) = head(&mut cut)?;
-    let count = cut.u16()?;
+    let mut reader = RowReader::new(WHAT, &row);
+    let (header, signature) = head(&mut reader)?;
+    let count = reader.u16()?;
     if usize::from(count) > limit::ENTRY_ITEMS_MAX {
         return Err(Cause::damaged(WHAT));
     }
     let mut items = Vec::with_capacity(usize::from(count));
     for number in 0..count {
-        items.push(match cut.byte()? {
+        items.push(match reader.byte()? {
             HELD => {
-                let length = cut.u32()? as usize;
-                Item::Held(row.slice_ref(cut.bytes(length)?))
+                let length = reader.u32()? as usize;
+                Item::Held(row.slice_ref(reader.bytes(length)?))
             }
-            DROPPED => Item::Dropped(ItemHash::from_bytes(cut.fixed()?)),
+            DROPPED => Item::Dropped(ItemHash::from_bytes(reader.fixed()?)),
             GONE => {
-                let hash = ItemHash::from_bytes(cut.fixed()?);
-                let reason = DropReason::from_byte(cut.byte()?);
+                let hash = ItemHash::from_bytes(reader.fixed()?);
+                let reason = DropReason::from_byte(reader.byte()?);
                 Item::Gone(hash, reason.ok_or(Cause::damaged(WHAT))?)
             }
             APART => {
-                let length = cut.u32()? as usize;
+                let length = reader.u32()? as usize;
                 let bytes = body(number)?.filter(|bytes| bytes.len() == length);
                 Item::Held(bytes.ok_or(Cause::damaged("body row"))?)
             }
             _ => return Err(Cause::damaged(WHAT)),
         });
     }
-    cut.end()?;
+    reader.end()?;
     Ok(WireEntry::from_parts(
         row.slice_ref(header),
         &signature,
@@ -135,27 +135,27 @@ pub(crate) enum Found<'a> {
 
 /// The item of a row with a number; those before it are stepped over.
 pub(crate) fn item(row: &[u8], number: u16) -> Result<Found<'_>, Cause> {
-    let mut cut = Cut::new(WHAT, row);
-    head(&mut cut)?;
-    let count = cut.u16()?;
+    let mut reader = RowReader::new(WHAT, row);
+    head(&mut reader)?;
+    let count = reader.u16()?;
     if number >= count {
         return Ok(Found::Nothing);
     }
     for at in 0..=number {
-        let found = match cut.byte()? {
+        let found = match reader.byte()? {
             HELD => {
-                let length = cut.u32()? as usize;
-                Found::Held(cut.bytes(length)?)
+                let length = reader.u32()? as usize;
+                Found::Held(reader.bytes(length)?)
             }
             DROPPED => {
-                cut.fixed::<32>()?;
+                reader.fixed::<32>()?;
                 Found::Nothing
             }
             GONE => {
-                cut.fixed::<33>()?;
+                reader.fixed::<33>()?;
                 Found::Nothing
             }
-            APART => Found::Apart(cut.u32()? as usize),
+            APART => Found::Apart(reader.u32()? as usize),
             _ => break,
         };
         if at == number {
@@ -167,8 +167,8 @@ pub(crate) fn item(row: &[u8], number: u16) -> Result<Found<'_>, Cause> {
 
 /// Header and hash of a row, without its body. Much cheaper for large entries.
 pub(crate) fn decode_head(row: &[u8]) -> Result<(EntryHeader, osier_core::EntryHash), Cause> {
-    let mut cut = Cut::new(WHAT, row);
-    let (header, signature) = head(&mut cut)?;
+    let mut reader = RowReader::new(WHAT, row);
+    let (header, signature) = head(&mut reader)?;
     let bytes = Bytes::copy_from_slice(header);
     let hash = WireEntry::from_parts(bytes, &signature, Vec::new()).hash();
     let header = decode_canonical("stored header", header, limit::ENTRY_HEADER_BYTES_MAX)
@@ -178,17 +178,17 @@ pub(crate) fn decode_head(row: &[u8]) -> Result<(EntryHeader, osier_core::EntryH
 
 /// The hash of a row.
 pub(crate) fn hash(row: &[u8]) -> Result<osier_core::EntryHash, Cause> {
-    let (header, signature) = head(&mut Cut::new(WHAT, row))?;
+    let (header, signature) = head(&mut RowReader::new(WHAT, row))?;
     Ok(WireEntry::from_parts(Bytes::copy_from_slice(header), &signature, Vec::new()).hash())
 }
 
-fn head<'a>(cut: &mut Cut<'a>) -> Result<(&'a [u8], [u8; 64]), Cause> {
-    if cut.byte()? != VERSION {
+fn head<'a>(reader: &mut RowReader<'a>) -> Result<(&'a [u8], [u8; 64]), Cause> {
+    if reader.byte()? != VERSION {
         return Err(Cause::damaged(WHAT));
     }
-    let length = usize::from(cut.u16()?);
-    let signature = cut.fixed::<64>()?;
-    Ok((cut.bytes(length)?, signature))
+    let length = usize::from(reader.u16()?);
+    let signature = reader.fixed::<64>()?;
+    Ok((reader.bytes(length)?, signature))
 }
 
 /// Bytes of an item from the `body` table.

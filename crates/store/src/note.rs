@@ -13,7 +13,7 @@ use redb::{ReadableTable, WriteTransaction};
 use crate::{
     error::{Cause, StoreError},
     key::{self, TopicNo},
-    row::Cut,
+    row::RowReader,
     schema::{COMPLETENESS_BYTES, ReadTables, Tables},
     store::Store,
     topic,
@@ -156,10 +156,10 @@ pub(crate) fn encode(record: &CompletenessRecord) -> [u8; COMPLETENESS_BYTES] {
 }
 
 pub(crate) fn decode(bytes: [u8; COMPLETENESS_BYTES]) -> Result<CompletenessRecord, Cause> {
-    let mut cut = Cut::new("completeness row", &bytes);
-    let has_everything = cut.flag()?;
-    let complete_until = Timestamp::from_millis(cut.u64()?);
-    let declared = cut.u64()?;
+    let mut reader = RowReader::new("completeness row", &bytes);
+    let has_everything = reader.flag()?;
+    let complete_until = Timestamp::from_millis(reader.u64()?);
+    let declared = reader.u64()?;
     Ok(CompletenessRecord {
         has_everything,
         complete_until,
@@ -191,16 +191,16 @@ pub(crate) fn encode_peer(peer: &KnownPeer) -> Vec<u8> {
 
 pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer, Cause> {
     const WHAT: &str = "row of a known peer";
-    let mut cut = Cut::new(WHAT, bytes);
-    let reached = Timestamp::from_millis(cut.u64()?);
-    let until_ms = cut.flag()?.then(|| cut.u64()).transpose()?;
+    let mut reader = RowReader::new(WHAT, bytes);
+    let reached = Timestamp::from_millis(reader.u64()?);
+    let until_ms = reader.flag()?.then(|| reader.u64()).transpose()?;
     let mut addresses = Vec::new();
-    for _ in 0..cut.byte()? {
-        let length = usize::from(cut.u16()?);
-        let address = std::str::from_utf8(cut.bytes(length)?);
+    for _ in 0..reader.byte()? {
+        let length = usize::from(reader.u16()?);
+        let address = std::str::from_utf8(reader.bytes(length)?);
         addresses.push(address.map_err(|_| Cause::damaged(WHAT))?.to_owned());
     }
-    cut.end()?;
+    reader.end()?;
     Ok(KnownPeer {
         node,
         addresses,

@@ -32,7 +32,7 @@ use crate::{
     schema::Tables,
     store::{Store, Writing},
     topic,
-    unheard::{UNHEARD_STRETCH_MAX, Unheard},
+    unreplicated::{UNHEARD_STRETCH_MAX, Unreplicated},
 };
 
 /// Entries dated more than this many milliseconds after the present do not count towards a number
@@ -93,11 +93,11 @@ impl Store {
         &self,
         topic: TopicId,
         now_ms: u64,
-        unheard: Option<Unheard>,
+        unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
         let mut removed = 0;
         loop {
-            let step = self.prune_step(topic, now_ms, unheard)?;
+            let step = self.prune_step(topic, now_ms, unreplicated)?;
             removed += step.removed;
             if step.done {
                 return Ok(PruneReport { removed, ..step });
@@ -114,9 +114,11 @@ impl Store {
         &self,
         topic: TopicId,
         now_ms: u64,
-        unheard: Option<Unheard>,
+        unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
-        let step = self.write("prune", |writing| step(writing, topic, now_ms, unheard))?;
+        let step = self.write("prune", |writing| {
+            step(writing, topic, now_ms, unreplicated)
+        })?;
         Ok(PruneReport {
             removed: step.removed,
             floor: step.point.floor,
@@ -138,7 +140,7 @@ fn step(
     writing: &mut Writing<'_>,
     topic: TopicId,
     now_ms: u64,
-    unheard: Option<Unheard>,
+    unreplicated: Option<Unreplicated>,
 ) -> Result<Step, Cause> {
     let mut tables = Tables::open(writing.txn)?;
     let none = |point| {
@@ -161,10 +163,10 @@ fn step(
     let Some(wanted) = wanted_floor(retention, &tables, no, &index, now_ms)? else {
         return none(point);
     };
-    let wanted = match unheard {
-        Some(unheard) => {
+    let wanted = match unreplicated {
+        Some(unreplicated) => {
             let floor = point.floor.unwrap_or(OrderKey::MIN);
-            below_unheard(unheard, (floor, wanted), &tables, no, &index)?
+            below_unheard(unreplicated, (floor, wanted), &tables, no, &index)?
         }
         None => wanted,
     };
@@ -250,13 +252,13 @@ fn wanted_floor(
 
 /// A floor that takes no unheard entry away, if the ring does not grow beyond bounds by it.
 fn below_unheard(
-    unheard: Unheard,
+    unreplicated: Unreplicated,
     (floor, wanted): (OrderKey, OrderKey),
     tables: &Tables<'_>,
     no: TopicNo,
     index: &OrderIndex,
 ) -> Result<OrderKey, Cause> {
-    let Some(lowest) = unheard.lowest(tables, no, floor)? else {
+    let Some(lowest) = unreplicated.lowest(tables, no, floor)? else {
         return Ok(wanted);
     };
     let floor = start_of(lowest.time.as_millis());

@@ -7,12 +7,12 @@ use osier_reconcile::{Sum, Summary as RangeSummary};
 use crate::{error::Cause, key::AuthorNo, schema::POINT_BYTES};
 
 /// Walks over the bytes of a row.
-pub(crate) struct Cut<'a> {
+pub(crate) struct RowReader<'a> {
     rest: &'a [u8],
     what: &'static str,
 }
 
-impl<'a> Cut<'a> {
+impl<'a> RowReader<'a> {
     pub(crate) fn new(what: &'static str, bytes: &'a [u8]) -> Self {
         Self { rest: bytes, what }
     }
@@ -141,18 +141,18 @@ impl Point {
     }
 
     pub(crate) fn decode(bytes: &[u8; POINT_BYTES]) -> Result<Self, Cause> {
-        let mut cut = Cut::new("point row", bytes);
-        let last = Lsn::new(cut.u64()?);
-        let set = SetSum::from_parts(cut.u64()?, cut.fixed()?);
-        let state = StateHash::from_bytes(cut.fixed()?);
-        let (authors, holes, hole_rows) = (cut.u32()?, cut.u64()?, cut.u64()?);
-        let (pruned, version) = (cut.u64()?, cut.u64()?);
-        let has_floor = cut.byte()?;
+        let mut reader = RowReader::new("point row", bytes);
+        let last = Lsn::new(reader.u64()?);
+        let set = SetSum::from_parts(reader.u64()?, reader.fixed()?);
+        let state = StateHash::from_bytes(reader.fixed()?);
+        let (authors, holes, hole_rows) = (reader.u32()?, reader.u64()?, reader.u64()?);
+        let (pruned, version) = (reader.u64()?, reader.u64()?);
+        let has_floor = reader.byte()?;
         let floor = OrderKey {
-            time: Timestamp::from_millis(cut.u64()?),
-            hash: cut.hash()?,
+            time: Timestamp::from_millis(reader.u64()?),
+            hash: reader.hash()?,
         };
-        cut.end()?;
+        reader.end()?;
         let floor = (has_floor == 1).then_some(floor);
         let point = Self {
             last,
@@ -220,24 +220,24 @@ impl HeadRow {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Cause> {
         const WHAT: &str = "head row";
-        let mut cut = Cut::new(WHAT, bytes);
-        let number = AuthorNo(cut.u32()?);
-        let (max_seq, dropped_seq, overflow) = (cut.u64()?, cut.u64()?, cut.u64()?);
-        let fork = match cut.byte()? {
+        let mut reader = RowReader::new(WHAT, bytes);
+        let number = AuthorNo(reader.u32()?);
+        let (max_seq, dropped_seq, overflow) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let fork = match reader.byte()? {
             0 => None,
             1 => Some(Fork {
-                seq: seq(&mut cut)?,
-                first: cut.hash()?,
-                second: cut.hash()?,
+                seq: seq(&mut reader)?,
+                first: reader.hash()?,
+                second: reader.hash()?,
             }),
             _ => return Err(Cause::damaged(WHAT)),
         };
-        let count = usize::from(cut.byte()?);
+        let count = usize::from(reader.byte()?);
         let mut tips = Vec::with_capacity(count);
         for _ in 0..count {
-            tips.push((seq(&mut cut)?, cut.hash()?));
+            tips.push((seq(&mut reader)?, reader.hash()?));
         }
-        cut.end()?;
+        reader.end()?;
         let sound = !tips.is_empty() && tips.is_sorted_by(|a, b| a < b);
         if !sound {
             return Err(Cause::damaged(WHAT));
@@ -253,8 +253,8 @@ impl HeadRow {
     }
 }
 
-fn seq(cut: &mut Cut<'_>) -> Result<Seq, Cause> {
-    Seq::new(cut.u64()?).ok_or(Cause::damaged("seq of a row"))
+fn seq(reader: &mut RowReader<'_>) -> Result<Seq, Cause> {
+    Seq::new(reader.u64()?).ok_or(Cause::damaged("seq of a row"))
 }
 
 /// A hash that held entries name and that is not held.
@@ -279,9 +279,9 @@ impl HoleRow {
     }
 
     pub(crate) fn decode(bytes: &[u8; 17]) -> Result<Self, Cause> {
-        let mut cut = Cut::new("hole row", bytes);
-        let (refs, since, boundary) = (cut.u64()?, Lsn::new(cut.u64()?), cut.byte()?);
-        cut.end()?;
+        let mut reader = RowReader::new("hole row", bytes);
+        let (refs, since, boundary) = (reader.u64()?, Lsn::new(reader.u64()?), reader.byte()?);
+        reader.end()?;
         if refs == 0 || boundary > 1 {
             return Err(Cause::damaged("hole row"));
         }
@@ -303,10 +303,10 @@ pub(crate) fn encode_chunk(summary: &RangeSummary) -> [u8; 36] {
 }
 
 pub(crate) fn decode_chunk(bytes: &[u8; 36]) -> Result<RangeSummary, Cause> {
-    let mut cut = Cut::new("chunk row", bytes);
-    let count = u64::from(cut.u32()?);
-    let sum = Sum::from_le_bytes(&cut.fixed()?);
-    cut.end()?;
+    let mut reader = RowReader::new("chunk row", bytes);
+    let count = u64::from(reader.u32()?);
+    let sum = Sum::from_le_bytes(&reader.fixed()?);
+    reader.end()?;
     if count == 0 {
         Err(Cause::damaged("chunk row"))
     } else {

@@ -8,7 +8,7 @@ use crate::{
     control::ControlRow,
     error::{Cause, StoreError},
     key::{self, TopicNo},
-    row::Cut as RowCut,
+    row::RowReader,
     schema::{ReadTables, Tables, WRITER_BYTES},
     store::Store,
     topic,
@@ -43,7 +43,7 @@ impl Writer {
 
     pub(crate) fn decode(bytes: &[u8; WRITER_BYTES]) -> Result<Self, Cause> {
         const WHAT: &str = "writer row";
-        let mut row = RowCut::new(WHAT, bytes);
+        let mut row = RowReader::new(WHAT, bytes);
         let granted = row.byte()?;
         let word = (row.u64()?, row.hash()?);
         let (seq, hash) = (row.u64()?, row.hash()?);
@@ -57,7 +57,7 @@ impl Writer {
     }
 
     /// Takes in a word; whether it is later than what was known.
-    fn heed(&mut self, word: Place, leave: Leave) -> bool {
+    fn apply_control(&mut self, word: Place, leave: Leave) -> bool {
         let later = self.word < word;
         if later {
             self.word = word;
@@ -107,7 +107,7 @@ pub(crate) fn write(
 }
 
 /// Takes in a word of the owner; whom it changes something for.
-pub(crate) fn heed(
+pub(crate) fn apply_control(
     tables: &mut Tables<'_>,
     no: TopicNo,
     row: &ControlRow,
@@ -116,13 +116,13 @@ pub(crate) fn heed(
     let Some((node, leave)) = said.and_then(|control| control.leave()) else {
         return Ok(None);
     };
-    let unheard = Writer {
+    let unreplicated = Writer {
         word: (0, EntryHash::MIN),
         cut: Some(Cut::new(None)),
         far: (0, EntryHash::MIN),
     };
-    let mut writer = read(&tables.writer, no, &node)?.unwrap_or(unheard);
-    let later = writer.heed((row.seq.get(), row.hash), leave);
+    let mut writer = read(&tables.writer, no, &node)?.unwrap_or(unreplicated);
+    let later = writer.apply_control((row.seq.get(), row.hash), leave);
     if later {
         write(tables, no, &node, &writer)?;
     }

@@ -83,7 +83,7 @@ impl Topic {
             token,
             control,
             trust,
-            unheard: self.unreplicated(cx.me),
+            unreplicated: self.unreplicated(cx.me),
             notes,
         }));
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use osier_core::{EntryHash, ForkProof, TopicId, Verified};
 use osier_engine::Commit;
 use osier_proto::Lsn;
-use osier_store::{Committed, CommittedTopic, Fate};
+use osier_store::{Committed, CommittedTopic, InsertOutcome};
 
 /// A transaction's outcome, dealt out to the commits that were merged into it.
 pub(super) struct Merge {
@@ -49,7 +49,9 @@ impl Merge {
         let fates = made.entries.get(*from..upto)?;
         *from = upto;
         let mut appended: Vec<(Lsn, EntryHash)> = new_entries(fates).collect();
-        let withheld = fates.iter().filter(|(_, fate)| *fate == Fate::Withheld);
+        let withheld = fates
+            .iter()
+            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
         let withheld = withheld.map(|(hash, _)| *hash).collect();
         let last = upto == made.entries.len();
         if last {
@@ -77,10 +79,10 @@ impl Merge {
 }
 
 pub(super) fn new_entries(
-    fates: &[(EntryHash, Fate)],
+    fates: &[(EntryHash, InsertOutcome)],
 ) -> impl Iterator<Item = (Lsn, EntryHash)> + '_ {
     fates.iter().filter_map(|(hash, fate)| match fate {
-        Fate::New(lsn) => Some((*lsn, *hash)),
-        Fate::Duplicate | Fate::BelowFloor | Fate::Withheld => None,
+        InsertOutcome::New(lsn) => Some((*lsn, *hash)),
+        InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => None,
     })
 }

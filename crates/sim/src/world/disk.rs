@@ -3,7 +3,7 @@
 use osier_core::Role;
 use osier_engine::{BatchId, Commit, DiskError, Input, TopicReport};
 use osier_proto::Source;
-use osier_store::Unheard;
+use osier_store::Unreplicated;
 
 use super::{Work, World};
 use crate::{
@@ -107,12 +107,12 @@ impl World {
             .flat_map(|(_, result)| result.iter_mut().flatten())
         {
             let mut of_topic = commits.iter().filter(|it| it.topic == report.topic);
-            let last = of_topic.next_back().and_then(|commit| commit.unheard);
-            let unheard = last.map(|(author, from)| Unheard { author, from });
+            let last = of_topic.next_back().and_then(|commit| commit.unreplicated);
+            let unreplicated = last.map(|(author, from)| Unreplicated { author, from });
             let pruned = node
                 .vault
                 .store
-                .prune(report.topic, wall, unheard)
+                .prune(report.topic, wall, unreplicated)
                 .expect("memory is written");
             let view = node
                 .vault

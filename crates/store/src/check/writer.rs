@@ -11,8 +11,9 @@ use crate::{
     error::Cause,
     key,
     lookup::{hash_at, head_at, lsn_of},
+    quarantine,
     row::HeadRow,
-    waiting, writer,
+    writer,
 };
 
 /// The last word on a node.
@@ -109,7 +110,7 @@ impl Checking<'_> {
 
     fn check_waiting(&mut self) -> Result<(), Cause> {
         let tables = self.tables;
-        let all = waiting::share(&tables.waiting_share, self.no, &NodeId::NOBODY)?;
+        let all = quarantine::share(&tables.waiting_share, self.no, &NodeId::NOBODY)?;
         let rows = count(&tables.waiting, self.no)?;
         self.expect("rows of waiting", &u64::from(all.entries), &rows);
         Ok(())

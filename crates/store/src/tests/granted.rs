@@ -17,7 +17,8 @@ use super::{
     model::Model,
 };
 use crate::{
-    Batch, CommittedTopic, ControlRow, Fate, Retention, Store, TopicRecord, WAITING_PER_AUTHOR_MAX,
+    Batch, CommittedTopic, ControlRow, InsertOutcome, Retention, Store, TopicRecord,
+    WAITING_PER_AUTHOR_MAX,
 };
 
 const ID: StoreId = StoreId::from_bytes([8; 16]);
@@ -123,7 +124,11 @@ fn an_entry_waits_for_its_grant() {
     let store = granted(Retention::All);
     let entries = chain(1, 3);
     let done = commit(&store, &entries);
-    assert!(done.entries.iter().all(|(_, fate)| *fate == Fate::Withheld));
+    assert!(
+        done.entries
+            .iter()
+            .all(|(_, fate)| *fate == InsertOutcome::Withheld)
+    );
     assert_eq!(done.summary.set.count(), 0);
     let done = commit(&store, &[Owner::default().grant(1)]);
     assert_eq!((done.released.len(), done.missed), (3, false));
@@ -150,7 +155,11 @@ fn a_revocation_cuts_off_what_comes_after_and_beside() {
     let forks = store.forks(topic()).unwrap();
     assert_eq!(forks, Forks::default(), "one of the two has gone");
     let again = commit(&store, std::slice::from_ref(&branch));
-    assert_eq!(again.entries[0].1, Fate::Withheld, "it is not smuggled in");
+    assert_eq!(
+        again.entries[0].1,
+        InsertOutcome::Withheld,
+        "it is not smuggled in"
+    );
     let done = commit(&store, &[owner.grant(1)]);
     assert_eq!((done.removed.len(), done.released.len()), (0, 3));
     assert_eq!(held(&store, &entries), [true; 5]);

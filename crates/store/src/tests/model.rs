@@ -9,7 +9,7 @@ use osier_core::{
 use osier_proto::{Lsn, Summary, View, range_item};
 use osier_reconcile::{Item, testing::conform};
 
-use crate::{Fate, Snapshot};
+use crate::{InsertOutcome, Snapshot};
 
 /// All entries that were stored.
 #[derive(Debug, Clone, Default)]
@@ -20,7 +20,7 @@ pub(crate) struct Model {
 
 impl Model {
     /// Stores a batch; what should become of each entry.
-    pub(crate) fn store(&mut self, batch: &[Verified<Entry>]) -> Vec<(EntryHash, Fate)> {
+    pub(crate) fn store(&mut self, batch: &[Verified<Entry>]) -> Vec<(EntryHash, InsertOutcome)> {
         let new: BTreeMap<EntryHash, &Verified<Entry>> = batch
             .iter()
             .filter(|entry| !self.entries.contains_key(&entry.hash()))
@@ -33,12 +33,12 @@ impl Model {
         let fate = |entry: &Verified<Entry>| {
             let hash = entry.hash();
             if !new.contains_key(&hash) || !told.insert(hash) {
-                return (hash, Fate::Duplicate);
+                return (hash, InsertOutcome::Duplicate);
             }
             let at = self.log.iter().position(|own| *own == hash);
             (
                 hash,
-                Fate::New(Lsn::new(at.expect("just placed") as u64 + 1)),
+                InsertOutcome::New(Lsn::new(at.expect("just placed") as u64 + 1)),
             )
         };
         batch.iter().map(fate).collect()

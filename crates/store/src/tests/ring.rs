@@ -11,7 +11,8 @@ use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
-    Batch, FUTURE_SLACK_MS, Fate, Retention, Store, TopicRecord, UNHEARD_KEPT_MAX, Unheard, key,
+    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, UNHEARD_KEPT_MAX,
+    Unreplicated, key,
 };
 
 const ID: StoreId = StoreId::from_bytes([6; 16]);
@@ -29,7 +30,7 @@ fn ring(retention: Retention) -> Store {
     store
 }
 
-fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<Fate> {
+fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<InsertOutcome> {
     let mut batch = Batch::new();
     batch.extend(entries.iter().cloned());
     let committed = store.commit(&batch).unwrap();
@@ -98,7 +99,9 @@ fn a_ring_by_age_goes_on_after_its_clock_was_wrong() {
     assert_eq!(store.prune(topic(), years_ahead, None).unwrap().removed, 4);
     let fates = commit(&store, &entries[5..]);
     assert!(
-        fates.iter().all(|fate| matches!(fate, Fate::New(_))),
+        fates
+            .iter()
+            .all(|fate| matches!(fate, InsertOutcome::New(_))),
         "{fates:?}"
     );
     clean(&store);
@@ -183,7 +186,7 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
             .removed,
         0
     );
-    assert_eq!(commit(&ring, &busy[..1]), [Fate::BelowFloor]);
+    assert_eq!(commit(&ring, &busy[..1]), [InsertOutcome::BelowFloor]);
     clean(&ring);
 }
 
@@ -191,19 +194,19 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
 #[test]
 fn own_entries_that_nobody_else_has_are_kept() {
     let me = chain(1, topic(), 100);
-    let unheard = |from: usize| {
+    let unreplicated = |from: usize| {
         let (author, from) = (me[0].signer(), me[from].header().seq());
-        Some(Unheard { author, from })
+        Some(Unreplicated { author, from })
     };
     let now = me[99].header().time().as_millis();
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
-    store.prune(topic(), now, unheard(0)).unwrap();
+    store.prune(topic(), now, unreplicated(0)).unwrap();
     assert_eq!(held(&store, &me).len(), 100);
-    store.prune(topic(), now, unheard(60)).unwrap();
+    store.prune(topic(), now, unreplicated(60)).unwrap();
     assert_eq!(held(&store, &me), held(&store, &me[60..]));
     assert_eq!(held(&store, &me).len(), 40);
-    store.prune(topic(), now, unheard(95)).unwrap();
+    store.prune(topic(), now, unreplicated(95)).unwrap();
     assert_eq!(held(&store, &me).len(), 10, "the ring keeps more");
     clean(&store);
 }
@@ -225,8 +228,8 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     let more = chain(3, topic(), 90);
     commit(&store, &more);
     let now = more[89].header().time().as_millis();
-    let unheard = Some(Unheard { author, from });
-    store.prune(topic(), now, unheard).unwrap();
+    let unreplicated = Some(Unreplicated { author, from });
+    store.prune(topic(), now, unreplicated).unwrap();
     assert!(held(&store, &more).len() <= 20);
     assert_eq!(held(&store, std::slice::from_ref(&own)).len(), 1);
     clean(&store);
@@ -241,8 +244,8 @@ fn own_entries_that_nobody_else_has_have_a_bound() {
     commit(&store, &me);
     let (author, from) = (me[0].signer(), me[0].header().seq());
     let now = me[me.len() - 1].header().time().as_millis();
-    let unheard = Some(Unheard { author, from });
-    store.prune(topic(), now, unheard).unwrap();
+    let unreplicated = Some(Unreplicated { author, from });
+    store.prune(topic(), now, unreplicated).unwrap();
     assert_eq!(held(&store, &me).len(), UNHEARD_KEPT_MAX);
 }
 
@@ -376,7 +379,7 @@ fn a_name_below_the_floor_is_settled_by_its_refusal() {
         ring.snapshot(topic()).unwrap().holes(None, 9).unwrap(),
         [old[1].hash()]
     );
-    assert_eq!(commit(&ring, &old[1..2]), [Fate::BelowFloor]);
+    assert_eq!(commit(&ring, &old[1..2]), [InsertOutcome::BelowFloor]);
     assert_eq!(ring.snapshot(topic()).unwrap().hole_count(), 0);
     clean(&ring);
 }

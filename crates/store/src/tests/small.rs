@@ -11,8 +11,8 @@ use redb::backends::InMemoryBackend;
 
 use super::history::chain;
 use crate::{
-    Batch, Fate, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord,
-    TrustRow, schema::Tables,
+    Batch, InsertOutcome, LogChange, Projection, Retention, Store, StoreFault, StoreOptions,
+    TopicRecord, TrustRow, schema::Tables,
 };
 
 const ID: StoreId = StoreId::from_bytes([3; 16]);
@@ -135,7 +135,7 @@ fn a_batch_merges_and_spans_topics() {
         .iter()
         .map(|(_, fate)| *fate)
         .collect();
-    assert_eq!(fates[2..4], [Fate::Duplicate; 2]);
+    assert_eq!(fates[2..4], [InsertOutcome::Duplicate; 2]);
 }
 
 #[test]

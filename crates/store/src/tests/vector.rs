@@ -16,8 +16,9 @@ use crate::{
     Retention, TopicRecord, TrustRow,
     frontier_tree::{Leaf, rows_of},
     key::{self, AuthorNo, TopicNo},
-    log, note, row, trust,
-    waiting::Share,
+    log, note,
+    quarantine::Share,
+    row, trust,
     writer::Writer,
 };
 

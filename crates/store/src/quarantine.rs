@@ -10,7 +10,7 @@ use redb::ReadableTable;
 use crate::{
     error::Cause,
     key::{self, TopicNo},
-    row::Cut,
+    row::RowReader,
     schema::{SHARE_BYTES, Tables},
 };
 
@@ -48,9 +48,9 @@ impl Share {
 
     pub(crate) fn decode(bytes: &[u8; SHARE_BYTES]) -> Result<Self, Cause> {
         const WHAT: &str = "row of waiting shares";
-        let mut cut = Cut::new(WHAT, bytes);
-        let (entries, bytes, missed) = (cut.u32()?, cut.u64()?, cut.byte()?);
-        cut.end()?;
+        let mut reader = RowReader::new(WHAT, bytes);
+        let (entries, bytes, missed) = (reader.u32()?, reader.u64()?, reader.byte()?);
+        reader.end()?;
         if missed > 1 {
             return Err(Cause::damaged(WHAT));
         }

@@ -9,17 +9,17 @@ use redb::ReadableTable;
 
 use crate::{
     author::Author,
-    batch::{CommittedTopic, Fate},
+    batch::{CommittedTopic, InsertOutcome},
     commit::store_topic,
     control::ControlRow,
     cut_off,
     error::Cause,
     key::{self, TopicNo},
     lookup::{hash_at, head_at, lsn_of},
-    point,
+    point, quarantine,
     schema::Tables,
     store::Writing,
-    waiting, writer,
+    writer,
 };
 
 /// Stores what counts, puts the rest to wait, and takes out of the log what no longer counts.
@@ -34,9 +34,9 @@ pub(crate) fn store(
 ) -> Result<CommittedTopic, Cause> {
     let mut spoken_of = BTreeSet::new();
     for word in words {
-        spoken_of.extend(writer::heed(tables, no, word)?);
+        spoken_of.extend(writer::apply_control(tables, no, word)?);
     }
-    let mut judged = Judged::default();
+    let mut judged = AclDecision::default();
     for (author, fresh) in by_author(entries, &spoken_of) {
         if author == owner {
             judged.admit(fresh);
@@ -47,10 +47,10 @@ pub(crate) fn store(
     }
     let removed = cut_off::run(writing, tables, topic, no, &judged.off)?;
     for entry in &judged.kept_back {
-        waiting::put(tables, no, entry)?;
+        quarantine::put(tables, no, entry)?;
     }
     for entry in &judged.released {
-        waiting::remove(tables, no, entry)?;
+        quarantine::remove(tables, no, entry)?;
     }
     let (batch, released) = judged.in_order(entries);
     let count = batch.len();
@@ -63,20 +63,20 @@ pub(crate) fn store(
         .map(|entry| {
             let hash = entry.hash();
             let fate = fates.next_if(|(stored, _)| *stored == hash);
-            fate.unwrap_or((hash, Fate::Withheld))
+            fate.unwrap_or((hash, InsertOutcome::Withheld))
         })
         .collect();
     done.released = late
         .into_iter()
         .filter_map(|(hash, fate)| match fate {
-            Fate::New(lsn) => Some((lsn, hash)),
-            Fate::Duplicate | Fate::BelowFloor | Fate::Withheld => None,
+            InsertOutcome::New(lsn) => Some((lsn, hash)),
+            InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => None,
         })
         .collect();
     done.released.sort_unstable();
     done.removed = removed;
     done.missed =
-        judged.opened && waiting::share(&tables.waiting_share, no, &NodeId::NOBODY)?.missed;
+        judged.opened && quarantine::share(&tables.waiting_share, no, &NodeId::NOBODY)?.missed;
     Ok(done)
 }
 
@@ -97,7 +97,7 @@ fn by_author(
 
 /// What came of judging.
 #[derive(Default)]
-struct Judged {
+struct AclDecision {
     /// Entries that count, of the batch and of those that waited.
     admitted: BTreeMap<EntryHash, Verified<Entry>>,
     kept_back: Vec<Verified<Entry>>,
@@ -109,7 +109,7 @@ struct Judged {
     opened: bool,
 }
 
-impl Judged {
+impl AclDecision {
     fn admit(&mut self, entries: impl IntoIterator<Item = Verified<Entry>>) {
         let by_hash = entries.into_iter().map(|entry| (entry.hash(), entry));
         self.admitted.extend(by_hash);
@@ -140,7 +140,7 @@ fn judge(
     author: NodeId,
     fresh: Vec<Verified<Entry>>,
     is_news: bool,
-    judged: &mut Judged,
+    judged: &mut AclDecision,
 ) -> Result<(), Cause> {
     let Some(mut writer) = writer::read(&tables.writer, no, &author)? else {
         judged.kept_back.extend(fresh);
@@ -148,7 +148,7 @@ fn judge(
     };
     // Only a word changes what waits.
     let waited = if is_news {
-        waiting::of(tables, no, &author)?
+        quarantine::of(tables, no, &author)?
     } else {
         Vec::new()
     };

@@ -23,14 +23,14 @@ pub const UNHEARD_STRETCH_MAX: u64 = 65_536;
 
 /// Which entries nobody else is known to have: those of this author from here on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Unheard {
+pub struct Unreplicated {
     /// The node itself.
     pub author: NodeId,
     /// The first of them.
     pub from: Seq,
 }
 
-impl Unheard {
+impl Unreplicated {
     /// The lowest of them at or above the floor; none if there are none. A tip below the floor is
     /// held whatever the floor is.
     pub(crate) fn lowest(
