@@ -1,7 +1,7 @@
 //! The `osier` command.
 //!
 //! Commands speak to the node of a data directory over its local API: to the running one, or, for
-//! what needs no network, to one that the command itself opens over the store (`reach`).
+//! what needs no network, to one that the command itself opens over the store (`connection`).
 //!
 //! | module | what it holds |
 //! | --- | --- |
@@ -9,7 +9,7 @@
 //! | `command` | one file a command |
 //! | `config` | settings with their origin |
 //! | `bridge` | the Nostr relay, from its settings |
-//! | `reach`, `api`, `sse`, `page` | the way to a node |
+//! | `connection`, `api`, `sse`, `page` | the way to a node |
 //! | `output`, `table`, `text`, `progress` | all that is printed |
 //! | `exit`, `failure`, `store_failure`, `interrupt` | how a command ends |
 
@@ -18,6 +18,7 @@ mod args;
 mod bridge;
 mod command;
 mod config;
+mod connection;
 mod destination;
 mod exit;
 mod failure;
@@ -25,7 +26,6 @@ mod interrupt;
 mod output;
 mod page;
 mod progress;
-mod reach;
 mod sse;
 mod store_failure;
 mod table;

@@ -6,10 +6,10 @@ use serde_json::json;
 
 use super::Context;
 use crate::{
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
     progress,
-    reach::{Missing, Reach},
 };
 
 pub(crate) fn run(context: &Context, file: &Path) -> Outcome {
@@ -20,9 +20,9 @@ pub(crate) fn run(context: &Context, file: &Path) -> Outcome {
     let path = std::path::absolute(file).map_err(|error| {
         Failure::other(format!("cannot tell where {} is", file.display())).because(error)
     })?;
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let bar = progress::open(context.out, "backup");
-    let answer = reach
+    let answer = connection
         .api
         .post_patiently("/v1/backup", &json!({ "path": path }));
     bar.finish_and_clear();

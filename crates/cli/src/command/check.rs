@@ -4,16 +4,16 @@ use serde_json::{Value, json};
 
 use super::Context;
 use crate::{
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
     progress,
-    reach::{Missing, Reach},
 };
 
 pub(crate) fn run(context: &Context) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let bar = progress::open(context.out, "check");
-    let report = reach.api.post_patiently("/v1/check", &json!({}));
+    let report = connection.api.post_patiently("/v1/check", &json!({}));
     bar.finish_and_clear();
     let report = report?;
     let faults = report["faults"].as_array().cloned().unwrap_or_default();

@@ -4,12 +4,12 @@ use osier::Home;
 use serde_json::json;
 
 use super::Context;
-use crate::{failure::Outcome, progress, reach, store_failure};
+use crate::{connection, failure::Outcome, progress, store_failure};
 
 pub(crate) fn run(context: &Context) -> Outcome {
     let home = Home::at(&context.config.data_dir);
     if !home.store_path().exists() {
-        return Err(reach::nothing_here(&context.config));
+        return Err(connection::nothing_here(&context.config));
     }
     let bar = progress::open(context.out, "compact");
     let compacted = home.compact();

@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::Context;
-use crate::{failure::Outcome, reach::Reach};
+use crate::{connection::NodeConnection, failure::Outcome};
 
 pub(crate) fn run(context: &Context) -> Outcome {
-    let reach = Reach::running(&context.config)?;
-    let answer = reach.api.post("/v1/links", &json!({}))?;
+    let connection = NodeConnection::running(&context.config)?;
+    let answer = connection.api.post("/v1/links", &json!({}))?;
     let link = answer["link"].as_str().unwrap_or_default().to_owned();
     let minutes = answer["expires_s"].as_u64().unwrap_or_default() / 60;
     context

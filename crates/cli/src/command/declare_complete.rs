@@ -7,21 +7,21 @@ use serde_json::{Value, json};
 use super::{Context, status};
 use crate::{
     api::topic_path,
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
-    reach::{Missing, Reach},
     text,
 };
 
 pub(crate) fn run(context: &Context, named: &str, yes: bool) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let topic = reach.api.get(&topic_path(named))?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let topic = connection.api.get(&topic_path(named))?;
     if !yes {
         context.out.note(&consequence(&topic));
         confirm(&topic)?;
     }
     let path = format!("{}/declare-complete", topic_path(named));
-    let declared = reach.api.post(&path, &json!({}))?;
+    let declared = connection.api.post(&path, &json!({}))?;
     let shown = status::describe(context, &declared);
     context.out.either(&declared, &shown)
 }

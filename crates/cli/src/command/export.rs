@@ -5,21 +5,20 @@ use serde_json::Value;
 use super::Context;
 use crate::{
     api::topic_path,
+    connection::{Missing, NodeConnection},
     failure::Outcome,
     output::Output,
     page::Pages,
-    progress,
-    reach::{Missing, Reach},
-    text,
+    progress, text,
 };
 
 pub(crate) fn run(context: &Context, topic: &str) -> Outcome {
     let out = context.out;
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let shown = reach.api.get(&topic_path(topic))?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let shown = connection.api.get(&topic_path(topic))?;
     let bar = progress::count(out, "export", shown["entries"].as_u64().unwrap_or(0));
     let mut odd = Odd::default();
-    let mut pages = Pages::new(&reach.api, topic, "arrival", None);
+    let mut pages = Pages::new(&connection.api, topic, "arrival", None);
     while let Some(entries) = pages.next()? {
         for entry in &entries {
             if out.json {

@@ -26,11 +26,11 @@ use super::{
 use crate::{
     api::{Api, topic_path},
     args::ImportArgs,
+    connection::{Missing, NodeConnection},
     failure::{Failure, Outcome},
     output::Output,
     page::Pages,
     progress,
-    reach::{Missing, Reach},
 };
 
 /// Bytes of lines in one request: small enough that progress moves, large enough that a request
@@ -42,16 +42,16 @@ const BATCH_LINES: u64 = 2048;
 
 pub(crate) fn run(context: &Context, args: &ImportArgs) -> Outcome {
     let mut file = open_file(&args.file)?;
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let topic = reach.api.get(&topic_path(&args.topic))?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let topic = connection.api.get(&topic_path(&args.topic))?;
     let id = topic["id"].as_str().unwrap_or_default().to_owned();
     if !args.plain && events::begins_with_one(&mut file)? {
-        return events::run(context.out, &reach.api, &id, file);
+        return events::run(context.out, &connection.api, &id, file);
     }
     let path = std::path::absolute(&args.file).unwrap_or_else(|_| args.file.clone());
     let mark = Mark::at(&context.config.data_dir, &id, &path);
     let mut import = Import {
-        api: &reach.api,
+        api: &connection.api,
         topic: id,
         input: Lines::of(BufReader::with_capacity(BATCH_BYTES, file)),
         mark,

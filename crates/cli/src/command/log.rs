@@ -8,21 +8,21 @@ use super::{Context, watch};
 use crate::{
     api::Api,
     args::{LogArgs, LogOrder},
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
     interrupt,
     output::Output,
     page::Pages,
-    reach::{Missing, Reach},
     text,
 };
 
 pub(crate) fn run(context: &Context, args: &LogArgs) -> Outcome {
     let order = order(args)?;
-    let reach = if args.follow {
-        Reach::running(&context.config)?
+    let connection = if args.follow {
+        NodeConnection::running(&context.config)?
     } else {
-        Reach::any(&context.config, Missing::Refuse)?
+        NodeConnection::any(&context.config, Missing::Refuse)?
     };
     let mut shown = Shown {
         out: context.out,
@@ -30,9 +30,9 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Outcome {
     };
     if args.follow {
         interrupt::ends_well();
-        return follow(context, &reach.api, args, &mut shown);
+        return follow(context, &connection.api, args, &mut shown);
     }
-    let mut pages = Pages::new(&reach.api, &args.topic, order, args.after.as_deref());
+    let mut pages = Pages::new(&connection.api, &args.topic, order, args.after.as_deref());
     while let Some(entries) = pages.next()? {
         shown.entries(&entries)?;
         if shown.left == 0 {

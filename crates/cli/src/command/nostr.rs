@@ -12,13 +12,13 @@ use crate::{
     args::{CountArgs, MirrorArgs, NostrCommand},
     bridge::event_key,
     config::RelayConfig,
+    connection::{Missing, NodeConnection},
     destination,
     exit::Exit,
     failure::{Failure, Outcome},
     interrupt,
     output::Output,
     progress,
-    reach::{Missing, Reach},
 };
 
 /// First wait before a relay is connected to again; doubles up to [`AGAIN_AFTER_MAX`].
@@ -42,10 +42,10 @@ pub(crate) fn run(context: &Context, command: NostrCommand) -> Outcome {
 
 fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Outcome {
     check(args)?;
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let path = path(context, &reach, args)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let path = path(context, &connection, args)?;
     let bar = progress::open(context.out, direction);
-    let done = reach
+    let done = connection
         .api
         .post_patiently(&path, &order(args, direction, false));
     bar.finish_and_clear();
@@ -66,7 +66,7 @@ fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Outcome {
 /// Goes on until it is stopped.
 fn mirror(context: &Context, args: &MirrorArgs) -> Outcome {
     check(args)?;
-    let path = path(context, &Reach::running(&context.config)?, args)?;
+    let path = path(context, &NodeConnection::running(&context.config)?, args)?;
     interrupt::ends_well();
     let mut wait = AGAIN_AFTER;
     loop {
@@ -91,8 +91,8 @@ fn mirror(context: &Context, args: &MirrorArgs) -> Outcome {
 /// Until the connection to the relay ends, or the node does. One that was started again since has
 /// another address and another token.
 fn follow(context: &Context, path: &str, args: &MirrorArgs) -> Outcome {
-    let reach = Reach::running(&context.config)?;
-    reach
+    let connection = NodeConnection::running(&context.config)?;
+    connection
         .api
         .post_patiently(path, &order(args, "pull", true))
         .map(drop)
@@ -113,21 +113,24 @@ fn order(args: &MirrorArgs, direction: &str, follow: bool) -> Value {
     order
 }
 
-fn path(context: &Context, reach: &Reach, args: &MirrorArgs) -> Outcome<String> {
+fn path(context: &Context, connection: &NodeConnection, args: &MirrorArgs) -> Outcome<String> {
     let id = match &args.topic {
         Some(named) => {
-            let topic = reach.api.get(&topic_path(named))?;
+            let topic = connection.api.get(&topic_path(named))?;
             topic["id"].as_str().unwrap_or_default().to_owned()
         }
-        None => published_to(reach, &context.config.relay)?,
+        None => published_to(connection, &context.config.relay)?,
     };
     Ok(format!("{}/nostr/mirror", topic_path(&id)))
 }
 
 /// The topic of published events, as the relay finds it.
-fn published_to(reach: &Reach, relay: &RelayConfig) -> Outcome<String> {
+fn published_to(connection: &NodeConnection, relay: &RelayConfig) -> Outcome<String> {
     let wanted = &relay.topic;
-    let topics = destination::listed(&reach.api.get("/v1/topics")?, &reach.api.get("/v1/spaces")?);
+    let topics = destination::listed(
+        &connection.api.get("/v1/topics")?,
+        &connection.api.get("/v1/spaces")?,
+    );
     let missing = |what: String| {
         let next = "Name a topic with --topic, or set relay.topic; `osier topic ls` lists them";
         Failure::new(Exit::NotFound, what).next(next)

@@ -12,9 +12,9 @@ use super::Context;
 use crate::{
     api::{Api, topic_path},
     args::PublishArgs,
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
-    reach::{Missing, Reach},
 };
 
 /// Bytes of lines sent together, at most; a longer line goes alone.
@@ -88,14 +88,14 @@ impl Lines<BufReader<File>> {
 
 pub(crate) fn run(context: &Context, args: &PublishArgs) -> Outcome {
     let input = open(args.file.as_deref())?;
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}/entries", topic_path(&args.topic));
     // A wrong topic is told before standard input is waited for.
-    reach.api.get(&topic_path(&args.topic))?;
+    connection.api.get(&topic_path(&args.topic))?;
     let (count, last) = if args.lines {
-        publish_lines(&reach.api, &path, input)?
+        publish_lines(&connection.api, &path, input)?
     } else {
-        publish_whole(&reach.api, &path, input)?
+        publish_whole(&connection.api, &path, input)?
     };
     let value = json!({ "entries": count, "last": last });
     let plural = if count == 1 { "entry" } else { "entries" };

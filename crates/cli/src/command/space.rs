@@ -6,10 +6,10 @@ use super::{Context, watch::over};
 use crate::{
     api::segment,
     args::SpaceCommand,
+    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Outcome},
     interrupt,
-    reach::{Missing, Reach},
     table::Table,
     text,
 };
@@ -20,18 +20,20 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Outcome {
         SpaceCommand::Join { ticket } => join(context, &ticket),
         SpaceCommand::Ls => list(context),
         SpaceCommand::Add { space, topic } => {
-            let reach = Reach::any(&context.config, Missing::Refuse)?;
-            let answer = reach.api.put(&topic_path(&space, &topic), &json!({}))?;
+            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+            let answer = connection
+                .api
+                .put(&topic_path(&space, &topic), &json!({}))?;
             changed(context, &answer, &format!("{topic} is in {space}"))
         }
         SpaceCommand::Rm { space, topic } => {
-            let reach = Reach::any(&context.config, Missing::Refuse)?;
-            let answer = reach.api.delete(&topic_path(&space, &topic))?;
+            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+            let answer = connection.api.delete(&topic_path(&space, &topic))?;
             changed(context, &answer, &format!("{topic} is not in {space}"))
         }
         SpaceCommand::Show { space } => {
-            let reach = Reach::any(&context.config, Missing::Refuse)?;
-            let answer = reach.api.get(&path(&space))?;
+            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+            let answer = connection.api.get(&path(&space))?;
             context.out.either(&answer, &shown(&answer))
         }
         SpaceCommand::Watch {
@@ -50,26 +52,30 @@ fn topic_path(space: &str, topic: &str) -> String {
 }
 
 fn new(context: &Context, name: &str) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Create)?;
-    let space = reach.api.post("/v1/spaces", &json!({ "name": name }))?;
+    let connection = NodeConnection::any(&context.config, Missing::Create)?;
+    let space = connection
+        .api
+        .post("/v1/spaces", &json!({ "name": name }))?;
     let id = text::short(&space["id"]);
     context
         .out
         .note(&format!("made space {name} ({id}); its ticket:"));
     let ticket = space["ticket"].as_str().unwrap_or_default();
     context.out.either(&space, ticket)?;
-    super::topic::tell_of_missing_address(context, &reach);
+    super::topic::tell_of_missing_address(context, &connection);
     Ok(())
 }
 
 fn join(context: &Context, ticket: &str) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Create)?;
-    let space = reach.api.post("/v1/spaces", &json!({ "ticket": ticket }))?;
+    let connection = NodeConnection::any(&context.config, Missing::Create)?;
+    let space = connection
+        .api
+        .post("/v1/spaces", &json!({ "ticket": ticket }))?;
     let (name, id) = (word(&space["name"]), text::short(&space["id"]));
     context
         .out
         .either(&space, &format!("joined space {name} ({id})"))?;
-    if !reach.is_running() {
+    if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context
             .out
@@ -84,8 +90,8 @@ fn changed(context: &Context, answer: &Value, done: &str) -> Outcome {
 }
 
 fn list(context: &Context) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let answer = reach.api.get("/v1/spaces")?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let answer = connection.api.get("/v1/spaces")?;
     let spaces = answer["spaces"].as_array().map_or(&[][..], Vec::as_slice);
     if spaces.is_empty() && !context.out.json {
         context
@@ -142,9 +148,9 @@ fn topics(space: &Value) -> String {
 }
 
 fn watch(context: &Context, space: &str, until_synced: bool) -> Outcome {
-    let reach = Reach::running(&context.config)?;
+    let connection = NodeConnection::running(&context.config)?;
     interrupt::ends_well();
-    for message in reach.api.stream(&format!("{}/events", path(space)))? {
+    for message in connection.api.stream(&format!("{}/events", path(space)))? {
         let message = message.map_err(|error| over(&context.config, Some(&error), None))?;
         let event: Value = serde_json::from_str(&message.data)
             .map_err(|error| Failure::other("the node sent what is no event").because(error))?;

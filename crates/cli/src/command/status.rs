@@ -5,24 +5,24 @@ use serde_json::{Value, json};
 use super::{Context, topic};
 use crate::{
     api::topic_path,
+    connection::{Missing, NodeConnection},
     failure::Outcome,
-    reach::{Missing, Reach},
     table::Table,
     text,
 };
 
 pub(crate) fn run(context: &Context, named: Option<&str>) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     if let Some(named) = named {
-        let shown = reach.api.get(&topic_path(named))?;
+        let shown = connection.api.get(&topic_path(named))?;
         return context.out.either(&shown, &describe(context, &shown));
     }
-    let node = reach.api.get("/v1/node")?;
-    let answer = reach.api.get("/v1/topics")?;
+    let node = connection.api.get("/v1/node")?;
+    let answer = connection.api.get("/v1/topics")?;
     let topics = answer["topics"].as_array().cloned().unwrap_or_default();
     let value = json!({
         "node": node["node"],
-        "running": reach.is_running(),
+        "running": connection.is_running(),
         "addresses": node["addresses"],
         "version": node["version"],
         "data_dir": node["data_dir"],

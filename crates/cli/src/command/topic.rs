@@ -7,10 +7,10 @@ use super::{Context, declare_complete, status};
 use crate::{
     api::topic_path,
     args::TopicCommand,
+    connection::{Missing, NodeConnection},
     destination,
     exit::Exit,
     failure::Outcome,
-    reach::{Missing, Reach},
     table::Table,
     text,
 };
@@ -36,8 +36,8 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Outcome {
 }
 
 fn new(context: &Context, name: &str, writing: Writing) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Create)?;
-    let made = reach.api.post(
+    let connection = NodeConnection::any(&context.config, Missing::Create)?;
+    let made = connection.api.post(
         "/v1/topics",
         &json!({ "name": name, "writing": writing.as_str() }),
     )?;
@@ -47,13 +47,13 @@ fn new(context: &Context, name: &str, writing: Writing) -> Outcome {
         text::short(&made["id"])
     ));
     context.out.either(&made, ticket)?;
-    tell_of_missing_address(context, &reach);
-    tell_of_namesakes(context, &reach, name)
+    tell_of_missing_address(context, &connection);
+    tell_of_namesakes(context, &connection, name)
 }
 
 /// Owners choose names, so a node can come to have several topics of one name.
-fn tell_of_namesakes(context: &Context, reach: &Reach, name: &str) -> Outcome {
-    let mut topics = destination::labels(&reach.api.get("/v1/topics")?);
+fn tell_of_namesakes(context: &Context, connection: &NodeConnection, name: &str) -> Outcome {
+    let mut topics = destination::labels(&connection.api.get("/v1/topics")?);
     topics.retain(|topic| topic.name == name);
     if topics.len() < 2 {
         return Ok(());
@@ -74,8 +74,8 @@ fn tell_of_namesakes(context: &Context, reach: &Reach, name: &str) -> Outcome {
 }
 
 /// Only a running node has addresses for its tickets.
-pub(super) fn tell_of_missing_address(context: &Context, reach: &Reach) {
-    if !reach.is_running() {
+pub(super) fn tell_of_missing_address(context: &Context, connection: &NodeConnection) {
+    if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context.out.note(&format!(
             "no node is running, so the ticket holds no address; `osier run --data-dir {dir}`, \
@@ -85,35 +85,35 @@ pub(super) fn tell_of_missing_address(context: &Context, reach: &Reach) {
 }
 
 fn join(context: &Context, ticket: &str, role: Option<String>, delete_history: bool) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Create)?;
+    let connection = NodeConnection::any(&context.config, Missing::Create)?;
     let mut add = json!({ "ticket": ticket, "delete_history": delete_history });
     if let Some(role) = role {
         add["role"] = json!(role);
-    } else if !is_known(&reach, ticket)? {
+    } else if !is_known(&connection, ticket)? {
         add["role"] = json!(context.config.role);
     }
-    let joined = reach.api.post("/v1/topics", &add)?;
+    let joined = connection.api.post("/v1/topics", &add)?;
     let name = joined["name"].as_str().unwrap_or_default();
     let role = joined["role"].as_str().unwrap_or_default();
     let id = text::short(&joined["id"]);
     context
         .out
         .either(&joined, &format!("joined topic {name} ({id}) as {role}"))?;
-    if !reach.is_running() {
+    if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context
             .out
             .note(&format!("it syncs once `osier run --data-dir {dir}` runs"));
     }
-    tell_of_namesakes(context, &reach, name)
+    tell_of_namesakes(context, &connection, name)
 }
 
 /// Whether the node takes part in a ticket's topic already. What is no ticket is told by the API.
-fn is_known(reach: &Reach, ticket: &str) -> Outcome<bool> {
+fn is_known(connection: &NodeConnection, ticket: &str) -> Outcome<bool> {
     let Ok(ticket) = ticket.parse::<Ticket>() else {
         return Ok(false);
     };
-    match reach.api.get(&topic_path(&ticket.topic().to_string())) {
+    match connection.api.get(&topic_path(&ticket.topic().to_string())) {
         Ok(_) => Ok(true),
         Err(failure) if failure.exit == Exit::NotFound => Ok(false),
         Err(failure) => Err(failure),
@@ -121,8 +121,8 @@ fn is_known(reach: &Reach, ticket: &str) -> Outcome<bool> {
 }
 
 fn list(context: &Context) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let answer = reach.api.get("/v1/topics")?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let answer = connection.api.get("/v1/topics")?;
     let topics = answer["topics"].as_array().cloned().unwrap_or_default();
     if topics.is_empty() && !context.out.json {
         context
@@ -157,36 +157,38 @@ pub(super) fn table(context: &Context, topics: &[Value]) -> String {
 }
 
 fn show(context: &Context, topic: &str) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let shown = reach.api.get(&topic_path(topic))?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let shown = connection.api.get(&topic_path(topic))?;
     context
         .out
         .either(&shown, &status::describe(context, &shown))
 }
 
 fn ticket(context: &Context, topic: &str) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
-    let answer = reach.api.get(&format!("{}/ticket", topic_path(topic)))?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let answer = connection
+        .api
+        .get(&format!("{}/ticket", topic_path(topic)))?;
     context
         .out
         .either(&answer, answer["ticket"].as_str().unwrap_or_default())?;
-    tell_of_missing_address(context, &reach);
+    tell_of_missing_address(context, &connection);
     Ok(())
 }
 
 fn set_rule(context: &Context, topic: &str, rule: &str) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}/rule", topic_path(topic));
-    let shown = reach.api.post(&path, &json!({ "rule": rule }))?;
+    let shown = connection.api.post(&path, &json!({ "rule": rule }))?;
     context
         .out
         .either(&shown, &status::describe(context, &shown))
 }
 
 fn leave(context: &Context, topic: &str, delete_history: bool) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}?delete_history={delete_history}", topic_path(topic));
-    let answer = reach.api.delete(&path)?;
+    let answer = connection.api.delete(&path)?;
     let name = answer["name"].as_str().unwrap_or_default();
     context.out.either(
         &answer,

@@ -6,13 +6,13 @@ use super::Context;
 use crate::{
     api::{segment, topic_path},
     args::TrustCommand,
+    connection::{Missing, NodeConnection},
     failure::Outcome,
-    reach::{Missing, Reach},
     table::Table,
 };
 
 pub(crate) fn run(context: &Context, command: TrustCommand) -> Outcome {
-    let reach = Reach::any(&context.config, Missing::Refuse)?;
+    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = |topic: &str, node: &str| format!("{}/trust/{}", topic_path(topic), segment(node));
     match command {
         TrustCommand::Add {
@@ -22,19 +22,21 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Outcome {
             role,
         } => {
             let standing = json!({ "rank": rank, "role": role });
-            let answer = reach.api.put(&path(&topic, &node), &standing)?;
+            let answer = connection.api.put(&path(&topic, &node), &standing)?;
             let text = format!("{node} is trusted as {role} with rank {rank} in {topic}");
             context.out.either(&answer, &text)
         }
         TrustCommand::Rm { topic, node } => {
-            let answer = reach.api.delete(&path(&topic, &node))?;
+            let answer = connection.api.delete(&path(&topic, &node))?;
             context.out.either(
                 &answer,
                 &format!("{node} does not count in {topic} any more"),
             )
         }
         TrustCommand::Ls { topic } => {
-            let answer = reach.api.get(&format!("{}/trust", topic_path(&topic)))?;
+            let answer = connection
+                .api
+                .get(&format!("{}/trust", topic_path(&topic)))?;
             context.out.either(&answer, &table(&answer))
         }
     }

@@ -9,21 +9,20 @@ use super::Context;
 use crate::{
     args::WatchArgs,
     config::Config,
+    connection::NodeConnection,
     exit::Exit,
     failure::{Failure, Outcome},
     interrupt,
     output::Output,
-    progress,
-    reach::Reach,
-    text,
+    progress, text,
 };
 
 pub(crate) fn run(context: &Context, args: &WatchArgs) -> Outcome {
-    let reach = Reach::running(&context.config)?;
+    let connection = NodeConnection::running(&context.config)?;
     interrupt::ends_well();
     let mut screen = Screen::new(context.out);
     let mut ending = Ending::default();
-    for message in reach.api.events(&args.topic, &args.from)? {
+    for message in connection.api.events(&args.topic, &args.from)? {
         let message = match message {
             Ok(message) => message,
             Err(error) => return Err(screen.over(&context.config, Some(&error))),
@@ -44,7 +43,7 @@ pub(crate) fn run(context: &Context, args: &WatchArgs) -> Outcome {
 /// Why a stream of events ended that has no end; `from` are the arguments to go on with.
 pub(super) fn over(config: &Config, broke: Option<&io::Error>, from: Option<&str>) -> Failure {
     let go_on = from.map_or_else(String::new, |from| format!(", and go on with {from}"));
-    if let Err(failure) = Reach::running(config) {
+    if let Err(failure) = NodeConnection::running(config) {
         let stopped = Failure::new(failure.exit, "the node has stopped");
         return stopped.next(format!("Start it with `osier run`{go_on}"));
     }

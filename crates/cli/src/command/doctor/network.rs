@@ -5,16 +5,16 @@ use std::net::{TcpListener, UdpSocket};
 use super::{Finding, Verdict};
 use crate::{
     config::Config,
+    connection::{Missing, NodeConnection},
     exit::Exit,
-    reach::{Missing, Reach},
     text,
 };
 
 /// The running node with its addresses; or, when none runs, whether it could start.
 pub(crate) fn node(config: &Config) -> Vec<Finding> {
-    match Reach::running(config) {
-        Ok(reach) => {
-            let told = reach.api.get("/v1/node").unwrap_or_default();
+    match NodeConnection::running(config) {
+        Ok(connection) => {
+            let told = connection.api.get("/v1/node").unwrap_or_default();
             let seen = format!("running, reached at {}", text::list(&told["addresses"]));
             return vec![Finding::ok("node", seen)];
         }
@@ -72,7 +72,7 @@ fn p2p_port(config: &Config) -> Finding {
 }
 
 fn store(config: &Config) -> Finding {
-    match Reach::any(config, Missing::Refuse) {
+    match NodeConnection::any(config, Missing::Refuse) {
         Ok(_) => Finding::ok("store", "opens"),
         Err(failure) => {
             let hint = "docs/operating.md tells what each message means";

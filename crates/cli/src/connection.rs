@@ -24,15 +24,15 @@ const TELLS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A way to a node, for as long as it lives.
 #[derive(Debug)]
-pub(crate) struct Reach {
+pub(crate) struct NodeConnection {
     /// Its API.
     pub(crate) api: Api,
-    here: Option<Here>,
+    here: Option<EmbeddedNode>,
 }
 
 /// A node without network in this process.
 #[derive(Debug)]
-struct Here {
+struct EmbeddedNode {
     runtime: Runtime,
     osier: Osier,
     console: Console,
@@ -47,7 +47,7 @@ pub(crate) enum Missing {
     Create,
 }
 
-impl Reach {
+impl NodeConnection {
     /// The running node; or this process over the store.
     pub(crate) fn any(config: &Config, missing: Missing) -> Outcome<Self> {
         if let Some(api) = running(config)? {
@@ -57,7 +57,7 @@ impl Reach {
         if missing == Missing::Refuse && !home.is_initialised() {
             return Err(nothing_here(config));
         }
-        let here = Here::start(config, &home)?;
+        let here = EmbeddedNode::start(config, &home)?;
         let token = home
             .read_token()
             .map_err(|error| store_failure::from(&error))?;
@@ -80,7 +80,7 @@ impl Reach {
     }
 }
 
-impl Drop for Reach {
+impl Drop for NodeConnection {
     fn drop(&mut self) {
         if let Some(here) = self.here.take() {
             here.runtime.block_on(async {
@@ -91,7 +91,7 @@ impl Drop for Reach {
     }
 }
 
-impl Here {
+impl EmbeddedNode {
     fn start(config: &Config, home: &Home) -> Outcome<Self> {
         let runtime = Runtime::new()
             .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
