@@ -66,4 +66,4 @@ pub use rate::{Bucket, Rate};
 pub use set::{OrderKey, SetSum};
 pub use ticket::{Ticket, TicketInvalid, TopicKeys, TopicSecret};
 pub use time::{Duration, Instant, Timestamp};
-pub use writing::{Cut, Leave, Writing};
+pub use writing::{Leave, RevocationPoint, Writing};

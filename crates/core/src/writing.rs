@@ -64,13 +64,13 @@ pub enum Leave {
 ///
 /// What lies below that entry cannot be told from a branch yet, and counts until it can.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cut {
+pub struct RevocationPoint {
     /// Zero when there is no such entry: the chain is known down to its start, or is empty.
     seq: u64,
     hash: EntryHash,
 }
 
-impl Cut {
+impl RevocationPoint {
     /// What a revocation leaves, while nothing of it is held.
     pub fn new(last: Option<(Seq, EntryHash)>) -> Self {
         match last {
@@ -130,7 +130,7 @@ mod tests {
         let author = entries[0].signer();
         let branch = Chain::new(1).next(b"other");
         let seq = |n| Seq::new(n).unwrap();
-        let mut cut = Cut::new(Some((seq(3), entries[2].hash())));
+        let mut cut = RevocationPoint::new(Some((seq(3), entries[2].hash())));
         assert!(cut.leaves(seq(1), branch.hash(), 0), "not known yet");
         assert!(!cut.leaves(seq(1), branch.hash(), 1), "dropped before");
         assert!(!cut.leaves(seq(3), branch.hash(), 0));
@@ -142,7 +142,7 @@ mod tests {
         }
         assert_eq!(cut.next().0, 0);
         assert!(!cut.leaves(seq(1), branch.hash(), 0));
-        assert!(!Cut::new(None).leaves(seq(1), branch.hash(), 0));
+        assert!(!RevocationPoint::new(None).leaves(seq(1), branch.hash(), 0));
     }
 
     #[test]

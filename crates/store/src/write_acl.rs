@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Cut, Entry, EntryHash, NodeId, OrderKey, TopicId, Verified};
+use osier_core::{Entry, EntryHash, NodeId, OrderKey, RevocationPoint, TopicId, Verified};
 use osier_proto::Lsn;
 use redb::ReadableTable;
 
@@ -225,7 +225,7 @@ impl Chain {
         tables: &Tables<'_>,
         no: TopicNo,
         author: NodeId,
-        cut: &mut Cut,
+        cut: &mut RevocationPoint,
         is_news: bool,
         came: impl Iterator<Item = &'e Verified<Entry>>,
     ) -> Result<Self, Cause> {

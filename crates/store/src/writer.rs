@@ -1,7 +1,9 @@
 //! Who may write in a granted topic, as far as the owner's words are known (`ENT-40`): a row for
 //! each node that the owner has spoken of.
 
-use osier_core::{Control, Cut, EntryHash, Leave, NodeId, Seq, Ticket, TopicId, Writing};
+use osier_core::{
+    Control, EntryHash, Leave, NodeId, RevocationPoint, Seq, Ticket, TopicId, Writing,
+};
 use redb::ReadableTable;
 
 use crate::{
@@ -23,7 +25,7 @@ pub(crate) struct Writer {
     /// Where the word stands in the owner's chain: of two on one node the later counts.
     pub(crate) word: Place,
     /// How much of the chain a revocation leaves is known; none for a grant.
-    pub(crate) cut: Option<Cut>,
+    pub(crate) cut: Option<RevocationPoint>,
     /// The latest entry of the node that did not count when it came, or no longer: the node itself
     /// goes on after it when it is granted again, so as not to fork. Zero for none.
     pub(crate) far: Place,
@@ -52,7 +54,7 @@ impl Writer {
         if granted > 1 || granted == 1 && (seq, hash) != (0, EntryHash::MIN) {
             return Err(Cause::damaged(WHAT));
         }
-        let cut = (granted == 0).then(|| Cut::from_parts(seq, hash));
+        let cut = (granted == 0).then(|| RevocationPoint::from_parts(seq, hash));
         Ok(Self { word, cut, far })
     }
 
@@ -63,7 +65,7 @@ impl Writer {
             self.word = word;
             self.cut = match leave {
                 Leave::All => None,
-                Leave::UpTo(last) => Some(Cut::new(last)),
+                Leave::UpTo(last) => Some(RevocationPoint::new(last)),
             };
         }
         later
@@ -118,7 +120,7 @@ pub(crate) fn apply_control(
     };
     let unreplicated = Writer {
         word: (0, EntryHash::MIN),
-        cut: Some(Cut::new(None)),
+        cut: Some(RevocationPoint::new(None)),
         far: (0, EntryHash::MIN),
     };
     let mut writer = read(&tables.writer, no, &node)?.unwrap_or(unreplicated);

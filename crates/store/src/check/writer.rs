@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Control, Cut, EntryHash, Leave, NodeId};
+use osier_core::{Control, EntryHash, Leave, NodeId, RevocationPoint};
 use osier_proto::Lsn;
 
 use super::{Checking, DERIVED, count};
@@ -54,7 +54,9 @@ impl Checking<'_> {
             match words.get(&author).map(|(_, leave)| *leave) {
                 _ if author == owner => {}
                 Some(Leave::All) => {}
-                Some(Leave::UpTo(last)) => self.check_cut(&author, &row, Cut::new(last))?,
+                Some(Leave::UpTo(last)) => {
+                    self.check_cut(&author, &row, RevocationPoint::new(last))?
+                }
                 None => {
                     let who = author.short();
                     self.find(DERIVED, format!("{who} has entries and no grant"));
@@ -76,7 +78,12 @@ impl Checking<'_> {
         Ok(words)
     }
 
-    fn check_cut(&mut self, author: &NodeId, row: &HeadRow, mut cut: Cut) -> Result<(), Cause> {
+    fn check_cut(
+        &mut self,
+        author: &NodeId,
+        row: &HeadRow,
+        mut cut: RevocationPoint,
+    ) -> Result<(), Cause> {
         let tables = self.tables;
         let mut part = BTreeSet::new();
         loop {

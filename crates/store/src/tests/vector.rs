@@ -4,8 +4,8 @@ use std::{fs, path::PathBuf};
 
 use data_encoding::HEXLOWER;
 use osier_core::{
-    CompletenessRecord, Cut, DropReason, EntryHash, KnownPeer, NodeId, OrderKey, Role, Seq, SetSum,
-    SignedEntry, StateHash, Timestamp, WireEntry,
+    CompletenessRecord, DropReason, EntryHash, KnownPeer, NodeId, OrderKey, RevocationPoint, Role,
+    Seq, SetSum, SignedEntry, StateHash, Timestamp, WireEntry,
     testing::{Chain, secret},
 };
 use osier_proto::Lsn;
@@ -97,7 +97,7 @@ fn head(fork: bool) -> row::HeadRow {
     }
 }
 
-fn writer(cut: Option<Cut>) -> Writer {
+fn writer(cut: Option<RevocationPoint>) -> Writer {
     Writer {
         word: (3, hash(2)),
         cut,
@@ -189,7 +189,7 @@ fn rows() -> Value {
         "hole": hex(&hole.encode()),
         "trust": hex(&trust::encode(&TrustRow { node, rank: 2, role: Role::Peer })),
         "writer, granted": hex(&writer(None).encode()),
-        "writer, revoked": hex(&writer(Some(Cut::from_parts(4, hash(5)))).encode()),
+        "writer, revoked": hex(&writer(Some(RevocationPoint::from_parts(4, hash(5)))).encode()),
         "waiting_share": hex(&share().encode()),
         "completeness": hex(&note::encode(&completeness())),
         "known_peer": hex(&note::encode_peer(&known_peer())),
@@ -234,7 +234,7 @@ fn rows_return_and_cut_rows_are_refused() {
         }
         assert!(row::HeadRow::decode(&[&bytes[..], &[0]].concat()).is_err());
     }
-    for cut in [None, Some(Cut::from_parts(4, hash(5)))] {
+    for cut in [None, Some(RevocationPoint::from_parts(4, hash(5)))] {
         let mut bytes = writer(cut).encode();
         assert_eq!(Writer::decode(&bytes).unwrap(), writer(cut));
         bytes[0] = 2;
