@@ -172,7 +172,6 @@ impl Target {
         Some(process::anonymous_bytes_of(&started.child.id().to_string()))
     }
 
-    /// A client.
     pub(crate) async fn connect(&self) -> Result<Client> {
         let (socket, _) = connect_async(&self.url)
             .await

@@ -8,9 +8,7 @@ use serde::{Deserialize, Serialize};
 /// What a figure must reach.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Must {
-    /// At least this.
     AtLeast(f64),
-    /// At most this.
     AtMost(f64),
     /// Nothing: it is there to be seen.
     BeShown,

@@ -44,6 +44,8 @@
 //! | `home`, `upkeep` | [`Home`]: the data directory, and what is done to it while no node runs |
 //! | `error` | [`Error`] |
 
+#![deny(missing_docs)]
+
 mod builder;
 mod causal;
 mod error;

@@ -23,6 +23,9 @@
 //! | `time` | instants, durations, wall-clock stamps; no `now()` |
 //! | `limit` | every bound of the vocabulary with unit, reason and consequence |
 
+// The crate `osier` re-exports types from here.
+#![deny(missing_docs)]
+
 mod authentic;
 mod codec;
 mod completeness;

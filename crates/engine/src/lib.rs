@@ -24,6 +24,9 @@
 //! Deliberately absent: clocks, sockets, disks, threads, and any way for one topic to look at
 //! another.
 
+// The crate `osier` re-exports types from here.
+#![deny(missing_docs)]
+
 mod context;
 mod engine;
 mod event;

@@ -43,9 +43,7 @@ pub struct CheckReport {
 /// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// In which table.
     pub table: &'static str,
-    /// What.
     pub what: String,
 }
 

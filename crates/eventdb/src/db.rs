@@ -68,7 +68,6 @@ impl EventDb {
         })
     }
 
-    /// The settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

@@ -78,7 +78,6 @@ where
 pub(crate) enum Concerns {
     /// Nothing: it was known, or says no more than what was.
     Nothing,
-    /// The event with an id.
     Event(EventId),
     /// Events of a key, and gift wraps to it, up to a second; up to the one before it, if there is
     /// one, all have been looked at.

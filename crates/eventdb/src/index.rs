@@ -38,7 +38,6 @@ impl EventIndex {
         &self.db
     }
 
-    /// The store.
     pub fn store(&self) -> &Store {
         &self.store
     }

@@ -119,7 +119,6 @@ impl Plan {
         })
     }
 
-    /// Its cursors.
     pub(crate) fn cursors(self, inner: &Inner) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
         for way in self.open {

@@ -18,7 +18,6 @@ use crate::{
 /// How much one call of [`Scan::next`] gives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
-    /// Events.
     pub events: usize,
     /// Bytes of event text; the event that reaches it is the last.
     pub bytes: usize,
@@ -44,7 +43,6 @@ pub struct Hit {
 }
 
 impl Hit {
-    /// Its id.
     pub fn id(&self) -> EventId {
         self.event.id()
     }
@@ -54,7 +52,6 @@ impl Hit {
         self.event.created_at()
     }
 
-    /// Its kind.
     pub fn kind(&self) -> EventKind {
         self.event.kind()
     }
@@ -64,7 +61,6 @@ impl Hit {
         self.event.shared_json()
     }
 
-    /// The event.
     pub fn event(&self) -> &Event {
         &self.event
     }
@@ -117,7 +113,6 @@ struct PageScan {
 enum Head {
     /// It is not known yet.
     Unknown,
-    /// This.
     Event(Event),
     /// Nothing: the page is full.
     Full,

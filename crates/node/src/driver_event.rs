@@ -26,7 +26,6 @@ pub(crate) enum DriverEvent {
     Pruned(RingReport),
     /// Who has forked in a topic has changed.
     Forks {
-        /// In which topic.
         topic: TopicId,
         /// Who has.
         forks: Forks,
@@ -37,31 +36,20 @@ pub(crate) enum DriverEvent {
     Asked(Ask),
     /// Something came of a session.
     Session {
-        /// Which.
         key: SessionKey,
-        /// What.
         event: SessionEvent,
     },
     /// A member of a topic has been reached.
     Reached {
         topic: TopicId,
-        /// Which peer.
         peer: NodeId,
         /// Where it is, in text form.
         address: String,
     },
     /// The last connection to a peer has closed.
-    PeerLost {
-        /// Which peer.
-        peer: NodeId,
-    },
+    PeerLost { peer: NodeId },
     /// Something came from a topic's swarm.
-    Swarm {
-        /// Which topic's.
-        topic: TopicId,
-        /// What.
-        news: SwarmNews,
-    },
+    Swarm { topic: TopicId, news: SwarmNews },
     /// A watcher that was too slow has caught up.
     WatcherReady,
     /// The engine's deadline has come.
@@ -73,7 +61,6 @@ pub(crate) enum DriverEvent {
 /// What came of one commit.
 #[derive(Debug)]
 pub(crate) struct DiskAnswer {
-    /// Which.
     pub(crate) batch: BatchId,
     /// What it did, by topic.
     pub(crate) result: Result<Vec<TopicReport>, DiskError>,
@@ -84,12 +71,10 @@ pub(crate) struct DiskAnswer {
 pub(crate) enum SwarmNews {
     /// A neighbour has come or gone.
     Neighbor {
-        /// Who.
         peer: NodeId,
         /// Whether it came.
         up: bool,
     },
-    /// A message.
     Message(Bytes),
     /// Messages were dropped.
     Lagged,
@@ -107,14 +92,12 @@ pub(crate) enum Command {
     },
     /// Stop taking part.
     Close {
-        /// In which topic.
         topic: TopicId,
         /// Answered once the engine has let go.
         answer: Answer<()>,
     },
     /// Write entries.
     Publish {
-        /// Where.
         topic: TopicId,
         /// What the items are.
         kind: osier_core::Kind,
@@ -125,27 +108,22 @@ pub(crate) enum Command {
     },
     /// Pass an ephemeral item on.
     PassOn {
-        /// Where.
         topic: TopicId,
         /// What the item is.
         kind: osier_core::Kind,
-        /// The item.
         item: Bytes,
         /// Answered at once.
         answer: Answer<Reply>,
     },
     /// Listen for ephemeral items of other nodes.
     Listen {
-        /// In which topic.
         topic: TopicId,
         /// The listener's stream.
         answer: Answer<EphemeralStream>,
     },
     /// Change the trust list.
     Trust {
-        /// In which topic.
         topic: TopicId,
-        /// Whom.
         node: NodeId,
         /// Rank and role, or none for distrust.
         entry: Option<(Rank, Role)>,
@@ -154,30 +132,25 @@ pub(crate) enum Command {
     },
     /// Declare that what this node holds of a topic is all there is.
     DeclareComplete {
-        /// Which.
         topic: TopicId,
         /// Answered when durable.
         answer: Answer<Reply>,
     },
     /// Entries of a topic may be lost.
     LossFound {
-        /// Of which.
         topic: TopicId,
         /// Answered once the engine knows.
         answer: Answer<()>,
     },
     /// Choose the completion rule.
     SetRule {
-        /// In which topic.
         topic: TopicId,
-        /// Which.
         rule: Rule,
         /// Answered once it is in force.
         answer: Answer<()>,
     },
     /// Tell where a topic stands.
     State {
-        /// Which.
         topic: TopicId,
         /// None when the node does not take part in it.
         answer: Answer<Option<Box<TopicState>>>,
@@ -189,7 +162,6 @@ pub(crate) enum Command {
     },
     /// Follow a topic.
     Watch {
-        /// Which.
         topic: TopicId,
         /// The watcher's stream.
         answer: Answer<EventStream>,

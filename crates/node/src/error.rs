@@ -14,7 +14,6 @@ pub enum NodeError {
          another one (port 0 takes a free one)"
     )]
     Bind {
-        /// Where.
         listen: SocketAddr,
         /// The system's words.
         cause: String,

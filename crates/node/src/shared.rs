@@ -23,11 +23,9 @@ pub(crate) struct Shared {
     pub(crate) source: Arc<dyn Source>,
     /// Seals the node's resume tokens.
     pub(crate) seal: TokenSeal,
-    /// The clock.
     pub(crate) clock: Clock,
     /// What is counted.
     pub(crate) counters: SharedCounters,
-    /// To the driver.
     pub(crate) arrivals: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,

@@ -110,7 +110,6 @@ impl Connection {
         self.settings = settings;
     }
 
-    /// Its id.
     pub fn id(&self) -> ConnectionId {
         self.id
     }

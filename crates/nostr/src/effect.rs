@@ -29,15 +29,9 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// Versions of the address that this one beats are replaced (`NOS-27`).
-    Replaces {
-        /// Which address.
-        address: Address,
-        /// The version.
-        version: Version,
-    },
+    Replaces { address: Address, version: Version },
     /// The event with this id is deleted, if the key may delete it (`NOS-27`).
     DeletesEvent {
-        /// Which event.
         id: EventId,
         /// Who asks.
         by: PublicKey,
@@ -51,7 +45,6 @@ pub enum Effect {
     },
     /// Events of the key up to this second are gone (`NOS-27`).
     Vanishes {
-        /// Whose.
         pubkey: PublicKey,
         /// The last second gone.
         until: Seconds,

@@ -167,7 +167,6 @@ impl From<Event> for UnverifiedEvent {
 }
 
 impl Event {
-    /// Its id.
     pub fn id(&self) -> EventId {
         self.id
     }
@@ -182,7 +181,6 @@ impl Event {
         self.created_at
     }
 
-    /// Its kind.
     pub fn kind(&self) -> EventKind {
         self.kind
     }
@@ -192,12 +190,10 @@ impl Event {
         &self.tags
     }
 
-    /// Its content.
     pub fn content(&self) -> &str {
         &self.content
     }
 
-    /// Its signature.
     pub fn signature(&self) -> Signature {
         self.signature
     }

@@ -31,7 +31,6 @@ impl EventKind {
     pub const DELETION: Self = Self(5);
     /// A repost of a text note.
     pub const REPOST: Self = Self(6);
-    /// A reaction.
     pub const REACTION: Self = Self(7);
     /// A repost of anything else.
     pub const GENERIC_REPOST: Self = Self(16);

@@ -21,10 +21,7 @@ pub const ENTRY_KIND: Kind = Kind::NOSTR;
 pub enum ItemInvalid {
     /// Longer than an event may be.
     #[error("an item of {bytes} bytes is longer than an event may be")]
-    TooLong {
-        /// How long it is.
-        bytes: usize,
-    },
+    TooLong { bytes: usize },
     /// Not text.
     #[error("an item is not UTF-8")]
     NotText,

@@ -40,10 +40,7 @@ pub enum ClientMessage {
         filters: Vec<Filter>,
     },
     /// End a subscription.
-    Close {
-        /// Which one.
-        id: SubscriptionId,
-    },
+    Close { id: SubscriptionId },
     /// Say how many match.
     Count {
         /// Names the question.
@@ -81,14 +78,12 @@ pub enum ClientMessage {
 pub enum RelayMessage {
     /// An event that matches.
     Event {
-        /// For which subscription.
         id: SubscriptionId,
         /// The event, as far as this end knows.
         event: UnverifiedEvent,
     },
     /// What became of a published event, or of an authentication.
     Ok {
-        /// Which event.
         id: EventId,
         /// Whether the relay took it.
         accepted: bool,
@@ -97,25 +92,18 @@ pub enum RelayMessage {
     },
     /// All stored events have been sent; live ones follow.
     Eose {
-        /// For which subscription.
         id: SubscriptionId,
         /// What is known of the rest (NIP-67).
         hints: Hints,
     },
     /// A subscription is over, or a count is refused.
-    Closed {
-        /// Which one.
-        id: SubscriptionId,
-        /// Why.
-        reason: Reason,
-    },
+    Closed { id: SubscriptionId, reason: Reason },
     /// Something about no request in particular.
     Notice(Reason),
     /// How many match.
     Count {
         /// Which question.
         id: SubscriptionId,
-        /// The answer.
         answer: CountAnswer,
     },
     /// Sign this to authenticate.
@@ -127,14 +115,11 @@ pub enum RelayMessage {
     NegMsg {
         /// Which session.
         id: SubscriptionId,
-        /// The frame.
         frame: Vec<u8>,
     },
     /// A session is over.
     NegErr {
-        /// Which one.
         id: SubscriptionId,
-        /// Why.
         reason: Reason,
         /// How many records a session may have, if there were too many (NIP-77).
         cap: Option<u64>,

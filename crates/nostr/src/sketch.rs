@@ -28,7 +28,6 @@ impl Sketch {
         Self(Box::new(registers))
     }
 
-    /// The registers.
     pub fn registers(&self) -> &[u8; REGISTERS] {
         &self.0
     }

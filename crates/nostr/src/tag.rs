@@ -126,7 +126,6 @@ impl Letter {
 /// Where a replaceable or addressable event lives: only the newest of an address counts.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address {
-    /// Its kind.
     pub kind: EventKind,
     /// Who signs it.
     pub pubkey: PublicKey,

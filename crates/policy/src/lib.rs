@@ -24,6 +24,9 @@
 //! Deliberately absent: a boolean that says "complete". A [`Verdict::Synced`] carries the proof of
 //! the provider that it rests on, and only a session machine makes proofs.
 
+// The crate `osier` re-exports types from here.
+#![deny(missing_docs)]
+
 mod access_list;
 mod backoff;
 mod deadline;

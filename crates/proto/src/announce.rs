@@ -19,7 +19,6 @@ pub enum Gossip {
     Live(WireEntry),
     /// An entry too large to be gossiped: pull it by a session.
     Announce {
-        /// Which.
         hash: EntryHash,
         /// By whom.
         author: NodeId,
@@ -39,7 +38,6 @@ pub enum Gossip {
     Ephemeral {
         /// What it is, as for an entry's items.
         kind: Kind,
-        /// The item.
         item: Bytes,
     },
 }

@@ -39,13 +39,10 @@ use crate::{
 
 /// What a client session is made of.
 pub struct ClientConfig {
-    /// This node.
     pub me: NodeId,
     /// The node asked: the connection's authenticated peer.
     pub provider: NodeId,
-    /// Which topic.
     pub topic: TopicId,
-    /// The topic's keys.
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],

@@ -52,7 +52,6 @@ pub enum Rule {
     /// A message that has no place here.
     #[error("{message} has no place while {at}")]
     Unexpected {
-        /// Which message.
         message: &'static str,
         /// What the session was doing.
         at: &'static str,

@@ -19,12 +19,7 @@ pub enum Streamed {
     /// No entry was sent.
     Nothing,
     /// Entries were sent.
-    Entries {
-        /// How many.
-        count: u64,
-        /// The last one.
-        last: EntryHash,
-    },
+    Entries { count: u64, last: EntryHash },
 }
 
 /// The snapshot that a marker speaks for.
@@ -67,7 +62,6 @@ pub(crate) fn holes_digest(holes: &[EntryHash]) -> [u8; 32] {
 /// "I have sent you all I hold, as of this snapshot."
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistorySyncComplete {
-    /// Which topic.
     pub topic: TopicId,
     /// Which session; the provider's random name for it.
     pub session: SessionId,
@@ -88,7 +82,6 @@ pub struct HistorySyncComplete {
 
 /// The same in wire version 1, which says nothing of completeness.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "as in `HistorySyncComplete`")]
 pub struct HistorySyncCompleteV1 {
     pub topic: TopicId,
     pub session: SessionId,
@@ -158,15 +151,11 @@ impl SignedMarker {
 /// "I could not."
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistorySyncFailed {
-    /// Which topic.
     pub topic: TopicId,
-    /// Which session.
     pub session: SessionId,
     /// Who asked.
     pub requester: NodeId,
-    /// Their request.
     pub request: RequestId,
-    /// Why.
     pub reason: FailureReason,
 }
 

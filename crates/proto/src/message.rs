@@ -170,7 +170,6 @@ pub struct Window {
 pub struct Refuse {
     /// Which request is refused.
     pub request: RequestId,
-    /// Why.
     pub reason: RefuseReason,
     /// When to ask again, in milliseconds; 0 when asking again will not help.
     pub retry_after_ms: u64,
@@ -260,7 +259,6 @@ pub struct Alive {
 /// A client's last word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Received {
-    /// Which session.
     pub session: SessionId,
     /// What came of it.
     pub verdict: Verdict,

@@ -69,13 +69,9 @@ pub enum ClientEnd {
     /// Everything that the provider's snapshot holds is stored here, and that has been checked.
     Drained(Box<Evidence>),
     /// A marker came and something that it speaks for is missing.
-    Cut {
-        /// What.
-        reason: CutReason,
-    },
+    Cut { reason: CutReason },
     /// Not granted.
     Refused {
-        /// Why.
         reason: RefuseReason,
         /// When to ask again, in milliseconds; 0 when asking again will not help.
         retry_after_ms: u64,

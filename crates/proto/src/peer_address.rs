@@ -12,7 +12,6 @@ use crate::{
 /// A node that takes part in the topic, and where it was reached.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerAddress {
-    /// Which node.
     pub node: NodeId,
     /// Its addresses in text form, as in a ticket, the one that worked last first.
     pub addresses: Vec<String>,

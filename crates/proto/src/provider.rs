@@ -50,7 +50,6 @@ pub struct ProviderConfig {
     pub client: NodeId,
     /// Which topic: found by [`crate::find_topic`].
     pub topic: TopicId,
-    /// The topic's keys.
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],
@@ -225,7 +224,6 @@ impl ProviderSession {
         }));
     }
 
-    /// Which session this is.
     pub fn session(&self) -> SessionId {
         self.config.session
     }

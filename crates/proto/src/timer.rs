@@ -18,7 +18,6 @@ pub enum Moved {
     },
     /// The peer took so many.
     Wrote {
-        /// How many.
         bytes: usize,
         /// How many wait to be taken after them.
         waiting: usize,

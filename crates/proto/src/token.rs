@@ -25,7 +25,6 @@ impl std::fmt::Debug for Token {
 pub struct ResumePoint {
     /// The store that the log belongs to; a wiped store has another.
     pub store: StoreId,
-    /// The topic.
     pub topic: TopicId,
     /// Everything up to here has been sent.
     pub lsn: Lsn,
@@ -45,7 +44,6 @@ impl TokenSeal {
         Self(secret.derive(Domain::TokenSeal))
     }
 
-    /// Seals a point.
     pub fn seal(&self, point: &ResumePoint) -> Token {
         let mut bytes = encode_canonical(point);
         let mac = keyed_hash(&self.0, &[&bytes]);

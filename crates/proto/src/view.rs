@@ -38,7 +38,6 @@ impl StoreId {
         Self(bytes)
     }
 
-    /// The bytes.
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0
     }
@@ -47,7 +46,6 @@ impl StoreId {
 /// Where a snapshot stands in its store's log of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StorePoint {
-    /// Which store.
     pub store: StoreId,
     /// The last place in the log; [`Lsn::START`] when empty.
     pub last: Lsn,

@@ -215,7 +215,6 @@ pub enum Part {
     Prefix,
     /// The mode of a range.
     Mode,
-    /// A fingerprint.
     Fingerprint,
     /// The length of an id list.
     IdCount,
@@ -311,7 +310,6 @@ pub enum Malformed {
     /// A mode that version 1 does not have.
     #[error("unknown range mode {mode} at byte {at}")]
     UnknownMode {
-        /// The mode.
         mode: u64,
         /// Where it begins.
         at: usize,

@@ -13,7 +13,6 @@ pub type Id = [u8; 32];
 pub struct Item {
     /// When, in whatever unit the set uses: both ends must use the same one.
     pub time: u64,
-    /// Which.
     pub id: Id,
 }
 

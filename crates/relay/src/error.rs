@@ -9,7 +9,6 @@ pub enum RelayError {
     /// The address cannot be listened on.
     #[error("cannot listen on {listen} for Nostr clients: {cause}")]
     Bind {
-        /// Where.
         listen: SocketAddr,
         /// The system's word.
         #[source]

@@ -14,7 +14,6 @@ use crate::{clock::Clock, hub::Hub, limit, workers::Job};
 /// A stretch of a topic's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stretch {
-    /// Which topic's.
     pub(crate) topic: TopicId,
     /// The last place before it.
     pub(crate) after: Lsn,

@@ -26,7 +26,6 @@ use crate::{
 pub(crate) enum ConnectionEvent {
     /// An event has been checked.
     Verified {
-        /// What for.
         purpose: Purpose,
         /// The id that it claims.
         id: EventId,
@@ -35,7 +34,6 @@ pub(crate) enum ConnectionEvent {
     },
     /// An event has been stored, or not.
     Published {
-        /// Which.
         id: EventId,
         /// What came of it.
         outcome: Published,
@@ -84,14 +82,12 @@ pub(crate) struct Scanned {
 pub(crate) enum Rest {
     /// More, from here.
     More(Box<Cursor>),
-    /// The end.
     Ended(ScanEnd),
 }
 
 /// A new event, as it goes to subscriptions.
 #[derive(Debug)]
 pub(crate) struct Live {
-    /// The event.
     pub(crate) event: Event,
     /// The batch that made it durable; none if it is ephemeral.
     pub(crate) commit: Option<Commit>,

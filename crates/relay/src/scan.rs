@@ -56,10 +56,7 @@ pub(crate) enum Work {
         viewer: Viewer,
     },
     /// More of them.
-    Scan {
-        /// From where.
-        cursor: Box<Cursor>,
-    },
+    Scan { cursor: Box<Cursor> },
     /// How many match.
     Count {
         /// Any of these.
@@ -82,7 +79,6 @@ pub(crate) enum Work {
     Gathering(Box<Opening>),
     /// It goes on.
     Answer {
-        /// Which.
         session: Box<Session>,
         /// The next frame.
         frame: Vec<u8>,

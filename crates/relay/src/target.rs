@@ -50,7 +50,6 @@ impl Target {
         self.routes.topic_of(event)
     }
 
-    /// The topic with this id.
     pub(crate) fn topic(&self, id: TopicId) -> Option<&Topic> {
         self.topics.get(&id)
     }

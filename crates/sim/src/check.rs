@@ -35,7 +35,6 @@ use crate::{
 pub struct Violation {
     /// When, in virtual time.
     pub at: Time,
-    /// What.
     pub what: String,
 }
 

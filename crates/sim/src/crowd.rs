@@ -80,7 +80,6 @@ enum Event {
     Lost(NodeIndex, NodeIndex),
     /// Gossip goes one hop.
     Hop(Hop),
-    /// A node starts.
     Start(NodeIndex),
 }
 

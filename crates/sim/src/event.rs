@@ -83,7 +83,6 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
-    /// Puts an event in.
     pub(crate) fn put(&mut self, at: Time, event: Event) {
         self.events.insert((at, self.next), event);
         self.next += 1;

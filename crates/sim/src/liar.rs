@@ -123,7 +123,6 @@ pub(crate) const DRAWN_LIES: usize = 29;
 /// What goes on the wire.
 #[derive(Debug)]
 pub(crate) enum Said {
-    /// A message.
     Message(Message),
     /// Bytes that are none.
     Raw(Bytes),

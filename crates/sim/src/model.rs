@@ -128,7 +128,6 @@ pub struct Place {
 /// One end of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum End {
-    /// The client.
     Client,
     /// The archive.
     Server,

@@ -42,7 +42,6 @@ pub(crate) enum Reader {
     Door(FrameDecoder),
     /// The engine has been asked; what came after the hello waits.
     Asked(FrameDecoder),
-    /// A session.
     Session(osier_engine::SessionKey),
     /// Nobody any more.
     Gone,

@@ -17,10 +17,7 @@ pub enum Word {
     /// The node may write.
     Grant,
     /// It may no more: all but the last so many entries that the owner holds of it count.
-    Revoke {
-        /// How many.
-        back: usize,
-    },
+    Revoke { back: usize },
 }
 
 /// When whom is granted and revoked: honest nodes, and some hostile authors, in each topic.

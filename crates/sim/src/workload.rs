@@ -13,11 +13,9 @@ use crate::{
 pub enum Action {
     /// A node writes.
     Publish {
-        /// Who.
         node: NodeIndex,
         /// Where, by place.
         topic: usize,
-        /// How many entries.
         entries: u64,
     },
     /// The owner of a granted topic says something, if it runs.
@@ -26,7 +24,6 @@ pub enum Action {
         topic: usize,
         /// Of whom: an honest node, or a hostile author counted after them.
         who: usize,
-        /// What.
         word: Word,
     },
     /// A hostile author gossips something.
@@ -37,13 +34,9 @@ pub enum Action {
         to: NodeIndex,
     },
     /// A node starts, if it does not run.
-    Start {
-        /// Which.
-        node: NodeIndex,
-    },
+    Start { node: NodeIndex },
     /// A node crashes, if it runs, and starts again after a while.
     Crash {
-        /// Which.
         node: NodeIndex,
         /// Whether its disk is lost.
         wipe: bool,
@@ -51,78 +44,47 @@ pub enum Action {
         span: Time,
     },
     /// The disk of a node is copied.
-    BackUp {
-        /// Whose.
-        node: NodeIndex,
-    },
+    BackUp { node: NodeIndex },
     /// A node stops in order, if it runs, and starts after a while on that copy.
     Restore {
-        /// Which.
         node: NodeIndex,
         /// How long it is gone.
         span: Time,
     },
     /// A node stops in order, if it runs, and starts again after a while.
     Stop {
-        /// Which.
         node: NodeIndex,
         /// How long it is gone.
         span: Time,
     },
     /// Nothing passes from one node to another.
     Cut {
-        /// From.
         from: NodeIndex,
-        /// To.
         to: NodeIndex,
-        /// How long.
         span: Time,
     },
     /// A cut is over.
-    Heal {
-        /// From.
-        from: NodeIndex,
-        /// To.
-        to: NodeIndex,
-    },
+    Heal { from: NodeIndex, to: NodeIndex },
     /// A link delivers nothing for a while, then everything.
     Clog {
-        /// From.
         from: NodeIndex,
-        /// To.
         to: NodeIndex,
-        /// How long.
         span: Time,
     },
     /// The connection between two nodes breaks.
     Snap {
         /// One of them.
         one: NodeIndex,
-        /// The other.
         other: NodeIndex,
     },
     /// A node hears no gossip for a while, and is told that it missed some.
-    Lag {
-        /// Which.
-        node: NodeIndex,
-        /// How long.
-        span: Time,
-    },
+    Lag { node: NodeIndex, span: Time },
     /// That while is over.
-    LagOver {
-        /// Which.
-        node: NodeIndex,
-    },
+    LagOver { node: NodeIndex },
     /// A disk is full for a while.
-    DiskFull {
-        /// Whose.
-        node: NodeIndex,
-        /// How long.
-        span: Time,
-    },
+    DiskFull { node: NodeIndex, span: Time },
     /// A wall clock jumps.
     WallJump {
-        /// Whose.
         node: NodeIndex,
         /// How far.
         by_ms: i64,

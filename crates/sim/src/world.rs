@@ -176,7 +176,6 @@ impl World {
         self.topics[index].topic()
     }
 
-    /// The node with an id.
     pub(crate) fn index_of(&self, id: osier_core::NodeId) -> Option<NodeIndex> {
         self.nodes.iter().position(|node| node.id == id)
     }

@@ -55,7 +55,6 @@ impl Author {
         })
     }
 
-    /// Adds a tip.
     pub(crate) fn add_tip(
         &mut self,
         no: TopicNo,

@@ -58,9 +58,7 @@ impl CheckReport {
 /// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Where.
     pub topic: TopicId,
-    /// What.
     pub what: String,
     /// What to do about it.
     pub advice: &'static str,

@@ -23,7 +23,6 @@ pub const WORDS_KEPT_MAX: usize = 4096;
 pub struct ControlRow {
     /// Where the entry stands in the owner's chain.
     pub seq: Seq,
-    /// The entry.
     pub hash: EntryHash,
     /// Its only item: a `Control`, canonical.
     pub bytes: Bytes,

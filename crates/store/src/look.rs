@@ -60,7 +60,6 @@ impl Look {
         Ok(Self { db, format })
     }
 
-    /// What is in it.
     pub(crate) fn read(&self) -> Result<ReadTransaction, Cause> {
         Ok(self.db.begin_read()?)
     }

@@ -22,7 +22,6 @@ const KEPT_MAX: u32 = 1_000;
 /// A store that was put in place.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Restored {
-    /// Its bytes.
     pub bytes: u64,
     /// Where the store that was there before is now.
     pub before: Option<PathBuf>,
@@ -31,7 +30,6 @@ pub struct Restored {
 /// A store that was compacted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Compacted {
-    /// Its bytes before.
     pub bytes_before: u64,
     /// Its bytes now.
     pub bytes: u64,

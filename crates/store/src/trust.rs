@@ -13,7 +13,6 @@ use crate::{
 /// A node on the trust list of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TrustRow {
-    /// Who.
     pub node: NodeId,
     /// Lower is asked first.
     pub rank: u32,

@@ -27,7 +27,6 @@ struct Stream {
 enum Head {
     /// It is not known yet.
     Unknown,
-    /// This.
     Version(Version),
     /// Nothing.
     End,

@@ -16,7 +16,6 @@ use crate::limit::{REJOIN_WAIT_MAX, REJOIN_WAIT_MIN, SWARM_DIALS_MAX, SWARM_PEER
 /// One topic's swarm as this node sees it.
 #[derive(Debug)]
 pub(super) struct Membership {
-    /// The topic.
     pub(super) topic: TopicId,
     /// Nodes to join through, oldest news first.
     known: VecDeque<EndpointId>,

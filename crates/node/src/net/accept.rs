@@ -46,7 +46,6 @@ pub(crate) struct Ask {
 pub(crate) enum Decision {
     /// Serve it.
     Grant {
-        /// How.
         grant: Box<GrantSession>,
         /// The driver's orders to the session.
         orders: mpsc::Receiver<SessionCommand>,

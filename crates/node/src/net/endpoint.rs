@@ -19,7 +19,6 @@ use crate::{config::NodeConfig, error::NodeError};
 pub(crate) struct Bound {
     /// The socket and its connections.
     pub(crate) endpoint: Endpoint,
-    /// Where peers are.
     pub(crate) book: PeerBook,
     /// Where the node itself is.
     pub(crate) own: OwnAddresses,

@@ -35,7 +35,6 @@ pub enum Input<'a> {
     Binary,
     /// An event that was given out to be verified.
     Verified {
-        /// What for.
         purpose: Purpose,
         /// The id that it claims.
         id: EventId,
@@ -45,7 +44,6 @@ pub enum Input<'a> {
     /// What became of an event that was given out to be appended or broadcast. For one that is
     /// stored: once its batch is durable, and not before.
     Published {
-        /// Which event.
         id: EventId,
         /// What came of it.
         outcome: Published,
@@ -54,14 +52,12 @@ pub enum Input<'a> {
     Stored {
         /// For which request.
         generation: Generation,
-        /// The event.
         event: &'a Event,
     },
     /// A scan has ended.
     ScanEnded {
         /// For which request.
         generation: Generation,
-        /// How.
         end: ScanEnd,
     },
     /// An event has come in that matches a subscription.

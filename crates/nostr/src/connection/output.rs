@@ -19,9 +19,7 @@ pub enum Output {
     Send(Frame),
     /// Check id and signature, on a worker; answer with [`super::Input::Verified`].
     Verify {
-        /// What for.
         purpose: Purpose,
-        /// The event.
         event: UnverifiedEvent,
     },
     /// Store the event, make it durable, fan it out; answer with [`super::Input::Published`].
@@ -77,7 +75,6 @@ pub enum Output {
     NegFrame {
         /// For which request.
         generation: Generation,
-        /// The frame.
         frame: Vec<u8>,
     },
     /// End whatever goes on for a request: subscription, scan, count or session. What is still

@@ -49,11 +49,8 @@ impl fmt::Debug for EventKey {
 pub struct EventDraft {
     /// Its time.
     pub created_at: Seconds,
-    /// Its kind.
     pub kind: EventKind,
-    /// Its tags.
     pub tags: Vec<Tag>,
-    /// Its content.
     pub content: String,
 }
 

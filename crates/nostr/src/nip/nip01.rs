@@ -13,7 +13,6 @@ use crate::{event::Event, key::EventId, time::Seconds};
 pub struct Version {
     /// The event's time.
     pub created_at: Seconds,
-    /// The event's id.
     pub id: EventId,
 }
 

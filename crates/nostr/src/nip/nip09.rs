@@ -16,7 +16,6 @@ pub enum Deletion {
     /// All versions of an address up to the time of the request. The address is the signer's own:
     /// others are left out.
     Address {
-        /// Which one.
         address: Address,
         /// The last second that is deleted.
         until: Seconds,

@@ -57,7 +57,6 @@ pub struct Retention {
     pub kinds: Vec<(u16, u16)>,
     /// Seconds; 0 is not at all, none is for ever.
     pub time_s: Option<u64>,
-    /// How many.
     pub count: Option<u64>,
 }
 

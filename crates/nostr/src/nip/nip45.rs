@@ -98,7 +98,6 @@ fn merged_offset(value: &str) -> Offset {
 /// What one relay said to a question that several were asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RelayCount {
-    /// It answered.
     Answered(CountAnswer),
     /// It refused, failed or kept silent.
     Missing,

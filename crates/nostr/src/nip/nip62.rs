@@ -9,7 +9,6 @@ const ALL_RELAYS: &str = "ALL_RELAYS";
 /// Everything of a key up to a second is to go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vanish {
-    /// Whose.
     pub pubkey: PublicKey,
     /// The last second that goes.
     pub until: Seconds,

@@ -134,7 +134,6 @@ impl MemorySource {
             .collect()
     }
 
-    /// A snapshot as it is.
     pub fn snapshot(&self, topic: TopicId) -> MemoryView {
         let log = lock(&self.topics).get(&topic).cloned().unwrap_or_default();
         let items: Vec<Item> = log
@@ -242,7 +241,6 @@ pub struct MemoryView {
 }
 
 impl MemoryView {
-    /// The state hash.
     pub fn state(&self) -> StateHash {
         self.summary.state
     }

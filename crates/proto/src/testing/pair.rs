@@ -68,7 +68,6 @@ impl PairConfig {
         TopicKeys::derive(NodeId::NOBODY, &TopicSecret::from_bytes([3; 32]), "pair")
     }
 
-    /// That topic.
     pub fn topic() -> TopicId {
         Self::keys().topic()
     }

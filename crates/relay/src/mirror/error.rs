@@ -46,7 +46,6 @@ pub enum MirrorError {
         url: String,
         /// What was asked.
         doing: &'static str,
-        /// For how long.
         seconds: u64,
         /// The last notice that came meanwhile, in words.
         notice: String,
@@ -59,7 +58,6 @@ pub enum MirrorError {
     Withheld {
         /// Which relay.
         url: String,
-        /// How many.
         count: usize,
         /// One of them.
         example: String,

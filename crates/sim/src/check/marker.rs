@@ -12,7 +12,6 @@ use crate::{clock::Time, event::NodeIndex, node::Live};
 pub(crate) struct Parties {
     /// The node whose session ends.
     pub(crate) node: NodeIndex,
-    /// Its id.
     pub(crate) id: NodeId,
     /// The other node's id.
     pub(crate) peer: NodeId,

@@ -29,7 +29,6 @@ pub(super) const EVERY: Time = 30 * SEC;
 /// The figures of one swarm.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cost {
-    /// Nodes.
     pub nodes: usize,
     /// Bytes of watermarks and roles that a node receives in a minute in which nothing is written.
     pub quiet: f64,

@@ -63,7 +63,6 @@ pub struct Scene {
     lines: Vec<Line>,
     /// Writes that wait for the client's disk.
     disk: VecDeque<Commit>,
-    /// What is on it.
     on_disk: BTreeSet<EntryHash>,
     canary: Option<Canary>,
     written: usize,

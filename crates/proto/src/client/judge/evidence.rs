@@ -95,7 +95,6 @@ impl Evidence {
         self.provider
     }
 
-    /// In which session.
     pub fn session(&self) -> SessionId {
         self.session
     }
