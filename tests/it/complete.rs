@@ -129,7 +129,7 @@ fn restored(node: Node, meanwhile: impl FnOnce(&Node)) -> Folder {
 #[test]
 fn a_restored_owner_is_not_complete_until_a_person_declares_it() {
     let folder = restored(Node::start(), |it| {
-        it.publish_lines(TOPIC, &lines("lost", 5))
+        it.publish_lines(TOPIC, &lines("lost", 5));
     });
     let owner = Node::start_in(folder);
     let (_, said) = fails(&owner.data(), &["topic", "declare-complete", TOPIC]);

@@ -23,7 +23,7 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
 /// Time for the answer to what a node does at once. Reading, checking and copying a store take as long
 /// as they take.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const ANSWER_WITHIN: Duration = Duration::from_mins(1);
 
 /// Bytes of an answer that is read whole: a page of the largest entries, in JSON.
 const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;

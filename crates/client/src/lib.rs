@@ -65,7 +65,7 @@ mod upkeep;
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
     IdTextInvalid, Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
-    TopicId, Verified, Writing,
+    Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
     BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderState,

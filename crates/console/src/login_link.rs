@@ -96,7 +96,7 @@ mod tests {
         assert!(!login_links.redeem("") && !login_links.redeem("0"));
         assert!(login_links.redeem(code(&link)));
         assert!(!login_links.redeem(code(&link)));
-        assert!(!format!("{doors:?}").contains("secret"));
+        assert!(!format!("{login_links:?}").contains("secret"));
     }
 
     #[test]

@@ -227,7 +227,7 @@ impl Driver {
                 self.order(key, order);
             }
             Output::CancelSession { key, reason } => {
-                self.order(key, SessionCommand::Cancel(reason))
+                self.order(key, SessionCommand::Cancel(reason));
             }
             Output::JoinGossip {
                 topic,

@@ -42,7 +42,7 @@ impl<'a, P: Proof> Candidate<'a, P> {
             Coverage::Complete => Some(Coverage::From {
                 floor: OrderKey::MIN,
             }),
-            from => Some(from),
+            from @ Coverage::From { .. } => Some(from),
         }
     }
 

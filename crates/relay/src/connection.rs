@@ -220,7 +220,7 @@ impl Connection {
                     outcome,
                 } => self.verified(purpose, id, outcome),
                 ConnectionEvent::Published { id, outcome } => {
-                    self.handle(Input::Published { id, outcome })
+                    self.handle(Input::Published { id, outcome });
                 }
                 ConnectionEvent::Scanned(scanned) => self.scanned(*scanned),
                 ConnectionEvent::Counted {

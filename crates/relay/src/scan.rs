@@ -461,7 +461,7 @@ mod tests {
             }
             match peer.take_mail().pop_front() {
                 Some(ConnectionEvent::Counted { outcome, .. }) => {
-                    assert_eq!(outcome.unwrap().count, NOTES)
+                    assert_eq!(outcome.unwrap().count, NOTES);
                 }
                 Some(ConnectionEvent::NegAnswered { session, .. }) => {
                     let held = session.unwrap().records.gathered();

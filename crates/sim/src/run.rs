@@ -236,7 +236,9 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
             topic,
         })
         .collect();
-    cores.iter().for_each(|core| world.decide(core));
+    for core in &cores {
+        world.decide(core);
+    }
     let start = world.now();
     while world.violation().is_none() {
         let wrong = cores.iter().find_map(|core| world.unconverged(core));

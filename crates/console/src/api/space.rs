@@ -74,7 +74,7 @@ pub(crate) async fn show(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Json<shape::Space>> {
-    Ok(Json(describe(&space(&shared, &named).await?).await?))
+    Ok(Json(describe(&space(&shared, &named)?).await?))
 }
 
 /// Adds a topic of this node to a space that it owns.
@@ -86,7 +86,7 @@ pub(crate) async fn put(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<Listed>> {
-    let space = space(&shared, &named).await?;
+    let space = space(&shared, &named)?;
     let topic = resolve::topic(&shared.osier, &topic)?;
     let version = space.add(&topic).await?;
     let space = hex(space.id());
@@ -102,7 +102,7 @@ pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<Listed>> {
-    let space = space(&shared, &named).await?;
+    let space = space(&shared, &named)?;
     // Of what is listed: this node may have left it.
     let listed = space.state().await?.topics.into_iter();
     let listed: Vec<_> = listed
@@ -128,7 +128,7 @@ pub(crate) async fn stream(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Response> {
-    let space = space(&shared, &named).await?;
+    let space = space(&shared, &named)?;
     let permit = stream_permit(&shared)?;
     let watch = space.watch().await?;
     let ending = shared.ending.clone().cancelled_owned();
@@ -149,7 +149,7 @@ fn messages(
     })
 }
 
-async fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
+fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
     let control = resolve::topic(&shared.osier, named)?;
     Ok(shared.osier.space(control.id())?)
 }

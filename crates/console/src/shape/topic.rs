@@ -298,7 +298,7 @@ impl Known {
         };
         Self {
             has_everything: state.map(|state| state.has_everything),
-            declared_complete: state.and_then(|it| it.declared).map(|at| at.as_millis()),
+            declared_complete: state.and_then(|it| Some(it.declared?.as_millis())),
             forks: state.map_or_else(Vec::new, |it| it.forks.shown.iter().map(fork).collect()),
             more_forks: state.map_or(0, |state| state.forks.more),
         }

@@ -120,7 +120,7 @@ impl Topic {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
                 self.stored(waiting, report, cx);
             }
-            Err(error) => self.not_stored(waiting.origin, &error, cx),
+            Err(error) => self.not_stored(&waiting.origin, &error, cx),
         }
         self.end_settled_sessions(cx);
     }
@@ -225,9 +225,9 @@ impl Topic {
         }
     }
 
-    fn not_stored(&mut self, origin: Origin, error: &DiskError, cx: &mut Context<'_>) {
+    fn not_stored(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
         let failed = || Err(CommandError::Disk(error.to_string()));
-        match origin {
+        match *origin {
             Origin::Own => {
                 for (command, _) in self.own.abandon() {
                     cx.reply(command, failed());

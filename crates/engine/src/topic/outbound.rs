@@ -38,14 +38,18 @@ pub(crate) struct OutboundSession {
     crawls: bool,
     /// Whether its provider was silent once, and went on.
     was_silent: bool,
-    /// When progress was last told.
-    told: Option<Instant>,
+    told: Reported,
     /// Batches of it that are on their way to disk: then the wait is ours, not the provider's.
     storing: u32,
-    /// Whether it was told that it waits for this node's disk.
-    disk_told: bool,
     /// The last own entry that counted when it began.
     pub(crate) own: Option<Seq>,
+}
+
+/// What watchers have heard of a session.
+#[derive(Debug, Default)]
+struct Reported {
+    progress: Option<Instant>,
+    slow_disk: bool,
 }
 
 impl OutboundSession {
@@ -105,9 +109,8 @@ impl Topic {
             verifies,
             crawls: false,
             was_silent: false,
-            told: None,
+            told: Reported::default(),
             storing: 0,
-            disk_told: false,
             own,
         });
         let addresses = peer.addresses.clone();
@@ -271,10 +274,13 @@ impl Topic {
         let crawls = pace::is_hopeless(age, received, expected);
         let slows_down = !std::mem::replace(&mut outbound.crawls, crawls) && crawls;
         let every = limit::PROGRESS_EVERY;
-        let is_due = outbound.told.is_none_or(|told| cx.now.since(told) >= every)
+        let is_due = outbound
+            .told
+            .progress
+            .is_none_or(|told| cx.now.since(told) >= every)
             || expected == Some(received);
         if is_due {
-            outbound.told = Some(cx.now);
+            outbound.told.progress = Some(cx.now);
         }
         let session = outbound.granted().map(|granted| granted.session);
         self.session_moved(provider, cx);
@@ -393,10 +399,10 @@ impl Topic {
         let Some(session) = self.outbound_mut(provider) else {
             return;
         };
-        if cx.now.since(session.moved) < limit::DISK_SLOW || session.disk_told {
+        if cx.now.since(session.moved) < limit::DISK_SLOW || session.told.slow_disk {
             return;
         }
-        session.disk_told = true;
+        session.told.slow_disk = true;
         let granted = session.granted().map(|granted| granted.session);
         let seconds = limit::DISK_SLOW.as_millis() / 1_000;
         let cause = format!("it has written nothing for {seconds} s");

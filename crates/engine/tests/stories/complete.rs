@@ -97,10 +97,6 @@ fn starts_with(me: u64, owner: u64, role: Role, notes: TopicNotes) -> Desk {
     Desk::begin(me, owner, setup)
 }
 
-fn record(has_everything: bool) -> Option<CompletenessRecord> {
-    Some(CompletenessRecord::new(has_everything, at(0)))
-}
-
 #[test]
 fn an_archive_that_is_still_syncing_completes_nobody_until_it_is_done() {
     let mut desk = Desk::open(3, 1, Role::Peer);
@@ -190,7 +186,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
         in_sync_until: None,
     };
     let notes = TopicNotes {
-        completeness: record(true),
+        completeness: Some(CompletenessRecord::new(true, at(0))),
         peers: vec![known],
     };
     let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
@@ -213,7 +209,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
 #[test]
 fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
     let notes = TopicNotes {
-        completeness: record(false),
+        completeness: Some(CompletenessRecord::new(false, at(0))),
         peers: Vec::new(),
     };
     let mut owner = starts_with(1, 1, Role::Archive, notes.clone());

@@ -6,7 +6,7 @@
 
 use std::{
     collections::BTreeSet,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     sync::{Mutex, PoisonError},
 };
 
@@ -61,7 +61,7 @@ impl LocalNetwork {
 impl AddressLookup for LocalNetwork {
     /// Called by iroh whenever the node's own addresses change.
     fn publish(&self, own: &EndpointData) {
-        let reached_at = own.ip_addrs().map(|address| address.ip());
+        let reached_at = own.ip_addrs().map(SocketAddr::ip);
         let of_network = |ip: &IpAddr| !ip.is_loopback() && !self.announced.contains(ip);
         let addresses: BTreeSet<IpAddr> = reached_at.filter(of_network).collect();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);

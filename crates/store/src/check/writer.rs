@@ -55,7 +55,7 @@ impl Checking<'_> {
                 _ if author == owner => {}
                 Some(Leave::All) => {}
                 Some(Leave::UpTo(last)) => {
-                    self.check_cut(&author, &row, RevocationPoint::new(last))?
+                    self.check_cut(&author, &row, RevocationPoint::new(last))?;
                 }
                 None => {
                     let who = author.short();

@@ -63,7 +63,7 @@ fn what_is_left_is_said_goodbye_to_and_known_no_more() {
     let mut overlay = overlay(now);
     assert!(overlay.topic(&SWARM).is_some());
     overlay.leave_all(now);
-    assert!(overlay.topic(&SWARM) && overlay.news().is_none().is_none());
+    assert!(overlay.topic(&SWARM).is_none() && overlay.news().is_none());
     let topic = osier_core::testing::topic();
     assert!(!overlay.broadcast(topic, b"nobody"[..].into(), now));
 }
