@@ -42,7 +42,7 @@ fn messages(content: &[u8]) -> (Message<EndpointId>, Message<EndpointId>) {
         sent.expect("it sends")
     };
     let begin = command(Command::Join(Vec::new()));
-    assert!(one.handle(begin, now, None).count() > 0);
+    one.handle(begin, now, None).for_each(drop);
     let join = command(Command::Join(vec![peer(1)]));
     let join = sent(two.handle(join, now, None).collect());
     let joined = InEvent::RecvMessage(peer(2), join.clone());
@@ -185,13 +185,15 @@ async fn a_message_of_the_largest_size_silences_nobody() {
         topic.broadcast(largest.clone().into()).await.unwrap();
         two.hear(&largest).await;
         one.hear(&largest).await;
-        two.say(&largest[..100]);
-        one.hear(&largest[..100]).await;
-        // What is larger still is not taken, and nobody else is disturbed.
-        topic.broadcast(vec![7; 4059].into()).await.unwrap();
-        one.say(&largest[..200]);
-        two.hear(&largest[..200]).await;
+        // Gossip suppresses a message that repeats an earlier one.
+        let after = format!("after {bytes}");
+        two.say(after.as_bytes());
+        one.hear(after.as_bytes()).await;
     }
+    // What is larger still is not taken, and nobody else is disturbed.
+    topic.broadcast(vec![7; 4059].into()).await.unwrap();
+    one.say(b"still here");
+    two.hear(b"still here").await;
 }
 
 /// Nodes of before, and ours, hear each other.

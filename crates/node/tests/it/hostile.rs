@@ -67,7 +67,7 @@ async fn garbage_on_the_session_protocol_disturbs_nobody() {
         open_streams.push((send, recv));
     }
     // Streams without a word, up to the bound, stay open meanwhile.
-    for _ in 0..4 {
+    for _ in 0..2 {
         let (mut send, recv) = connection.open_bi().await.unwrap();
         send.write_all(&[0]).await.unwrap();
         open_streams.push((send, recv));

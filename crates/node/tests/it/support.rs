@@ -53,9 +53,12 @@ pub(crate) fn ticket_through(nodes: &[&Node]) -> Ticket {
     })
 }
 
-/// Takes part in the topic.
+/// Takes part in the topic; its owner creates it.
 pub(crate) async fn open(node: &Node, ticket: &Ticket, role: Role) {
     let record = topic_record(ticket, role, Retention::All, Rule::default());
+    if ticket.owner() == node.id() {
+        osier_node::create_topic(&node.store().unwrap(), &record).unwrap();
+    }
     node.open(record).await.unwrap();
 }
 

@@ -351,6 +351,11 @@ impl Scene {
 
     fn carry_out(&mut self, act: Act) {
         match act {
+            // The client never restarts here, so the moment at which a note is durable would only
+            // multiply the paths.
+            Act::Commit(commit) if commit.entries.is_empty() => {
+                self.client.stored(&commit, true, instant(self.now));
+            }
             Act::Commit(commit) => {
                 self.news += 1;
                 self.disk.push_back(commit);

@@ -30,7 +30,11 @@ fn finds_a_false_complete() {
         " 2       0 ms  HelloAck from archive A arrives -> ProviderUp, SyncStarted",
         " 3       0 ms  Entries from archive A arrives -> Progress",
         " 4       0 ms  the client's disk fails to write -> Appended",
-        " 5       0 ms  Complete from archive A arrives -> SyncEnded, HistorySynced",
+        " 5       0 ms  Complete from archive A arrives -> SyncEnded",
+        " 6       0 ms  Received to archive A arrives",
+        " 7       0 ms  Hello to archive B arrives",
+        " 8       0 ms  HelloAck from archive B arrives -> ProviderUp, SyncStarted",
+        " 9       0 ms  Complete from archive B arrives -> SyncEnded, HistorySynced",
         "    complete is said and not true: 3 of 3 entries are not on disk",
     ];
     assert_eq!(found.trace(), told.join("\n"));

@@ -33,6 +33,12 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
     ),
     (
         "post",
+        "/v1/topics/{t}/declare-complete",
+        "/v1/topics/lobby/declare-complete",
+        None,
+    ),
+    (
+        "post",
         "/v1/topics/{t}/rule",
         "/v1/topics/lobby/rule",
         Some(r#"{"rule": "quorum:2:archive"}"#),

@@ -189,12 +189,20 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
         }
         Verdict::Pending { waiting, .. } if !is_busy => {
             let asked = next_to_ask(rule, facts, at_ms(0), 1);
-            let is_wanted = |node| facts.providers[node].trust.is_some() || waiting.contains(node);
-            assert!(asked.iter().all(is_wanted));
-            assert_eq!(
-                asked.len(),
-                1,
+            assert!(
+                !asked.is_empty(),
                 "{rule} waits for {waiting:?} and asks nobody"
+            );
+            // An archive that starts asks its known peers beside the one provider.
+            let starts = facts.me.has_everything && facts.search == Search::Looking;
+            let is_extra = |node: &&_| starts && facts.providers[*node].may_have_news;
+            let planned: Vec<_> = asked.iter().filter(|node| !is_extra(node)).collect();
+            assert!(planned.len() <= 1);
+            assert!(
+                starts
+                    || planned
+                        .iter()
+                        .all(|it| facts.providers[*it].trust.is_some())
             );
         }
         Verdict::Failed { reasons, .. } => {
