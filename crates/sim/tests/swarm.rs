@@ -30,7 +30,7 @@ fn the_model_agrees_with_engines() {
     assert!(apart(exact.hops_mean, light.hops_mean) < 2.0);
     assert!(apart(exact.quiet, light.quiet) < 2.0);
     let engines = exact.engines.expect("engines were run");
-    assert_eq!(engines.join_sessions, 1);
+    assert_eq!(engines.join_sessions, 3, "one with each archive");
     assert!(engines.join_ms < 1_000.0);
 }
 

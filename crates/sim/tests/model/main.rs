@@ -156,7 +156,8 @@ fn every_lie_of(liar: usize) {
     let endless = |lie: &Lie| matches!(lie, Lie::NeverEnds | Lie::FloodsMarkers | Lie::Murmurs);
     for lie in ALL_LIES.into_iter().filter(|lie| !endless(lie)) {
         let budget = Budget {
-            quiets: 2,
+            // An archive that has begun to send is waited for, beside the honest one (`POL-6`).
+            quiets: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
             ..Budget::default()
         };
         let setup = Setup {

@@ -412,7 +412,8 @@ fn token_resumes_after_a_crash_of_either_node() {
     for crashed in [0, 1] {
         let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
         start_all(&mut world);
-        world.run_for(SEC);
+        // Until the archive has asked in its turn: what it uploads comes without a token.
+        world.run_for(5 * SEC);
         world.deafen(1, true);
         world.publish(0, 0, 30);
         world.run_for(SEC);

@@ -42,9 +42,9 @@ fn a_backup_takes_the_place_of_a_store_which_is_kept() {
     assert_eq!(count(&live), 30);
 
     let restored = restore(&copy, &live, true).unwrap();
+    assert_eq!(restored.bytes, fs::metadata(&live).unwrap().len());
     assert_eq!(count(&live), 10);
     assert_eq!(count(&restored.before.unwrap()), 30);
-    assert_eq!(restored.bytes, fs::metadata(&live).unwrap().len());
     assert_eq!(count(&copy), 10, "the backup is still there");
 
     // Again: the second one that was there goes beside the first.
