@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 use super::{
     Entry, Hex, Provider, hex,
     provider::ProviderOutcome,
-    topic::{Behind, Camp, Cause, Coverage, Known, Phase, Role, Synced, camps},
+    topic::{Behind, Camp, Cause, Coverage, Fork, Phase, Role, Synced, camps, forks},
 };
 
 /// One message of a stream.
@@ -118,8 +118,11 @@ struct State {
     search_ms: Option<u64>,
     behind: Option<Behind>,
     camps: Vec<Camp>,
-    #[serde(flatten)]
-    known: Known,
+    has_everything: bool,
+    /// In milliseconds since 1970.
+    declared_complete: Option<u64>,
+    forks: Vec<Fork>,
+    more_forks: u64,
     /// The last place in the log, as a number.
     upto: u64,
 }
@@ -292,7 +295,10 @@ impl State {
             search_ms: state.search_ms,
             behind: state.behind.map(Behind::new),
             camps: camps(&state.camps),
-            known: Known::new(Some(state)),
+            has_everything: state.has_everything,
+            declared_complete: state.declared.map(osier::Timestamp::as_millis),
+            forks: forks(&state.forks),
+            more_forks: state.forks.more,
             upto: state.upto.get(),
         }
     }

@@ -44,8 +44,16 @@ pub(crate) struct Topic {
     behind: Option<Behind>,
     /// While trusted providers disagree: who holds which state.
     camps: Vec<Camp>,
-    #[serde(flatten)]
-    known: Known,
+    /// Whether this node has the whole history, as of when it was last in sync with the other
+    /// archives; null while it is offline.
+    has_everything: Option<bool>,
+    /// When a person declared that what this node holds is all there is, in milliseconds since 1970;
+    /// null if nobody did.
+    declared_complete: Option<u64>,
+    /// Authors who have signed two entries at one place, at most 16 of them.
+    forks: Vec<Fork>,
+    /// How many more have.
+    more_forks: u64,
     /// The end of this node's log of it.
     position: String,
     /// How many entries this node itself has written.
@@ -84,7 +92,10 @@ impl Topic {
             search_ms: state.and_then(|state| state.search_ms),
             behind: state.and_then(|state| state.behind).map(Behind::new),
             camps: state.map_or_else(Vec::new, |state| camps(&state.camps)),
-            known: Known::new(state),
+            has_everything: state.map(|state| state.has_everything),
+            declared_complete: state.and_then(|state| Some(state.declared?.as_millis())),
+            forks: state.map_or_else(Vec::new, |state| forks(&state.forks)),
+            more_forks: state.map_or(0, |state| state.forks.more),
             position: info.end.to_string(),
             own_seq: info.own_seq,
             ticket: None,
@@ -263,21 +274,6 @@ impl Away {
     }
 }
 
-/// What a node knows of a topic beside its entries.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Known {
-    /// Whether this node has the whole history, as of when it was last in sync with the other
-    /// archives; null while it is offline.
-    has_everything: Option<bool>,
-    /// When a person declared that what this node holds is all there is, in milliseconds since 1970;
-    /// null if nobody did.
-    declared_complete: Option<u64>,
-    /// Authors who have signed two entries at one place, at most 16 of them.
-    forks: Vec<Fork>,
-    /// How many more have.
-    more_forks: u64,
-}
-
 /// The proof that an author has forked.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Fork {
@@ -288,21 +284,14 @@ pub(crate) struct Fork {
     other: Hex,
 }
 
-impl Known {
-    pub(crate) fn new(state: Option<&osier::TopicState>) -> Self {
-        let fork = |fork: &osier::ForkProof| Fork {
-            author: hex(fork.author),
-            seq: fork.seq.get(),
-            one: hex(fork.first),
-            other: hex(fork.second),
-        };
-        Self {
-            has_everything: state.map(|state| state.has_everything),
-            declared_complete: state.and_then(|it| Some(it.declared?.as_millis())),
-            forks: state.map_or_else(Vec::new, |it| it.forks.shown.iter().map(fork).collect()),
-            more_forks: state.map_or(0, |state| state.forks.more),
-        }
-    }
+pub(crate) fn forks(forks: &osier::Forks) -> Vec<Fork> {
+    let fork = |fork: &osier::ForkProof| Fork {
+        author: hex(fork.author),
+        seq: fork.seq.get(),
+        one: hex(fork.first),
+        other: hex(fork.second),
+    };
+    forks.shown.iter().map(fork).collect()
 }
 
 /// Whether this node's history and the providers' agree.
