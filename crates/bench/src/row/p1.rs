@@ -217,7 +217,9 @@ pub(crate) fn child(folder: &str) -> Result<()> {
     Runtime::new()?.block_on(async {
         let folder = PathBuf::from(folder);
         let node = Osier::builder().data_dir(folder).mdns(false).open().await?;
-        node.join_as(&ticket(), Role::Archive).await?;
+        // The store was filled directly, so no session has shown that it holds everything.
+        let topic = node.join_as(&ticket(), Role::Archive).await?;
+        topic.declare_complete().await?;
         let addresses = node.addresses();
         let address = addresses
             .first()

@@ -75,7 +75,8 @@ fn show(report: &mut Report, size: u64, by: &str, cost: &Cost) {
     figure("a node, audits", (engines.audits, a_minute), Must::BeShown);
     figure("a joiner is synced", (engines.join_ms, "ms"), Must::BeShown);
     let sessions = engines.join_sessions as f64;
-    figure("a joiner's sessions", (sessions, ""), Must::AtMost(1.0));
+    // One with each of the three archives (`POL-6`).
+    figure("a joiner's sessions", (sessions, ""), Must::AtMost(3.0));
 }
 
 fn point(by: By, cost: &Cost) -> Point {
