@@ -145,12 +145,13 @@ fn a_node_runs_whatever_its_topics_are_called() {
     assert_eq!(entries(&node, "b"), 1);
 }
 
-/// Of two topics of one name the relay and `osier nostr` mean the same: the node's own.
+/// Of two used topics of one name the relay and `osier nostr` mean the same: the node's own.
 #[test]
 fn events_from_elsewhere_go_where_published_ones_go() {
     let other = Node::start();
     Client::connect(&other).publish_all([&testing::note(1, 10, "a note")]);
     let own = Node::start();
+    own.publish_lines("lobby", &["in use".to_owned()]);
     own.join(&other.ticket("lobby"));
     let topics = json_of(&own.data(), &["topic", "ls"]);
     let topics = topics["topics"].as_array().expect("a list");
@@ -163,7 +164,7 @@ fn events_from_elsewhere_go_where_published_ones_go() {
     Client::connect(&source).publish_all([&testing::note(2, 20, "another")]);
     let url = format!("ws://{}", source.relay());
     ok(&own.data(), &["nostr", "pull", &url]);
-    assert_eq!(entries(&own, lobby), 1);
+    assert_eq!(entries(&own, lobby), 2);
 }
 
 /// A route to a topic that is not there, or that is not served, is an error before anything runs.

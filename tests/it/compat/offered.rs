@@ -38,13 +38,12 @@ fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
             command = (words.next() == Some("osier")).then(|| words.collect::<Vec<_>>());
         } else if let Some(words) = line.strip_prefix("opts=")
             && let Some(command) = command.take()
-            && command.first() != Some(&"help")
+            && !command.contains(&"help")
         {
             let words = words.trim_matches('"').split(' ');
             found.push((command, words.filter(|it| it.starts_with("--")).collect()));
         }
     }
-    found.retain(|(command, _)| command.last() != Some(&"help"));
     found
 }
 
