@@ -135,7 +135,7 @@ fn an_archive_writes() {
 #[test]
 fn three_histories() {
     let rules = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
-    for (rule, (losses, quiets)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 2)]) {
+    for (rule, (losses, quiets)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
         let budget = Budget {
             losses,
             quiets,
