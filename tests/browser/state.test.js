@@ -78,7 +78,9 @@ const STATES = {
 async function changing(page) {
   const change = { topic: {} };
   await page.route("**/v1/topics", async (route) => {
-    const answer = await route.fetch();
+    // At the end of a test the node stops before the page does.
+    const answer = await route.fetch().catch(() => null);
+    if (!answer) return route.abort();
     const [topic] = (await answer.json()).topics;
     for (const key of Object.keys(change.topic)) assert.ok(key in topic, `${key} is no field`);
     await route.fulfill({ response: answer, json: { topics: [{ ...topic, ...change.topic }] } });
