@@ -130,7 +130,8 @@ test("what is not complete comes first, and says why", async (t) => {
   const page = await open(t, browser);
   const silent = { ...PROVIDER, connected: false, outcome: "silent" };
   await page.route("**/v1/topics", async (route) => {
-    const answer = await route.fetch();
+    const answer = await route.fetch().catch(() => null);
+    if (!answer) return route.abort();
     const [topic] = (await answer.json()).topics;
     const topics = [
       { ...topic, ...STATES.synced.topic, id: ID("1"), name: "alpha", entries: 7 },
