@@ -44,7 +44,7 @@
 //! | `home`, `upkeep` | [`Home`]: the data directory, and what is done to it while no node runs |
 //! | `error` | [`Error`] |
 
-#![deny(missing_docs)]
+#![deny(missing_docs, clippy::missing_errors_doc)]
 
 mod builder;
 mod causal;
