@@ -6,6 +6,7 @@
 mod arrows;
 mod case;
 mod ci;
+mod dist;
 mod format;
 mod forward;
 mod interop;
@@ -44,6 +45,8 @@ enum Task {
     },
     /// Run every check that is not a test, cheapest first
     Ci,
+    /// Build the release files into target/dist
+    Dist,
     /// Format all code
     Fmt {
         /// Change nothing; fail where something would change
@@ -52,7 +55,7 @@ enum Task {
     },
     /// Check crate layering and purity
     Arrows,
-    /// Check spelling, links and dependencies (typos, lychee, cargo-deny)
+    /// Check spelling, links, scripts and dependencies (typos, lychee, shellcheck, cargo-deny)
     Tidy,
     /// Check that the code covers every rule, case and vector file of the specs
     Spec,
@@ -83,6 +86,7 @@ fn run(task: Task) -> Result<()> {
     match task {
         Task::Test { suites } => test::run(&workspace, &suites),
         Task::Ci => ci::run(&workspace),
+        Task::Dist => dist::run(&workspace),
         Task::Fmt { check } => format::run(check),
         Task::Arrows => arrows::run(),
         Task::Tidy => tidy::run(&workspace),

@@ -20,6 +20,18 @@ pub(crate) fn network() -> Result<()> {
     install_unless(present, "iproute2 nftables")
 }
 
+pub(crate) fn debhelper() -> Result<()> {
+    install_unless(works("dh --list"), "debhelper")
+}
+
+pub(crate) fn mmdebstrap() -> Result<()> {
+    install_unless(works("mmdebstrap --version"), "mmdebstrap")
+}
+
+pub(crate) fn shellcheck() -> Result<()> {
+    install_unless(works("shellcheck --version"), "shellcheck")
+}
+
 pub(crate) fn python() -> Result<()> {
     let present = works("python3 -m ensurepip --version");
     install_unless(present, "python3 python3-venv")

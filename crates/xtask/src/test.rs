@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::{
-    interop,
+    dist, interop,
     process::Cmd,
     released, report, system,
     tool::Tool,
@@ -24,6 +24,8 @@ pub(crate) enum Suite {
     Doc,
     /// End-to-end tests with real processes and sockets
     It,
+    /// The Debian package, installed into a clean root
+    Package,
     /// The dashboard and the example page in a real browser
     Browser,
     /// The simulator: fixed seeds, then seeds derived from the commit
@@ -67,6 +69,7 @@ fn run_suite(workspace: &Workspace, suite: Suite) -> Result<()> {
             released::build(workspace),
             build().and_then(|()| nextest(workspace, "package(osier-tests)")?.run()),
         ]),
+        Suite::Package => build().and_then(|()| dist::test(workspace)),
         Suite::Browser => build().and_then(|()| browser(workspace)),
         Suite::Sim => build().and_then(|()| sim(workspace)),
         Suite::Interop => build().and_then(|()| interop::run(workspace)),

@@ -1,15 +1,16 @@
-//! Spelling, links and dependency policy. Each tool has its configuration in the repository root.
+//! Spelling, links, shell scripts and dependency policy, configured in the repository root.
 
 use anyhow::{Context, Result};
 
 use crate::{
-    report,
+    process::Cmd,
+    report, system,
     tool::Tool,
     workspace::{self, MANIFESTS, Workspace},
 };
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
-    report::all([typos(workspace), links(workspace), dependencies(workspace)])
+    report::all([typos(workspace), links(workspace), scripts(), dependencies(workspace)])
 }
 
 fn typos(workspace: &Workspace) -> Result<()> {
@@ -20,6 +21,12 @@ fn typos(workspace: &Workspace) -> Result<()> {
 fn links(workspace: &Workspace) -> Result<()> {
     let pages = workspace::files(&["*.md"])?;
     Tool::Lychee.command(workspace)?.args(pages).run()
+}
+
+fn scripts() -> Result<()> {
+    system::shellcheck()?;
+    let scripts = workspace::files(&["*.sh", "*.postinst", ".ci/run"])?;
+    Cmd::new("shellcheck").args(scripts).run()
 }
 
 /// Leaves out `advisories`, which downloads a database and can fail without any change here.
