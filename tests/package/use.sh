@@ -2,7 +2,7 @@
 # Uses the installed package from an empty directory: the demo, then a node that joins the service.
 set -euxo pipefail
 cd "$(mktemp -d)"
-trap 'jobs -p | xargs -r kill; wait' EXIT
+trap 'kill $(jobs -p); wait' EXIT
 
 zgrep -c 'OSIER TOPIC JOIN' /usr/share/man/man1/osier.1.gz
 bash -c '. /usr/share/bash-completion/completions/osier && complete -p osier'

@@ -69,7 +69,7 @@ fn run_suite(workspace: &Workspace, suite: Suite) -> Result<()> {
             released::build(workspace),
             build().and_then(|()| nextest(workspace, "package(osier-tests)")?.run()),
         ]),
-        Suite::Package => build().and_then(|()| dist::test(workspace)),
+        Suite::Package => dist::test(workspace),
         Suite::Browser => build().and_then(|()| browser(workspace)),
         Suite::Sim => build().and_then(|()| sim(workspace)),
         Suite::Interop => build().and_then(|()| interop::run(workspace)),
