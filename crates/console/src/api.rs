@@ -68,7 +68,7 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
 }
 
 /// Any other path.
-pub(crate) async fn nothing_here(uri: Uri) -> ApiError {
+pub(crate) async fn not_found(uri: Uri) -> ApiError {
     let path = uri.path();
     ApiError::not_found(
         format!("there is no {path}"),

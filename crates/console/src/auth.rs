@@ -1,4 +1,4 @@
-//! Who may ask: the holder of the token, on this machine, not a page of another site.
+//! Access control: the bearer token, and `Host` and `Origin` checks against other web sites.
 
 use std::sync::Arc;
 
@@ -12,7 +12,6 @@ use subtle::ConstantTimeEq;
 
 use crate::{error::ApiError, limit, server::ConsoleError};
 
-/// The secret of the local API, and the port that it is spoken to on.
 #[derive(Clone)]
 pub(crate) struct Guard {
     token: Arc<str>,
@@ -20,12 +19,12 @@ pub(crate) struct Guard {
     origins: Origins,
 }
 
-/// Origins of pages that may ask beside the node's own.
+/// Web origins allowed in addition to the node's own.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Origins(Arc<[HeaderValue]>);
 
 impl Origins {
-    /// Each as a browser would send it.
+    /// Accepts only the exact form that browsers send, since origins are compared as bytes.
     pub(crate) fn parse(texts: &[String]) -> Result<Self, ConsoleError> {
         if texts.len() > limit::ORIGINS_MAX {
             return Err(ConsoleError::TooManyOrigins(texts.len()));
@@ -68,8 +67,7 @@ impl Guard {
         &self.origins
     }
 
-    /// Whether a request with these headers may be served at all.
-    fn check_place(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+    fn check_origin(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         let host = text(headers, &header::HOST).unwrap_or_default();
         if !self.is_own_host(host) {
             let error = format!("this API does not answer for the host {host:?}");
@@ -92,7 +90,7 @@ impl Guard {
         Err(ApiError::new(StatusCode::FORBIDDEN, error, hint))
     }
 
-    /// A name that resolves elsewhere could be pointed at loopback by its owner, so only these.
+    /// Accepts loopback names only, which prevents DNS rebinding.
     fn is_own_host(&self, host: &str) -> bool {
         let (name, port) = host.rsplit_once(':').unwrap_or((host, ""));
         ["127.0.0.1", "localhost", "[::1]"].contains(&name) && port == self.port.to_string()
@@ -119,15 +117,15 @@ fn text<'a>(headers: &'a HeaderMap, name: &header::HeaderName) -> Option<&'a str
     headers.get(name).and_then(|value| value.to_str().ok())
 }
 
-/// For every path: host and origin.
-pub(crate) async fn place(State(guard): State<Guard>, request: Request, next: Next) -> Response {
-    match guard.check_place(request.headers()) {
+/// Middleware for every route.
+pub(crate) async fn origin(State(guard): State<Guard>, request: Request, next: Next) -> Response {
+    match guard.check_origin(request.headers()) {
         Ok(()) => next.run(request).await,
         Err(error) => error.into_response(),
     }
 }
 
-/// For every path but the health checks: the token.
+/// Middleware for the routes of `api::guarded`.
 pub(crate) async fn token(State(guard): State<Guard>, request: Request, next: Next) -> Response {
     match guard.check_token(request.headers()) {
         Ok(()) => next.run(request).await,
@@ -151,7 +149,7 @@ mod tests {
     #[test]
     fn hosts_and_origins() {
         let guard = Guard::new("secret", 7780, Origins::default());
-        let ok = |pairs: &[(&str, &str)]| guard.check_place(&headers(pairs)).is_ok();
+        let ok = |pairs: &[(&str, &str)]| guard.check_origin(&headers(pairs)).is_ok();
         assert!(ok(&[("host", "127.0.0.1:7780")]));
         assert!(ok(&[
             ("host", "localhost:7780"),
@@ -178,7 +176,7 @@ mod tests {
         let guard = Guard::new("secret", 7780, Origins::parse(&named).unwrap());
         let ok = |origin: &str| {
             let headers = headers(&[("host", "localhost:7780"), ("origin", origin)]);
-            guard.check_place(&headers).is_ok()
+            guard.check_origin(&headers).is_ok()
         };
         assert!(ok("http://localhost:5173"));
         assert!(!ok("http://localhost:5174"));

@@ -5,8 +5,7 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-
-use crate::shape::Refusal;
+use osier_api::ErrorBody;
 
 /// A refused or failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,6 +55,6 @@ impl From<osier::Error> for ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (error, hint) = (self.error, self.hint);
-        (self.status, Json(Refusal { error, hint })).into_response()
+        (self.status, Json(ErrorBody { error, hint })).into_response()
     }
 }

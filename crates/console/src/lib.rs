@@ -9,8 +9,7 @@
 //! | `server` | binding, serving, ending |
 //! | `auth`, `login_link` | token, `Origin` and `Host`; one-time links |
 //! | `api` | one file a group of paths |
-//! | `shape` | what is answered, one type a shape |
-//! | `word` | why a topic is not complete, in sentences |
+//! | `in_process` | the same routes without a socket |
 //! | `openapi`, `metric` | the description; the figures |
 //! | `page/` | the dashboard: HTML, CSS and scripts as they are served |
 //! | `json` | how events read as JSON |
@@ -20,14 +19,14 @@
 mod api;
 mod auth;
 mod error;
+mod in_process;
 pub mod json;
 pub mod limit;
 mod login_link;
 mod metric;
 mod openapi;
 mod server;
-mod shape;
-mod word;
 
+pub use in_process::InProcess;
+pub use osier_api::{Refused, RelayNumbers};
 pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};
-pub use shape::{Refused, RelayNumbers};

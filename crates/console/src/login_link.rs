@@ -1,8 +1,7 @@
-//! One-time links to the dashboard: a code in the link is changed once for the token.
+//! One-time dashboard links, whose code the page exchanges for the token.
 //!
-//! The code follows `#`, so a browser sends it to nobody by itself. The page sends it, keeps the
-//! token for its tab, and takes the code out of the address bar. A cookie would be sent to every
-//! other port of this machine, too.
+//! The code is in the URL fragment, which browsers never send. The page keeps the token per tab: a
+//! cookie would also go to every other port on this machine.
 
 use std::{
     collections::VecDeque,
@@ -17,7 +16,7 @@ use tokio::time::Instant;
 
 use crate::limit;
 
-/// The links that were made and not used.
+/// The links that have not been used yet.
 #[derive(Clone)]
 pub(crate) struct LoginLinks {
     address: SocketAddr,
@@ -49,7 +48,7 @@ impl LoginLinks {
         &self.token
     }
 
-    /// A new link. At the bound the oldest is not good any more.
+    /// Creates a link, evicting the oldest at [`limit::LINKS_MAX`].
     pub(crate) fn link(&self) -> osier::Result<String> {
         let text = Osier::random_text()?;
         let link = format!("http://{}/#{text}", self.address);
@@ -62,7 +61,7 @@ impl LoginLinks {
         Ok(link)
     }
 
-    /// Whether this is the code of a link that can be used; from now on it cannot.
+    /// Consumes a code. Returns whether it was valid.
     pub(crate) fn redeem(&self, given: &str) -> bool {
         let now = Instant::now();
         let mut codes = self.lock();

@@ -16,13 +16,12 @@
 use std::sync::{Mutex, PoisonError, atomic::AtomicU64};
 
 use osier::{NodeMetrics, TopicInfo};
+use osier_api::RelayNumbers;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text},
     metrics::{counter::Counter, family::Family, gauge::Gauge, info::Info},
     registry::Registry,
 };
-
-use crate::shape::RelayNumbers;
 
 /// Media type of the text form.
 pub(crate) const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -65,8 +64,8 @@ struct ByOutcome {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ByReason {
-    what: &'static str,
-    reason: &'static str,
+    what: String,
+    reason: String,
 }
 
 /// One figure of a topic: name, meaning, how it is read.
@@ -210,7 +209,7 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
     if relay.refused_total.is_some() {
         let family = Family::<ByReason, Counter>::default();
         for it in &relay.refused {
-            let (what, reason) = (it.what, it.reason);
+            let (what, reason) = (it.what.clone(), it.reason.clone());
             family
                 .get_or_create(&ByReason { what, reason })
                 .inc_by(it.total);
@@ -221,8 +220,9 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
 
 #[cfg(test)]
 mod tests {
+    use osier_api::Refused;
+
     use super::*;
-    use crate::shape::Refused;
 
     #[test]
     fn answers_are_counted_and_the_relay_is_told_of() {
@@ -235,8 +235,8 @@ mod tests {
             events_in_total: Some(9),
             refused_total: Some(4),
             refused: vec![Refused {
-                what: "event",
-                reason: "rate-limited",
+                what: "event".into(),
+                reason: "rate-limited".into(),
                 total: 4,
             }],
             ..RelayNumbers::default()

@@ -1,6 +1,7 @@
 //! `/openapi.json`: what this API answers, made from the handlers and shapes themselves.
 
 use axum::{Json, extract::State};
+use osier_api::ErrorBody;
 use serde_json::Value;
 use utoipa::{
     OpenApi, ToSchema,
@@ -11,7 +12,7 @@ use utoipa::{
     },
 };
 
-use crate::{server::Shared, shape::Refusal};
+use crate::server::Shared;
 
 /// Name of the security scheme.
 const TOKEN: &str = "token";
@@ -23,7 +24,7 @@ const TOKEN: &str = "token";
         description = "The local API of a running node. The token is the content of the file \
                        api.token in its data directory."
     ),
-    components(schemas(Refusal)),
+    components(schemas(ErrorBody)),
     tags(
         (name = "topics", description = "Topics and their state"),
         (name = "entries", description = "Read, write and follow history"),
@@ -82,7 +83,7 @@ fn name(method: &str, path: &str) -> String {
 
 /// Every other status is a refusal, and every answer says what it is.
 fn can_refuse(operation: &mut Operation) {
-    let schema = Ref::from_schema_name(Refusal::name());
+    let schema = Ref::from_schema_name(ErrorBody::name());
     let content = ContentBuilder::new().schema(Some(schema)).build();
     let refusal: Response = ResponseBuilder::new()
         .description("What failed, and what to do next")

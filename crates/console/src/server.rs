@@ -12,6 +12,7 @@ use axum::{
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use osier::{Osier, Topic};
+use osier_api::RelayNumbers;
 use serde_json::Value;
 use tokio::{
     net::TcpListener,
@@ -29,7 +30,6 @@ use crate::{
     login_link::LoginLinks,
     metric::Metrics,
     openapi,
-    shape::RelayNumbers,
 };
 
 /// How the API serves.
@@ -147,6 +147,23 @@ pub(crate) struct Shared {
     pub(crate) ending: CancellationToken,
 }
 
+impl Shared {
+    pub(crate) fn new(osier: Osier, settings: &Settings) -> Self {
+        Self {
+            osier,
+            streams: Arc::new(Semaphore::new(settings.streams_max)),
+            streams_max: settings.streams_max,
+            metrics: Arc::default(),
+            relay: settings.relay.clone(),
+            login_links: LoginLinks::new(settings.listen, &settings.token),
+            description: Arc::default(),
+            writes: Arc::default(),
+            nostr: settings.nostr.clone(),
+            ending: CancellationToken::new(),
+        }
+    }
+}
+
 /// A running local API.
 #[derive(Debug)]
 pub struct Console {
@@ -161,7 +178,7 @@ impl Console {
     ///
     /// # Errors
     /// If the address is not loopback or cannot be bound, or an origin is none.
-    pub async fn start(osier: Osier, settings: Settings) -> Result<Self, ConsoleError> {
+    pub async fn start(osier: Osier, mut settings: Settings) -> Result<Self, ConsoleError> {
         let listen = settings.listen;
         if !listen.ip().is_loopback() {
             return Err(ConsoleError::NotLoopback(listen));
@@ -170,21 +187,10 @@ impl Console {
         let bind = |cause| ConsoleError::Bind { listen, cause };
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
         let address = listener.local_addr().map_err(bind)?;
-        let ending = CancellationToken::new();
-        let login_links = LoginLinks::new(address, &settings.token);
+        settings.listen = address;
         let guard = Guard::new(&settings.token, address.port(), origins);
-        let shared = Shared {
-            osier,
-            streams: Arc::new(Semaphore::new(settings.streams_max)),
-            streams_max: settings.streams_max,
-            metrics: Arc::default(),
-            relay: settings.relay.clone(),
-            login_links: login_links.clone(),
-            description: Arc::default(),
-            writes: Arc::default(),
-            nostr: settings.nostr.clone(),
-            ending: ending.clone(),
-        };
+        let shared = Shared::new(osier, &settings);
+        let (ending, login_links) = (shared.ending.clone(), shared.login_links.clone());
         let app = router(shared, guard, &settings);
         let stop = ending.clone().cancelled_owned();
         let serve = axum::serve(listener, app).with_graceful_shutdown(stop);
@@ -232,10 +238,10 @@ fn router(mut shared: Shared, guard: Guard, settings: &Settings) -> Router {
         .layer(middleware::from_fn_with_state(guard.clone(), auth::token));
     let open = open.layer(DefaultBodyLimit::max(limit::OPEN_REQUEST_BYTES_MAX));
     open.merge(guarded)
-        .fallback(api::nothing_here)
+        .fallback(api::not_found)
         .method_not_allowed_fallback(api::wrong_method)
         .layer(cors(guard.origins()))
-        .layer(middleware::from_fn_with_state(guard, auth::place))
+        .layer(middleware::from_fn_with_state(guard, auth::origin))
         .layer(middleware::from_fn_with_state(shared.clone(), count))
         .with_state(shared)
 }

@@ -21,11 +21,12 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ("eventdb", 4, "core nostr store"),
     ("client", 5, "core policy proto engine store node"),
     ("sim", 5, "core proto policy engine store nostr eventdb"),
-    ("console", 6, "client"),
+    ("api", 6, "client"),
     ("relay", 6, "nostr eventdb client"),
-    ("cli", 7, "client relay console"),
-    ("bench", 7, "*"),
-    ("tests", 7, "*"),
+    ("console", 7, "client api"),
+    ("cli", 8, "client api relay console"),
+    ("bench", 8, "*"),
+    ("tests", 8, "*"),
 ];
 
 /// Crates without clocks, randomness or I/O.

@@ -178,10 +178,10 @@ fn figures(relay: &Server) -> RelayFigures {
 }
 
 fn refused(figures: &Figures) -> Vec<Refused> {
-    let of = |what, refusals: Refusals| {
+    let of = |what: &'static str, refusals: Refusals| {
         let refused = move |(reason, total)| Refused {
-            what,
-            reason,
+            what: what.to_owned(),
+            reason: String::from(reason),
             total,
         };
         refusals.into_iter().map(refused)

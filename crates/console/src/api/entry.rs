@@ -1,10 +1,5 @@
 //! `/v1/topics/{t}/entries`: read pages, append.
 
-#![expect(
-    unused_qualifications,
-    reason = "in what utoipa makes of the parameters"
-)]
-
 mod lines;
 
 use axum::{
@@ -14,67 +9,38 @@ use axum::{
 };
 use bytes::Bytes;
 use osier::{CausalMark, Order, Position, TimeMark, Topic};
-use serde::Deserialize;
+use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::sync::{RwLock, RwLockReadGuard};
-use utoipa::IntoParams;
 
 use super::{Body, Params, resolve};
 use crate::{
     error::{ApiError, ApiResult},
     limit,
     server::Shared,
-    shape::{Draft, Entry, EntryPage, Publish, Written, hex},
 };
 
-/// Which entries.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Page {
-    /// The `next` of the page before; the first entry when left out.
-    after: Option<String>,
-    /// At most so many entries: 1 to 1000, 100 when left out.
-    limit: Option<usize>,
-    /// `arrival` as they came (when left out), `time` by the authors' clocks, or `causal`: each
-    /// after all that it names.
-    order: Option<String>,
-}
-
-/// What must be true for a write to happen.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OnlyIf {
-    /// Write only if this node has written so many entries to the topic so far.
-    own_seq: Option<u64>,
-}
-
-impl Draft {
-    fn bytes(self) -> ApiResult<Bytes> {
-        match self {
-            Self::Plain(text) | Self::Text { text } => Ok(Bytes::from(text)),
-            Self::Base64 { base64 } => {
-                let bytes = data_encoding::BASE64.decode(base64.as_bytes());
-                bytes.map(Bytes::from).map_err(|error| {
-                    ApiError::bad(
-                        format!("an entry is not base64: {error}"),
-                        "use {\"text\": ...}",
-                    )
-                })
-            }
-        }
+fn decode(draft: Draft) -> ApiResult<Bytes> {
+    match draft {
+        Draft::Plain(text) | Draft::Text { text } => Ok(text.into()),
+        Draft::Base64 { base64 } => data_encoding::BASE64
+            .decode(base64.as_bytes())
+            .map(Bytes::from)
+            .map_err(|error| {
+                let error = format!("an entry is not base64: {error}");
+                ApiError::bad(error, "use {\"text\": ...}")
+            }),
     }
 }
 
 /// A page of history.
 #[utoipa::path(get, path = "/v1/topics/{t}/entries", tag = "entries",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        Page),
+        PageQuery),
     responses((status = 200, body = EntryPage)))]
 pub(crate) async fn page(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-    Params(page): Params<Page>,
+    Params(page): Params<PageQuery>,
 ) -> ApiResult<Json<EntryPage>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let order = order(page.order.as_deref(), page.after.as_deref())?;
@@ -127,14 +93,14 @@ where
 /// cannot know whether its last request arrived sends the same again, and nothing is written twice.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        OnlyIf),
+        PublishQuery),
     request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
         (String = "text/plain"), (Vec<u8> = "application/octet-stream"))),
     responses((status = 201, body = Written)))]
 pub(crate) async fn publish(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-    Params(only): Params<OnlyIf>,
+    Params(only): Params<PublishQuery>,
     request: Request,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
     let topic = resolve::topic(&shared.osier, &named)?;
@@ -219,7 +185,7 @@ impl Content {
             }
             _ => {
                 let Body(Publish { entries }) = Body::from_request(request, &()).await?;
-                let entries = entries.into_iter().map(Draft::bytes);
+                let entries = entries.into_iter().map(decode);
                 Ok(Self::Entries(entries.collect::<ApiResult<_>>()?))
             }
         }

@@ -3,11 +3,6 @@
 //! `id:` is a position. A client that comes back with `Last-Event-ID` (or `?from=`) goes on exactly
 //! there: no entry is left out or shown twice. The first message is always the present state.
 
-#![expect(
-    unused_qualifications,
-    reason = "in what utoipa makes of the parameters"
-)]
-
 use std::{convert::Infallible, time::Duration};
 
 use axum::{
@@ -20,29 +15,15 @@ use axum::{
 };
 use futures_util::{Stream, StreamExt};
 use osier::{Position, Topic, TopicId, Watch};
-use serde::Deserialize;
+use osier_api::{Message, StreamQuery};
 use tokio::sync::OwnedSemaphorePermit;
-use utoipa::IntoParams;
 
 use super::{Params, resolve};
 use crate::{
     error::{ApiError, ApiResult},
     limit,
     server::Shared,
-    shape::Message,
 };
-
-/// Where to begin.
-#[derive(Debug, Default, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct From {
-    /// `start`, `now`, or the `position` of a message: what follows it is told. `start` when left
-    /// out. `Last-Event-ID` goes before it.
-    from: Option<String>,
-    /// Instead of `from`: begin with the newest entries, at most so many.
-    tail: Option<u64>,
-}
 
 /// What an app sees of a topic: the present state, entries, and events.
 ///
@@ -50,13 +31,13 @@ pub(crate) struct From {
 /// back with `Last-Event-ID` goes on exactly there.
 #[utoipa::path(get, path = "/v1/topics/{t}/events", tag = "entries",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        From,
+        StreamQuery,
         ("Last-Event-ID" = Option<String>, Header, description = "The last position seen")),
     responses((status = 200, body = Message, content_type = "text/event-stream")))]
 pub(crate) async fn stream(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-    Params(from): Params<From>,
+    Params(from): Params<StreamQuery>,
     headers: HeaderMap,
 ) -> ApiResult<Response> {
     let topic = resolve::topic(&shared.osier, &named)?;
@@ -82,7 +63,7 @@ pub(super) fn stream_permit(shared: &Shared) -> ApiResult<OwnedSemaphorePermit> 
 }
 
 /// Where the stream begins; the start when nothing is said.
-async fn position(topic: &Topic, last: Option<&str>, from: &From) -> ApiResult<Position> {
+async fn position(topic: &Topic, last: Option<&str>, from: &StreamQuery) -> ApiResult<Position> {
     if let (None, Some(entries)) = (last, from.tail) {
         if from.from.is_some() {
             let hint = "use one of them";

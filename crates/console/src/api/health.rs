@@ -1,12 +1,12 @@
 //! `/healthz`, `/readyz`, `/v1/node`, `/v1/check`, `/v1/backup`: the node itself.
 
 use axum::{Json, extract::State};
+use osier_api::{Backup, BackupMade, CheckReport, Node, hex};
 
 use super::Body;
 use crate::{
     error::{ApiError, ApiResult},
     server::Shared,
-    shape::{Backup, BackupMade, CheckReport, Node, hex},
 };
 
 /// The process serves.

@@ -1,13 +1,13 @@
 //! `/v1/links`: one-time links to the dashboard.
 
 use axum::{Json, extract::State, http::StatusCode};
+use osier_api::{Link, Token, UseLink};
 
 use super::Body;
 use crate::{
     error::{ApiError, ApiResult},
     limit,
     server::Shared,
-    shape::{Link, Token, UseLink},
 };
 
 /// Makes a link that opens the dashboard once.

@@ -2,12 +2,9 @@
 
 use axum::{Json, extract::State};
 use osier::ProviderState;
+use osier_api::{Providers, Sessions, TopicProvider};
 
-use crate::{
-    error::ApiResult,
-    server::Shared,
-    shape::{ProviderOf, Providers, Sessions},
-};
+use crate::{error::ApiResult, server::Shared};
 
 /// Every provider of every topic: role, rank, outcome, deadline.
 #[utoipa::path(get, path = "/v1/providers", tag = "providers",
@@ -25,14 +22,14 @@ pub(crate) async fn sessions(State(shared): State<Shared>) -> ApiResult<Json<Ses
     Ok(Json(Sessions { sessions }))
 }
 
-async fn rows(shared: &Shared, keep: fn(&ProviderState) -> bool) -> ApiResult<Vec<ProviderOf>> {
+async fn rows(shared: &Shared, keep: fn(&ProviderState) -> bool) -> ApiResult<Vec<TopicProvider>> {
     let mut rows = Vec::new();
     for topic in shared.osier.topics()? {
         let Some(state) = topic.info().await?.state else {
             continue;
         };
         let kept = state.providers.iter().filter(|provider| keep(provider));
-        rows.extend(kept.map(|provider| ProviderOf::new(&topic, provider)));
+        rows.extend(kept.map(|provider| TopicProvider::new(&topic, provider)));
     }
     Ok(rows)
 }

@@ -13,6 +13,7 @@ use axum::{
 };
 use futures_util::{Stream, StreamExt};
 use osier::{Space, SpaceWatch, Ticket};
+use osier_api::{AddSpace, SpaceMessage, SpaceVersion, Spaces, hex};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Body, event::stream_permit, resolve, topic::check_name};
@@ -20,7 +21,6 @@ use crate::{
     error::{ApiError, ApiResult},
     limit,
     server::Shared,
-    shape::{self, AddSpace, Listed, SpaceMessage, Spaces, hex},
 };
 
 /// All spaces with their present state.
@@ -36,11 +36,11 @@ pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Spaces>
 
 /// Makes a space that this node owns, or joins one by its ticket, with all its topics.
 #[utoipa::path(post, path = "/v1/spaces", tag = "spaces", request_body = AddSpace,
-    responses((status = 201, body = shape::Space)))]
+    responses((status = 201, body = osier_api::Space)))]
 pub(crate) async fn add(
     State(shared): State<Shared>,
     Body(add): Body<AddSpace>,
-) -> ApiResult<(StatusCode, Json<shape::Space>)> {
+) -> ApiResult<(StatusCode, Json<osier_api::Space>)> {
     let space = match (add.name, add.ticket) {
         (Some(name), None) => {
             check_name(&name)?;
@@ -69,11 +69,11 @@ pub(crate) async fn add(
 #[utoipa::path(get, path = "/v1/spaces/{s}", tag = "spaces",
     params(("s" = String, Path, description = "A space: the id of its control topic, the start of \
         one, or its name")),
-    responses((status = 200, body = shape::Space)))]
+    responses((status = 200, body = osier_api::Space)))]
 pub(crate) async fn show(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-) -> ApiResult<Json<shape::Space>> {
+) -> ApiResult<Json<osier_api::Space>> {
     Ok(Json(describe(&space(&shared, &named)?).await?))
 }
 
@@ -81,27 +81,27 @@ pub(crate) async fn show(
 #[utoipa::path(put, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
     params(("s" = String, Path, description = "A space"),
         ("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
-    responses((status = 200, body = Listed)))]
+    responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn put(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
-) -> ApiResult<Json<Listed>> {
+) -> ApiResult<Json<SpaceVersion>> {
     let space = space(&shared, &named)?;
     let topic = resolve::topic(&shared.osier, &topic)?;
     let version = space.add(&topic).await?;
     let space = hex(space.id());
-    Ok(Json(Listed { space, version }))
+    Ok(Json(SpaceVersion { space, version }))
 }
 
 /// Takes a topic off the list of a space that this node owns.
 #[utoipa::path(delete, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
     params(("s" = String, Path, description = "A space"),
         ("t" = String, Path, description = "One of its topics: an id, its start, or a name")),
-    responses((status = 200, body = Listed)))]
+    responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
-) -> ApiResult<Json<Listed>> {
+) -> ApiResult<Json<SpaceVersion>> {
     let space = space(&shared, &named)?;
     // Of what is listed: this node may have left it.
     let listed = space.state().await?.topics.into_iter();
@@ -115,7 +115,7 @@ pub(crate) async fn remove(
         .collect();
     let version = space.remove(resolve::among(&listed, &topic)?).await?;
     let space = hex(space.id());
-    Ok(Json(Listed { space, version }))
+    Ok(Json(SpaceVersion { space, version }))
 }
 
 /// What becomes of a space: its present state, and one word when every topic is synced.
@@ -154,6 +154,6 @@ fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
     Ok(shared.osier.space(control.id())?)
 }
 
-async fn describe(space: &Space) -> ApiResult<shape::Space> {
-    Ok(shape::Space::new(space, &space.state().await?))
+async fn describe(space: &Space) -> ApiResult<osier_api::Space> {
+    Ok(osier_api::Space::new(space, &space.state().await?))
 }

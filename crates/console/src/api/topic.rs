@@ -1,36 +1,18 @@
 //! `/v1/topics`: list, make, join, look at, leave.
 
-#![expect(
-    unused_qualifications,
-    reason = "in what utoipa makes of the parameters"
-)]
-
 use axum::{
     Json,
     extract::{Path, State},
     http::StatusCode,
 };
 use osier::{Role, Ticket, Topic, TopicInfo, Writing};
-use serde::Deserialize;
-use utoipa::IntoParams;
+use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use super::{Body, Params, resolve};
 use crate::{
     error::{ApiError, ApiResult},
     server::Shared,
-    shape::{self, AddTopic, Left, SetRule, TicketOf, Topics, hex},
 };
-
-/// How a topic is left.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Leave {
-    /// Said where this node archives the topic: its history here is removed.
-    #[serde(default)]
-    #[param(required = false)]
-    delete_history: bool,
-}
 
 /// All topics with their present state.
 #[utoipa::path(get, path = "/v1/topics", tag = "topics",
@@ -45,11 +27,11 @@ pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Topics>
 
 /// Makes a topic that this node owns, or joins one by its ticket.
 #[utoipa::path(post, path = "/v1/topics", tag = "topics", request_body = AddTopic,
-    responses((status = 201, body = shape::Topic)))]
+    responses((status = 201, body = osier_api::Topic)))]
 pub(crate) async fn add(
     State(shared): State<Shared>,
     Body(add): Body<AddTopic>,
-) -> ApiResult<(StatusCode, Json<shape::Topic>)> {
+) -> ApiResult<(StatusCode, Json<osier_api::Topic>)> {
     let topic = match (add.name, add.ticket) {
         (Some(name), None) => {
             let writing = parse_writing(add.writing.as_deref())?;
@@ -128,11 +110,11 @@ pub(crate) fn parse_role(role: &str) -> ApiResult<Role> {
 /// One topic with its present state.
 #[utoipa::path(get, path = "/v1/topics/{t}", tag = "topics",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
-    responses((status = 200, body = shape::Topic)))]
+    responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn show(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-) -> ApiResult<Json<shape::Topic>> {
+) -> ApiResult<Json<osier_api::Topic>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     Ok(Json(describe(&topic).await?))
 }
@@ -140,13 +122,13 @@ pub(crate) async fn show(
 /// A topic's ticket, with this node's present addresses. Whoever has it can read the topic.
 #[utoipa::path(get, path = "/v1/topics/{t}/ticket", tag = "topics",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
-    responses((status = 200, body = TicketOf)))]
+    responses((status = 200, body = TopicTicket)))]
 pub(crate) async fn ticket(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-) -> ApiResult<Json<TicketOf>> {
+) -> ApiResult<Json<TopicTicket>> {
     let topic = resolve::topic(&shared.osier, &named)?;
-    Ok(Json(TicketOf {
+    Ok(Json(TopicTicket {
         topic: hex(topic.id()),
         name: topic.name().to_owned(),
         ticket: topic.ticket()?.to_string(),
@@ -156,12 +138,12 @@ pub(crate) async fn ticket(
 /// Chooses when a topic's history counts as complete.
 #[utoipa::path(post, path = "/v1/topics/{t}/rule", tag = "topics",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
-    request_body = SetRule, responses((status = 200, body = shape::Topic)))]
+    request_body = SetRule, responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn rule(
     State(shared): State<Shared>,
     Path(named): Path<String>,
     Body(set): Body<SetRule>,
-) -> ApiResult<Json<shape::Topic>> {
+) -> ApiResult<Json<osier_api::Topic>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let rule = set.rule.parse().map_err(|error: osier::RuleTextInvalid| {
         ApiError::bad(error.to_string(), "the default is storage-first")
@@ -175,11 +157,11 @@ pub(crate) async fn rule(
 /// for good. This node then says that history is complete, and others believe it.
 #[utoipa::path(post, path = "/v1/topics/{t}/declare-complete", tag = "topics",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
-    responses((status = 200, body = shape::Topic)))]
+    responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn declare_complete(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-) -> ApiResult<Json<shape::Topic>> {
+) -> ApiResult<Json<osier_api::Topic>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     topic.declare_complete().await?;
     Ok(Json(describe(&topic).await?))
@@ -188,12 +170,12 @@ pub(crate) async fn declare_complete(
 /// Leaves a topic and removes its history from this node.
 #[utoipa::path(delete, path = "/v1/topics/{t}", tag = "topics",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        Leave),
+        LeaveQuery),
     responses((status = 200, body = Left)))]
 pub(crate) async fn leave(
     State(shared): State<Shared>,
     Path(named): Path<String>,
-    Params(leave): Params<Leave>,
+    Params(leave): Params<LeaveQuery>,
 ) -> ApiResult<Json<Left>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let (id, name) = (topic.id(), topic.name().to_owned());
@@ -206,6 +188,6 @@ pub(crate) async fn leave(
 }
 
 /// A topic as the API shows it: what the store knows, and the present state while it runs.
-async fn describe(topic: &Topic) -> ApiResult<shape::Topic> {
-    Ok(shape::Topic::new(&topic.info().await?))
+async fn describe(topic: &Topic) -> ApiResult<osier_api::Topic> {
+    Ok(osier_api::Topic::new(&topic.info().await?))
 }

@@ -5,12 +5,12 @@ use axum::{
     extract::{Path, State},
 };
 use osier::{NodeId, Rank, Role};
+use osier_api::{Distrusted, SetTrust, Trust, Trusted, hex};
 
 use super::{Body, resolve, topic::parse_role};
 use crate::{
     error::{ApiError, ApiResult},
     server::Shared,
-    shape::{Distrusted, Standing, Trust, Trusted, hex},
 };
 
 /// Whose word counts in a topic.
@@ -47,11 +47,11 @@ pub(crate) async fn show(
 #[utoipa::path(put, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
     params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
         ("node" = String, Path, description = "A node id")),
-    request_body = Standing, responses((status = 200, body = Trusted)))]
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
 pub(crate) async fn add(
     State(shared): State<Shared>,
     Path((named, node)): Path<(String, String)>,
-    Body(standing): Body<Standing>,
+    Body(standing): Body<SetTrust>,
 ) -> ApiResult<Json<Trusted>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
@@ -85,7 +85,7 @@ pub(crate) async fn remove(
 }
 
 /// What a request says of a node's standing, with what it leaves out.
-pub(super) fn read_standing(standing: &Standing) -> ApiResult<(Rank, Role)> {
+pub(super) fn read_standing(standing: &SetTrust) -> ApiResult<(Rank, Role)> {
     let rank = standing.rank.map_or(Rank::DEFAULT, Rank::new);
     let role = standing.role.as_deref().map(parse_role).transpose()?;
     Ok((rank, role.unwrap_or(Role::Archive)))

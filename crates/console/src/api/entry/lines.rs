@@ -6,12 +6,12 @@ use axum::body::Body;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use osier::{EntryHash, Topic};
+use osier_api::{Written, hex};
 use tokio::{sync::RwLock, time::timeout};
 
 use crate::{
     error::{ApiError, ApiResult},
     limit,
-    shape::{Written, hex},
 };
 
 /// Appends every line that is not empty. A failure says how many lines were durable before it.

@@ -305,7 +305,7 @@ async fn messages_of_a_stream_are_described() {
     for (_, message) in rig.messages("/v1/topics/lobby/events", None, 3) {
         description.validate("a message", schema, &message);
     }
-    for event in crate::shape::testing::every_event() {
+    for event in osier_api::testing::every_event() {
         let message = crate::json::event(event.0, osier::Position::START, &event.1);
         description.validate("a message", schema, &message);
         let mut odd = message.clone();

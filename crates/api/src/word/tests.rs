@@ -3,7 +3,7 @@
 use osier::{StateHash, TopicId};
 
 use super::*;
-use crate::shape::testing::{node, provider as drained, state};
+use crate::testing::{node, provider as drained, state};
 
 fn info(state: TopicState) -> TopicInfo {
     TopicInfo {

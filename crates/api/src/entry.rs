@@ -3,34 +3,34 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Hex, hex};
+use crate::{Hex, hex};
 
 /// An entry of a topic.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Entry {
-    hash: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Entry {
+    pub hash: Hex,
     /// Who signed it.
-    author: Hex,
+    pub author: Hex,
     /// Its place in the author's chain, from 1.
-    seq: u64,
+    pub seq: u64,
     /// The author's entry before it.
-    prev: Option<Hex>,
+    pub prev: Option<Hex>,
     /// Entries of others that it names.
-    deps: Vec<Hex>,
+    pub deps: Vec<Hex>,
     /// The author's clock, in milliseconds since 1970.
-    time_ms: u64,
-    kind: u64,
-    items: Vec<Item>,
+    pub time_ms: u64,
+    pub kind: u64,
+    pub items: Vec<Item>,
     /// Its place in this node's log; only in order of arrival.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    position: Option<String>,
+    pub position: Option<String>,
 }
 
 /// A piece of an entry's body.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-enum Item {
+pub enum Item {
     /// UTF-8.
     Text(String),
     /// Other bytes.
@@ -42,15 +42,15 @@ enum Item {
 }
 
 /// A piece that was dropped by the rules of its kind.
-#[derive(Debug, Serialize, ToSchema)]
-struct Gone {
-    hash: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Gone {
+    pub hash: Hex,
     /// `deleted`, `vanished`, `replaced` or `expired`.
-    why: &'static str,
+    pub why: String,
 }
 
 impl Entry {
-    pub(crate) fn new(entry: &osier::Entry, at: Option<osier::Position>) -> Self {
+    pub fn new(entry: &osier::Entry, at: Option<osier::Position>) -> Self {
         let header = entry.header();
         Self {
             hash: hex(entry.hash()),
@@ -72,7 +72,7 @@ impl Item {
             (None, None) => Self::Dropped(hex(item.hash())),
             (None, Some(reason)) => Self::Gone(Gone {
                 hash: hex(item.hash()),
-                why: reason.as_str(),
+                why: reason.as_str().to_owned(),
             }),
             (Some(bytes), _) => match std::str::from_utf8(bytes) {
                 Ok(text) => Self::Text(text.to_owned()),
@@ -83,35 +83,35 @@ impl Item {
 }
 
 /// Entries in order.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct EntryPage {
-    pub(crate) entries: Vec<Entry>,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct EntryPage {
+    pub entries: Vec<Entry>,
     /// Reads what follows, as `after`.
-    pub(crate) next: String,
+    pub next: String,
     /// Whether nothing follows now.
-    pub(crate) done: bool,
+    pub done: bool,
 }
 
 /// Entries to append, in order.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Publish {
-    pub(crate) entries: Vec<Draft>,
+pub struct Publish {
+    pub entries: Vec<Draft>,
 }
 
 /// An entry of one item: text, or bytes in base64.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
-pub(crate) enum Draft {
+pub enum Draft {
     Plain(String),
     Text { text: String },
     Base64 { base64: String },
 }
 
 /// What was appended, durable.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
-pub(crate) enum Written {
+pub enum Written {
     /// Of a JSON body, or of bytes: the hash of each entry.
     Hashes { hashes: Vec<Hex> },
     /// Of lines.

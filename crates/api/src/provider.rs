@@ -1,49 +1,50 @@
 //! Who serves a topic, and how it went.
 
 use osier::ProviderState;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Hex, hex, topic::Role};
-use crate::word;
+use crate::{Hex, hex, topic::Role, word};
 
 /// A provider of a topic, as this node sees it now.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Provider {
-    node: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Provider {
+    pub node: Hex,
     /// Whether its word counts.
-    trusted: bool,
+    pub trusted: bool,
     /// Lower is asked first; null when it is not trusted.
-    rank: Option<u16>,
+    pub rank: Option<u16>,
     /// The role that it is trusted in, or says it has.
-    role: Role,
+    pub role: Role,
     /// Whether it can be reached.
-    connected: bool,
-    outcome: ProviderOutcome,
+    pub connected: bool,
+    pub outcome: ProviderOutcome,
     /// More about the outcome; may be empty.
-    detail: String,
+    pub detail: String,
     /// The outcome in a sentence for people.
-    why: String,
+    pub why: String,
     /// The present or last session.
-    session: Option<Hex>,
+    pub session: Option<Hex>,
     /// Age of the session that is open, in milliseconds.
-    session_age_ms: Option<u64>,
+    pub session_age_ms: Option<u64>,
     /// Entries received in the session.
-    received: u64,
+    pub received: u64,
     /// Entries expected in it, once known.
-    expected: Option<u64>,
+    pub expected: Option<u64>,
     /// Milliseconds until silence counts as a timeout; null when nothing is awaited.
-    deadline_ms: Option<u64>,
+    pub deadline_ms: Option<u64>,
     /// Milliseconds until it is asked again, when that is known.
-    retry_ms: Option<u64>,
+    pub retry_ms: Option<u64>,
     /// Where it was reached, the address that worked last first.
-    addresses: Vec<String>,
+    #[serde(default)]
+    pub addresses: Vec<String>,
 }
 
 /// What came of asking a provider.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum ProviderOutcome {
+#[strum(serialize_all = "snake_case")]
+pub enum ProviderOutcome {
     Unasked,
     Streaming,
     /// It sent all it holds, and that is proven. The only one that can make a topic complete.
@@ -59,7 +60,7 @@ pub(crate) enum ProviderOutcome {
 }
 
 impl ProviderOutcome {
-    pub(crate) fn of(word: &str) -> Self {
+    pub fn of(word: &str) -> Self {
         match word {
             "streaming" => Self::Streaming,
             "drained" => Self::Drained,
@@ -75,7 +76,7 @@ impl ProviderOutcome {
 }
 
 impl Provider {
-    pub(crate) fn new(state: &ProviderState) -> Self {
+    pub fn new(state: &ProviderState) -> Self {
         Self {
             node: hex(state.node),
             trusted: state.trusted,
@@ -97,17 +98,18 @@ impl Provider {
 }
 
 /// A provider, and the topic that it serves.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct ProviderOf {
-    topic: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = ProviderOf)]
+pub struct TopicProvider {
+    pub topic: Hex,
     /// The topic's name.
-    name: String,
+    pub name: String,
     #[serde(flatten)]
-    provider: Provider,
+    pub provider: Provider,
 }
 
-impl ProviderOf {
-    pub(crate) fn new(topic: &osier::Topic, state: &ProviderState) -> Self {
+impl TopicProvider {
+    pub fn new(topic: &osier::Topic, state: &ProviderState) -> Self {
         Self {
             topic: hex(topic.id()),
             name: topic.name().to_owned(),
@@ -117,13 +119,13 @@ impl ProviderOf {
 }
 
 /// Every provider of every topic.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Providers {
-    pub(crate) providers: Vec<ProviderOf>,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Providers {
+    pub providers: Vec<TopicProvider>,
 }
 
 /// The providers with a session, present or past.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Sessions {
-    pub(crate) sessions: Vec<ProviderOf>,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Sessions {
+    pub sessions: Vec<TopicProvider>,
 }

@@ -74,7 +74,7 @@ fn synced() -> Synced {
 
 /// One of every event but entries, which only a store can make. A new kind does not compile before
 /// it is here.
-pub(crate) fn every_event() -> Vec<(TopicId, Event)> {
+pub fn every_event() -> Vec<(TopicId, Event)> {
     let (provider, session) = (node(1), session());
     let state_hash = StateHash::from_bytes([3; 32]);
     let at = osier::Position::START.into();

@@ -1,71 +1,72 @@
 //! Topics with their present state.
 
-use osier::{BehindCause, StateHash, TopicInfo, TopicPhase};
+use osier::{StateHash, TopicInfo, TopicPhase};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Hex, Provider, hex};
-use crate::word;
+use crate::{Hex, Provider, hex, word};
 
 /// A topic, as this node sees it now.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Topic {
-    id: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Topic {
+    pub id: Hex,
     /// For people; not unique.
-    name: String,
-    owner: Hex,
+    pub name: String,
+    pub owner: Hex,
     /// Whether this node owns it.
-    owned: bool,
-    writing: Writing,
+    pub owned: bool,
+    pub writing: Writing,
     /// Whether this node may write in it, as far as it knows what the owner has said.
-    may_write: bool,
-    role: Role,
+    pub may_write: bool,
+    pub role: Role,
     /// When its history counts as complete, as `POST /v1/topics/{t}/rule` takes it.
-    rule: String,
-    phase: Phase,
+    pub rule: String,
+    pub phase: Phase,
     /// Why it is not complete, in a sentence for people; null when it is.
-    why: Option<String>,
-    entries: u64,
-    authors: u64,
+    pub why: Option<String>,
+    pub entries: u64,
+    pub authors: u64,
     /// Entries that are named and not held.
-    holes: u64,
-    state_hash: Hex,
+    pub holes: u64,
+    pub state_hash: Hex,
     /// How far back this node itself holds history.
-    coverage: Coverage,
+    pub coverage: Coverage,
     /// The last word on completeness, while it stands.
-    synced: Option<Synced>,
-    providers: Vec<Provider>,
+    pub synced: Option<Synced>,
+    pub providers: Vec<Provider>,
     /// Whom the rule waits for, best first.
-    waiting: Vec<Hex>,
+    pub waiting: Vec<Hex>,
     /// Milliseconds for which a provider may still turn up; null when the topic does not wait for
     /// that.
-    search_ms: Option<u64>,
+    pub search_ms: Option<u64>,
     /// Why what was synced is in doubt, while it is.
-    behind: Option<Behind>,
+    pub behind: Option<BehindState>,
     /// While trusted providers disagree: who holds which state.
-    camps: Vec<Camp>,
+    pub camps: Vec<Camp>,
     /// Whether this node has the whole history, as of when it was last in sync with the other
     /// archives; null while it is offline.
-    has_everything: Option<bool>,
+    pub has_everything: Option<bool>,
     /// When a person declared that what this node holds is all there is, in milliseconds since 1970;
     /// null if nobody did.
-    declared_complete: Option<u64>,
+    pub declared_complete: Option<u64>,
     /// Authors who have signed two entries at one place, at most 16 of them.
-    forks: Vec<Fork>,
+    #[serde(default)]
+    pub forks: Vec<Fork>,
     /// How many more have.
-    more_forks: u64,
+    #[serde(default)]
+    pub more_forks: u64,
     /// The end of this node's log of it.
-    position: String,
+    pub position: String,
     /// How many entries this node itself has written.
-    own_seq: u64,
+    pub own_seq: u64,
     /// Whoever has it can read the topic; only in the answer to its making or joining.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    ticket: Option<String>,
+    pub ticket: Option<String>,
 }
 
 impl Topic {
-    pub(crate) fn new(info: &TopicInfo) -> Self {
+    pub fn new(info: &TopicInfo) -> Self {
         let state = info.state.as_ref();
         let providers = state.map_or(&[][..], |state| &state.providers);
         Self {
@@ -90,7 +91,7 @@ impl Topic {
             providers: providers.iter().map(Provider::new).collect(),
             waiting: state.map_or_else(Vec::new, |state| state.waiting.iter().map(hex).collect()),
             search_ms: state.and_then(|state| state.search_ms),
-            behind: state.and_then(|state| state.behind).map(Behind::new),
+            behind: state.and_then(|state| state.behind).map(BehindState::new),
             camps: state.map_or_else(Vec::new, |state| camps(&state.camps)),
             has_everything: state.map(|state| state.has_everything),
             declared_complete: state.and_then(|state| Some(state.declared?.as_millis())),
@@ -102,22 +103,24 @@ impl Topic {
         }
     }
 
-    pub(crate) fn with_ticket(mut self, ticket: &osier::Ticket) -> Self {
+    #[must_use]
+    pub fn with_ticket(mut self, ticket: &osier::Ticket) -> Self {
         self.ticket = Some(ticket.to_string());
         self
     }
 }
 
 /// All topics.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Topics {
-    pub(crate) topics: Vec<Topic>,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Topics {
+    pub topics: Vec<Topic>,
 }
 
 /// Who may write in a topic, besides its owner.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Writing {
+#[strum(serialize_all = "snake_case")]
+pub enum Writing {
     /// Everybody who has the ticket.
     Open,
     /// Nodes that the owner has granted.
@@ -134,9 +137,10 @@ impl From<osier::Writing> for Writing {
 }
 
 /// In which capacity a node serves a topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Role {
+#[strum(serialize_all = "snake_case")]
+pub enum Role {
     /// Keeps everything.
     Archive,
     /// Keeps the newest.
@@ -156,9 +160,10 @@ impl From<osier::Role> for Role {
 }
 
 /// Where a topic stands, in one word.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Phase {
+#[strum(serialize_all = "snake_case")]
+pub enum Phase {
     /// Waiting for providers, within their deadlines.
     Syncing,
     /// Complete to the extent that `synced` states.
@@ -186,9 +191,9 @@ impl From<TopicPhase> for Phase {
 }
 
 /// How far back history reaches.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Coverage {
+pub enum Coverage {
     /// To the beginning.
     Complete,
     /// To a floor: what is older was dropped.
@@ -196,12 +201,12 @@ pub(crate) enum Coverage {
 }
 
 /// The lowest place from which nothing was dropped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
-pub(crate) struct Floor {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Floor {
     /// Milliseconds since 1970, by the author's clock.
-    time: u64,
+    pub time: u64,
     /// The entry there.
-    hash: Hex,
+    pub hash: Hex,
 }
 
 impl From<osier::Coverage> for Coverage {
@@ -219,38 +224,39 @@ impl From<osier::Coverage> for Coverage {
 }
 
 /// The word that history is complete to an extent, and what it rests on.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Synced {
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Synced {
     /// Who vouches; this node itself when it is an archive that has everything.
-    provider: Hex,
+    pub provider: Hex,
     /// Their session; null when this node vouches for itself.
-    session: Option<Hex>,
+    pub session: Option<Hex>,
     /// Trusted, connected providers whose outcome is still open.
-    still_pending: u32,
+    pub still_pending: u32,
     /// How far back it is complete.
-    coverage: Coverage,
-    convergence: Convergence,
+    pub coverage: Coverage,
+    pub convergence: Convergence,
     /// Entries held.
-    entries: u64,
+    pub entries: u64,
     /// The state vouched for.
-    state_hash: Hex,
+    pub state_hash: Hex,
     /// Entries that are named and that nobody asked holds; they block nobody.
-    dangling: u64,
+    pub dangling: u64,
     /// Archives that cannot be reached. All that they held when they left is here; what they wrote
     /// since, nobody here can know.
-    away: Vec<Away>,
+    #[serde(default)]
+    pub away: Vec<Away>,
 }
 
 /// An archive that cannot be reached.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Away {
-    node: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Away {
+    pub node: Hex,
     /// Since when, in milliseconds since 1970.
-    since: u64,
+    pub since: u64,
 }
 
 impl Synced {
-    pub(crate) fn new(synced: &osier::Synced) -> Self {
+    pub fn new(synced: &osier::Synced) -> Self {
         Self {
             provider: hex(synced.provider),
             session: synced.session.map(hex),
@@ -275,13 +281,13 @@ impl Away {
 }
 
 /// The proof that an author has forked.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Fork {
-    author: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Fork {
+    pub author: Hex,
     /// The place in its chain.
-    seq: u64,
-    one: Hex,
-    other: Hex,
+    pub seq: u64,
+    pub one: Hex,
+    pub other: Hex,
 }
 
 pub(crate) fn forks(forks: &osier::Forks) -> Vec<Fork> {
@@ -295,9 +301,9 @@ pub(crate) fn forks(forks: &osier::Forks) -> Vec<Fork> {
 }
 
 /// Whether this node's history and the providers' agree.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", tag = "kind")]
-pub(crate) enum Convergence {
+pub enum Convergence {
     /// Same state as so many drained providers.
     Converged { with: u32 },
     /// Nothing to compare with, or this node has entries that the provider had not.
@@ -317,17 +323,18 @@ impl From<osier::Convergence> for Convergence {
 }
 
 /// Why a topic is behind.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Behind {
-    cause: Cause,
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[schema(as = Behind)]
+pub struct BehindState {
+    pub cause: BehindCause,
     /// At least this many entries are missing; 0 when unknown.
-    lag_entries: u64,
+    pub lag_entries: u64,
     /// For how long, in milliseconds.
-    age_ms: u64,
+    pub age_ms: u64,
 }
 
-impl Behind {
-    pub(crate) fn new(behind: osier::BehindState) -> Self {
+impl BehindState {
+    pub fn new(behind: osier::BehindState) -> Self {
         Self {
             cause: behind.cause.into(),
             lag_entries: behind.lag_entries,
@@ -337,9 +344,10 @@ impl Behind {
 }
 
 /// How a node knows that it is behind.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Cause {
+#[schema(as = Cause)]
+pub enum BehindCause {
     GossipLagged,
     LinkLost,
     NewProvider,
@@ -347,24 +355,24 @@ pub(crate) enum Cause {
     Watermark,
 }
 
-impl From<BehindCause> for Cause {
-    fn from(cause: BehindCause) -> Self {
+impl From<osier::BehindCause> for BehindCause {
+    fn from(cause: osier::BehindCause) -> Self {
         match cause {
-            BehindCause::GossipLagged => Self::GossipLagged,
-            BehindCause::LinkLost => Self::LinkLost,
-            BehindCause::NewProvider => Self::NewProvider,
-            BehindCause::Gap => Self::Gap,
-            BehindCause::Watermark => Self::Watermark,
+            osier::BehindCause::GossipLagged => Self::GossipLagged,
+            osier::BehindCause::LinkLost => Self::LinkLost,
+            osier::BehindCause::NewProvider => Self::NewProvider,
+            osier::BehindCause::Gap => Self::Gap,
+            osier::BehindCause::Watermark => Self::Watermark,
         }
     }
 }
 
 /// Providers that hold one state.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Camp {
-    state_hash: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Camp {
+    pub state_hash: Hex,
     /// Best first.
-    members: Vec<Hex>,
+    pub members: Vec<Hex>,
 }
 
 pub(crate) fn camps(camps: &[(StateHash, Vec<osier::NodeId>)]) -> Vec<Camp> {
@@ -376,40 +384,41 @@ pub(crate) fn camps(camps: &[(StateHash, Vec<osier::NodeId>)]) -> Vec<Camp> {
 }
 
 /// What makes a topic: a name for a new one, or a ticket for one to join.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct AddTopic {
-    pub(crate) name: Option<String>,
+pub struct AddTopic {
+    pub name: Option<String>,
     /// With a name: who may write, `open` or `granted`; `open` when left out. It cannot be changed.
-    pub(crate) writing: Option<String>,
-    pub(crate) ticket: Option<String>,
+    pub writing: Option<String>,
+    pub ticket: Option<String>,
     /// With a ticket: `archive`, `replay` or `peer`. When left out, a topic that this node takes
     /// part in already keeps its role, and a new one is joined as `peer`.
-    pub(crate) role: Option<String>,
+    pub role: Option<String>,
     /// With a ticket: said where this node archives the topic and is to keep its newest entries
     /// only.
-    pub(crate) delete_history: Option<bool>,
+    pub delete_history: Option<bool>,
 }
 
 /// A rule, in text.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SetRule {
+pub struct SetRule {
     /// `storage-first`, `first-trusted`, `strict-majority`, `quorum:N` or `quorum:N:ROLE`.
-    pub(crate) rule: String,
+    pub rule: String,
 }
 
 /// A topic's ticket, with this node's present addresses.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct TicketOf {
-    pub(crate) topic: Hex,
-    pub(crate) name: String,
-    pub(crate) ticket: String,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = TicketOf)]
+pub struct TopicTicket {
+    pub topic: Hex,
+    pub name: String,
+    pub ticket: String,
 }
 
 /// A topic that was left.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Left {
-    pub(crate) left: Hex,
-    pub(crate) name: String,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Left {
+    pub left: Hex,
+    pub name: String,
 }

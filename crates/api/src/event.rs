@@ -1,45 +1,53 @@
 //! The messages of a topic's stream.
 
-use osier::{DegradedReason, EntryPhase, Event, NodeId, Position, SyncEvent, TopicId, TopicState};
-use serde::Serialize;
+use osier::{NodeId, Position, SyncEvent, TopicId, TopicState};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{
+use crate::{
     Entry, Hex, Provider, hex,
     provider::ProviderOutcome,
-    topic::{Behind, Camp, Cause, Coverage, Fork, Phase, Role, Synced, camps, forks},
+    topic::{BehindCause, BehindState, Camp, Coverage, Fork, Phase, Role, Synced, camps, forks},
 };
 
 /// One message of a stream.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Message {
-    topic: Hex,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Message {
+    pub topic: Hex,
     /// Where to go on from, as `Last-Event-ID`.
-    position: String,
+    pub position: String,
     #[serde(flatten)]
-    told: Told,
+    pub event: Event,
 }
 
 impl Message {
-    pub(crate) fn new(topic: TopicId, at: Position, event: &Event) -> Self {
+    pub fn new(topic: TopicId, at: Position, event: &osier::Event) -> Self {
         Self {
             topic: hex(topic),
             position: at.to_string(),
-            told: Told::new(event),
+            event: Event::new(event),
         }
     }
 }
 
 /// What is told.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
-enum Told {
+#[schema(as = Told)]
+pub enum Event {
     /// The present state; always first.
     State(Box<State>),
     /// An entry, each exactly once.
-    Entry { entry: Box<Entry>, phase: When },
+    Entry {
+        entry: Box<Entry>,
+        phase: EntryPhase,
+    },
     /// Entries up to a place are in the log; they follow as `entry`.
-    Appended { from: u64, upto: u64, phase: When },
+    Appended {
+        from: u64,
+        upto: u64,
+        phase: EntryPhase,
+    },
     /// A session has begun.
     SyncStarted {
         provider: Hex,
@@ -67,13 +75,13 @@ enum Told {
     HistorySyncDegraded {
         provider: Hex,
         session: Option<Hex>,
-        reason: Reason,
+        reason: DegradedReason,
         still_pending: u32,
     },
     /// No trusted provider is left that could complete history.
     HistorySyncFailed {
         /// Why, for each provider; empty when there is none.
-        reasons: Vec<(Hex, Reason)>,
+        reasons: Vec<(Hex, DegradedReason)>,
     },
     /// A provider's history does not reach the beginning.
     HistoryTruncated { provider: Hex, coverage: Coverage },
@@ -83,7 +91,10 @@ enum Told {
         camps: Vec<(Hex, Vec<Hex>)>,
     },
     /// There is history that this node has not.
-    Behind { cause: Cause, lag_entries: u64 },
+    Behind {
+        cause: BehindCause,
+        lag_entries: u64,
+    },
     /// Synced again after being behind.
     CaughtUp { state_hash: Hex },
     /// An author has signed two entries at one place.
@@ -102,35 +113,39 @@ enum Told {
 }
 
 /// A topic at one moment.
-#[derive(Debug, Serialize, ToSchema)]
-struct State {
-    phase: Phase,
-    role: Role,
-    rule: String,
-    entries: u64,
-    authors: u64,
-    holes: u64,
-    state_hash: Hex,
-    coverage: Coverage,
-    synced: Option<Synced>,
-    providers: Vec<Provider>,
-    waiting: Vec<Hex>,
-    search_ms: Option<u64>,
-    behind: Option<Behind>,
-    camps: Vec<Camp>,
-    has_everything: bool,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct State {
+    pub phase: Phase,
+    pub role: Role,
+    pub rule: String,
+    pub entries: u64,
+    pub authors: u64,
+    pub holes: u64,
+    pub state_hash: Hex,
+    pub coverage: Coverage,
+    pub synced: Option<Synced>,
+    pub providers: Vec<Provider>,
+    pub waiting: Vec<Hex>,
+    pub search_ms: Option<u64>,
+    pub behind: Option<BehindState>,
+    pub camps: Vec<Camp>,
+    #[serde(default)]
+    pub has_everything: bool,
     /// In milliseconds since 1970.
-    declared_complete: Option<u64>,
-    forks: Vec<Fork>,
-    more_forks: u64,
+    pub declared_complete: Option<u64>,
+    #[serde(default)]
+    pub forks: Vec<Fork>,
+    #[serde(default)]
+    pub more_forks: u64,
     /// The last place in the log, as a number.
-    upto: u64,
+    pub upto: u64,
 }
 
 /// When an entry came.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-enum When {
+#[schema(as = When)]
+pub enum EntryPhase {
     /// Caught up on in a session.
     Backfill,
     /// As it was written.
@@ -138,9 +153,9 @@ enum When {
 }
 
 /// How a session finds what to move.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
-enum Mode {
+pub enum Mode {
     Equal,
     Empty,
     Resume,
@@ -149,9 +164,10 @@ enum Mode {
 }
 
 /// Why a provider does not count now.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", tag = "kind")]
-enum Reason {
+#[schema(as = Reason)]
+pub enum DegradedReason {
     /// It said nothing for too long.
     Timeout,
     /// The connection is gone, or could not be made.
@@ -168,15 +184,15 @@ enum Reason {
     LocalDisk { cause: String },
 }
 
-impl Told {
-    fn new(event: &Event) -> Self {
+impl Event {
+    fn new(event: &osier::Event) -> Self {
         match event {
-            Event::Entry { entry, phase, .. } => Self::Entry {
+            osier::Event::Entry { entry, phase, .. } => Self::Entry {
                 entry: Box::new(Entry::new(entry, None)),
                 phase: (*phase).into(),
             },
-            Event::Sync(event) => Self::sync(event),
-            Event::Broken(error) => Self::Broken {
+            osier::Event::Sync(event) => Self::sync(event),
+            osier::Event::Broken(error) => Self::Broken {
                 error: error.to_string(),
             },
         }
@@ -264,10 +280,10 @@ impl Told {
         }
     }
 
-    fn failed(reasons: &[(NodeId, DegradedReason)]) -> Self {
+    fn failed(reasons: &[(NodeId, osier::DegradedReason)]) -> Self {
         let each = reasons
             .iter()
-            .map(|(node, why)| (hex(node), Reason::from(why)));
+            .map(|(node, why)| (hex(node), DegradedReason::from(why)));
         Self::HistorySyncFailed {
             reasons: each.collect(),
         }
@@ -293,7 +309,7 @@ impl State {
             providers: state.providers.iter().map(Provider::new).collect(),
             waiting: state.waiting.iter().map(hex).collect(),
             search_ms: state.search_ms,
-            behind: state.behind.map(Behind::new),
+            behind: state.behind.map(BehindState::new),
             camps: camps(&state.camps),
             has_everything: state.has_everything,
             declared_complete: state.declared.map(osier::Timestamp::as_millis),
@@ -304,11 +320,11 @@ impl State {
     }
 }
 
-impl From<EntryPhase> for When {
-    fn from(phase: EntryPhase) -> Self {
+impl From<osier::EntryPhase> for EntryPhase {
+    fn from(phase: osier::EntryPhase) -> Self {
         match phase {
-            EntryPhase::Backfill => Self::Backfill,
-            EntryPhase::Live => Self::Live,
+            osier::EntryPhase::Backfill => Self::Backfill,
+            osier::EntryPhase::Live => Self::Live,
         }
     }
 }
@@ -325,16 +341,16 @@ impl From<osier::Mode> for Mode {
     }
 }
 
-impl From<&DegradedReason> for Reason {
-    fn from(reason: &DegradedReason) -> Self {
+impl From<&osier::DegradedReason> for DegradedReason {
+    fn from(reason: &osier::DegradedReason) -> Self {
         match reason.clone() {
-            DegradedReason::Timeout => Self::Timeout,
-            DegradedReason::ProviderLost { cause } => Self::ProviderLost { cause },
-            DegradedReason::Refused { reason } => Self::Refused { reason },
-            DegradedReason::Cut { reason } => Self::Cut { reason },
-            DegradedReason::Misbehaved { rule } => Self::Misbehaved { rule },
-            DegradedReason::Failed { reason } => Self::Failed { reason },
-            DegradedReason::LocalDisk { cause } => Self::LocalDisk { cause },
+            osier::DegradedReason::Timeout => Self::Timeout,
+            osier::DegradedReason::ProviderLost { cause } => Self::ProviderLost { cause },
+            osier::DegradedReason::Refused { reason } => Self::Refused { reason },
+            osier::DegradedReason::Cut { reason } => Self::Cut { reason },
+            osier::DegradedReason::Misbehaved { rule } => Self::Misbehaved { rule },
+            osier::DegradedReason::Failed { reason } => Self::Failed { reason },
+            osier::DegradedReason::LocalDisk { cause } => Self::LocalDisk { cause },
         }
     }
 }

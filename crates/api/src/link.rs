@@ -4,19 +4,19 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A link that opens the dashboard once.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Link {
-    pub(crate) link: String,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Link {
+    pub link: String,
     /// For how long it can be used, in seconds.
-    pub(crate) expires_s: u64,
+    pub expires_s: u64,
 }
 
 /// What the page of a link holds.
-#[derive(Deserialize, ToSchema)]
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct UseLink {
+pub struct UseLink {
     /// What follows `#` in the link.
-    pub(crate) code: String,
+    pub code: String,
 }
 
 impl std::fmt::Debug for UseLink {
@@ -26,9 +26,9 @@ impl std::fmt::Debug for UseLink {
 }
 
 /// The token of this API.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Token {
-    pub(crate) token: String,
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct Token {
+    pub token: String,
 }
 
 impl std::fmt::Debug for Token {

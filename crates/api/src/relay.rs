@@ -1,11 +1,11 @@
 //! Figures of the relay that runs beside this API.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// What a relay is doing. The relay tells; the API passes on. What it does not count is none, and
 /// is shown nowhere: a figure of 0 says that nothing happened.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RelayNumbers {
     /// Where clients connect, such as `ws://127.0.0.1:7777`.
     pub url: String,
@@ -26,18 +26,18 @@ pub struct RelayNumbers {
 }
 
 /// What was refused for one reason.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Refused {
     /// `event` or `request`.
-    pub what: &'static str,
+    pub what: String,
     /// The machine-readable prefix of the refusal, such as `rate-limited`.
-    pub reason: &'static str,
+    pub reason: String,
     /// How often since the start.
     pub total: u64,
 }
 
 /// The relay, if one runs.
-#[derive(Debug, Serialize, ToSchema)]
-pub(crate) struct Relay {
-    pub(crate) relay: Option<RelayNumbers>,
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Relay {
+    pub relay: Option<RelayNumbers>,
 }

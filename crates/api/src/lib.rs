@@ -1,0 +1,68 @@
+//! Request and response types of the local HTTP API, shared by the server and the CLI.
+//!
+//! `/openapi.json` is derived from these types, doc comments included. Generated clients depend on
+//! schema names, so `#[schema(as = ..)]` pins them. A new response field needs a serde default,
+//! because the CLI may talk to an older node.
+
+#![expect(clippy::struct_field_names, reason = "the JSON fixes the names")]
+
+mod entry;
+mod event;
+mod link;
+mod node;
+mod provider;
+mod query;
+mod relay;
+mod space;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+mod topic;
+mod trust;
+mod word;
+
+use std::fmt::Display;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+pub use self::{
+    entry::*, event::*, link::*, node::*, provider::*, query::*, relay::*, space::*, topic::*,
+    trust::*,
+};
+
+/// An id or a hash in lower-case hex: 32 bytes, of a session 16.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(pattern = "^([0-9a-f]{32}|[0-9a-f]{64})$")]
+pub struct Hex(String);
+
+impl Hex {
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    /// The first eight digits.
+    pub fn short(&self) -> &str {
+        self.0.get(..8).unwrap_or(&self.0)
+    }
+}
+
+impl Display for Hex {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The text form of an id.
+pub fn hex(id: impl Display) -> Hex {
+    Hex(id.to_string())
+}
+
+/// A request that was refused, or failed.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = Refusal)]
+pub struct ErrorBody {
+    /// What failed, and why.
+    pub error: String,
+    /// What to do next; may be empty.
+    pub hint: String,
+}

@@ -1,0 +1,45 @@
+//! The node itself.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::Hex;
+
+/// The node behind this API.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Node {
+    pub node: Hex,
+    /// Where other nodes reach it.
+    pub addresses: Vec<String>,
+    pub version: String,
+    pub pid: u32,
+    pub data_dir: String,
+}
+
+/// What a check of the whole store found.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct CheckReport {
+    /// Entries whose signatures were verified.
+    pub entries: u64,
+    pub topics: u64,
+    /// What is wrong, a sentence each.
+    pub faults: Vec<String>,
+}
+
+/// Where to copy the store to.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Backup {
+    /// A file of this machine that is not there yet.
+    #[schema(value_type = String)]
+    pub path: PathBuf,
+}
+
+/// A copy that was made.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct BackupMade {
+    pub path: String,
+    pub bytes: u64,
+}

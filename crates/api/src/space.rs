@@ -1,0 +1,214 @@
+//! Spaces: several topics as one.
+
+use osier::{SpaceEvent, SpaceMember};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{Hex, hex};
+
+/// All spaces of this node.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Spaces {
+    pub spaces: Vec<Space>,
+}
+
+/// A space, as this node sees it now.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Space {
+    /// Its control topic.
+    pub id: Hex,
+    /// For people; not unique.
+    pub name: String,
+    #[serde(flatten)]
+    pub state: SpaceState,
+    /// Whoever has it can read the space and all its topics; only in the answer to its making or
+    /// joining.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ticket: Option<String>,
+}
+
+/// Where a space stands.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = SpaceNow)]
+pub struct SpaceState {
+    #[schema(inline)]
+    pub verdict: SpaceVerdict,
+    /// The version of the list that this node knows; null until it has come.
+    pub version: Option<u64>,
+    /// Where the control topic stands: `pending`, `synced` or `degraded`.
+    #[schema(inline)]
+    pub control: SpaceStanding,
+    /// The listed topics, by id.
+    pub topics: Vec<SpaceTopic>,
+}
+
+/// One topic of a space.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct SpaceTopic {
+    pub id: Hex,
+    pub name: String,
+    #[schema(inline)]
+    pub state: SpaceStanding,
+}
+
+/// The space to make, or to join: one of both.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AddSpace {
+    /// The name of a new space.
+    pub name: Option<String>,
+    /// The ticket of one to join.
+    pub ticket: Option<String>,
+}
+
+/// The list of a space after a change.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[schema(as = Listed)]
+pub struct SpaceVersion {
+    pub space: Hex,
+    /// Grows with each change.
+    pub version: u64,
+}
+
+/// One message of a space's stream.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum SpaceMessage {
+    /// Where it stands: first, and whenever that moves.
+    State(SpaceState),
+    /// Every topic of the list is synced, or has settled without.
+    SpaceSynced {
+        version: u64,
+        topics: u64,
+        /// Those that settled without being synced.
+        degraded: Vec<Hex>,
+    },
+    /// It was synced and no longer is.
+    SpaceWithdrawn {
+        #[schema(inline)]
+        reason: WithdrawReason,
+        /// The topics waited for.
+        waiting: Vec<Hex>,
+    },
+    /// The stream cannot go on. Always last.
+    Broken { error: String },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum SpaceVerdict {
+    ControlPending,
+    ControlDegraded,
+    NoManifest,
+    Pending,
+    Synced,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum SpaceStanding {
+    Pending,
+    Synced,
+    Degraded,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum WithdrawReason {
+    ManifestGrew,
+    TopicsBehind,
+    ControlBehind,
+}
+
+impl Space {
+    pub fn new(space: &osier::Space, state: &osier::SpaceState) -> Self {
+        Self {
+            id: hex(space.id()),
+            name: space.name().to_owned(),
+            state: SpaceState::new(state),
+            ticket: None,
+        }
+    }
+
+    #[must_use]
+    pub fn with_ticket(self, ticket: &osier::Ticket) -> Self {
+        let ticket = Some(ticket.to_string());
+        Self { ticket, ..self }
+    }
+}
+
+impl SpaceState {
+    fn new(state: &osier::SpaceState) -> Self {
+        Self {
+            verdict: match state.verdict {
+                osier::SpaceVerdict::ControlPending => SpaceVerdict::ControlPending,
+                osier::SpaceVerdict::ControlDegraded => SpaceVerdict::ControlDegraded,
+                osier::SpaceVerdict::NoManifest => SpaceVerdict::NoManifest,
+                osier::SpaceVerdict::Pending { .. } => SpaceVerdict::Pending,
+                osier::SpaceVerdict::Synced { .. } => SpaceVerdict::Synced,
+            },
+            version: state.version,
+            control: standing(state.control),
+            topics: state.topics.iter().map(SpaceTopic::new).collect(),
+        }
+    }
+}
+
+impl SpaceTopic {
+    fn new(member: &SpaceMember) -> Self {
+        Self {
+            id: hex(member.id),
+            name: member.name.clone(),
+            state: standing(member.state),
+        }
+    }
+}
+
+impl SpaceMessage {
+    pub fn new(event: &SpaceEvent) -> Self {
+        match event {
+            SpaceEvent::State(state) => Self::State(SpaceState::new(state)),
+            SpaceEvent::Synced {
+                version,
+                topics,
+                degraded,
+            } => Self::SpaceSynced {
+                version: *version,
+                topics: *topics as u64,
+                degraded: degraded.iter().map(hex).collect(),
+            },
+            SpaceEvent::Withdrawn(reason) => {
+                let (reason, waiting) = match reason {
+                    osier::WithdrawReason::ManifestGrew { waiting, .. } => {
+                        (WithdrawReason::ManifestGrew, &waiting[..])
+                    }
+                    osier::WithdrawReason::TopicsBehind { waiting } => {
+                        (WithdrawReason::TopicsBehind, &waiting[..])
+                    }
+                    osier::WithdrawReason::ControlBehind => {
+                        (WithdrawReason::ControlBehind, &[][..])
+                    }
+                };
+                Self::SpaceWithdrawn {
+                    reason,
+                    waiting: waiting.iter().map(hex).collect(),
+                }
+            }
+            SpaceEvent::Broken(error) => Self::Broken {
+                error: error.to_string(),
+            },
+        }
+    }
+}
+
+fn standing(standing: osier::SpaceStanding) -> SpaceStanding {
+    match standing {
+        osier::SpaceStanding::Pending => SpaceStanding::Pending,
+        osier::SpaceStanding::Synced => SpaceStanding::Synced,
+        osier::SpaceStanding::Degraded => SpaceStanding::Degraded,
+    }
+}
