@@ -1,5 +1,4 @@
-//! Taking TCP connections. So many may shake hands at once (`NOS-47`): who opens many and says
-//! nothing costs itself, and not the others.
+//! Accepts TCP connections and limits concurrent handshakes (`NOS-47`).
 
 use std::{
     net::IpAddr,
@@ -12,13 +11,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{connection_limiter::Full, http, quota::Place, server::Front};
 
-/// Time until accepting is tried again after a failure.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// Time between two warnings: what is wrong goes on for long, and once is enough to be read.
+/// Overload tends to last, so its warnings are throttled.
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
-/// Takes connections until told to stop.
 pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: CancellationToken) {
     let mut warned = None;
     loop {
@@ -35,7 +32,7 @@ pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: Cancella
                 }
             }
             Err(error) => {
-                // Out of file descriptors, most likely: those that close make room.
+                // Most likely out of file descriptors: wait for connections to close.
                 if is_due(&mut warned) {
                     tracing::warn!(%error, "cannot accept a connection; check `ulimit -n`");
                 }
@@ -45,14 +42,14 @@ pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: Cancella
     }
 }
 
-/// Serves a connection up to its upgrade, in a task of its own; closes it if there are too many.
+/// Spawns the HTTP handshake, or closes the connection if too many are in progress.
 fn greet(
     front: &Arc<Front>,
     stop: &CancellationToken,
     stream: TcpStream,
     from: IpAddr,
 ) -> Result<(), Full> {
-    // A proxy that is believed speaks for many, as this machine does.
+    // A trusted proxy carries many clients, so it has no per-address limit.
     let is_shared = front.proxies.has(from);
     let place = if is_shared {
         Place::HERE
@@ -62,7 +59,7 @@ fn greet(
     let permit = front.handshakes.enter(place)?;
     let (own, stop) = (Arc::clone(front), stop.clone());
     front.tasks.spawn(async move {
-        // Nothing that is half done keeps the relay from stopping.
+        // An unfinished handshake must not delay shutdown.
         stop.run_until_cancelled(http::serve(own, stream, from))
             .await;
         drop(permit);

@@ -1,25 +1,23 @@
-//! The relay's clock: everything that decides is handed the time from here.
+//! The relay's source of time.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use osier::Instant;
 use osier_nostr::{Now, Seconds};
 
-/// Reads the wall clock, and a monotonic one since the relay's start.
+/// The wall clock, and a monotonic clock that starts with the relay.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock {
     start: std::time::Instant,
 }
 
 impl Clock {
-    /// A clock whose instants count from this call.
     pub(crate) fn start() -> Self {
         Self {
             start: std::time::Instant::now(),
         }
     }
 
-    /// Both readings.
     pub(crate) fn now(&self) -> Now {
         let ns = self.start.elapsed().as_nanos();
         Now {
@@ -28,13 +26,12 @@ impl Clock {
         }
     }
 
-    /// Milliseconds since the relay's start.
     pub(crate) fn millis(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 }
 
-/// A wall clock before 1970 is at 0: a wrong clock never is a panic.
+/// Clamps a clock before 1970 to zero.
 fn wall(now: SystemTime) -> Seconds {
     let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     Seconds::new(since.as_secs()).unwrap_or(Seconds::MAX)

@@ -1,8 +1,6 @@
-//! One client: a small task that carries frames to the machine and what the machine asks to the
-//! rest of the relay.
+//! The per-client task: feeds frames to the protocol state machine and executes its outputs.
 //!
-//! It waits for three things at once: mail, a frame of the client, room to write. A client that
-//! does not read is not read from, and nothing more is looked up for it.
+//! Backpressure: while a client does not read, we neither read from it nor scan for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -30,49 +28,43 @@ use crate::{
     socket::Socket,
 };
 
-/// A connection that runs.
 pub(crate) struct Connection {
     relay: Arc<Relay>,
-    /// Where the client comes from.
     place: Place,
     peer: Arc<Peer>,
     machine: Machine,
     socket: Socket,
-    /// Answers that are being read. None while a reader has the cursor; else the client has to read
-    /// before it goes on.
+    /// Running scans. `None` while a reader thread has the cursor.
     scans: BTreeMap<Generation, Option<Box<Cursor>>>,
-    /// The one of them that went on last.
+    /// The scan resumed last, for round-robin.
     resumed: Generation,
-    /// Negentropy sessions. None while a reader has one.
+    /// Negentropy sessions. `None` while a reader thread has the session.
     sessions: BTreeMap<Generation, Option<Box<Session>>>,
-    /// Requests for which something is read. What is dropped here is given up (`NOS-47`).
+    /// Requests with reads in progress. Dropping the guard cancels them (`NOS-47`).
     wanted: BTreeMap<Generation, Wanted>,
-    /// Subscriptions that are registered for live events.
+    /// Subscriptions registered for live events.
     live: BTreeSet<Generation>,
     todo: VecDeque<Output>,
-    /// Events that are being verified.
+    /// Number of events at the verifiers.
     verifying: usize,
 }
 
-/// What a connection woke for.
 enum Woke {
     ConnectionEvent,
-    /// A paused answer may go on.
+    /// A paused scan can continue.
     Room,
     Frame(Option<Result<Message, Error>>),
     Failed,
 }
 
-/// How a connection ends.
 enum End {
-    /// The client has gone, or the socket failed.
+    /// The client left or the socket failed.
     Gone,
-    /// We close it.
     Close(u16, &'static str),
 }
 
 impl Connection {
-    /// A connection whose handshake is done; the challenge goes out at once.
+    /// Registers an upgraded connection and queues its `AUTH` challenge.
     pub(crate) fn open(
         relay: Arc<Relay>,
         (id, place): (ConnectionId, Place),
@@ -101,17 +93,15 @@ impl Connection {
         })
     }
 
-    /// Holds the client to other settings than the relay's usual ones.
+    /// Overrides the relay's default settings for this client.
     pub(crate) fn hold_to(&mut self, settings: Arc<Settings>) {
         self.machine.hold_to(settings);
     }
 
-    /// Runs until either side ends it.
-    ///
-    /// In a box, since tens of thousands of tasks hold one, and a future holds its arguments twice.
+    /// Boxed because a future stores its arguments twice, and there is one per connection.
     pub(crate) async fn run(mut self: Box<Self>) {
         let end = self.serve().await;
-        // Whoever waits for no answer has published all the same.
+        // A client may disconnect without waiting for `OK`. Its events still count.
         let _ = tokio::time::timeout(limit::CLOSE_WITHIN, self.take_in()).await;
         self.handle(Input::Gone);
         self.carry_out();
@@ -141,7 +131,7 @@ impl Connection {
         }
     }
 
-    /// Waits for the events that the client sent before it went, and has them stored.
+    /// Waits for pending verifications and queues their events for storage.
     async fn take_in(&mut self) {
         while self.verifying > 0 {
             poll_fn(|cx| {
@@ -179,7 +169,7 @@ impl Connection {
             if self.peer.has_mail(waiting < limit::OUT_BYTES_LOW) {
                 return Poll::Ready(Woke::ConnectionEvent);
             }
-            // One answer at a time goes on: each may bring as much as there is room for.
+            // Resume one scan at a time: a single chunk can fill the output buffer.
             let paused = !self.scans.is_empty() && self.scans.values().all(Option::is_some);
             if paused && waiting < limit::OUT_BYTES_LOW {
                 return Poll::Ready(Woke::Room);
@@ -202,14 +192,13 @@ impl Connection {
         match message {
             Message::Text(text) => self.handle(Input::Text(text)),
             Message::Binary(_) => self.handle(Input::Binary),
-            // Pings are answered, and a close is completed, by the library.
+            // tungstenite answers pings and close frames.
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) | Message::Close(_) => {}
         }
         None
     }
 
-    /// Handles all mail. What comes behind a farewell counts too: events of the client may be in
-    /// it.
+    /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
     fn mail(&mut self) -> Option<End> {
         let mut end = None;
         for mail in self.peer.take_mail() {
@@ -279,7 +268,6 @@ impl Connection {
         }
     }
 
-    /// Live events were lost: every subscription is told so.
     fn lost(&mut self) {
         for generation in self.live.clone() {
             self.handle(Input::Lagged { generation });
@@ -294,7 +282,6 @@ impl Connection {
         });
     }
 
-    /// A part of an answer; it goes on if the client reads.
     fn scanned(&mut self, scanned: Scanned) {
         let Scanned {
             generation,
@@ -319,8 +306,7 @@ impl Connection {
         }
     }
 
-    /// Lets the next answer go on that waited for the client. They take turns: one that finds
-    /// little keeps no other waiting.
+    /// Resumes paused scans round-robin, so that a sparse scan cannot starve the others.
     fn resume(&mut self) {
         let Some(generation) = next_after(&self.scans, self.resumed) else {
             return;
@@ -338,7 +324,6 @@ impl Connection {
         self.todo.extend(out);
     }
 
-    /// Carries out what the machine has asked for, and what that leads to.
     fn carry_out(&mut self) {
         while let Some(output) = self.todo.pop_front() {
             match output {
@@ -390,12 +375,12 @@ impl Connection {
                 Output::Stop { generation } => self.stop(generation),
             }
         }
-        // Most connections have nothing to do: what held it is given back.
+        // Most connections are idle: free the buffer.
         self.todo = VecDeque::new();
     }
 
-    /// A request that reads nothing is as of now; the place is read here, not by a reader, so that
-    /// the client's next frame comes after it.
+    /// Ends a request for no stored events. The commit is read here rather than on a reader thread,
+    /// so that it precedes the client's next frame.
     fn mark(&mut self, generation: Generation) {
         let end = self.relay.mark();
         self.handle(Input::ScanEnded { generation, end });
@@ -411,7 +396,6 @@ impl Connection {
         self.relay.ingest.verify(&self.peer, purpose, event);
     }
 
-    /// Has a verified event stored, or told to who listens.
     fn publish(&mut self, event: Event) {
         let now = self.relay.clock.now().instant;
         match self.relay.quota.of_key(event.pubkey(), now) {
@@ -430,18 +414,17 @@ impl Connection {
         let wanted = self.wanted.entry(generation).or_default();
         let read = Read::new(&self.peer, generation, wanted, work);
         self.relay.readers.submit(read);
-        // Requests that hold a snapshot end by time (`NOS-47`).
+        // Requests that hold a snapshot have a deadline (`NOS-47`).
         self.peer.want_ticks(true);
     }
 
-    /// Nothing is read any more for a request.
     fn done(&mut self, generation: Generation) {
         self.wanted.remove(&generation);
         self.peer.want_ticks(!self.wanted.is_empty());
     }
 
     fn neg_frame(&mut self, generation: Generation, frame: Vec<u8>) {
-        // The two ends take turns, so the session is at home.
+        // The two sides alternate, so no reader thread has the session now.
         let session = self.sessions.get_mut(&generation).and_then(Option::take);
         if let Some(session) = session {
             self.read(generation, Work::Answer { session, frame });
@@ -458,7 +441,7 @@ impl Connection {
     }
 }
 
-/// The one after the last, in a ring.
+/// The key after `last`, wrapping around.
 fn next_after<T>(all: &BTreeMap<Generation, T>, last: Generation) -> Option<Generation> {
     let after = (Bound::Excluded(last), Bound::Unbounded);
     let next = all.range(after).next().or_else(|| all.first_key_value());
@@ -469,7 +452,6 @@ fn close(farewell: CloseReason) -> End {
     End::Close(farewell.code(), farewell.sentence())
 }
 
-/// What to tell a client whose frames cannot be read.
 fn closing(error: &Error) -> End {
     match error {
         Error::Capacity(CapacityError::MessageTooLong { .. }) => End::Close(
@@ -488,8 +470,8 @@ mod tests {
     use super::*;
     use crate::testing::Bench;
 
-    /// NOS-47: nothing is read for a request that was closed or replaced, or whose client
-    /// has gone; and while something is, the connection is told of time.
+    /// NOS-47: closing or replacing a request, or disconnecting, cancels its reads. The connection
+    /// gets ticks only while reads are in progress.
     #[tokio::test(flavor = "multi_thread")]
     async fn what_is_closed_is_wanted_no_more() {
         let bench = Bench::with_notes(1).await;
@@ -522,7 +504,7 @@ mod tests {
         bench.stop().await;
     }
 
-    /// An event that was checked as the relay said goodbye is stored all the same.
+    /// An event verified during shutdown is still stored.
     #[tokio::test(flavor = "multi_thread")]
     async fn mail_behind_a_farewell_is_read() {
         let bench = Bench::with_notes(0).await;

@@ -1,4 +1,4 @@
-//! Who may come in: so many in all, so many from one address.
+//! Limits open connections, in total and per address.
 
 use std::{
     collections::BTreeMap,
@@ -7,7 +7,6 @@ use std::{
 
 use crate::quota::Place;
 
-/// Counts who is in.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {
     connections_max: usize,
@@ -21,24 +20,20 @@ struct Inside {
     by_place: BTreeMap<Place, usize>,
 }
 
-/// Somebody who is in, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
     place: Place,
 }
 
-/// Why somebody may not come in.
+/// The limit that was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Full {
-    /// There is no room for anybody.
     All,
-    /// There is none for this address.
     Ip,
 }
 
 impl ConnectionLimiter {
-    /// Nobody is in.
     pub(crate) fn new(connections_max: usize, per_ip_max: usize) -> Arc<Self> {
         Arc::new(Self {
             connections_max,
@@ -47,14 +42,12 @@ impl ConnectionLimiter {
         })
     }
 
-    /// Lets somebody in.
     pub(crate) fn enter(self: &Arc<Self>, place: Place) -> Result<ConnectionPermit, Full> {
         let mut inside = self.lock();
         if inside.all >= self.connections_max {
             return Err(Full::All);
         }
         let own = inside.by_place.get(&place).copied().unwrap_or_default();
-        // On loopback is a proxy for all its clients, or the operator.
         if own >= self.per_ip_max && !place.is_here() {
             return Err(Full::Ip);
         }
@@ -73,7 +66,6 @@ impl ConnectionLimiter {
 }
 
 impl ConnectionPermit {
-    /// Where it comes from.
     pub(crate) fn place(&self) -> Place {
         self.place
     }

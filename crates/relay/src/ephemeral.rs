@@ -1,7 +1,6 @@
-//! Ephemeral events: to those who listen now, here and at other nodes of the topic (`NOS-32`).
+//! Delivers ephemeral events to current subscribers without storing them (`NOS-32`).
 //!
-//! What another node passes on is judged here like what a client sends: its signature, its signer's
-//! rate, and what hides it. Nothing is stored.
+//! Events from other nodes get the same checks as a client's: signature, rate and visibility.
 
 use std::{
     collections::BTreeSet,
@@ -15,7 +14,6 @@ use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{clock::Clock, hub::Hub, limit, rates::Rates, scan::trouble};
 
-/// What judges ephemeral events and hands them out.
 #[derive(Debug)]
 pub(crate) struct Ephemeral {
     index: EventIndex,
@@ -32,7 +30,6 @@ struct Memory {
 }
 
 impl Ephemeral {
-    /// Has seen nothing.
     pub(crate) fn new(index: EventIndex, hub: Arc<Hub>, clock: Clock) -> Self {
         let signers = Rates::new(limit::EPHEMERAL_PER_SIGNER, limit::EPHEMERAL_SIGNERS_MAX);
         Self {
@@ -47,8 +44,8 @@ impl Ephemeral {
         }
     }
 
-    /// An item that another node has passed on. What is wrong with it is no fault that could be
-    /// told to anybody: it goes to nobody. Reads the index, so not on a thread that must not wait.
+    /// Handles an item from another node. Invalid items are dropped, as there is no client to
+    /// answer. Blocks on the index.
     pub(crate) fn hear(&self, kind: Kind, item: &[u8]) {
         if kind != Kind::NOSTR || self.hub.is_idle() {
             return;
@@ -67,7 +64,7 @@ impl Ephemeral {
         }
     }
 
-    /// Why a verified event of a client goes to nobody; none if it may.
+    /// Returns the answer for an event that must not be delivered.
     pub(crate) fn admit(&self, event: &Event) -> Option<Published> {
         let now = self.clock.now();
         {
@@ -92,14 +89,13 @@ impl Ephemeral {
         }
     }
 
-    /// Gives an event to every subscription of this node that it matches; how many those are. None
-    /// if it has come some other way meanwhile: it is handed out once.
+    /// Returns the number of subscriptions reached, or `None` if another copy got there first.
     pub(crate) fn deliver(&self, event: Event) -> Option<usize> {
         let is_new = self.lock().seen.note(event.id());
         is_new.then(|| self.hub.publish(event, None))
     }
 
-    /// An event that went to nobody may be tried again.
+    /// Allows a retry of an event that reached nobody.
     pub(crate) fn forget(&self, id: &EventId) {
         self.lock().seen.forget(id);
     }
@@ -109,7 +105,7 @@ impl Ephemeral {
     }
 }
 
-/// Ids that have come of late, in two generations: when the young one is full it is the old one.
+/// Recently seen ids, in two generations to bound memory.
 #[derive(Debug, Default)]
 struct Seen {
     young: BTreeSet<EventId>,
@@ -121,7 +117,7 @@ impl Seen {
         self.young.contains(id) || self.old.contains(id)
     }
 
-    /// True if the id was not known.
+    /// Returns whether the id is new.
     fn note(&mut self, id: EventId) -> bool {
         if self.has(&id) {
             return false;
@@ -143,7 +139,7 @@ mod tests {
     use super::*;
     use crate::testing::Bench;
 
-    /// NOS-32: of two that come at the same moment, both judged already, one is handed out.
+    /// NOS-32: of two copies admitted concurrently, one is delivered.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_event_is_handed_out_once() {
         let bench = Bench::with_notes(0).await;

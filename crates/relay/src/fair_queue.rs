@@ -1,17 +1,15 @@
-//! Jobs of many owners who take turns: whoever asks for much waits for itself, not others for it.
+//! A queue that serves its owners round-robin, and each owner's jobs in order.
 
 use std::collections::{BTreeMap, VecDeque};
 
-/// Jobs that wait, each owner's in the order in which they came.
 #[derive(Debug)]
 pub(crate) struct FairQueue<J> {
     of: BTreeMap<u64, VecDeque<J>>,
-    /// Owners with jobs, whose turn is next first.
+    /// Owners with queued jobs, next first.
     order: VecDeque<u64>,
 }
 
 impl<J> FairQueue<J> {
-    /// No jobs.
     pub(crate) const fn new() -> Self {
         Self {
             of: BTreeMap::new(),
@@ -19,12 +17,10 @@ impl<J> FairQueue<J> {
         }
     }
 
-    /// Whether nothing waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
 
-    /// Puts a job behind the others of its owner, and the owner, if it had none, behind the others.
     pub(crate) fn push(&mut self, owner: u64, job: J) {
         let jobs = self.of.entry(owner).or_default();
         if jobs.is_empty() {
@@ -33,7 +29,6 @@ impl<J> FairQueue<J> {
         jobs.push_back(job);
     }
 
-    /// Takes the oldest job of the owner whose turn it is.
     pub(crate) fn pop(&mut self) -> Option<J> {
         let owner = self.order.pop_front()?;
         let jobs = self.of.get_mut(&owner)?;

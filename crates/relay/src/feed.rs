@@ -1,5 +1,4 @@
-//! From entries that have become durable to the subscriptions that they concern: own, gossiped and
-//! synced ones alike.
+//! Feeds newly durable entries, whether local, gossiped or synced, to live subscriptions.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -11,40 +10,33 @@ use osier_eventdb::{EventDbError, EventIndex};
 
 use crate::{clock::Clock, hub::Hub, limit, workers::Job};
 
-/// A stretch of a topic's log.
+/// The positions `after + 1..=upto` of a topic's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stretch {
     pub(crate) topic: TopicId,
-    /// The last place before it.
     pub(crate) after: Lsn,
-    /// Its last place.
     pub(crate) upto: Lsn,
 }
 
 impl Job for Stretch {
-    /// All of them are one queue: what is left of a long one goes behind the others.
+    /// One queue for all topics: the remainder of a long range goes to its back.
     fn owner(&self) -> u64 {
         0
     }
 }
 
-/// Tells subscriptions of new events.
 #[derive(Debug)]
 pub(crate) struct Feeder {
-    /// What an entry brought.
     pub(crate) index: EventIndex,
-    /// Who is subscribed.
     pub(crate) hub: Arc<Hub>,
-    /// The time.
     pub(crate) clock: Clock,
 }
 
 impl Feeder {
-    /// Takes a part of a stretch to those whom it concerns, and gives what is left: a long log that
-    /// is joined does not hold up what is new elsewhere. Who subscribes from now on reads it from
-    /// the index.
+    /// Delivers part of a range and returns the rest, so that joining a long log does not delay
+    /// other topics.
     pub(crate) fn run(&self, stretch: Stretch) -> Option<Stretch> {
-        // A panic is a bug, and prints itself.
+        // The panic hook has already printed a panic.
         let told = catch_unwind(AssertUnwindSafe(|| self.tell(stretch)));
         if let Ok(Err(error)) = &told {
             tracing::error!(%error, "new events cannot be read for live subscriptions");
@@ -52,7 +44,7 @@ impl Feeder {
         if let Ok(Ok(rest)) = told {
             return rest;
         }
-        // Nobody is left with a gap and no word of it.
+        // End the subscriptions rather than leave a silent gap.
         self.hub.lose();
         None
     }
@@ -61,6 +53,7 @@ impl Feeder {
         let mut told = 0;
         for lsn in stretch.after.get() + 1..=stretch.upto.get() {
             if self.hub.is_idle() {
+                // Later subscribers read these events from the index.
                 return Ok(None);
             }
             if told >= limit::FEED_EVENTS {
@@ -87,7 +80,7 @@ mod tests {
     use super::*;
     use crate::{peer::Peer, testing::Bench};
 
-    /// What is new in another topic comes between the parts of a long log that is joined.
+    /// Other topics get a turn between the parts of a long log.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_long_stretch_is_told_in_parts_and_whole() {
         let bench = Bench::with_notes(1_000).await;
@@ -104,7 +97,7 @@ mod tests {
             hub,
             clock: bench.clock,
         };
-        // As many places as there would be with one event each.
+        // An upper bound: one log position per event.
         let mut left = Some(Stretch {
             topic: bench.topic(),
             after: Lsn::START,

@@ -1,4 +1,4 @@
-//! What a relay is doing now, and has done since its start, for whoever looks after it.
+//! Metrics of a running relay. Counters start with the relay.
 
 use std::sync::{
     Arc,
@@ -9,15 +9,14 @@ use osier_nostr::Prefix;
 
 use crate::{hub::Hub, relay::Relay, tally::Tally};
 
-/// Reads figures of a running relay. Each reading of what is open waits for a lock a core, as a new
-/// event does; the others wait for nothing.
+/// A handle to the metrics. Reading a gauge briefly locks each hub shard.
 #[derive(Debug, Clone)]
 pub struct Figures {
     hub: Arc<Hub>,
     tally: Arc<Tally>,
 }
 
-/// What was refused, and how often, by its first word.
+/// Non-zero refusal counts by reason prefix.
 pub type Refusals = Vec<(&'static str, u64)>;
 
 impl Figures {
@@ -28,37 +27,34 @@ impl Figures {
         }
     }
 
-    /// Clients connected.
     pub fn connections(&self) -> usize {
         self.hub.connections()
     }
 
-    /// Subscriptions that new events are matched with.
     pub fn subscriptions(&self) -> usize {
         self.hub.subscriptions()
     }
 
-    /// Events of clients that were taken since the start: stored, or told to who listens.
+    /// Published events that were stored or broadcast.
     pub fn events_taken(&self) -> u64 {
         self.tally.taken.load(Ordering::Relaxed)
     }
 
-    /// Events of clients that had come before.
+    /// Published events that were duplicates.
     pub fn events_known(&self) -> u64 {
         self.tally.known.load(Ordering::Relaxed)
     }
 
-    /// Events that were put on their way to clients, stored and live ones.
+    /// Stored and live events queued for clients.
     pub fn events_sent(&self) -> u64 {
         self.tally.sent.load(Ordering::Relaxed)
     }
 
-    /// Events of clients that were refused since the start. What has not happened is left out.
     pub fn events_refused(&self) -> Refusals {
         refusals(&self.tally.events)
     }
 
-    /// Requests, counts and comparisons that were refused or ended by the relay since the start.
+    /// `REQ`, `COUNT` and `NEG-OPEN` requests that the relay refused or closed.
     pub fn requests_refused(&self) -> Refusals {
         refusals(&self.tally.requests)
     }

@@ -1,5 +1,4 @@
-//! What comes before a WebSocket: one HTTP request, answered with an upgrade, with the document of
-//! NIP-11, or with a word on what this is.
+//! Answers one HTTP request with a WebSocket upgrade, the NIP-11 document or a short text.
 
 use std::{convert::Infallible, net::IpAddr, sync::Arc};
 
@@ -30,9 +29,9 @@ use crate::{
 
 type Answer = Response<Full<Bytes>>;
 
-/// Serves one TCP connection up to its upgrade. What it becomes goes on in a task of its own.
+/// Serves one TCP connection until it is upgraded.
 pub(crate) async fn serve(front: Arc<Front>, stream: TcpStream, from: IpAddr) {
-    // Small answers must not wait for the acknowledgement of the one before.
+    // Nagle's algorithm would delay small frames.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
@@ -46,7 +45,7 @@ pub(crate) async fn serve(front: Arc<Front>, stream: TcpStream, from: IpAddr) {
         .max_buf_size(limit::REQUEST_HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service_fn(answer))
         .with_upgrades();
-    // The body of a request is never read, so this bounds the answer too.
+    // Request bodies are never read, so the same timeout can cover the response.
     match tokio::time::timeout(front.handshake_within, served).await {
         Ok(Ok(())) | Err(_) => {}
         Ok(Err(error)) => tracing::debug!(%error, %from, "a request failed"),
@@ -59,14 +58,13 @@ fn answer(front: &Arc<Front>, request: Request<Incoming>, from: IpAddr) -> Answe
         return upgrade(front, request, ip);
     }
     let mut answer = describe(front, &request);
-    // One request a connection: nothing is held open for a next one.
+    // No keep-alive: an idle connection would hold a handshake permit.
     let close = HeaderValue::from_static("close");
     answer.headers_mut().insert(CONNECTION, close);
     answer
 }
 
-/// Whether a WebSocket is asked for. An offer of another protocol, as of HTTP/2 by curl, may be
-/// passed over.
+/// Other upgrade offers, such as curl's `h2c`, are ignored.
 fn asks_for_websocket(headers: &HeaderMap) -> bool {
     let all = headers.get_all(UPGRADE).into_iter();
     let mut protocols = all
@@ -75,7 +73,6 @@ fn asks_for_websocket(headers: &HeaderMap) -> bool {
     protocols.any(|protocol| protocol.trim().eq_ignore_ascii_case("websocket"))
 }
 
-/// The answer to a request that asks for no WebSocket.
 fn describe(front: &Front, request: &Request<Incoming>) -> Answer {
     match *request.method() {
         Method::OPTIONS => with_cors(plain(StatusCode::NO_CONTENT, "")),
@@ -124,7 +121,6 @@ fn plain(status: StatusCode, text: &'static str) -> Answer {
     answer
 }
 
-/// Opens a WebSocket, if there is room for one more.
 fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> Answer {
     let permit = match front.limiter.enter(Place::of(ip)) {
         Ok(permit) => permit,
@@ -164,7 +160,7 @@ fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> An
     switched.map(|()| Full::default())
 }
 
-/// Starts the connection's own task: a small one, that lives long.
+/// Spawns a separate task for the connection, to keep the long-lived future small.
 async fn open(
     front: &Front,
     settings: Arc<Settings>,

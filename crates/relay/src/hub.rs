@@ -1,8 +1,6 @@
-//! Live fan-out: who is subscribed to what, and new events on their way to them.
+//! Live fan-out: the registry of connections and their subscriptions.
 //!
-//! The index is split into shards by connection, each behind a lock of its own, so that clients
-//! which subscribe again and again wait for a part of the others only. A long filter gives the lock
-//! back now and then, and new events are next at it.
+//! It is sharded by connection, so a client that keeps resubscribing contends with one shard only.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +14,6 @@ use crate::{
     peer::{CloseReason, ConnectionEvent, Live, Peer},
 };
 
-/// Everybody who is connected.
 #[derive(Debug)]
 pub(crate) struct Hub {
     shards: Box<[InTurn]>,
@@ -39,14 +36,12 @@ struct Shard {
 }
 
 impl Hub {
-    /// Nobody yet.
     pub(crate) fn new(shards: usize) -> Self {
         Self {
             shards: (0..shards.max(1)).map(|_| InTurn::default()).collect(),
         }
     }
 
-    /// A connection has opened.
     pub(crate) fn enter(&self, peer: &Arc<Peer>) {
         let mut shard = self.shard(peer.id);
         shard.peers.insert(peer.id, Arc::clone(peer));
@@ -55,7 +50,7 @@ impl Hub {
         }
     }
 
-    /// The relay stops: everybody is told so, and who comes later, too.
+    /// Closes all connections, including those that register later.
     pub(crate) fn close(&self) {
         for mut shard in self.all() {
             shard.is_closed = true;
@@ -65,23 +60,20 @@ impl Hub {
         }
     }
 
-    /// A connection has closed. Its subscriptions have been taken out before.
+    /// The caller must unsubscribe first.
     pub(crate) fn leave(&self, id: ConnectionId) {
         self.shard(id).peers.remove(&id);
     }
 
-    /// How many are connected.
     pub(crate) fn connections(&self) -> usize {
         self.all().map(|shard| shard.peers.len()).sum()
     }
 
-    /// How many requests are open to new events.
     pub(crate) fn subscriptions(&self) -> usize {
         self.all().map(|shard| shard.index.len()).sum()
     }
 
-    /// Looks for silence at one of [`limit::LOOK_PARTS`] parts of the connections. Those that have
-    /// opened together would else be asked for a sign of life, and answer, all at once.
+    /// Checks one of [`limit::LOOK_PARTS`] groups of connections, to spread pings over time.
     pub(crate) fn look(&self, part: u32, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
         let is_due = |id: &ConnectionId| id.0 % u64::from(limit::LOOK_PARTS) == u64::from(part);
         for peer in self.peers(is_due) {
@@ -98,8 +90,8 @@ impl Hub {
         peers
     }
 
-    /// When this returns, new events that match go to this request. Whoever takes a snapshot after
-    /// this call misses nothing; what came during the call may have been delivered, and is in it.
+    /// A snapshot taken after this call leaves no gap before the live events. An event published
+    /// during the call may appear in both.
     pub(crate) fn subscribe(&self, key: RequestKey, filters: &[Filter]) {
         for filter in filters.iter().cloned() {
             let mut shard = self.shard(key.connection);
@@ -108,15 +100,13 @@ impl Hub {
         }
     }
 
-    /// No more of them.
     pub(crate) fn unsubscribe(&self, key: RequestKey) {
         let mut shard = self.shard(key.connection);
         let leaving = shard.index.leave(&key);
         self.move_on(shard, key.connection, leaving.into_iter().flatten());
     }
 
-    /// Registers or forgets filters to their end, and lets others at the shard in between: a short
-    /// one takes its lock once.
+    /// Adds or removes filters in steps, yielding the lock so that they do not delay live events.
     fn move_on<'a>(
         &'a self,
         mut shard: MutexGuard<'a, Shard>,
@@ -136,8 +126,7 @@ impl Hub {
         }
     }
 
-    /// Gives a new event to every subscription that it matches and whose client may see it; how
-    /// many those are.
+    /// Delivers to all matching subscriptions that may see the event, and returns their number.
     pub(crate) fn publish(&self, event: Event, commit: Option<Commit>) -> usize {
         let live = Arc::new(Live { event, commit });
         let mut listeners = 0;
@@ -153,12 +142,12 @@ impl Hub {
         listeners
     }
 
-    /// Whether nobody is subscribed to anything.
+    /// Whether there are no subscriptions.
     pub(crate) fn is_idle(&self) -> bool {
         self.all().all(|shard| shard.index.is_empty())
     }
 
-    /// New events were lost: every subscription ends, and can be asked for again (`NOS-40`).
+    /// Closes all subscriptions after live events were lost (`NOS-40`).
     pub(crate) fn lose(&self) {
         for peer in self.peers(|_| true) {
             peer.post(ConnectionEvent::Lost);
@@ -225,7 +214,7 @@ mod tests {
         assert_eq!(hub.publish(event, None), 2);
     }
 
-    /// Each is looked at as often as all are, so the times that are promised hold.
+    /// Every connection is still checked once per interval, so the timeouts hold.
     #[test]
     fn who_came_together_is_not_asked_together() {
         let hub = Hub::new(3);
@@ -260,7 +249,7 @@ mod tests {
         assert!(ended >= 1_000);
     }
 
-    /// Whose handshake ends while the relay stops would hold it for ever otherwise.
+    /// Otherwise a handshake that finishes during shutdown would block it.
     #[test]
     fn everybody_is_told_that_the_relay_stops() {
         let hub = Hub::new(2);
@@ -278,7 +267,7 @@ mod tests {
         }
     }
 
-    /// NOS-32: a client that may not see an event does not count among those who got it.
+    /// NOS-32.
     #[test]
     fn who_may_not_see_an_event_is_no_listener() {
         let hub = Hub::new(1);

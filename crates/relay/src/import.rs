@@ -1,5 +1,4 @@
-//! Events that come from elsewhere than a client, such as a file of JSON lines: they are verified
-//! and judged like any other, and written by the node.
+//! Verifies and stores events from files and other relays.
 
 use std::{collections::BTreeSet, sync::Mutex, thread};
 
@@ -16,7 +15,6 @@ use crate::{
     target::Target,
 };
 
-/// Takes events in.
 #[derive(Debug, Clone)]
 pub struct Importer {
     index: EventIndex,
@@ -24,17 +22,15 @@ pub struct Importer {
     secp: Secp256k1<VerifyOnly>,
 }
 
-/// Who gives the events, for those that only their author may publish (`NOS-32`).
+/// The source of the events. It decides whether protected events are accepted (`NOS-32`).
 #[derive(Debug, Clone, Copy)]
 pub enum Giver<'k> {
-    /// Whoever runs this node.
     Operator,
-    /// A relay that knows this node by these keys.
+    /// A relay to which this node authenticates with these keys.
     Relay(&'k BTreeSet<PublicKey>),
 }
 
 impl Giver<'_> {
-    /// Why the event is not taken from it, if it is not.
     fn refusal(self, event: &Event) -> Option<Reason> {
         match self {
             Self::Operator => None,
@@ -43,27 +39,25 @@ impl Giver<'_> {
     }
 }
 
-/// What became of lines.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Imported {
-    /// Events that are stored now and were not before.
+    /// Newly stored events.
     pub stored: u64,
-    /// Events that were held already.
+    /// Duplicates.
     pub held: u64,
-    /// Lines that were refused.
     pub refused: u64,
-    /// The first [`limit::IMPORT_REASONS_MAX`] of them: their places from 0, and why.
+    /// Zero-based line and reason of the first [`limit::IMPORT_REASONS_MAX`] refusals.
     pub reasons: Vec<(u64, String)>,
-    /// Places of the refused lines that are events which are deleted here.
+    /// Lines refused because their event is deleted here.
     pub deleted: Vec<u64>,
 }
 
-/// Whether a line is a Nostr event, as far as its form tells.
+/// Whether a line parses as a Nostr event. The signature is not checked.
 pub fn is_event(line: &str) -> bool {
     UnverifiedEvent::parse(line).is_ok()
 }
 
-/// A line with its place.
+/// A value with its zero-based line number.
 type Placed<T> = (u64, T);
 
 impl Importer {
@@ -75,13 +69,8 @@ impl Importer {
         }
     }
 
-    /// Writes the events of these lines where they belong, those that are not held yet and that
-    /// nothing hides. All of it is durable when this returns. Empty lines are passed over. Needs a
-    /// multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the index cannot be read, or the node did not take them; the lines of earlier batches
-    /// stay, and sending all again is harmless.
+    /// Durably stores the new, visible events among these JSON lines. Needs a multi-threaded
+    /// runtime. After an error, earlier batches stay and a retry is harmless.
     pub async fn import(
         &self,
         target: &Target,
@@ -108,7 +97,6 @@ impl Importer {
         Ok(imported)
     }
 
-    /// The events of a batch that are new.
     fn judge(
         &self,
         batch: &[Placed<&[u8]>],
@@ -145,7 +133,7 @@ impl Importer {
         Ok(fresh)
     }
 
-    /// Checks the lines of a batch on all cores; in order.
+    /// Verifies non-empty lines on all cores, preserving their order.
     fn verify(&self, batch: &[Placed<&[u8]>]) -> Vec<Placed<Result<Event, String>>> {
         let share = batch.len().div_ceil(cores()).max(1);
         let done = Mutex::new(Vec::with_capacity(batch.len()));

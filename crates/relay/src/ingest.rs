@@ -1,5 +1,4 @@
-//! From a published event to its durable place: signatures on worker threads, then one batch for
-//! all that waits.
+//! The path of a published event: verification on worker threads, then a group commit.
 //!
 //! ```text
 //!  connection -> verifiers -> connection (admission) -> appender -> node -> OK
@@ -26,7 +25,6 @@ pub(crate) use self::{
 };
 use crate::{limit, peer::Peer, workers::Workers};
 
-/// Events on their way in.
 #[derive(Debug)]
 pub(crate) struct Ingest {
     room: Arc<Room>,
@@ -36,10 +34,7 @@ pub(crate) struct Ingest {
 }
 
 impl Ingest {
-    /// Starts the verifiers; appender and passer are run by the caller.
-    ///
-    /// # Errors
-    /// The system gives no more threads.
+    /// Starts the verifiers. The caller runs the appender and the forwarder.
     pub(crate) fn start(threads: usize) -> io::Result<Self> {
         let room = Room::of(
             limit::INGEST_BYTES_WAITING_MAX,
@@ -58,19 +53,18 @@ impl Ingest {
         })
     }
 
-    /// Why no event at all is taken now; none if they are.
+    /// Refuses all events under overload.
     pub(crate) fn refusal(&self) -> Option<Reason> {
         let sentence = "too many events wait to be stored; try again";
         let overfull = self.room.is_overfull();
         overfull.then(|| Reason::new(Prefix::RateLimited, sentence))
     }
 
-    /// Whether frames may be read from this client; if not, it is woken when they may.
+    /// Whether to read from this client. If not, it is woken when that changes.
     pub(crate) fn has_room(&self, peer: &Arc<Peer>) -> bool {
         self.room.has_room(peer)
     }
 
-    /// Has an event checked.
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
         let held = Room::hold(&self.room, peer, event.size());
         self.verifiers.submit(Check {
@@ -81,24 +75,20 @@ impl Ingest {
         });
     }
 
-    /// Has a verified event stored.
     pub(crate) fn append(&self, peer: &Arc<Peer>, event: Event) {
         let held = Room::hold(&self.room, peer, event.json().len());
         self.waiting.push(peer, event, held);
     }
 
-    /// Has a verified ephemeral event handed out.
     pub(crate) fn pass(&self, peer: &Arc<Peer>, event: Event) {
         let held = Room::hold(&self.room, peer, event.json().len());
         self.passing.push(peer, event, held);
     }
 
-    /// What the passer takes from.
     pub(crate) fn passing(&self) -> Arc<Waiting> {
         Arc::clone(&self.passing)
     }
 
-    /// What the appender takes from.
     pub(crate) fn waiting(&self) -> Arc<Waiting> {
         Arc::clone(&self.waiting)
     }

@@ -1,26 +1,21 @@
-//! Whether events of one batch may be written: by what is held, and by what stands before them in
-//! the batch (`NOS-32`). What the batch itself hides would get an `OK true` and be gone.
+//! Admits a batch of events, checking each against the index and the earlier events of the batch
+//! (`NOS-32`). Otherwise an event hidden by its own batch would get `OK true` and disappear.
 
 use std::collections::BTreeSet;
 
 use osier_eventdb::{Admission, EventDbError, EventIndex, EventView};
 use osier_nostr::{Event, EventId, Ledger, Seconds, hidden_from_all};
 
-/// Judges the events of a batch, one after the other.
 pub(crate) struct Judge<'i> {
     index: &'i EventIndex,
     view: EventView,
     now: Seconds,
     admitted: BTreeSet<EventId>,
-    /// What they do to others.
+    /// Deletions and replacements by the admitted events.
     effects: Ledger,
 }
 
 impl<'i> Judge<'i> {
-    /// Begins with a batch.
-    ///
-    /// # Errors
-    /// The index cannot be read.
     pub(crate) fn begin(index: &'i EventIndex, now: Seconds) -> Result<Self, EventDbError> {
         Ok(Self {
             index,
@@ -31,10 +26,7 @@ impl<'i> Judge<'i> {
         })
     }
 
-    /// What is to be done with the next event. One that is new counts as written from now on.
-    ///
-    /// # Errors
-    /// The index cannot be read.
+    /// A new event counts as stored for the rest of the batch.
     pub(crate) fn admit(&mut self, event: &Event) -> Result<Admission, EventDbError> {
         if self.admitted.contains(&event.id()) {
             return Ok(Admission::Held);

@@ -1,5 +1,5 @@
-//! The relay for Nostr clients, over a node and its event index: it carries; what is decided is
-//! decided in `osier_nostr`.
+//! The Nostr relay over a node and its event index. This crate does the I/O; `osier_nostr` makes
+//! the protocol decisions.
 //!
 //! ```text
 //!  accept -> http (NIP-11, upgrade) -> connection: socket <-> osier_nostr::Connection
@@ -10,29 +10,22 @@
 //!                 node: log and index in one transaction -> topics -> feed -> hub
 //! ```
 //!
-//! | module | what it holds |
+//! | module | purpose |
 //! | --- | --- |
-//! | `server` | [`Bridge`], [`Server`]: starting, accepting, ending |
-//! | `accept`, `http`, `connection_limiter`, `proxies` | before the upgrade: NIP-11, who may come in |
-//! | `connection`, `socket`, `write_coalescer` | one client: a task, a WebSocket, its writes |
-//! | `peer`, `hub` | inboxes with bounds; the live fan-out |
-//! | `ingest` | published events: verified, judged, appended in batches |
-//! | `ephemeral` | events of the moment, from clients and from other nodes |
-//! | `quota`, `rates` | how often each of many may do something |
-//! | `import` | events that come from files |
-//! | `judge` | what of a batch may be written |
-//! | `scan`, `memory_budget` | stored events, counts, comparisons, a bounded turn at a time |
-//! | `purge` | expired events leave the index |
-//! | `target` | [`Target`]: which events go to which topic |
-//! | `topics`, `feed` | how complete the topics are; what has come into them |
-//! | `mirror` | this node as a client of other relays |
-//! | `workers`, `fair_queue` | threads with a queue in which clients take turns |
-//! | `figures`, `tally` | [`Figures`]: what it is doing now, and has done |
-//! | `relay`, `settings`, `clock` | what all share |
-//! | [`limit`] | every bound with unit, reason and consequence |
+//! | `server`, `settings`, `relay`, `clock` | startup, shutdown and shared state |
+//! | `accept`, `http`, `connection_limiter`, `proxies` | everything before the upgrade |
+//! | `connection`, `socket`, `write_coalescer` | the per-client task and its WebSocket |
+//! | `peer`, `hub` | bounded inboxes and live fan-out |
+//! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
+//! | `quota`, `rate_limiter` | rate limits per key and address |
+//! | `scan`, `memory_budget` | scans, counts and negentropy, in bounded steps |
+//! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
+//! | `import`, `mirror` | events from files, and the client for other relays |
+//! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
+//! | `metric`, [`limit`] | counters, and every limit with its reason |
 //!
-//! Deliberately absent: a timer or a buffer for each connection, and any answer that is made before
-//! what it speaks of is durable.
+//! An idle connection has no timer and no write buffer. Nothing is acknowledged before it is
+//! durable.
 
 mod accept;
 mod clock;

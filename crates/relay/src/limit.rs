@@ -1,149 +1,129 @@
-//! Every bound of the server: unit, reason, and what happens when it is reached. Those of messages,
-//! subscriptions and pages are in [`osier_nostr::limit`].
+//! The server's limits. Protocol limits are in [`osier_nostr::limit`].
 
 use std::time::Duration;
 
 use osier_nostr::Rate;
 
-/// Connections open at once. Each costs a file descriptor and some KiB.
-/// Over it: HTTP 503 before the upgrade.
+/// Open connections, at a file descriptor and a few KiB each. Beyond it: HTTP 503.
 pub const CONNECTIONS_MAX: usize = 20_000;
 
-/// Connections of one IP address (of IPv6, one network of 64 bits); many people may share one
-/// behind a router. Loopback is a reverse
-/// proxy, or the operator, and has no bound of its own. Over it: HTTP 429 before the upgrade.
+/// Connections per IPv4 address or IPv6 /64, allowing for many users behind one router. Loopback is
+/// exempt. Beyond it: HTTP 429.
 pub const CONNECTIONS_PER_IP_MAX: usize = 256;
 
-/// Time from the TCP connection to the whole request head. Over it: the connection is closed, so
-/// that a client that sends a byte a minute holds nothing.
+/// Time to send the request head. Slower clients are disconnected.
 pub const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 
-/// TCP connections that are no `WebSocket` yet. Each costs a file descriptor and some 12 KiB, and a
-/// client that behaves needs a few milliseconds for it. Over it: closed at once.
+/// Connections not yet upgraded. Each costs a file descriptor and about 12 KiB, normally for a few
+/// milliseconds. Further ones are closed.
 pub const HANDSHAKES_MAX: usize = 4_096;
 
-/// Of them, from one address that is neither this machine nor a proxy that is believed: a household
-/// whose apps all start again. Over it: closed at once.
+/// The same per address, sized for a household whose apps all reconnect. Loopback and trusted
+/// proxies are exempt.
 pub const HANDSHAKES_PER_IP_MAX: usize = 128;
 
-/// Bytes of a request's head. Over it: HTTP 431.
+/// Beyond it: HTTP 431.
 pub const REQUEST_HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// Bytes read from a socket at once, and all that an idle connection holds for reading: a few
-/// events a system call. A larger frame takes several reads.
+/// The read buffer, which even idle connections keep: a few events per system call.
 pub const READ_BYTES: usize = 2 * 1024;
 
-/// Bytes gathered for one write to a socket. Over it: they are written before more is taken.
+/// Bytes coalesced into one socket write.
 pub const WRITE_BYTES: usize = 64 * 1024;
 
-/// Bytes that wait to be written to one client. Over it: nothing more is read from the client, no
-/// live event is taken, and no stored event is looked up for it, until it reads.
+/// Queued output at which a client's input, scans and live events are paused.
 pub const OUT_BYTES_HIGH: usize = 512 * 1024;
 
-/// Bytes that wait to be written at which a paused answer goes on.
+/// Queued output below which scans and live events resume.
 pub const OUT_BYTES_LOW: usize = 128 * 1024;
 
-/// Bytes of live events that wait for a client which does not read. Over it: the connection is
-/// closed with 1013 and the reason; never a gap.
+/// Live events queued for a slow client. Beyond it: close code 1013, never a gap.
 pub const LIVE_BYTES_WAITING_MAX: usize = 8 * 1024 * 1024;
 
-/// Events, and bytes of events, that a scan gives at once: what one client's turn on a reader
-/// thread costs the others.
+/// Events per scan step, which bounds how long one client occupies a reader thread.
 pub const SCAN_EVENTS: usize = 128;
 
-/// As [`SCAN_EVENTS`].
+/// Bytes per scan step.
 pub const SCAN_BYTES: usize = 128 * 1024;
 
-/// Index rows that one turn of a scan, a count or a comparison that opens looks at, whether they
-/// match or not: some milliseconds of a reader thread. What is left goes behind what others wait
-/// for.
+/// Index rows visited per step of any read, matching or not: a few milliseconds.
 pub const TURN_ROWS: usize = 4_096;
 
-/// Reads of one client that wait or run: counts, comparisons, and turns of its answers. Enough for
-/// what a client asks as it opens. At it nothing more is read from the client until one is done,
-/// so that what it asks for and takes back again costs it, and not the others.
+/// Queued and running reads per client, enough for an app's startup. At the limit its input is
+/// paused, so opening and cancelling requests slows only that client.
 pub const READS_MAX: usize = 16;
 
-/// Records that all negentropy sessions hold in memory, those that are being gathered too, 40 bytes
-/// each; what is read from an order index costs none. Each gathering may be a turn over it.
-/// Over it: `NEG-ERR rate-limited:`.
+/// Records in memory across all negentropy sessions, 40 bytes each; sessions on an order index need
+/// none. Each session may overshoot by one step. Beyond it: `NEG-ERR rate-limited:`.
 pub const NEG_ITEMS_HELD_MAX: u64 = 4_000_000;
 
-/// Of them, those of one client's sessions: as many as the largest session has. Over it: the same.
+/// The same per client: enough for the largest session.
 pub const NEG_ITEMS_HELD_PER_CLIENT_MAX: u64 = 1_000_000;
 
-/// New events that are taken from one topic to live subscriptions at once: some milliseconds, for
-/// which those of other topics wait.
+/// Live events delivered from one topic before the next gets a turn: a few milliseconds.
 pub const FEED_EVENTS: usize = 256;
 
-/// Values of a filter that are registered for live events, or forgotten, before others may go on:
-/// some tens of microseconds, for which new events wait.
+/// Filter values indexed or removed before yielding the hub lock: tens of microseconds.
 pub const FILTER_VALUES_AT_ONCE: usize = 256;
 
-/// Threads that read the index, beyond one for each core: they wait for the disk.
+/// Reader threads beyond one per core, since they block on disk.
 pub const READERS_EXTRA: usize = 1;
 
-/// Events that a verifier takes at once: few enough that all cores get some.
+/// A verifier's batch, small enough to spread the work over all cores.
 pub const VERIFY_EVENTS: usize = 16;
 
-/// Bytes of events that wait to be verified or appended, all clients together. Over it: nothing
-/// more is read from a client of whom an event waits; who only asks is read, and so is one event of
-/// each other client. At twice as much: `OK false rate-limited:`.
+/// Events waiting for verification or storage. Beyond it, clients with a pending event are paused.
+/// At twice the limit: `OK false rate-limited:`.
 pub const INGEST_BYTES_WAITING_MAX: usize = 64 * 1024 * 1024;
 
-/// Of them, bytes of one client: some batches of small events, or sixteen of the largest. Over it:
-/// nothing more is read from this client until some are done, so that none fills the room for all.
+/// The same per client, so that none can use the whole budget: sixteen of the largest events.
 pub const INGEST_BYTES_PER_CLIENT_MAX: usize = 4 * 1024 * 1024;
 
-/// Events of one durable batch. More wait for the next.
+/// Events per commit. The rest wait for the next.
 pub const APPEND_EVENTS_MAX: usize = 8_192;
 
-/// Bytes of one durable batch. As for [`APPEND_EVENTS_MAX`].
+/// Bytes per commit.
 pub const APPEND_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Events that one address which is not this machine may publish in a minute: those of a busy
-/// household, or of a bot that behaves. Over it: `OK false rate-limited:`, unchecked.
+/// Events per minute from a remote address, sized for a busy household or a polite bot. Beyond it:
+/// `OK false rate-limited:`, before verification.
 pub const EVENTS_PER_ADDRESS: u32 = 12_000;
 
-/// Keys, and addresses, whose use of their quota is remembered. Over it the one unheard of for
-/// longest starts anew.
+/// Keys or addresses tracked per quota. The least recently used are forgotten.
 pub const QUOTA_HOLDERS_MAX: usize = 65_536;
 
-/// Ephemeral events of one signer, a second and at once, from wherever they come. Over it: a client
-/// is told `OK false rate-limited:`; what another node passes on goes to nobody.
+/// Beyond it, clients get `OK false rate-limited:` and events from other nodes are dropped.
 pub const EPHEMERAL_PER_SIGNER: Rate = Rate::per_second(50, 100);
 
-/// Signers whose use of it is remembered. Over it the one unheard of for longest starts anew.
+/// Signers tracked for that rate. The least recently used are forgotten.
 pub const EPHEMERAL_SIGNERS_MAX: usize = 16_384;
 
-/// Ids of ephemeral events that are remembered, so that each is handed out once, whatever way it
-/// comes. At it the oldest half is forgotten: at full use of several nodes, after a minute.
+/// Ephemeral ids kept for deduplication. At the limit the older half is forgotten, which takes a
+/// minute with several nodes at full rate.
 pub const EPHEMERAL_SEEN_MAX: usize = 65_536;
 
-/// Silence after which a client is asked for a sign of life.
+/// Idle time before a ping.
 pub const PING_AFTER: Duration = Duration::from_secs(30);
 
-/// Silence after which a client is gone: two pings without an answer. A quiet client answers.
+/// Idle time before disconnecting: two unanswered pings.
 pub const GONE_AFTER: Duration = Duration::from_secs(90);
 
-/// Time for a client to take a byte of what waits for it. Over it: the connection is closed.
+/// Time without write progress before disconnecting.
 pub const STALLED_AFTER: Duration = Duration::from_mins(1);
 
-/// How often connections are looked at for silence: the precision of the three above.
+/// How often the three timeouts above are checked.
 pub const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// Into how many parts connections are divided for that, one after the other: pings to all of them
-/// at once would hold up live events.
+/// Connections are checked in this many groups: pinging all at once would delay live events.
 pub const LOOK_PARTS: u32 = 50;
 
-/// How often expired events are taken out of the index: until then they are hidden and cost counts
-/// their rows.
+/// How often expired events leave the index. Until then they are hidden, but slow down counts.
 pub const PURGE_EVERY: Duration = Duration::from_secs(10);
 
-/// Time for a client to read the reason why its connection is closed.
+/// Time for a client to read the close frame.
 pub const CLOSE_WITHIN: Duration = Duration::from_secs(2);
 
-/// Bytes that are read and dropped while a connection is closed, so that the reason arrives.
+/// Input discarded while closing, so that no TCP reset destroys the close frame.
 pub const CLOSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 const _: () = assert!(OUT_BYTES_LOW + SCAN_BYTES <= OUT_BYTES_HIGH);
@@ -154,68 +134,60 @@ const _: () = assert!(APPEND_BYTES_MAX <= INGEST_BYTES_WAITING_MAX);
 const _: () = assert!(osier_nostr::limit::EVENT_JSON_BYTES_MAX <= INGEST_BYTES_PER_CLIENT_MAX);
 const _: () = assert!(INGEST_BYTES_PER_CLIENT_MAX < INGEST_BYTES_WAITING_MAX);
 
-/// Refused lines of an import whose reason is told. The others are counted.
+/// Refused lines reported with a reason. The rest are only counted.
 pub const IMPORT_REASONS_MAX: usize = 20;
 
 /// Time to connect to another relay, TLS and handshake included.
 pub const MIRROR_CONNECT_WITHIN: Duration = Duration::from_secs(15);
 
-/// Time for another relay to ask who we are, once it is connected to: relays that ask do so at
-/// once. Over it: it is asked for events without that.
+/// Time to wait for an `AUTH` challenge after connecting. Relays that send one do so at once.
 pub const MIRROR_ASKED_WITHIN: Duration = Duration::from_secs(1);
 
-/// Time for another relay to say something about what it was asked. Over it: an error that says so.
-/// One that is followed, and has nothing to say, is asked for a sign of life.
+/// Default time for a relay to answer before the request fails. A followed relay is pinged.
 pub const MIRROR_PATIENCE: Duration = Duration::from_secs(30);
 
-/// The most that this may be set to. Over it: this.
+/// Larger timeouts are clamped to this.
 pub const MIRROR_PATIENCE_MAX: Duration = Duration::from_hours(24);
 
-/// Pings in a row that a relay which is followed may leave without an answer. Over it: the
-/// connection is taken for dead, and ended with an error.
+/// Unanswered pings after which a followed relay counts as disconnected.
 pub const MIRROR_PINGS: u32 = 2;
 
-/// How often the time is looked at while another relay says nothing.
+/// How often timeouts are checked while a relay is silent.
 pub const MIRROR_TICK: Duration = Duration::from_secs(1);
 
-/// Events asked for in one page of another relay: what most give at once. What a relay gives is up
-/// to it, and learned from its pages.
+/// Events requested per page: the cap of most relays. The real cap is inferred from the answers.
 pub const MIRROR_PAGE: u64 = 500;
 
-/// Events that every relay gives at once, if it has them: the one thing that is taken for granted,
-/// or whoever has a single event would be asked for ever whether that is all.
+/// We assume that no relay caps pages below this. Otherwise a relay with a single event could never
+/// be reported as complete.
 pub const MIRROR_PAGE_LEAST: u64 = 10;
 
-/// Bytes of events of one page that are held. Over it: they are taken in, and the rest is asked
-/// for, so that a relay which knows no limit costs no more memory than others.
+/// Bytes buffered per page, for relays that ignore `limit`. The rest is requested again.
 pub const MIRROR_PAGE_BYTES: usize = 8 * 1024 * 1024;
 
-/// Ids of events that a relay offers and that are fetched before the two are compared again: 32 MB.
+/// Missing ids collected before they are fetched and negentropy restarts: 32 MB.
 pub const MIRROR_NEED_MAX: usize = 1_000_000;
 
-/// Events that a relay sent and that cannot be read here whose ids are remembered, to tell of them.
-/// Over it: they are passed over, and told as not served.
+/// Malformed events recorded per request. Further ones are reported as not served.
 pub const MIRROR_UNREADABLE_MAX: usize = 1_000;
 
-/// Seconds before the present whose events may still come to a relay: clocks are off, and phones
-/// send late. They are read again by the next pull.
+/// Recent history that the next pull reads again: clocks drift and phones send late.
 pub const MIRROR_SETTLES_S: u64 = 3_600;
 
-/// Kinds of a filter for each of which it is noted what was read. Over it: for the filter as it is.
+/// Coverage is stored per kind for filters with up to this many kinds, else per filter.
 pub const MIRROR_KINDS_MAX: usize = 64;
 
-/// First wait before events are sent again to a relay that takes no more of them for now; doubles,
-/// so that all of them together are two minutes.
+/// First delay after `rate-limited:`. It doubles, for two minutes in total.
 pub const MIRROR_SLOWER: Duration = Duration::from_secs(1);
 
-/// Times that they are sent again without any being taken. After that: not taken there.
+/// Retries without progress before the events count as rejected.
 pub const MIRROR_SLOWER_MAX: u32 = 7;
 
-/// Ids asked for at once.
+/// Ids per request.
 pub const MIRROR_IDS: usize = 200;
 
-/// Events sent to another relay and not answered.
+/// Sent events awaiting their `OK`.
 pub const MIRROR_SENDING: usize = 200;
 
-/// Time in which live events of another relay are gathered into one batch.
+/// Time to collect a followed relay's live events into one batch.
 pub const MIRROR_GATHER: Duration = Duration::from_millis(50);

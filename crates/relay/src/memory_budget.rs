@@ -1,4 +1,4 @@
-//! How many records comparisons hold in memory, all clients together and of each (`NOS-80`).
+//! Limits the records that negentropy sessions hold, in total and per client (`NOS-80`).
 
 use std::sync::{
     Arc,
@@ -7,27 +7,23 @@ use std::sync::{
 
 use crate::peer::Peer;
 
-/// Records that may be held.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
     most: u64,
-    /// Of one client.
     share_max: u64,
     held: AtomicU64,
 }
 
-/// Records of one session; given back when it is dropped.
+/// One session's share, released on drop.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     of: Arc<MemoryBudget>,
-    /// What all sessions of the client hold. Not its peer: a session may lie in the mail of that
-    /// one, and would keep it, and itself, for ever.
+    /// The client's total. An `Arc<Peer>` would form a cycle while the session is in its inbox.
     own: Arc<AtomicU64>,
     count: u64,
 }
 
 impl MemoryBudget {
-    /// Room for so many, and for so many of one client.
     pub(crate) fn of(most: u64, share_max: u64) -> Arc<Self> {
         Arc::new(Self {
             most,
@@ -36,7 +32,6 @@ impl MemoryBudget {
         })
     }
 
-    /// A session of a client that holds nothing yet.
     pub(crate) fn begin(gathered: &Arc<Self>, peer: &Peer) -> Reservation {
         Reservation {
             of: Arc::clone(gathered),
@@ -47,8 +42,7 @@ impl MemoryBudget {
 }
 
 impl Reservation {
-    /// From now on the session holds so many. False, and nothing has changed, if there is no room
-    /// for more than it had.
+    /// Resizes the reservation. Returns false and changes nothing if that would exceed a limit.
     pub(crate) fn set(&mut self, count: u64) -> bool {
         let (own, all) = (&self.own, &self.of.held);
         if !change(own, (self.count, count), self.of.share_max) {
@@ -63,7 +57,7 @@ impl Reservation {
     }
 }
 
-/// Puts one number in the place of another in a sum, unless that makes it grow beyond the most.
+/// Replaces the term `from` of a sum with `to`, unless that grows the sum beyond `max`.
 fn change(sum: &AtomicU64, (from, to): (u64, u64), most: u64) -> bool {
     let changed = |sum: u64| {
         let after = sum - from + to;
@@ -104,7 +98,7 @@ mod tests {
         assert_eq!(gathered.held.load(Ordering::SeqCst), 0);
     }
 
-    /// NOS-80: one client leaves room to the others, in however many sessions it asks.
+    /// NOS-80: the per-client limit spans all its sessions.
     #[test]
     fn a_client_has_its_share() {
         let gathered = MemoryBudget::of(100, 60);

@@ -1,16 +1,8 @@
-//! This node as a client of other relays: events are pulled from them, pushed to them, counted.
+//! The client for other relays: pull, push, follow and count.
 //!
-//! Nothing here ends well by itself: a pull is complete only if the comparison came to its end and
-//! everything that was offered is accounted for, or if paging was told so. A refusal, a silence and
-//! a lost connection are errors that say so (`NOS-72`).
-//!
-//! | module | what it holds |
-//! | --- | --- |
-//! | `link`, `request` | a connection; one request on it, from its message to its end |
-//! | `compare`, `fetch` | the difference by NIP-77, and what of it is fetched |
-//! | `page`, `pages` | reading page by page, and what a page says of what has not come |
-//! | `reading` | what need not be read again |
-//! | `push`, `follow`, `count` | sending events; live events; numbers |
+//! A run finds the difference by negentropy (`compare`, `fetch`), or else reads by pages (`paging`,
+//! `pager`, `checkpoint`). It is complete only if every event is accounted for. A refusal, a
+//! timeout or a lost connection is an error (`NOS-72`).
 
 mod compare;
 mod count;
@@ -36,78 +28,64 @@ pub use self::{
 };
 use crate::{clock::Clock, import::Importer, target::Target};
 
-/// Which way events go.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
-    /// From the relay to this node.
     Pull,
-    /// From this node to the relay.
     Push,
-    /// Both.
     Sync,
 }
 
-/// What is mirrored.
 #[derive(Debug, Clone)]
 pub struct Order {
-    /// The relay.
     pub url: String,
-    /// Which events.
     pub filter: Filter,
-    /// Which way.
     pub direction: Direction,
-    /// Who we are to the relay, where it asks.
+    /// The key for NIP-42 authentication.
     pub key: Option<EventKey>,
-    /// Whether what was read to its end before is read again (`NOS-72`).
+    /// Ignore the coverage saved by earlier runs (`NOS-72`).
     pub again: bool,
-    /// How long the relay may say nothing; [`crate::limit::MIRROR_PATIENCE`] unless there is a
-    /// reason.
+    /// How long the relay may stay silent, normally [`crate::limit::MIRROR_PATIENCE`].
     pub patience: Duration,
 }
 
-/// How much of what matches was read of a relay, now or before.
+/// How much of the relay's matching events this and earlier runs have read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Extent {
-    /// Nothing was to be read.
+    /// The run did not pull.
     #[default]
     Nothing,
-    /// All of it. By pages of a relay that gives no hints this is as far as it shows.
+    /// All of them, as far as the relay's answers show.
     Everything,
-    /// There may be more, for this reason, which is said of the relay. Running it again does not
-    /// help.
+    /// Events may be missing, and a retry will not help. In the reason, "it" is the relay.
     Part(&'static str),
 }
 
-/// What a mirroring did. It has done all that it was to, or is an error.
+/// The report of a finished run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Mirrored {
-    /// Why the two were not compared by negentropy, if they were not.
+    /// Why negentropy was not used.
     pub paged_because: Option<String>,
-    /// How much of the relay has been read.
     pub extent: Extent,
-    /// Whether something of it was read before and was not asked for again.
+    /// Whether time ranges read by an earlier run were skipped.
     pub resumed: bool,
-    /// Events that came.
     pub received: u64,
-    /// Of them, new here.
+    /// Received and new.
     pub stored: u64,
-    /// Of them, held here already.
+    /// Received duplicates.
     pub held: u64,
-    /// Of them, not taken: forged, expired, deleted here.
+    /// Received but forged, expired or deleted here.
     pub refused: u64,
-    /// Events that were sent.
     pub sent: u64,
-    /// Of them, new there.
+    /// Sent and new to the relay.
     pub taken: u64,
-    /// Of them, not taken there.
+    /// Sent and refused by the relay.
     pub rejected: u64,
-    /// The first reasons for what was not taken, here or there.
+    /// The first reasons for refusals on either side.
     pub reasons: Vec<String>,
-    /// Addresses of events that came and are deleted here.
+    /// Addresses of received events that are deleted here.
     deleted: BTreeSet<String>,
 }
 
-/// Reasons that are kept.
 const REASONS_MAX: usize = 20;
 
 impl Mirrored {
@@ -117,7 +95,6 @@ impl Mirrored {
         }
     }
 
-    /// Events that came and cannot be read here.
     fn refuse(&mut self, unreadable: &[(Option<EventId>, String)]) {
         self.received += unreadable.len() as u64;
         self.refused += unreadable.len() as u64;
@@ -130,7 +107,6 @@ impl Mirrored {
     }
 }
 
-/// Mirrors other relays into, and out of, an index.
 #[derive(Debug, Clone)]
 pub struct Mirror {
     index: EventIndex,
@@ -147,11 +123,7 @@ impl Mirror {
         }
     }
 
-    /// Carries an order out; what comes is written where it belongs.
-    ///
-    /// # Errors
-    /// If the relay cannot be reached, refuses, falls silent, or offers what it does not serve; or
-    /// if this node cannot read or write. What was transferred before stays.
+    /// Transfers events once. After an error, what was already transferred stays.
     pub async fn run(&self, target: &Target, order: &Order) -> Result<Mirrored, MirrorError> {
         let link = Link::open(&order.url, order.key.clone(), order.patience, self.clock);
         let mut link = link.await?;
@@ -180,7 +152,7 @@ impl Mirror {
                 break;
             }
             if done.stored == stored {
-                // It would be the same again.
+                // Another round would find the same difference.
                 done.extent = Extent::Part("it offers too many events that are not taken here");
                 break;
             }
@@ -189,7 +161,6 @@ impl Mirror {
         Ok(done)
     }
 
-    /// Moves what a comparison has found.
     async fn even_out(
         &self,
         link: &mut Link,
@@ -213,7 +184,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Reads by pages, and sends everything: what is left where the two cannot be compared.
+    /// The fallback without negentropy.
     async fn move_all(
         &self,
         link: &mut Link,
@@ -231,7 +202,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// What of this node's own store goes to others: what is gated only if it is our key's.
+    /// Private messages are sent only if they belong to our key.
     fn viewer(&self, order: &Order) -> Viewer {
         let mut viewer = Viewer::new(self.index.db().settings().gate.clone());
         if let Some(key) = &order.key {
@@ -241,7 +212,6 @@ impl Mirror {
     }
 }
 
-/// A relay's reason in words.
 fn words(reason: &Reason) -> String {
     match reason.text() {
         "" => "no reason given".to_owned(),

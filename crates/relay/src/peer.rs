@@ -1,4 +1,4 @@
-//! A connection as the rest of the relay sees it: an inbox with bounds, and when it was last heard.
+//! The state that a connection shares with other threads: its inbox and liveness timestamps.
 
 use std::{
     collections::VecDeque,
@@ -21,115 +21,83 @@ use crate::{
     scan::{Cursor, Session},
 };
 
-/// What comes for a connection from elsewhere in the relay.
 #[derive(Debug)]
 pub(crate) enum ConnectionEvent {
-    /// An event has been checked.
     Verified {
         purpose: Purpose,
-        /// The id that it claims.
         id: EventId,
-        /// What came of it.
         outcome: Result<Box<Event>, EventForged>,
     },
-    /// An event has been stored, or not.
     Published {
         id: EventId,
-        /// What came of it.
         outcome: Published,
     },
-    /// A part of an answer has been read.
     Scanned(Box<Scanned>),
-    /// A count has been made.
     Counted {
-        /// For which request.
         generation: Generation,
-        /// The answer, or why there is none.
         outcome: Result<Box<CountAnswer>, Reason>,
     },
-    /// A negentropy session has answered.
     NegAnswered {
-        /// For which request.
         generation: Generation,
-        /// The frame, or why the session is over.
         outcome: Result<Vec<u8>, NegEnd>,
-        /// The session, for its next frame.
         session: Option<Box<Session>>,
     },
     /// Live events were lost.
     Lost,
-    /// Time has passed.
     Tick,
-    /// Ask the client for a sign of life.
     Ping,
-    /// Close the connection.
     Close(CloseReason),
 }
 
 /// A part of the stored events of a request.
 #[derive(Debug)]
 pub(crate) struct Scanned {
-    /// For which request.
     pub(crate) generation: Generation,
-    /// What was found, in order.
     pub(crate) events: Vec<Event>,
-    /// How to go on, or how it ended.
     pub(crate) rest: Rest,
 }
 
-/// What follows a part of an answer.
 #[derive(Debug)]
 pub(crate) enum Rest {
-    /// More, from here.
     More(Box<Cursor>),
     Ended(ScanEnd),
 }
 
-/// A new event, as it goes to subscriptions.
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) event: Event,
-    /// The batch that made it durable; none if it is ephemeral.
+    /// `None` for ephemeral events.
     pub(crate) commit: Option<Commit>,
 }
 
-/// Why the relay closes a connection: a WebSocket close code and a sentence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CloseReason {
-    /// The relay stops.
     Stopping,
-    /// Nothing has been heard for too long.
     Gone,
-    /// Nothing that waits has been taken for too long.
     Stalled,
-    /// Too many live events wait.
     Unread,
 }
 
-/// The shared part of a connection.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    /// Its name.
     pub(crate) id: ConnectionId,
     inbox: Mutex<Inbox>,
-    /// Whom it speaks for.
     viewer: Mutex<Viewer>,
     waker: AtomicWaker,
-    /// When a frame last came, in milliseconds of the relay's clock.
+    /// Timestamps are milliseconds on the relay's clock.
     heard_ms: AtomicU64,
-    /// When it was last asked for a sign of life.
     asked_ms: AtomicU64,
-    /// Since when bytes wait that the client does not take; 0 when none do.
+    /// When writing last made progress, or 0 if no output is queued.
     waiting_since_ms: AtomicU64,
-    /// Whether it has a request that ends by time.
+    /// Whether a request has a deadline.
     wants_ticks: AtomicBool,
-    /// Whether frames of the client are read now.
+    /// False while input is paused.
     listens: AtomicBool,
-    /// Reads for it that wait or run.
+    /// Queued and running index reads.
     reads: AtomicUsize,
-    /// Bytes of its events that wait to be verified or stored; the room for them counts.
+    /// This client's share of the ingest budget.
     pub(crate) publishing: AtomicUsize,
-    /// Records that its negentropy sessions hold; the room for them counts.
+    /// This client's share of the negentropy memory budget.
     pub(crate) comparing: Arc<AtomicU64>,
 }
 
@@ -142,7 +110,6 @@ struct Inbox {
 }
 
 impl Peer {
-    /// A connection that has just been heard.
     pub(crate) fn new(id: ConnectionId, viewer: Viewer, now_ms: u64) -> Self {
         Self {
             id,
@@ -160,14 +127,13 @@ impl Peer {
         }
     }
 
-    /// Puts something into the inbox. Its sender bounds how much it sends: each is an answer to
-    /// something that the connection has asked for, which is counted there.
+    /// Needs no limit of its own: the connection limits the requests that these events answer.
     pub(crate) fn post(&self, mail: ConnectionEvent) {
         self.lock().mail.push_back(mail);
         self.waker.wake();
     }
 
-    /// Puts a live event into the inbox; with too many of them the connection is closed.
+    /// Queues a live event, or closes the connection if too many are queued.
     pub(crate) fn deliver(&self, generation: Generation, live: &Arc<Live>) {
         let mut inbox = self.lock();
         if inbox.overflowed {
@@ -188,30 +154,29 @@ impl Peer {
         self.waker.wake();
     }
 
-    /// It has authenticated a key.
     pub(crate) fn speaks_for(&self, viewer: &Viewer) {
         let mut own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
         own.clone_from(viewer);
     }
 
-    /// Whether the client may see an event. Keys are only ever added.
+    /// Keys are only ever added, so `true` stays valid while the event is queued.
     pub(crate) fn sees(&self, event: &Event) -> bool {
         let own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
         own.sees(event)
     }
 
-    /// Whether something is in the inbox; live events count only if there is room for them.
+    /// Live events count only if the output buffer has `room`.
     pub(crate) fn has_mail(&self, room: bool) -> bool {
         let inbox = self.lock();
         !inbox.mail.is_empty() || room && !inbox.live.is_empty()
     }
 
-    /// Takes all mail. What held it is given back to the allocator, since most inboxes stay empty.
+    /// Takes the allocation too, since most inboxes stay empty.
     pub(crate) fn take_mail(&self) -> VecDeque<ConnectionEvent> {
         std::mem::take(&mut self.lock().mail)
     }
 
-    /// Takes live events, up to so many bytes.
+    /// Takes live events up to `bytes`, but at least one.
     pub(crate) fn take_live(&self, bytes: usize) -> Vec<(Generation, Arc<Live>)> {
         let mut inbox = self.lock();
         let mut taken = Vec::new();
@@ -231,47 +196,42 @@ impl Peer {
         taken
     }
 
-    /// Who is woken by mail. To be called before looking for it.
+    /// Call before checking the inbox, or a wakeup may be lost.
     pub(crate) fn wake_by(&self, waker: &Waker) {
         self.waker.register(waker);
     }
 
-    /// Wakes the connection to look again at what it may do.
     pub(crate) fn wake(&self) {
         self.waker.wake();
     }
 
-    /// The client has sent a frame.
     pub(crate) fn heard(&self, now_ms: u64) {
         self.heard_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    /// A read for this connection waits from now on.
     pub(crate) fn read_begins(&self) {
         self.reads.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// It has been done, or given up.
     pub(crate) fn read_ended(&self) {
         if self.reads.fetch_sub(1, Ordering::SeqCst) >= limit::READS_MAX {
             self.waker.wake();
         }
     }
 
-    /// Whether one more may wait; if not, the connection is woken when it may.
+    /// Whether another index read may be queued. If not, the connection is woken later.
     pub(crate) fn may_read(&self) -> bool {
         self.reads.load(Ordering::SeqCst) < limit::READS_MAX
     }
 
-    /// Whether frames of the client are read now. Where they are not, for whatever reason, it
-    /// cannot be heard, and its silence says nothing.
+    /// Resuming input restarts the idle timer.
     pub(crate) fn listens(&self, listens: bool, now_ms: impl FnOnce() -> u64) {
         if self.listens.swap(listens, Ordering::Relaxed) != listens && listens {
             self.heard(now_ms());
         }
     }
 
-    /// Whether bytes wait that the client has to take, as of now.
+    /// Starts, restarts or clears the stall timer.
     pub(crate) fn waits(&self, waiting: bool, progress: bool, now_ms: impl FnOnce() -> u64) {
         let since = self.waiting_since_ms.load(Ordering::Relaxed);
         if !waiting {
@@ -284,12 +244,10 @@ impl Peer {
         }
     }
 
-    /// Whether the connection is to be told of time.
     pub(crate) fn want_ticks(&self, wants: bool) {
         self.wants_ticks.store(wants, Ordering::Relaxed);
     }
 
-    /// Looks at how long nothing has happened, and does something about it.
     pub(crate) fn look(&self, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
         let heard = now_ms.saturating_sub(self.heard_ms.load(Ordering::Relaxed));
         let asked = now_ms.saturating_sub(self.asked_ms.load(Ordering::Relaxed));
@@ -298,7 +256,7 @@ impl Peer {
         if waiting_since != 0 && now_ms.saturating_sub(waiting_since) >= stalled_after {
             self.post(ConnectionEvent::Close(CloseReason::Stalled));
         } else if !self.listens.load(Ordering::Relaxed) {
-            // What it is not let say is not missed.
+            // We have paused reading, so the client's silence means nothing.
         } else if heard >= gone_after_ms {
             self.post(ConnectionEvent::Close(CloseReason::Gone));
         } else if heard >= ping_after_ms && asked >= ping_after_ms {
@@ -315,13 +273,13 @@ impl Peer {
     }
 }
 
-/// What a live event is charged with while it waits. Its text is shared, and charged to each.
+/// The event is shared, but charged in full to each inbox.
 fn size(live: &Live) -> usize {
     live.event.json().len() + 64
 }
 
 impl CloseReason {
-    /// The close code of RFC 6455 and its registry.
+    /// The RFC 6455 close code.
     pub(crate) const fn code(self) -> u16 {
         match self {
             Self::Stopping => 1001,
@@ -330,7 +288,7 @@ impl CloseReason {
         }
     }
 
-    /// What the client is told; at most 123 bytes.
+    /// A close frame has room for 123 bytes.
     pub(crate) const fn sentence(self) -> &'static str {
         match self {
             Self::Stopping => "the relay stops",
@@ -413,7 +371,7 @@ mod tests {
         ));
     }
 
-    /// A client that reads slowly is not read from, so its answers to pings are not seen.
+    /// Input from a slow reader is paused, so its pongs go unseen.
     #[test]
     fn who_is_not_listened_to_is_not_silent() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);

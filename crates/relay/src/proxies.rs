@@ -1,5 +1,4 @@
-//! Reverse proxies in front of the relay: whose word counts on where a client comes from
-//! (`NOS-47`).
+//! Finds a client's address behind trusted reverse proxies (`NOS-47`).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -8,14 +7,13 @@ use std::{
 
 use hyper::header::{HeaderMap, HeaderValue};
 
-/// The header in which each proxy notes who connected to it, behind what was there.
+/// Each proxy appends the address of its own client.
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// The proxies that are believed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Proxies(Vec<Network>);
 
-/// An address such as `127.0.0.1`, or all that begin alike, such as `10.0.0.0/8`.
+/// An address such as `127.0.0.1`, or a network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Network {
     /// IPv4 addresses are mapped into IPv6, so that one may be written either way.
@@ -30,20 +28,18 @@ impl FromIterator<Network> for Proxies {
 }
 
 impl Proxies {
-    /// Whether an address is that of a proxy which is believed.
     pub(crate) fn has(&self, ip: IpAddr) -> bool {
         self.0.iter().any(|network| network.has(ip))
     }
 
-    /// Where a request comes from that came over a connection from `from`: the last address in the
-    /// header that is none of these proxies. What stands before that anybody may have made up.
+    /// The last forwarded address that is not a trusted proxy. Earlier ones can be forged.
     pub(crate) fn client(&self, from: IpAddr, headers: &HeaderMap) -> IpAddr {
         if !self.has(from) {
             return from;
         }
         let lines = headers.get_all(FORWARDED_FOR).into_iter().rev();
         let hops = lines.flat_map(|line: &HeaderValue| line.to_str().unwrap_or("").rsplit(','));
-        // Behind what cannot be read nothing can be believed.
+        // Stop at a malformed hop: nothing before it can be trusted.
         let mut hops = hops.map_while(|hop| address(hop.trim()));
         hops.find(|ip| !self.has(*ip)).unwrap_or(from)
     }
@@ -87,7 +83,6 @@ impl FromStr for Network {
     }
 }
 
-/// A text is neither an address nor a network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected an address such as 127.0.0.1, or a network such as 10.0.0.0/8")]
 pub struct NotANetwork;
@@ -134,7 +129,7 @@ mod tests {
         assert_eq!(client(&near, "127.0.0.1", &[]), "127.0.0.1");
     }
 
-    /// NOS-47: a client may send the header, too; what the proxies say stands behind it.
+    /// NOS-47: a client may send the header too. Proxies append to it.
     #[test]
     fn what_a_client_makes_up_is_not_believed() {
         let proxies = proxies(&["127.0.0.1", "10.0.0.0/8", "2001:db8:1::/48"]);

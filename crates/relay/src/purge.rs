@@ -1,13 +1,11 @@
-//! Taking expired events out of the index, and what is hidden for good out of the log. Both are
-//! hidden before; this frees their room.
+//! Reclaims the space of expired and deleted events, which queries already hide.
 
 use osier_eventdb::EventIndex;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::{clock::Clock, limit};
 
-/// Looks for expired events now and then, until it is dropped. Texts stay in the log if `drops` is
-/// not set.
+/// Purges the index periodically and, with `drop_hidden`, the bodies in the log.
 pub(crate) async fn run(index: EventIndex, clock: Clock, drops: bool) {
     let mut ticks = interval(limit::PURGE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -23,7 +21,7 @@ pub(crate) async fn run(index: EventIndex, clock: Clock, drops: bool) {
             Ok(Ok((0, 0))) => {}
             Ok(Ok((purged, dropped))) => tracing::debug!(purged, dropped, "events have gone"),
             Ok(Err(error)) => tracing::error!(%error, "hidden events cannot be removed"),
-            // A panic is a bug, and prints itself; what has expired goes the next time.
+            // The panic hook has printed it. The next tick retries.
             Err(error) if error.is_panic() => {}
             Err(_) => return,
         }

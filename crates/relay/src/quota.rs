@@ -1,4 +1,4 @@
-//! How many events one key, and one address, may publish (`NOS-47`): shared by all connections.
+//! Publishing quotas per key and per address, across all connections (`NOS-47`).
 
 use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
@@ -10,15 +10,13 @@ use osier_nostr::{Prefix, PublicKey, Quotas, Reason};
 
 use crate::{limit, rates::Rates};
 
-/// Who publishes from here: an IPv4 address, or a network of IPv6 as one customer gets it.
+/// The unit of per-address limits: an IPv4 address, or the IPv6 /64 that one customer gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Place(IpAddr);
 
 impl Place {
-    /// This machine.
     pub(crate) const HERE: Self = Self(IpAddr::V4(Ipv4Addr::LOCALHOST));
 
-    /// The place of an address.
     pub(crate) fn of(ip: IpAddr) -> Self {
         Self(match ip.to_canonical() {
             IpAddr::V6(ip) if !ip.is_loopback() => {
@@ -29,13 +27,12 @@ impl Place {
         })
     }
 
-    /// Whether it is this machine: a proxy for all its clients, or the operator.
+    /// Loopback is the operator or a reverse proxy, and exempt from per-address limits.
     pub(crate) fn is_here(self) -> bool {
         self.0.is_loopback()
     }
 }
 
-/// What is used of the quotas of keys and addresses.
 #[derive(Debug)]
 pub(crate) struct Quota {
     keys: Option<Mutex<Rates<PublicKey>>>,
@@ -43,7 +40,6 @@ pub(crate) struct Quota {
 }
 
 impl Quota {
-    /// Nothing is used.
     pub(crate) fn new(quotas: &Quotas) -> Self {
         fn table<K: Ord>(minute: Option<u32>) -> Option<Mutex<Rates<K>>> {
             let rate = minute.map(Quotas::rate)?;
@@ -55,15 +51,14 @@ impl Quota {
         }
     }
 
-    /// Why one more event from here is not even checked; none if it may be.
+    /// Charges one event to an address. Returns a refusal if it is over quota.
     pub(crate) fn of_place(&self, place: Place, now: Instant) -> Option<Reason> {
         let places = self.places.as_ref().filter(|_| !place.is_here())?;
         let sentence = "too many events from your address in a minute; see NIP-11";
         refusal(places, place, now, sentence)
     }
 
-    /// Why one more event of this signer is not taken; none if it may be. Only for verified ones,
-    /// or anybody could use up what another has.
+    /// The same for a key. Verify the event first, or anyone could use up another's quota.
     pub(crate) fn of_key(&self, key: PublicKey, now: Instant) -> Option<Reason> {
         let keys = self.keys.as_ref()?;
         let sentence = "too many events of this key in a minute; see NIP-11";

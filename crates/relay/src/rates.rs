@@ -1,13 +1,12 @@
-//! How often each of many may do something: a bucket a key, and a bounded number of them.
+//! A token bucket per key, in bounded memory.
 
 use std::collections::BTreeMap;
 
 use osier::Instant;
 use osier_nostr::{Bucket, Rate};
 
-/// Buckets in two generations: what is used moves to the young one; when that is half full the old
-/// one is forgotten. Who comes under a new key is let in as one who comes for the first time, so a
-/// bound by key holds back a key, and a bound by address whoever makes many.
+/// Two generations approximate LRU eviction. An unknown key starts with a full bucket, so only a
+/// per-address limit stops a client that keeps changing keys.
 #[derive(Debug)]
 pub(crate) struct Rates<K> {
     rate: Rate,
@@ -17,7 +16,6 @@ pub(crate) struct Rates<K> {
 }
 
 impl<K: Ord> Rates<K> {
-    /// So often each, remembering so many.
     pub(crate) fn new(rate: Rate, keys_max: usize) -> Self {
         Self {
             rate,
@@ -27,7 +25,7 @@ impl<K: Ord> Rates<K> {
         }
     }
 
-    /// Whether this one may do it once more now; if so, it has.
+    /// Takes a token if there is one.
     pub(crate) fn take(&mut self, key: K, now: Instant) -> bool {
         let mut bucket = self
             .young
@@ -75,7 +73,7 @@ mod tests {
             assert!(!rates.take(0, at(1)), "who goes on asking is not forgotten");
             assert!(rates.young.len() + rates.old.len() <= 100);
         }
-        // A minute later all of them are forgotten before any that is still held back.
+        // Refilled buckets are evicted before those still in use.
         for key in 0..60 {
             rates.take(20_000 + key, at(120_000));
         }

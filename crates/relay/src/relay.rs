@@ -1,4 +1,4 @@
-//! What every connection shares.
+//! State shared by all connections.
 
 use std::{
     io,
@@ -25,32 +25,20 @@ use crate::{
     workers::Workers,
 };
 
-/// The relay, as its connections see it.
 #[derive(Debug)]
 pub(crate) struct Relay {
-    /// The time.
     pub(crate) clock: Clock,
-    /// What clients are held to.
     pub(crate) settings: Arc<Settings>,
-    /// Live events.
     pub(crate) hub: Arc<Hub>,
-    /// Events that are published.
     pub(crate) ingest: Ingest,
-    /// What clients have been told.
     pub(crate) tally: Arc<Tally>,
-    /// What keys and addresses have used of their quotas.
     pub(crate) quota: Quota,
-    /// Stored events.
     pub(crate) readers: Workers<Read>,
     reader: Arc<Reader>,
     next_connection: AtomicU64,
 }
 
 impl Relay {
-    /// Starts the threads that work for connections.
-    ///
-    /// # Errors
-    /// The system gives no more threads.
     pub(crate) fn start(
         clock: Clock,
         settings: Settings,
@@ -84,18 +72,15 @@ impl Relay {
         })
     }
 
-    /// The end of a scan that reads nothing: as of what is durable now.
     pub(crate) fn mark(&self) -> ScanEnd {
         self.reader.mark()
     }
 
-    /// A name for the next connection.
     pub(crate) fn next_connection(&self) -> ConnectionId {
         ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))
     }
 }
 
-/// Cores of this machine.
 pub(crate) fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from)
 }

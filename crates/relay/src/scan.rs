@@ -1,8 +1,7 @@
-//! Reading the index for clients: stored events, counts, comparisons.
+//! Reads the index for clients: scans, counts and negentropy.
 //!
-//! Every piece of work is bounded, and what is left of it goes behind what others wait for: a
-//! client that reads the whole history takes turns with one that asks for a profile. What nobody
-//! waits for any more is given up before its next turn (`NOS-47`).
+//! Work runs in bounded steps, so a client that reads the whole history cannot starve one that asks
+//! for a profile. Cancellation takes effect between steps (`NOS-47`).
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -416,7 +415,7 @@ mod tests {
     use super::*;
     use crate::testing::Bench;
 
-    /// More than a turn can read, where each event has to be.
+    /// More than one step can read.
     const NOTES: u64 = 1_200;
 
     fn reader(bench: &Bench, held_max: u64) -> Reader {
@@ -445,7 +444,7 @@ mod tests {
         }
     }
 
-    /// NOS-47: counts and comparisons take turns, and are given up between two of them.
+    /// NOS-47: counts and negentropy run in steps and can be cancelled between them.
     #[tokio::test(flavor = "multi_thread")]
     async fn what_nobody_waits_for_is_given_up() {
         let bench = Bench::with_notes(NOTES).await;
@@ -480,7 +479,7 @@ mod tests {
         bench.stop().await;
     }
 
-    /// NOS-80: what is being gathered counts, and is not gathered any further.
+    /// NOS-80: records count against the budget while they are collected.
     #[tokio::test(flavor = "multi_thread")]
     async fn gathering_ends_where_there_is_no_room() {
         let bench = Bench::with_notes(NOTES).await;

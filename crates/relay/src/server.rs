@@ -1,4 +1,4 @@
-//! Listening, and ending.
+//! Starts and stops the relay.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -30,14 +30,14 @@ use crate::{
     workers::Workers,
 };
 
-/// The event index of a node that is to be opened, and the settings of its relay.
+/// The event index and relay settings, before the node is opened.
 #[derive(Debug, Clone)]
 pub struct Bridge {
     settings: Settings,
     db: Arc<EventDb>,
 }
 
-/// An open node with its event index up to date: what it can be used for besides a relay.
+/// An open node whose event index is up to date.
 #[derive(Debug, Clone)]
 pub struct Attached {
     settings: Settings,
@@ -46,38 +46,35 @@ pub struct Attached {
     clock: Clock,
 }
 
-/// A relay that runs. Dropping it ends it: clients are told, and nobody waits until they have read.
+/// A running relay. Dropping it closes all connections without waiting for them.
 #[derive(Debug)]
 pub struct Server {
     target: watch::Sender<Target>,
     address: SocketAddr,
     front: Arc<Front>,
     stop: CancellationToken,
-    /// Accepting, following, looking for silence.
     tasks: JoinSet<()>,
 }
 
-/// What the front of the relay needs.
+/// State of the listener and the HTTP handshake.
 #[derive(Debug)]
 pub(crate) struct Front {
     pub(crate) relay: Arc<Relay>,
     pub(crate) limiter: Arc<ConnectionLimiter>,
-    /// Who has connected by TCP and is not through the door yet.
+    /// Connections not yet upgraded.
     pub(crate) handshakes: Arc<ConnectionLimiter>,
-    /// Whose word counts on where clients come from.
     pub(crate) proxies: Proxies,
-    /// Connections, from the first byte.
+    /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
-    /// Time for a handshake.
     pub(crate) handshake_within: Duration,
-    /// What clients at the plain URLs are held to.
+    /// Settings for clients of the `/plain` URL.
     plain: Arc<osier_nostr::Settings>,
     identity: Identity,
     completion: Arc<Completion>,
 }
 
 impl Front {
-    /// What clients that come to this path are held to (`NOS-60`).
+    /// The settings for a URL path (`NOS-60`).
     pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
         let last = path.trim_end_matches('/').rsplit('/').next();
         match last {
@@ -86,7 +83,6 @@ impl Front {
         }
     }
 
-    /// The document of NIP-11 at a path as of now.
     pub(crate) fn document(&self, path: &str) -> String {
         let forever = Retention {
             kinds: Vec::new(),
@@ -99,7 +95,6 @@ impl Front {
 }
 
 impl Bridge {
-    /// A relay with these settings.
     pub fn new(settings: Settings) -> Self {
         let db = EventDb::new(settings.index());
         Self { settings, db }
@@ -110,12 +105,8 @@ impl Bridge {
         Arc::clone(&self.db) as Arc<dyn Projection>
     }
 
-    /// Brings the index up to what the node's log holds; from here on a check of the node looks at
-    /// it too. `progress` is told how many entries have been looked at, and of how many. Needs a
-    /// multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the store cannot be read or written.
+    /// Catches the index up with the log and adds it to the node's integrity check. `progress`
+    /// receives entries done and total. Needs a multi-threaded runtime.
     pub fn attach(
         self,
         osier: &Osier,
@@ -152,34 +143,27 @@ fn check(index: &EventIndex) -> Result<Vec<String>, String> {
 }
 
 impl Attached {
-    /// The same, with a relay that listens elsewhere.
     #[must_use]
     pub fn listen(mut self, listen: SocketAddr) -> Self {
         self.settings.listen = listen;
         self
     }
 
-    /// The event index.
     #[cfg(test)]
     pub(crate) fn index(&self) -> &EventIndex {
         &self.index
     }
 
-    /// Takes events in that come from elsewhere than a client.
     pub fn importer(&self) -> Importer {
         Importer::new(self.index.clone(), self.clock)
     }
 
-    /// Mirrors other relays.
     pub fn mirror(&self) -> Mirror {
         Mirror::new(self.index.clone(), self.clock)
     }
 
-    /// Serves clients. Events that they publish go to `target`; what they read is of all topics
-    /// that are served. Needs a multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the address is taken, or the node's topics cannot be read.
+    /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
+    /// multi-threaded runtime.
     pub async fn serve(self, target: impl Into<Target>) -> Result<Server, RelayError> {
         let Self {
             settings,
@@ -251,7 +235,6 @@ impl Attached {
     }
 }
 
-/// The thread that takes new events to subscriptions.
 fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
     let feeder = Feeder {
         index: index.clone(),
@@ -264,22 +247,20 @@ fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, Relay
 }
 
 impl Server {
-    /// Events that are published from now on go to this target.
+    /// Changes where published events go.
     pub fn retarget(&self, target: Target) {
         self.target.send_modify(|old| old.reroute(target));
     }
 
-    /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// What it is doing, for as long as it runs.
     pub fn figures(&self) -> Figures {
         Figures::of(&self.front.relay)
     }
 
-    /// Tells clients, and stops. Takes some seconds at most; nothing of it holds the store then.
+    /// Closes all connections and releases the store, within a few seconds.
     pub async fn shutdown(mut self) {
         self.end();
         self.front.tasks.close();
@@ -300,7 +281,6 @@ impl Drop for Server {
     }
 }
 
-/// Looks for silence now and then, at some connections at a time.
 async fn look(front: Arc<Front>, settings: Settings) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let (ping, gone) = (millis(settings.ping_after), millis(settings.gone_after));

@@ -1,4 +1,4 @@
-//! What an operator may set.
+//! Server settings. [`limit`] explains the limits and timeouts.
 
 use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
 
@@ -13,46 +13,33 @@ use osier_nostr::{
 
 use crate::{limit, proxies::Proxies};
 
-/// Settings of the server.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Where to listen. Port 0 takes a free one.
+    /// Port 0 picks a free port.
     pub listen: SocketAddr,
-    /// The URLs at which clients reach the relay from elsewhere, through a proxy say. Those on this
-    /// machine are added.
+    /// The relay's public URLs. Local ones are added automatically.
     pub urls: Vec<RelayUrl>,
-    /// The topics whose events are served; none is all of the node's.
+    /// The topics to serve, or `None` for all.
     pub topics: Option<BTreeSet<TopicId>>,
-    /// What clients are held to. Its URLs are replaced by those above, and its connections by
-    /// those below.
+    /// Protocol settings. Their URLs and connection limits are overridden by the fields here.
     pub nostr: osier_nostr::Settings,
-    /// What NIP-11 says of the operator.
+    /// The operator's details for NIP-11.
     pub identity: Identity,
-    /// Whether the texts of events that are hidden for good leave the log (`NOS-27`).
+    /// Whether bodies of permanently hidden events are removed from the log (`NOS-27`).
     pub drop_hidden: bool,
-    /// Connections open at once.
     pub connections_max: usize,
-    /// Connections of one IP address that is not this machine.
     pub connections_per_ip_max: usize,
-    /// Proxies whose word on a client's address is believed (`X-Forwarded-For`). They must write
-    /// that header, or clients can make it up.
+    /// Trusted proxies. They must set `X-Forwarded-For`, or clients can forge it.
     pub proxies: Proxies,
-    /// TCP connections that are no `WebSocket` yet, at once.
     pub handshakes_max: usize,
-    /// Of them, from one IP address that is neither this machine nor a proxy that is believed.
     pub handshakes_per_ip_max: usize,
-    /// Time from the TCP connection to the whole request head.
     pub handshake_within: Duration,
-    /// Silence after which a client is asked for a sign of life.
     pub ping_after: Duration,
-    /// Silence after which a client is gone.
     pub gone_after: Duration,
-    /// How often silence is looked for.
     pub look_every: Duration,
 }
 
 impl Settings {
-    /// The defaults, at an address.
     pub fn new(listen: SocketAddr) -> Self {
         Self {
             listen,
@@ -87,7 +74,7 @@ impl Settings {
 }
 
 impl Settings {
-    /// What clients of a relay at this address are held to, as NIP-11 shows it.
+    /// The effective protocol settings, as advertised by NIP-11.
     pub(crate) fn enforced(&self, listen: SocketAddr) -> osier_nostr::Settings {
         let shown = |count: usize| u32::try_from(count).ok();
         let mut nostr = self.nostr.clone();
@@ -97,9 +84,8 @@ impl Settings {
         nostr.bounded()
     }
 
-    /// Those of the index. Where the relay listens is no part of it: it would be built anew for
-    /// another port, and requests to vanish are to mean the same on every node of a topic. Clients
-    /// that come to the plain URLs name those.
+    /// The index ignores the listening address: a new port would force a rebuild, and a request to
+    /// vanish must mean the same on every node. Clients may also name the `/plain` URLs.
     pub(crate) fn index(&self) -> osier_eventdb::Settings {
         let mut nostr = self.nostr.clone();
         let urls: RelayUrls = self.urls.iter().cloned().collect();
@@ -111,7 +97,6 @@ impl Settings {
         }
     }
 
-    /// All URLs of the relay when it listens at this address.
     pub(crate) fn all_urls(&self, listen: SocketAddr) -> RelayUrls {
         self.urls
             .iter()
@@ -121,7 +106,7 @@ impl Settings {
     }
 }
 
-/// The URLs of a relay that listens here, as programs on this machine write them.
+/// The URLs by which local programs reach this address.
 fn local_urls(listen: SocketAddr) -> impl Iterator<Item = RelayUrl> {
     let port = listen.port();
     let hosts = [
@@ -145,7 +130,7 @@ mod tests {
 
     use super::*;
 
-    /// NOS-47: what is shown is what is enforced.
+    /// NOS-47: the advertised limit is the enforced one.
     #[test]
     fn a_page_has_its_bound_where_settings_are_enforced() {
         let listen = ([127, 0, 0, 1], 7_777).into();

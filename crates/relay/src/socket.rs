@@ -1,4 +1,4 @@
-//! One WebSocket: frames out in order as the client takes them, frames in as they come.
+//! A WebSocket with an output queue.
 
 use std::{
     collections::VecDeque,
@@ -19,7 +19,6 @@ use tokio_tungstenite::{
 
 use crate::{limit, write_coalescer::WriteCoalescer};
 
-/// A WebSocket, with what waits to be written to it.
 pub(crate) struct Socket {
     stream: WebSocketStream<WriteCoalescer<TcpStream>>,
     waiting: VecDeque<Frame>,
@@ -28,23 +27,20 @@ pub(crate) struct Socket {
     unflushed: bool,
 }
 
-/// What came of trying to write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wrote {
-    /// Whether frames have gone on their way.
     pub(crate) some: bool,
-    /// Whether everything is written.
     pub(crate) all: bool,
 }
 
 impl Socket {
-    /// A socket after its handshake; `read` has been read already.
+    /// `read` holds the bytes received after the handshake.
     pub(crate) async fn new(stream: TcpStream, read: Vec<u8>) -> Self {
         let config = WebSocketConfig::default()
             .read_buffer_size(limit::READ_BYTES)
-            // Gathering is done below, where the buffer can be given back.
+            // `WriteCoalescer` buffers instead, because it frees its buffer when idle.
             .write_buffer_size(0)
-            // Answers to pings gather there while the client does not read.
+            // Pongs accumulate there while the client does not read.
             .max_write_buffer_size(2 * nostr_limit::MESSAGE_BYTES_MAX)
             .max_message_size(Some(nostr_limit::MESSAGE_BYTES_MAX))
             .max_frame_size(Some(nostr_limit::MESSAGE_BYTES_MAX));
@@ -60,26 +56,21 @@ impl Socket {
         }
     }
 
-    /// Puts a frame behind the others.
     pub(crate) fn push(&mut self, frame: Frame) {
         self.waiting_bytes += frame.bytes();
         self.waiting.push_back(frame);
     }
 
-    /// Asks for a sign of life, before other frames.
+    /// Queues a ping ahead of other frames.
     pub(crate) fn ping(&mut self) {
         self.ping = true;
     }
 
-    /// Bytes of frames that wait.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.waiting_bytes
     }
 
-    /// Writes as much as the client takes. Wakes when it takes more.
-    ///
-    /// # Errors
-    /// The connection is over.
+    /// Writes until the queue is empty or the socket would block.
     pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<Wrote, Error> {
         let mut some = false;
         while let Some(ready) = self.ready(cx) {
@@ -122,27 +113,23 @@ impl Socket {
         Some(message(frame))
     }
 
-    /// The next message of the client; none at the end.
     pub(crate) fn read(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         let read = Pin::new(&mut self.stream).poll_next(cx);
-        // Its answer waits like any other frame: who takes none has stalled.
+        // The pong is output like any other, so it counts towards the stall timeout.
         self.unflushed |= matches!(read, Poll::Ready(Some(Ok(Message::Ping(_)))));
         read
     }
 
-    /// Ends a connection that the client has closed: the library's answer to its close frame still
-    /// waits to be written (`NOS-40`).
+    /// Flushes the reply to the client's close frame and disconnects (`NOS-40`).
     pub(crate) async fn end(mut self) {
         let farewell = async {
-            // That the connection is closed is what it says when the answer is written.
+            // Fails with "connection closed" once the reply is written.
             let _ = self.stream.flush().await;
             hang_up(self.stream.get_mut()).await
         };
         let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
     }
 
-    /// Says why, and closes. What the client still sends is read and dropped for a moment: closing
-    /// over unread bytes would reset the connection, and the reason would be lost.
     pub(crate) async fn close(mut self, code: u16, sentence: &'static str) {
         let frame = CloseFrame {
             code: CloseCode::from(code),
@@ -152,12 +139,12 @@ impl Socket {
             self.stream.send(Message::Close(Some(frame))).await.ok()?;
             hang_up(self.stream.get_mut()).await
         };
-        // A client that does not read its reason has had its time.
         let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
     }
 }
 
-/// Writes what waits, ends our side, and reads on until the client has ended its own.
+/// Flushes, shuts down our side and drains the input. Closing with unread input would reset the
+/// connection and destroy the close frame.
 async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     use tokio::io::AsyncWriteExt;
     socket.shutdown().await.ok()?;
@@ -173,7 +160,6 @@ async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     Some(())
 }
 
-/// A frame as the library takes it.
 fn message(frame: Frame) -> Message {
     match frame {
         Frame::Text(text) | Frame::Answer { text, .. } => Message::Text(text.into()),

@@ -4,7 +4,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use osier_nostr::{Frame, Prefix, Verdict};
 
-/// Counters that only grow.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) taken: AtomicU64,
@@ -17,7 +16,6 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    /// A frame goes out to a client.
     pub(crate) fn note(&self, frame: &Frame) {
         let counter = match frame {
             Frame::Text(_) => return,

@@ -1,4 +1,4 @@
-//! A relay for unit tests, over a node of its own, that listens nowhere.
+//! A node and a relay without a listener, for unit tests.
 
 use std::sync::Arc;
 
@@ -16,7 +16,6 @@ use crate::{
     relay::Relay, socket::Socket, topics::Completion,
 };
 
-/// The relay, and what it needs to live.
 pub(crate) struct Bench {
     pub(crate) relay: Arc<Relay>,
     pub(crate) index: EventIndex,
@@ -26,7 +25,7 @@ pub(crate) struct Bench {
 }
 
 impl Bench {
-    /// A relay that holds so many notes, each with the tags `t` of `x` and `r` of `y`.
+    /// Each note has the tags `["t","x"]` and `["r","y"]`.
     pub(crate) async fn with_notes(notes: u64) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
         let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));
@@ -66,13 +65,12 @@ impl Bench {
         }
     }
 
-    /// The topic that holds the notes.
     pub(crate) fn topic(&self) -> TopicId {
         let topics = self.osier.topics().expect("its own topics");
         topics.first().expect("there is one").id()
     }
 
-    /// A connection that nobody runs, and its client.
+    /// A connection whose task is not running, and the client's end of it.
     pub(crate) async fn connect(&self) -> (Box<Connection>, TcpStream) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("an address"));

@@ -1,4 +1,4 @@
-//! The node's topics: how complete each is, and what has come into their logs.
+//! Watches the node's topics for completion and new entries.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,11 +18,11 @@ use tokio::{
 
 use crate::{ephemeral::Ephemeral, feed::Stretch, workers::Workers};
 
-/// How complete the topics are. `finish` at `EOSE` needs all of them.
+/// `EOSE` carries `finish` only if every served topic is complete.
 #[derive(Debug)]
 pub(crate) struct Completion {
     topics: Mutex<BTreeMap<TopicId, Known>>,
-    /// Which changes of the list of topics have been taken in.
+    /// The version of the topic list that `topics` reflects.
     seen: AtomicU64,
     changes: watch::Receiver<u64>,
 }
@@ -33,20 +33,16 @@ struct Known {
     state: State,
 }
 
-/// How complete a topic is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// This node is the only one that could know more.
+    /// Complete, because no other node could hold more.
     Sole,
-    /// Somebody whose word counts vouches for it.
+    /// A trusted provider confirmed the whole history.
     Complete,
-    /// The same, from a time on.
+    /// Confirmed only from some time on.
     From,
-    /// Not yet, or not any more.
     Pending,
-    /// Nobody can complete it.
     Failed,
-    /// Those whose word counts disagree.
     Diverged,
 }
 
@@ -83,7 +79,6 @@ impl State {
 }
 
 impl Completion {
-    /// Nothing is known yet.
     pub(crate) fn new(changes: watch::Receiver<u64>) -> Self {
         Self {
             topics: Mutex::default(),
@@ -93,14 +88,12 @@ impl Completion {
         }
     }
 
-    /// Whether every topic of the node is complete to its beginning.
     pub(crate) fn is_complete(&self) -> bool {
         let current = self.seen.load(Ordering::SeqCst) == *self.changes.borrow();
         let complete = |known: &Known| matches!(known.state, State::Sole | State::Complete);
         current && self.lock().values().all(complete)
     }
 
-    /// The topics as NIP-11 shows them.
     pub(crate) fn shown(&self) -> Vec<Shown> {
         let topics = self.lock();
         let shown = topics.values().map(|known| Shown {
@@ -121,11 +114,11 @@ impl Completion {
     }
 }
 
-/// Follows the node's topics, those that it joins later too.
+/// Follows the served topics, including those joined later.
 #[derive(Debug)]
 pub(crate) struct Followed {
     osier: Osier,
-    /// The topics that are served; none is all.
+    /// `None` serves all topics.
     served: Option<BTreeSet<TopicId>>,
     completion: Arc<Completion>,
     changes: watch::Receiver<u64>,
@@ -133,21 +126,15 @@ pub(crate) struct Followed {
     ephemeral: Arc<Ephemeral>,
     tasks: JoinSet<()>,
     watched: BTreeMap<TopicId, AbortHandle>,
-    /// How far each topic has been told, also one that was left: it may be taken up again.
+    /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
     told: BTreeMap<TopicId, Arc<AtomicU64>>,
 }
 
-/// Time until the list of topics is read again after a failure.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// Where new entries are told.
 pub(crate) type Feed = Arc<Workers<Stretch>>;
 
 impl Followed {
-    /// Follows the present topics: what is appended from now on is told to `feed`.
-    ///
-    /// # Errors
-    /// If the node's topics cannot be read.
     pub(crate) async fn start(
         osier: Osier,
         served: Option<BTreeSet<TopicId>>,
@@ -170,12 +157,10 @@ impl Followed {
         Ok(followed)
     }
 
-    /// How complete they are.
     pub(crate) fn completion(&self) -> Arc<Completion> {
         Arc::clone(&self.completion)
     }
 
-    /// Runs until it is dropped.
     pub(crate) async fn run(mut self) {
         let mut current = true;
         loop {
@@ -185,21 +170,19 @@ impl Followed {
                         return;
                     }
                 }
-                // A topic that is taken up anew, in another role, has a new stream.
+                // Reopening a topic in another role ends its stream.
                 Some(_) = self.tasks.join_next() => {}
                 () = tokio::time::sleep(AGAIN_AFTER), if !current => {}
             }
             let looked = self.look(Start::Beginning).await;
             if let Err(error) = &looked {
-                // Nothing is complete until the list has been read, and nobody hears of what is new
-                // in a topic that is not followed: so it is tried again.
+                // Until a retry succeeds, nothing is complete and live events are delayed.
                 tracing::error!(%error, "cannot read the node's topics");
             }
             current = looked.is_ok();
         }
     }
 
-    /// Reads the list of topics.
     async fn look(&mut self, start: Start) -> osier::Result<()> {
         let seen = *self.changes.borrow_and_update();
         let mut topics = self.osier.topics()?;
@@ -212,8 +195,7 @@ impl Followed {
             let ended = |handle: &AbortHandle| handle.is_finished();
             if self.watched.get(&topic.id()).is_none_or(ended) {
                 match self.follow(topic, start).await {
-                    // It was left since the list was read, or is taken up anew: the list changes
-                    // again when that is done, and till then the topic is pending.
+                    // Left or reopened meanwhile. It stays pending until the list changes again.
                     Err(error) if error.fault() == Fault::Unknown => {}
                     followed => followed?,
                 }
@@ -250,7 +232,7 @@ impl Followed {
         if start == Start::Now {
             before.store(upto.get(), Ordering::SeqCst);
         }
-        // A log that was removed and begun anew may be shorter than what was told of the old one.
+        // A recreated log may be shorter than the old one.
         before.fetch_min(upto.get(), Ordering::SeqCst);
         let before = Arc::clone(before);
         let mut passing = topic.ephemeral().await?;
@@ -290,16 +272,14 @@ impl Followed {
     }
 }
 
-/// From where a topic is followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
-    /// From its present end: every client that comes reads what is there.
+    /// At startup: clients will read existing events from the index.
     Now,
-    /// From its beginning: clients are there already, and all of it is new to them.
+    /// For a topic joined later: all its events are new to current subscribers.
     Beginning,
 }
 
-/// Takes in what an event says of completeness.
 fn note(completion: &Completion, topic: TopicId, event: &SyncEvent) {
     let state = match event {
         SyncEvent::State(state) => State::of(state.phase, state.synced.as_ref()),

@@ -1,5 +1,4 @@
-//! A fixed number of threads that take jobs, several at once where that pays. Owners of jobs take
-//! turns.
+//! A fixed thread pool that serves job owners round-robin.
 
 use std::{
     io,
@@ -10,14 +9,12 @@ use std::{
 
 use crate::fair_queue::FairQueue;
 
-/// What is to be done, and for whom.
 pub(crate) trait Job: Send + 'static {
-    /// Whose turn it takes: a connection's number, or one and the same for all.
+    /// The unit of fairness, usually a connection id.
     fn owner(&self) -> u64;
 }
 
-/// Threads with a queue. Whoever submits bounds how much: every job is for a client that has so
-/// many at most, and nothing more is read from it otherwise.
+/// Callers bound the queue by pausing clients that have too many jobs.
 #[derive(Debug)]
 pub(crate) struct Workers<J> {
     queue: Arc<Queue<J>>,
@@ -37,11 +34,7 @@ struct State<J> {
 }
 
 impl<J: Job> Workers<J> {
-    /// Starts threads that take at most `batch` jobs at once. `run` does a job, or a part of it,
-    /// and gives back what is left: that goes behind what others wait for.
-    ///
-    /// # Errors
-    /// The system gives no more threads.
+    /// Each thread takes up to `batch` jobs at once. If `run` returns a remainder, it is requeued.
     pub(crate) fn start(
         name: &str,
         count: usize,
@@ -65,8 +58,7 @@ impl<J: Job> Workers<J> {
             let work = move || {
                 while let Some(jobs) = queue.take(batch) {
                     for job in jobs {
-                        // What it panicked at is lost, and printed; the thread is for the others
-                        // too.
+                        // A panic loses its job, but must not kill the thread.
                         let left = catch_unwind(AssertUnwindSafe(|| run(job)));
                         left.ok()
                             .flatten()
@@ -81,7 +73,6 @@ impl<J: Job> Workers<J> {
         Ok(workers)
     }
 
-    /// Puts a job behind the others of its owner.
     pub(crate) fn submit(&self, job: J) {
         self.queue.push(job);
     }
@@ -91,7 +82,7 @@ impl<J: Job> Queue<J> {
     fn push(&self, job: J) {
         let mut state = self.lock();
         if state.closed {
-            // Outside of the lock: a job gives back what it holds.
+            // Unlock first: dropping a job runs its destructors.
             drop(state);
             return;
         }
@@ -106,7 +97,7 @@ impl<J> Queue<J> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for jobs; none at the end.
+    /// Blocks until there are jobs. Returns `None` once closed.
     fn take(&self, batch: usize) -> Option<Vec<J>> {
         let mut state = self.lock();
         while state.jobs.is_empty() {
@@ -124,13 +115,13 @@ impl<J> Queue<J> {
 }
 
 impl<J> Drop for Workers<J> {
-    /// Ends the threads after what they are at; what waits is for nobody any more.
+    /// Discards queued jobs and waits for running ones.
     fn drop(&mut self) {
         let mut state = self.queue.lock();
         state.closed = true;
         let unwanted = std::mem::replace(&mut state.jobs, FairQueue::new());
         drop(state);
-        // Outside of the lock: a job gives back what it holds.
+        // After unlocking: dropping a job runs its destructors.
         drop(unwanted);
         self.queue.changed.notify_all();
         for thread in self.threads.drain(..) {
@@ -166,7 +157,7 @@ mod tests {
         assert_eq!(answers.iter().take(1_000).sum::<usize>(), 500_500);
     }
 
-    /// NOS-47: who has a long job takes turns with the others.
+    /// NOS-47.
     #[test]
     fn what_is_left_of_a_job_goes_behind_what_others_wait_for() {
         #[derive(Debug)]
@@ -216,7 +207,7 @@ mod tests {
         let released = Mutex::new(released);
         let done = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&done);
-        // Nor is what is left of the one that is being done.
+        // The remainder of the running job is discarded too.
         let workers = Workers::start("test", 1, 1, move |job: usize| {
             begin.send(()).unwrap();
             let _ = released.lock().unwrap().recv();

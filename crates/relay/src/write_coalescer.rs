@@ -1,8 +1,5 @@
-//! A socket that gathers small writes, and holds no buffer while there is nothing to write.
-//!
-//! The WebSocket library writes frame by frame and keeps its buffers for life. Here frames are
-//! gathered up to a bound, written at once, and the memory is given back: an idle connection costs
-//! nothing for writing.
+//! Coalesces small writes. Unlike tungstenite's write buffer, this one is freed after each flush,
+//! so idle connections cost no memory for writing.
 
 use std::{
     io,
@@ -14,17 +11,15 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::limit::WRITE_BYTES;
 
-/// A stream whose writes wait for a flush, or for [`WRITE_BYTES`].
+/// Buffers writes until a flush, or up to [`WRITE_BYTES`].
 #[derive(Debug)]
 pub(crate) struct WriteCoalescer<S> {
     stream: S,
     waiting: Vec<u8>,
-    /// How many of them have been written.
     written: usize,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> WriteCoalescer<S> {
-    /// Nothing waits.
     pub(crate) fn new(stream: S) -> Self {
         Self {
             stream,
@@ -33,7 +28,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> WriteCoalescer<S> {
         }
     }
 
-    /// Whether something waits.
     pub(crate) fn is_waiting(&self) -> bool {
         self.written < self.waiting.len()
     }

@@ -1,5 +1,5 @@
-//! The appender: what waits is judged, put into as few entries as possible, and written under the
-//! node's key. `OK` goes out when that is durable, and not before (`NOS-32`).
+//! Packs admitted events into as few entries as possible and publishes them under the node's key.
+//! `OK` is sent only once they are durable (`NOS-32`).
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -23,15 +23,13 @@ use crate::{
     target::Target,
 };
 
-/// Events that wait to be written.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     queue: Mutex<VecDeque<Pending>>,
     came: Notify,
 }
 
-/// A verified and admitted event, and who waits for its `OK`: it is told something whatever
-/// happens.
+/// A verified event awaiting its `OK`. Dropping it answers with an error.
 #[derive(Debug)]
 pub(super) struct Pending {
     peer: Arc<Peer>,
@@ -40,21 +38,16 @@ pub(super) struct Pending {
     _held: IngestPermit,
 }
 
-/// Writes what waits, batch by batch: what comes while a batch is on its way to disk goes into the
-/// next.
+/// Group commit: events that arrive during one write form the next batch.
 #[derive(Debug)]
 pub(crate) struct Appender {
-    /// What waits.
     pub(crate) waiting: Arc<Waiting>,
-    /// What is held already.
     pub(crate) index: EventIndex,
-    /// Where it goes.
     pub(crate) target: watch::Receiver<Target>,
-    /// The time.
     pub(crate) clock: Clock,
 }
 
-/// Events of one topic, each with those who wait for it, the first of them its publisher.
+/// New events by topic, each with all clients that sent it.
 type Fresh = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
 
 impl Waiting {
@@ -68,7 +61,7 @@ impl Waiting {
         self.came.notify_one();
     }
 
-    /// Takes what goes into one batch; waits until there is something.
+    /// Waits for the next batch.
     pub(super) async fn take(&self) -> Vec<Pending> {
         loop {
             let taken = self.take_now();
@@ -103,24 +96,22 @@ impl Waiting {
 }
 
 impl Appender {
-    /// Runs until it is dropped.
     pub(crate) async fn run(self) {
         loop {
             let taken = self.waiting.take().await;
-            // A panic is a bug, and no reason to take no more events.
+            // A panic must not stop later batches.
             let _ = AssertUnwindSafe(self.append(taken)).catch_unwind().await;
         }
     }
 
     async fn append(&self, taken: Vec<Pending>) {
-        // The index is on disk; other tasks go on meanwhile.
         let fresh = tokio::task::block_in_place(|| self.judge(taken));
         for (topic, events) in fresh {
             self.write(topic, events).await;
         }
     }
 
-    /// Answers what is held or hidden; what is left is new, each event once.
+    /// Answers duplicates and hidden events, and returns the rest.
     fn judge(&self, taken: Vec<Pending>) -> Fresh {
         let mut judge = match Judge::begin(&self.index, self.clock.now().wall) {
             Ok(judge) => judge,
@@ -210,13 +201,12 @@ impl Drop for Pending {
     }
 }
 
-/// Nobody has said where events like this one go.
 pub(crate) fn no_topic() -> Reason {
     let sentence = "no topic takes this event: the relay's operator has to choose one";
     Reason::new(Prefix::Blocked, sentence)
 }
 
-/// Our own trouble in a client's terms.
+/// Logs a storage error and returns the reason to give the client.
 fn refusal(error: &osier::Error) -> Reason {
     if error.fault() == Fault::Busy {
         let sentence = "too much waits to be stored; try again";
@@ -236,7 +226,7 @@ mod tests {
     use super::*;
     use crate::ingest::room::Room;
 
-    /// NOS-40: a client that gets no `OK` waits for ever, and is at last read from no more.
+    /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
     fn an_event_that_is_lost_is_answered() {
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));

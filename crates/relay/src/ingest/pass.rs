@@ -1,5 +1,4 @@
-//! Ephemeral events of clients on their way to who listens (`NOS-32`): judged, passed on to the
-//! topic's other nodes, handed out here, answered.
+//! Sends clients' ephemeral events to other nodes and to local subscribers (`NOS-32`).
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
@@ -11,30 +10,24 @@ use tokio::sync::watch;
 use super::append::{Pending, Waiting};
 use crate::{ephemeral::Ephemeral, target::Target};
 
-/// Passes on what waits, one after the other.
 #[derive(Debug)]
 pub(crate) struct EphemeralForwarder {
-    /// What waits.
     pub(crate) waiting: Arc<Waiting>,
-    /// Where it goes.
     pub(crate) target: watch::Receiver<Target>,
-    /// What judges it and hands it out.
     pub(crate) ephemeral: Arc<Ephemeral>,
 }
 
 impl EphemeralForwarder {
-    /// Runs until it is dropped.
     pub(crate) async fn run(self) {
         loop {
             for it in self.waiting.take().await {
-                // A panic is a bug, and no reason to pass no more events on.
+                // A panic must not stop later events.
                 let _ = AssertUnwindSafe(self.judge(it)).catch_unwind().await;
             }
         }
     }
 
     async fn judge(&self, it: Pending) {
-        // The index is on disk; other tasks go on meanwhile.
         let refused = tokio::task::block_in_place(|| self.ephemeral.admit(it.event()));
         let outcome = match refused {
             Some(refused) => refused,
@@ -46,7 +39,7 @@ impl EphemeralForwarder {
     async fn pass(&self, event: Event) -> Published {
         let reach = self.reach(&event).await;
         let id = event.id();
-        // Another node's copy may have been handed out since it was judged.
+        // Another node's copy may have been delivered since admission.
         let Some(listeners) = self.ephemeral.deliver(event) else {
             return Published::Duplicate;
         };
@@ -56,7 +49,6 @@ impl EphemeralForwarder {
         Published::Broadcast { listeners, reach }
     }
 
-    /// Passes an event on to other nodes.
     async fn reach(&self, event: &Event) -> Reach {
         let id = self.target.borrow().of(event);
         let topic = id.and_then(|id| self.target.borrow().topic(id).cloned());

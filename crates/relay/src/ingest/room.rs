@@ -1,5 +1,4 @@
-//! How much waits, all clients together and of each, and who is to be woken when it is less
-//! (`NOS-47`).
+//! Limits the bytes of pending events, in total and per client (`NOS-47`).
 
 use std::{
     collections::BTreeMap,
@@ -13,18 +12,17 @@ use osier_nostr::ConnectionId;
 
 use crate::peer::Peer;
 
-/// Bytes that may wait. What is read while there is room is let in, so that it can be a frame over.
+/// A soft limit: it is checked before reading, so each client may overshoot by one frame.
 #[derive(Debug)]
 pub(super) struct Room {
     bytes_max: usize,
-    /// Of one client.
     share_max: usize,
     bytes: AtomicUsize,
-    /// Clients that have something waiting, and would go on if there were room.
+    /// Clients paused by the total limit.
     waiting: Mutex<BTreeMap<ConnectionId, Arc<Peer>>>,
 }
 
-/// Bytes of a client that wait; given back when it is dropped.
+/// Releases its bytes on drop.
 #[derive(Debug)]
 pub(super) struct IngestPermit {
     room: Arc<Room>,
@@ -33,7 +31,6 @@ pub(super) struct IngestPermit {
 }
 
 impl Room {
-    /// Room for so many bytes, and for so many of one client.
     pub(super) fn of(bytes_max: usize, share_max: usize) -> Self {
         Self {
             bytes_max,
@@ -43,7 +40,7 @@ impl Room {
         }
     }
 
-    /// Takes room, whether or not there is any.
+    /// Always succeeds, because the event is already in memory.
     pub(super) fn hold(room: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
         peer.publishing.fetch_add(bytes, Ordering::SeqCst);
         room.bytes.fetch_add(bytes, Ordering::SeqCst);
@@ -54,8 +51,8 @@ impl Room {
         }
     }
 
-    /// Whether frames may be read from this client; if not, it is woken when they may. Who has
-    /// nothing waiting always may: it only asks, or it is its turn to publish.
+    /// Whether to read from this client. If not, it is woken later. A client without pending events
+    /// is never paused, so queries keep working and every publisher makes progress.
     pub(super) fn has_room(&self, peer: &Arc<Peer>) -> bool {
         let own = peer.publishing.load(Ordering::SeqCst);
         if own == 0 || own < self.share_max && !self.is_full() {
@@ -65,11 +62,11 @@ impl Room {
             return false;
         }
         self.lock().insert(peer.id, Arc::clone(peer));
-        // It may have become free before the client was on the list.
+        // Check again: bytes may have been released before we registered.
         !self.is_full()
     }
 
-    /// Whether twice as much waits as should: then even first events are not let in.
+    /// At twice the limit even a client's first event is refused.
     pub(super) fn is_overfull(&self) -> bool {
         self.bytes.load(Ordering::SeqCst) / 2 >= self.bytes_max
     }
@@ -172,7 +169,7 @@ mod tests {
         assert_eq!(room.bytes.load(Ordering::SeqCst), 0);
     }
 
-    /// NOS-47: who has nothing waiting any more has its turn, however full it is.
+    /// NOS-47: a client without pending events is never paused.
     #[test]
     fn each_client_gets_an_event_in() {
         let room = Arc::new(Room::of(100, 80));
@@ -188,7 +185,7 @@ mod tests {
         assert!(room.is_overfull());
     }
 
-    /// NOS-47: one client cannot fill the room.
+    /// NOS-47: one client cannot use the whole budget.
     #[test]
     fn a_client_has_its_share() {
         let room = Arc::new(Room::of(100, 20));

@@ -1,4 +1,4 @@
-//! Checking id and signature, on worker threads.
+//! Verifies ids and signatures on worker threads.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -14,7 +14,6 @@ use crate::{
     workers::Job,
 };
 
-/// An event to be checked.
 #[derive(Debug)]
 pub(super) struct Check {
     pub(super) peer: Arc<Peer>,
@@ -29,11 +28,10 @@ impl Job for Check {
     }
 }
 
-/// Checks it and tells who sent it.
 pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
     let id = check.event.claimed_id();
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
-    // A panic is a bug, and no reason to leave a client without an answer.
+    // The client gets an answer even after a panic.
     let verified = catch_unwind(AssertUnwindSafe(|| event.verify(secp).map(Box::new)));
     let told = verified.map(|outcome| ConnectionEvent::Verified {
         purpose,

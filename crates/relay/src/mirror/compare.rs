@@ -1,4 +1,4 @@
-//! Finding the difference by negentropy (NIP-77).
+//! Finds the difference to a relay by negentropy (NIP-77).
 
 use osier_nostr::{
     Asking, ClientMessage, Ending, EventId, Filter, Step,
@@ -10,25 +10,25 @@ use crate::limit;
 
 const DOING: &str = "to compare";
 
-/// What each end has and the other lacks.
+/// The ids that only we `have`, and those that we `need` from the relay.
 #[derive(Debug, Default)]
 pub(super) struct Difference {
     pub(super) have: Vec<EventId>,
     pub(super) need: Vec<EventId>,
-    /// Whether there is more of it, to be found when this has been evened out.
+    /// The comparison stopped early and must be repeated after the transfer.
     pub(super) more: bool,
 }
 
 impl Difference {
-    /// Adds what a frame has told; false when that is as much as is moved at once.
+    /// Adds one frame's ids. Returns false once the limit is reached.
     fn add(&mut self, have: Vec<EventId>, need: Vec<EventId>, direction: Direction) -> bool {
         if direction != Direction::Pull {
             self.have.extend(have);
         }
         let is_full = self.need.len() + need.len() > limit::MIRROR_NEED_MAX;
         match (is_full, direction) {
-            // Of events that are not fetched only the deletions matter that name them, and there
-            // will not be fewer: the rest is left out.
+            // A push fetches nothing, so another round would not shrink `need`. It only serves to
+            // find deletions, and is truncated.
             (true, Direction::Push) => {}
             (more, _) => {
                 self.more = more;
@@ -40,7 +40,7 @@ impl Difference {
 }
 
 impl Mirror {
-    /// Compares what matches here and there, or says why it cannot be: then there are pages.
+    /// The inner error says why negentropy is unavailable. The caller then reads by pages.
     pub(super) async fn compare(
         &self,
         link: &mut Link,
@@ -96,7 +96,7 @@ impl Mirror {
 mod tests {
     use super::*;
 
-    /// NOS-72: what a relay offers is taken in bounded parts, whatever it claims to have.
+    /// NOS-72: memory is bounded however much a relay offers.
     #[test]
     fn what_is_offered_is_bounded() {
         let frame = || vec![EventId::from_bytes([7; 32]); limit::MIRROR_NEED_MAX / 10];

@@ -1,4 +1,4 @@
-//! Asking several relays for a number, and adding the answers up (NIP-45).
+//! Counts events across several relays (NIP-45).
 
 use osier_nostr::{
     Asking, CountAnswer, EventKey, Filter, Step,
@@ -11,26 +11,21 @@ use crate::{clock::Clock, limit};
 
 const DOING: &str = "to count";
 
-/// What one relay said.
 #[derive(Debug)]
 pub struct Answer {
-    /// Which relay.
     pub url: String,
-    /// The number, or why there is none.
     pub outcome: Result<CountAnswer, MirrorError>,
 }
 
-/// What all of them said.
 #[derive(Debug)]
 pub struct Counted {
-    /// One by one, in the order in which they were asked.
+    /// In the order of the URLs.
     pub answers: Vec<Answer>,
-    /// Together; none if no relay answered.
+    /// `None` if no relay answered.
     pub total: Option<Total>,
 }
 
-/// Asks relays, all at once, how many events match. One that wants to know who asks is shown the
-/// key.
+/// Asks all relays concurrently, authenticating with `key` where challenged.
 pub async fn count(urls: &[String], filter: &Filter, key: Option<&EventKey>) -> Counted {
     let clock = Clock::start();
     let mut asked = JoinSet::new();

@@ -1,4 +1,4 @@
-//! Fetching events by id, and taking in what comes.
+//! Fetches events by id and stores them.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::limit;
 const DOING: &str = "to send events by id";
 
 impl Mirror {
-    /// Fetches events that the relay offers. Each comes, or the relay withholds it.
+    /// Fails if the relay does not serve all of the events that it offered.
     pub(super) async fn fetch(
         &self,
         link: &mut Link,
@@ -22,7 +22,7 @@ impl Mirror {
         let mut missing: Vec<EventId> = Vec::new();
         for ids in need.chunks(limit::MIRROR_IDS) {
             let mut wanted: BTreeSet<EventId> = ids.iter().copied().collect();
-            // A relay may send fewer than were asked for: those that are left are asked for again.
+            // A relay may cap its answer, so ask again for the rest.
             while !wanted.is_empty() {
                 let before = wanted.len();
                 let filter = Filter::default().with_ids(wanted.iter().copied());
@@ -51,7 +51,6 @@ impl Mirror {
         })
     }
 
-    /// Verifies and stores what came.
     pub(super) async fn take(
         &self,
         (link, target): (&Link, &Target),
@@ -70,7 +69,7 @@ impl Mirror {
         done.refused += imported.refused;
         let event_at = |at: &u64| usize::try_from(*at).ok().and_then(|at| events.get(at));
         for event in imported.deleted.iter().filter_map(event_at) {
-            // It has been verified, or it would have been refused for that.
+            // The importer verifies an event before it checks for deletion.
             let address = (*event).clone().trust_stored().address();
             done.deleted.extend(address.map(|it| it.to_string()));
         }

@@ -1,4 +1,4 @@
-//! Going on with what a relay gets from now on.
+//! Follows a relay's live events.
 
 use std::convert::Infallible;
 
@@ -11,11 +11,8 @@ use crate::limit;
 const DOING: &str = "to send live events";
 
 impl Mirror {
-    /// Carries an order out, and takes in what the relay gets meanwhile and after that, until a
-    /// connection ends: whoever calls it connects again. `told` hears what the order did, once.
-    ///
-    /// # Errors
-    /// As [`Mirror::run`], or if the relay gives no sign of life any more; always one in the end.
+    /// Like [`Mirror::run`], but also stores live events until the connection fails. `on_synced`
+    /// receives the run's report. The caller reconnects.
     pub async fn follow(
         &self,
         target: &Target,
@@ -25,8 +22,8 @@ impl Mirror {
         let key = order.key.clone();
         let mut link = Link::open(&order.url, key, order.patience, self.clock).await?;
         link.introduce().await?;
-        // First, so that nothing falls between the two. Of what is stored one event, since relays
-        // differ in what they make of none; it comes with the order.
+        // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
+        // one stored event and discard it.
         let filter = order.filter.clone().with_limit(Some(1));
         let (id, _) = link.subscribe(DOING, &filter, &mut Page::default()).await?;
         let mut live = Box::pin(self.live(&mut link, target, (&id, &order.filter)));
@@ -37,7 +34,6 @@ impl Mirror {
         live.await
     }
 
-    /// Takes in what comes, batch by batch.
     async fn live(
         &self,
         link: &mut Link,
@@ -55,8 +51,7 @@ impl Mirror {
     }
 }
 
-/// Waits for an event, and then a moment for those that follow it. What has come is there also when
-/// this fails.
+/// Waits for an event, then briefly for more. `events` is valid even after an error.
 async fn gather(
     link: &mut Link,
     (own, filter): (&SubscriptionId, &Filter),

@@ -1,4 +1,4 @@
-//! A connection to another relay, with a limit on every wait.
+//! A connection to another relay, with a timeout on every wait.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -22,24 +22,21 @@ use tokio_tungstenite::{
 use super::{MirrorError, words};
 use crate::{clock::Clock, import::Giver, limit};
 
-/// What is asked of a relay that gets our `AUTH`.
 const KNOCKING: &str = "to accept our key";
 
-/// A connection to another relay.
 pub(super) struct Link {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
     url: String,
     key: Option<EventKey>,
-    /// Whom it speaks for.
     own: BTreeSet<PublicKey>,
     challenge: Option<Box<str>>,
     /// Whether the relay has accepted our answer to the challenge.
     is_known: bool,
-    /// Answers to events that came while another was waited for.
+    /// `OK` messages that arrived during authentication.
     aside: VecDeque<RelayMessage>,
-    /// Events that came and cannot be read here, with the reasons.
+    /// Malformed events, with their parse errors.
     unreadable: Vec<(Option<EventId>, String)>,
-    /// Pings since the last sign of life.
+    /// Pings since the last received frame.
     pings: u32,
     patience: Duration,
     clock: Clock,
@@ -47,7 +44,6 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// Connects.
     pub(super) async fn open(
         url: &str,
         key: Option<EventKey>,
@@ -61,7 +57,7 @@ impl Link {
             url: url.to_owned(),
             cause,
         };
-        // Others' limits may be above ours.
+        // Other relays may allow larger messages than we do.
         let bytes_max = Some(4 * nostr_limit::MESSAGE_BYTES_MAX);
         let config = WebSocketConfig::default()
             .read_buffer_size(limit::WRITE_BYTES)
@@ -90,18 +86,15 @@ impl Link {
         })
     }
 
-    /// The relay.
     pub(super) fn url(&self) -> &str {
         &self.url
     }
 
-    /// The relay as one who gives events.
     pub(super) fn giver(&self) -> Giver<'_> {
         Giver::Relay(&self.own)
     }
 
-    /// Says who we are, if we have a key and the relay asks at once: what is only for us it would
-    /// leave out otherwise, without a word.
+    /// Authenticates up front if possible. Otherwise the relay may silently omit private events.
     pub(super) async fn introduce(&mut self) -> Result<(), MirrorError> {
         if self.key.is_none() {
             return Ok(());
@@ -114,17 +107,14 @@ impl Link {
         }
     }
 
-    /// How long the relay may say nothing.
     pub(super) fn patience(&self) -> Duration {
         self.patience
     }
 
-    /// The present moment, for the machine of a request.
     pub(super) fn now(&self) -> osier::Instant {
         self.clock.now().instant
     }
 
-    /// The challenge that came last.
     pub(super) fn challenge(&self) -> Option<&str> {
         self.challenge.as_deref()
     }
@@ -134,13 +124,11 @@ impl Link {
         self.challenge.clone().filter(|_| self.key.is_some())
     }
 
-    /// A name for the next request.
     pub(super) fn next_id(&mut self) -> SubscriptionId {
         self.requests += 1;
         SubscriptionId::new(&format!("osier-{}", self.requests)).expect("short, and not empty")
     }
 
-    /// Sends a message.
     pub(super) async fn send(
         &mut self,
         doing: &'static str,
@@ -157,7 +145,7 @@ impl Link {
         }
     }
 
-    /// The next message that can be read; none if none comes in this time.
+    /// Returns `None` on timeout.
     pub(super) async fn next(
         &mut self,
         doing: &'static str,
@@ -174,7 +162,7 @@ impl Link {
         doing: &'static str,
         until: Instant,
     ) -> Result<Option<RelayMessage>, MirrorError> {
-        // Looked at each time: a flood would always be there before the timer.
+        // `timeout_at` alone never fires while messages keep arriving.
         while Instant::now() < until {
             let message = match timeout_at(until, self.socket.next()).await {
                 Err(_) => return Ok(None),
@@ -217,20 +205,17 @@ impl Link {
                 None
             }
             Err(error) => {
-                // What we cannot read is not for us.
                 tracing::debug!(url = %self.url, %error, "a message is passed over");
                 None
             }
         }
     }
 
-    /// Events that came since the last call and cannot be read here, with the reasons.
     pub(super) fn unreadable(&mut self) -> Vec<(Option<EventId>, String)> {
         std::mem::take(&mut self.unreadable)
     }
 
-    /// Lets time pass. What the relay says meanwhile is about nothing that we wait for; its pings
-    /// are answered.
+    /// Sleeps while answering pings and discarding other messages.
     pub(super) async fn rest(
         &mut self,
         doing: &'static str,
@@ -241,8 +226,8 @@ impl Link {
         Ok(())
     }
 
-    /// Says who we are, and waits until the relay has accepted it: what is sent before that may be
-    /// judged as from nobody (`NOS-72`).
+    /// Sends `AUTH` and waits for its `OK`. A request sent earlier might be treated as anonymous
+    /// (`NOS-72`).
     pub(super) async fn authenticate(
         &mut self,
         doing: &'static str,
@@ -271,7 +256,6 @@ impl Link {
         Ok(())
     }
 
-    /// Waits for the answer to our `AUTH`. Those to other events are set aside.
     async fn accepted(&mut self, own: EventId) -> Result<(), MirrorError> {
         let until = Instant::now() + self.patience;
         while let Some(message) = self.receive(KNOCKING, until).await? {
@@ -286,7 +270,7 @@ impl Link {
                         false => Err(self.refused(KNOCKING, &words(reason))),
                     };
                 }
-                // No more events than that are on their way.
+                // At most this many events are in flight.
                 RelayMessage::Ok { .. } if self.aside.len() < limit::MIRROR_SENDING => {
                     self.aside.push_back(message);
                 }
@@ -296,10 +280,7 @@ impl Link {
         Err(self.silent(KNOCKING, ""))
     }
 
-    /// Asks for a sign of life.
-    ///
-    /// # Errors
-    /// If the last ones have had no answer: the other end may be gone without a word.
+    /// Fails if too many earlier pings are unanswered.
     pub(super) async fn ping(&mut self, doing: &'static str) -> Result<(), MirrorError> {
         if self.pings == limit::MIRROR_PINGS {
             return Err(self.silent_for(self.patience * (self.pings + 1), doing, ""));
@@ -308,9 +289,7 @@ impl Link {
         self.write(doing, Message::Ping(bytes::Bytes::new())).await
     }
 
-    /// Says goodbye, for a moment.
     pub(super) async fn close(mut self) {
-        // A relay that does not answer has had its time.
         let _ = timeout(limit::CLOSE_WITHIN, self.socket.close(None)).await;
     }
 

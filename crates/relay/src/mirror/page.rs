@@ -1,4 +1,4 @@
-//! Reading a relay page by page, from the newest event to the oldest: what every relay can do.
+//! Reads a relay by pages, newest first. [`Pages`] makes the decisions.
 
 use osier_nostr::{Filter, UnverifiedEvent};
 
@@ -12,7 +12,7 @@ use super::{
 const DOING: &str = "to send stored events";
 
 impl Mirror {
-    /// Reads what has not been read before, newest first, and notes what has been drained.
+    /// Reads the time ranges not yet covered, saving progress after each page.
     pub(super) async fn pages(
         &self,
         link: &mut Link,
@@ -48,7 +48,7 @@ impl Mirror {
             done.refuse(&page.unreadable);
             let end = end?;
             if page.events.is_empty() && !page.unreadable.is_empty() {
-                // When they are from is not known, and so neither is what lies below them.
+                // Without a timestamp there is no `until` for the next page.
                 pages.stop_at_unreadable();
                 return Ok(());
             }
@@ -66,8 +66,7 @@ impl Mirror {
     }
 }
 
-/// How many events the relay gives when it is asked for one more than these, whichever they are.
-/// One that does not answer so wide a question has given none.
+/// Probes the relay's page cap by asking for any `events + 1` events. A refusal counts as zero.
 async fn weigh(link: &mut Link, events: u64) -> Result<u64, MirrorError> {
     let filter = Filter::default().with_limit(Some(events + 1));
     let mut page = Page::default();

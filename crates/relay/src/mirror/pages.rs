@@ -1,9 +1,7 @@
-//! Where reading by pages stands, and what a page says of what has not come.
+//! The paging state machine: what to request next, and which time ranges are complete.
 //!
-//! A relay ends a page where it likes and does not say why, and how many events it gives at once is
-//! its own affair. So a second is known to have come whole only when the page that shows it shows
-//! an older event too. Where there is none, the size of the page tells: one that is smaller than
-//! another of the same relay was not cut.
+//! Relays truncate pages at an unknown size without saying so. A second is therefore complete only
+//! if its page also has an older event, or is smaller than another page of the same relay.
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
@@ -12,56 +10,50 @@ use osier_nostr::{EventId, Filter, Seconds, Span, UnverifiedEvent};
 use super::request::PageEnd;
 use crate::limit;
 
-/// Why not everything may have come: said of a relay.
+/// Reasons for an incomplete result. "It" is the relay.
 const DENSE: &str = "some second may hold more events than it gives at once";
 const UNSORTED: &str = "it does not send the newest events first";
 const WITHHELD: &str = "it says that it has more, and sends nothing";
 const UNREADABLE: &str = "it sends a page of events of which none can be read here";
 
-/// Where paging stands: in one stretch of time after the other, the latest first.
 #[derive(Debug)]
 pub(super) struct Pages {
     filter: Filter,
-    /// Events that are still wanted, where the filter names a limit.
+    /// What remains of the filter's `limit`.
     wanted: Option<u64>,
-    /// What is dated later may have come while the page was sent, and says nothing of its order.
+    /// Newer events may have arrived live during the page, so their order is not checked.
     settled: Seconds,
-    /// The most events that the relay has given at once.
+    /// The largest page seen.
     given: u64,
-    /// Events of the largest page in another order than newest first: it says nothing of what lies
-    /// between them.
+    /// The largest page that was not sorted newest first. If truncated, it may have gaps anywhere.
     unsorted: u64,
     doubt: Option<&'static str>,
     within: Span,
     until: Seconds,
     edge: Option<Edge>,
-    /// The last second that has not been told as drained.
+    /// The latest second not yet reported as drained.
     top: Option<Seconds>,
 }
 
-/// The second in which the last page ended: there may be more of it.
+/// The oldest second of the previous page, which may have been truncated.
 #[derive(Debug)]
 struct Edge {
     second: Seconds,
-    /// What has come of it; it comes again.
+    /// Its events so far. The next page repeats them.
     ids: BTreeSet<EventId>,
-    /// Events of that page; more than any page has if the relay says itself that there is more.
+    /// The size of that page, or `u64::MAX` if the relay hinted `more`.
     page: u64,
 }
 
-/// What a page means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Read on.
     Page,
-    /// Find out whether the relay gives more events than this at once, whichever they are; then
-    /// call [`Pages::weighed`].
+    /// Test whether the relay serves pages larger than this, then call [`Pages::weighed`].
     Weigh(u64),
-    /// The stretch has come to its end.
     End,
 }
 
-/// What to do next, and the stretch that is drained by the page.
+/// The next action, and the range that the page completed.
 pub(super) type Step = (Next, Option<Span>);
 
 impl Pages {
@@ -80,7 +72,7 @@ impl Pages {
         }
     }
 
-    /// Begins with another stretch; false if no more events are wanted.
+    /// Starts the next time range. Returns false if the filter's limit is reached.
     pub(super) fn begin(&mut self, within: Span) -> bool {
         self.within = within;
         self.until = within.until;
@@ -89,34 +81,33 @@ impl Pages {
         self.wanted != Some(0)
     }
 
-    /// Why not everything that matches may have come, of all stretches.
+    /// Why events may be missing from any range so far.
     pub(super) fn doubt(&self) -> Option<&'static str> {
         self.doubt
     }
 
-    /// What to ask for.
     pub(super) fn filter(&self) -> Filter {
-        // The ends of time go without saying.
+        // Omit bounds that exclude nothing.
         let since = Some(self.within.since).filter(|since| *since > Seconds::ZERO);
         let until = Some(self.until).filter(|until| *until < Seconds::MAX);
         let filter = self.filter.clone().with_since(since).with_until(until);
         filter.with_limit(Some(self.asked()))
     }
 
-    /// What is known comes again, and does not count as wanted.
+    /// Repeated events do not count against the filter's limit.
     fn asked(&self) -> u64 {
         let known = self.edge.as_ref().map_or(0, |edge| edge.ids.len() as u64);
         let wanted = self.wanted.map(|wanted| wanted.saturating_add(known));
         wanted.map_or(limit::MIRROR_PAGE, |it| it.min(limit::MIRROR_PAGE))
     }
 
-    /// Whether an event has come with the last page.
+    /// Whether the event is a repeat from the previous page.
     pub(super) fn knows(&self, event: &UnverifiedEvent) -> bool {
         let edge = self.edge.as_ref();
         edge.is_some_and(|edge| edge.ids.contains(&event.claimed_id()))
     }
 
-    /// Takes in a page: all that matched, also what had come before, and how it ended.
+    /// Handles a page, which must include the repeated events.
     pub(super) fn read(&mut self, page: &[UnverifiedEvent], end: PageEnd) -> Step {
         let fresh = page.iter().filter(|event| !self.knows(event)).count();
         self.wanted = self.wanted.map(|it| it.saturating_sub(fresh as u64));
@@ -127,7 +118,7 @@ impl Pages {
         self.look_at_edge(page);
         let oldest = page.iter().map(UnverifiedEvent::claimed_time).min();
         match (oldest, end) {
-            // Who names a limit gets as many, and no word on the rest.
+            // Reaching the limit proves nothing about coverage.
             _ if self.wanted == Some(0) => (Next::End, None),
             (Some(oldest), PageEnd::Cut { more }) => self.go_on(page, oldest, more),
             (None, PageEnd::Cut { more: true }) => {
@@ -138,12 +129,11 @@ impl Pages {
         }
     }
 
-    /// A page has come of which nothing can be read: what lies behind it cannot be asked for.
     pub(super) fn stop_at_unreadable(&mut self) {
         self.doubt = Some(UNREADABLE);
     }
 
-    /// What a page shows of the second in which the last one ended.
+    /// Checks whether the previous page's oldest second is now complete.
     fn look_at_edge(&mut self, page: &[UnverifiedEvent]) {
         let Some(edge) = self.edge.take() else { return };
         let has = |order| {
@@ -151,9 +141,9 @@ impl Pages {
             times.any(|time| time.cmp(&edge.second) == order)
         };
         match (has(Ordering::Equal), has(Ordering::Less)) {
-            // It has come whole; or this page ended in it, too.
+            // It is complete, or this page ends in it too.
             (true, _) => {}
-            // The last page had not come to an end of the events: it had been cut in that second.
+            // Older events exist, so the previous page was truncated in that second.
             (false, true) => self.pass_over(edge.second),
             (false, false) => self.edge = Some(edge),
         }
@@ -172,8 +162,8 @@ impl Pages {
             (self.edge, self.until) = (Some(edge), oldest);
             return (Next::Page, drained);
         }
-        // Nothing but this one second: asked again it would be the same. What is below shows
-        // whether it was cut.
+        // The page holds a single second, and asking again would repeat it. Step past it: older
+        // events will show that it was truncated.
         self.edge = Some(edge);
         match self.below(oldest) {
             Some(second) => {
@@ -184,7 +174,7 @@ impl Pages {
         }
     }
 
-    /// Nothing is below what has come.
+    /// There are no older events.
     fn end(&mut self) -> Step {
         let edge = self.edge.as_ref().map_or(0, |edge| edge.page);
         let largest = edge.max(self.unsorted);
@@ -194,7 +184,7 @@ impl Pages {
         self.weighed(0)
     }
 
-    /// The relay has given so many events, asked for more than the page that is in doubt.
+    /// Ends the range, given the size of the probe's answer.
     pub(super) fn weighed(&mut self, given: u64) -> Step {
         self.given = self.given.max(given);
         let edge = self.edge.take();
@@ -207,13 +197,12 @@ impl Pages {
         (Next::End, self.drained_from(self.within.since))
     }
 
-    /// Whether a page of so many events, with nothing below, may have lacked some: it is as large
-    /// as we asked for, or as any that the relay has given.
+    /// Whether a final page of this size may have hit our limit or the relay's.
     fn may_be_cut(&self, events: u64) -> bool {
         events >= limit::MIRROR_PAGE || events >= self.given.max(limit::MIRROR_PAGE_LEAST)
     }
 
-    /// Newest first is what NIP-01 asks for.
+    /// NIP-01 requires newest first.
     fn is_sorted(&self, page: &[UnverifiedEvent]) -> bool {
         let times = page.iter().map(UnverifiedEvent::claimed_time);
         times
@@ -221,7 +210,7 @@ impl Pages {
             .is_sorted_by(|one, next| one >= next)
     }
 
-    /// There may be more of this second than can be had.
+    /// Leaves a possibly truncated second uncovered.
     fn pass_over(&mut self, second: Seconds) {
         self.doubt = Some(DENSE);
         self.top = self.below(second);
@@ -231,7 +220,7 @@ impl Pages {
         (second > self.within.since).then(|| second.before(1))
     }
 
-    /// All of this second and what is later has come, down from what was told before.
+    /// Returns the newly completed range, down to `since`.
     fn drained_from(&mut self, since: Seconds) -> Option<Span> {
         if self.unsorted > 0 {
             return None;

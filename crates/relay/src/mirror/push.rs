@@ -1,4 +1,4 @@
-//! Sending events to a relay, and what it says to each.
+//! Sends events to a relay and collects its answers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,7 +17,6 @@ use crate::limit;
 const DOING: &str = "to take events";
 
 impl Mirror {
-    /// Sends these events; each gets its answer.
     pub(super) async fn push(
         &self,
         link: &mut Link,
@@ -32,7 +31,7 @@ impl Mirror {
         Ok(())
     }
 
-    /// Those of these events that are still shown. The snapshot is gone before anything is sent.
+    /// Loads the events that are still visible, releasing the snapshot before any network wait.
     fn events(&self, ids: &[EventId], viewer: &Viewer) -> Result<Vec<Event>, MirrorError> {
         tokio::task::block_in_place(|| {
             let (view, now) = (self.index.view()?, self.clock.now().wall);
@@ -44,8 +43,8 @@ impl Mirror {
         })
     }
 
-    /// The deletion requests held here that name one of these events, which the relay still has:
-    /// without them the two would differ for ever (`NG-05`).
+    /// Our deletion requests for events that the relay still has. Without them the two sides would
+    /// differ forever (`NG-05`).
     pub(super) fn deletions_of(
         &self,
         there: &[EventId],
@@ -81,7 +80,6 @@ impl Mirror {
         }
     }
 
-    /// Sends everything that matches.
     pub(super) async fn push_all(
         &self,
         link: &mut Link,
@@ -93,8 +91,7 @@ impl Mirror {
         self.push(link, &ids, viewer, done).await
     }
 
-    /// What matches here, newest first. Ids only: the snapshot is not held while a relay takes its
-    /// time, nor are the events.
+    /// Matching ids, newest first. Only ids, so that a slow relay pins no snapshot or bodies.
     fn ids(&self, filter: Filter, viewer: &Viewer) -> Result<Vec<EventId>, MirrorError> {
         let page = Page {
             events_max: filter.limit().unwrap_or(u64::MAX),
@@ -115,8 +112,7 @@ impl Mirror {
         })
     }
 
-    /// Sends events and reads what became of each. Those of which the relay takes no more for now
-    /// are sent again, slower and slower.
+    /// Sends events, retrying rate-limited ones with backoff.
     async fn send(
         &self,
         link: &mut Link,
@@ -143,7 +139,7 @@ impl Mirror {
         }
     }
 
-    /// The same, once; gives back what the relay takes no more of for now, with its words.
+    /// Returns the rate-limited events.
     async fn send_once(
         &self,
         link: &mut Link,
@@ -161,7 +157,7 @@ impl Mirror {
         let mut notice = String::new();
         let mut until = Instant::now() + link.patience();
         while !waiting.is_empty() {
-            // Other messages do not put the end off (`NOS-72`).
+            // Unrelated messages do not extend the deadline (`NOS-72`).
             let left = until.saturating_duration_since(Instant::now());
             let (id, accepted, reason) = match link.next(DOING, left).await? {
                 Some(RelayMessage::Ok {

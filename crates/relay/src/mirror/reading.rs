@@ -1,4 +1,4 @@
-//! What of a relay need not be read again (`NOS-72`).
+//! Remembers which time ranges of a relay have been read (`NOS-72`).
 
 use osier_eventdb::{CoveredKey, EventDbError, EventIndex};
 use osier_nostr::{Coverage, Filter, Seconds, Span, nip::nip42::RelayUrl};
@@ -6,21 +6,19 @@ use osier_nostr::{Coverage, Filter, Seconds, Span, nip::nip42::RelayUrl};
 use super::{Order, Target};
 use crate::limit;
 
-/// What is known of one relay, for one order. It is only ever extended by what was read to its end
-/// and is durable here.
+/// Coverage for one relay, filter and target. It includes only complete, durable ranges.
 #[derive(Debug)]
 pub(super) struct Reading {
     index: EventIndex,
-    /// Under which names a stretch is noted: a kind each, so that another choice of kinds profits.
+    /// One key per kind, so that filters with overlapping kinds share coverage.
     keys: Vec<CoveredKey>,
     covered: Coverage,
     within: Span,
-    /// What is dated later may still come, dated as it is.
+    /// Events dated after this may still reach the relay.
     settled: Seconds,
 }
 
 impl Reading {
-    /// What has been read before, as of now; nothing of it where the order says so.
     pub(super) fn open(
         index: &EventIndex,
         target: &Target,
@@ -52,12 +50,12 @@ impl Reading {
         Ok(Self {
             index: index.clone(),
             keys: match order.filter.limit() {
-                // Who names a limit does not read to an end.
+                // A limited read covers nothing.
                 Some(_) => Vec::new(),
                 None => keys,
             },
             covered,
-            // An empty time is one second that matches nothing.
+            // An empty range becomes one second.
             within: Span::between(since, until).unwrap_or(Span {
                 since,
                 until: since,
@@ -66,23 +64,20 @@ impl Reading {
         })
     }
 
-    /// What is to be read, the latest first.
+    /// The ranges still to read, latest first.
     pub(super) fn gaps(&self) -> Vec<Span> {
         self.covered.gaps(self.within)
     }
 
-    /// What is dated later may still come.
     pub(super) fn settled(&self) -> Seconds {
         self.settled
     }
 
-    /// Whether something need not be read.
     pub(super) fn is_resumed(&self) -> bool {
         self.gaps() != [self.within]
     }
 
-    /// All that matches in a stretch is here, and durable. Waits for the disk; needs a
-    /// multi-threaded tokio runtime.
+    /// Records that all matching events in `span` are durable here. Blocks on the disk.
     pub(super) fn cover(&self, span: Span) -> Result<(), EventDbError> {
         match Span::between(span.since, span.until.min(self.settled)) {
             Some(span) if !self.keys.is_empty() => {
@@ -92,13 +87,11 @@ impl Reading {
         }
     }
 
-    /// All that matches is here, and durable.
     pub(super) fn cover_all(&self) -> Result<(), EventDbError> {
         self.cover(self.within)
     }
 }
 
-/// A filter for each kind, as long as that is not too many.
 fn each_kind(filter: &Filter) -> Vec<Filter> {
     match filter.kinds() {
         Some(kinds) if kinds.len() <= limit::MIRROR_KINDS_MAX => {

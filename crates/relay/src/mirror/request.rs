@@ -1,4 +1,4 @@
-//! One request to another relay, from its message to its end.
+//! Drives one request to another relay.
 
 use osier_nostr::{
     Asking, ClientMessage, Ending, EventId, Filter, Step, SubscriptionId, UnverifiedEvent,
@@ -7,26 +7,24 @@ use osier_nostr::{
 use super::{Link, MirrorError, words};
 use crate::limit;
 
-/// What a relay sent for a request.
 #[derive(Debug, Default)]
 pub(super) struct Page {
-    /// Events that match, in the order in which they came.
+    /// Matching events in order of arrival.
     pub(super) events: Vec<UnverifiedEvent>,
-    /// Events that cannot be read here, with the reasons.
+    /// Malformed events, with their parse errors.
     pub(super) unreadable: Vec<(Option<EventId>, String)>,
 }
 
-/// How a page ended that has an end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PageEnd {
-    /// The relay said that it has sent everything.
+    /// The relay hinted `finish`.
     Drained,
-    /// There may be more; or there is.
+    /// Possibly truncated; certainly if `more`.
     Cut { more: bool },
 }
 
 impl Link {
-    /// Asks for stored events. What has come is in the page, also when this fails.
+    /// Requests stored events. `page` is valid even after an error.
     pub(super) async fn read(
         &mut self,
         doing: &'static str,
@@ -38,7 +36,7 @@ impl Link {
         Ok(end)
     }
 
-    /// The same, and leaves the request open: live events follow.
+    /// Like `read`, but leaves the subscription open.
     pub(super) async fn subscribe(
         &mut self,
         doing: &'static str,
@@ -66,7 +64,7 @@ impl Link {
                 Step::Event(event) => {
                     bytes += event.size();
                     page.events.push(event);
-                    // It may never stop: the rest is asked for when this has been taken in.
+                    // The relay may never stop. Store this much, then ask for the rest.
                     if bytes > limit::MIRROR_PAGE_BYTES {
                         return Ok(PageEnd::Cut { more: true });
                     }
@@ -79,7 +77,6 @@ impl Link {
         }
     }
 
-    /// The error that an end without an answer is.
     pub(super) fn ended(&self, doing: &'static str, ending: &Ending) -> MirrorError {
         match ending {
             Ending::Refused(reason) => self.refused(doing, &words(reason)),
@@ -91,13 +88,11 @@ impl Link {
         }
     }
 
-    /// How long a relay may say nothing, for the machine of a request.
     pub(super) fn for_asking(&self) -> osier::Duration {
         let millis = u64::try_from(self.patience().as_millis()).unwrap_or(u64::MAX);
         osier::Duration::from_millis(millis)
     }
 
-    /// Sends a request.
     pub(super) async fn begin(
         &mut self,
         doing: &'static str,
@@ -110,8 +105,7 @@ impl Link {
         self.send(doing, request).await
     }
 
-    /// Gives the machine the next message, or the time. A wall is seen to here: we say who we are,
-    /// and ask again.
+    /// Feeds the request a message or a tick. On `auth-required:`, authenticates and resends it.
     pub(super) async fn step(
         &mut self,
         doing: &'static str,
@@ -121,7 +115,7 @@ impl Link {
         let message = self.next(doing, limit::MIRROR_TICK).await?;
         let now = self.now();
         match message.map_or(Step::None, |message| asking.handle(now, message)) {
-            // Time passes while the relay speaks of something else, too (`NOS-72`).
+            // Unrelated messages do not extend the deadline (`NOS-72`).
             Step::None => Ok(asking.tick(now)),
             Step::Authenticate(challenge) => {
                 self.authenticate(doing, &challenge).await?;

@@ -1,4 +1,4 @@
-//! What one client cannot take from the others, and how clients are told apart.
+//! Per-client limits, and how clients are identified.
 
 use std::time::Duration;
 
@@ -11,14 +11,13 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::support::{PATIENCE, Running, ask};
 
-/// Whether the relay closes a connection that has said nothing.
+/// Whether the relay closes an idle connection.
 async fn is_closed(stream: &mut TcpStream) -> bool {
     let mut byte = [0];
     !matches!(stream.read(&mut byte).await, Ok(1))
 }
 
-/// NOS-47: who opens connections and says nothing does not take them from others for ever, nor more
-/// than there are.
+/// NOS-47: idle handshakes are limited in number and time.
 #[tokio::test(flavor = "multi_thread")]
 async fn handshakes_have_a_bound() {
     let running = Running::start(|settings| {
@@ -32,7 +31,7 @@ async fn handshakes_have_a_bound() {
     let closed = timeout(PATIENCE, is_closed(&mut third)).await;
     assert!(closed.expect("there is no room for it"));
     drop(first);
-    // A handshake that is over takes no room.
+    // A finished handshake releases its permit.
     let mut clients = Vec::new();
     timeout(PATIENCE, async {
         while clients.len() < 5 {
@@ -44,7 +43,7 @@ async fn handshakes_have_a_bound() {
     running.stop().await;
 }
 
-/// A handshake that is half done keeps nothing: the store can be opened again at once.
+/// An unfinished handshake does not keep the store open.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_stops_during_a_handshake() {
     let running = Running::start(|settings| {
@@ -76,8 +75,7 @@ fn status(outcome: Result<impl Sized, Error>) -> u16 {
     }
 }
 
-/// NOS-47: behind a proxy that is believed each client has the bounds of its own address, whatever
-/// it says of itself.
+/// NOS-47: behind a trusted proxy, limits apply to each client's real address.
 #[tokio::test(flavor = "multi_thread")]
 async fn clients_behind_a_proxy_are_told_apart() {
     let running = Running::start(|settings| {
@@ -102,7 +100,7 @@ async fn clients_behind_a_proxy_are_told_apart() {
     running.stop().await;
 }
 
-/// NOS-47: nobody is believed who is not named.
+/// NOS-47: only configured proxies are trusted.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_is_not_taken_from_just_anybody() {
     let running = Running::start(|settings| {
@@ -112,12 +110,12 @@ async fn an_address_is_not_taken_from_just_anybody() {
     })
     .await;
     let _first = running.connect_by(Some("203.0.113.5")).await.unwrap();
-    // This machine has no bound.
+    // Loopback is exempt.
     let _again = running.connect_by(Some("203.0.113.5")).await.unwrap();
     running.stop().await;
 }
 
-/// NOS-40: what is sent right behind an `AUTH` finds it checked.
+/// NOS-40: `AUTH` is verified before the next message is handled.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_can_follow_an_auth_at_once() {
     let running = Running::start(|_| {}).await;
@@ -133,7 +131,7 @@ async fn a_request_can_follow_an_auth_at_once() {
         said.starts_with("[\"OK\"") && said.contains("true"),
         "{said}"
     );
-    // Nothing is refused: it comes to its end, sooner or later than another request.
+    // The request is answered, in any order relative to the other.
     let other = "[\"REQ\",\"other\",{\"limit\":0}]";
     ask(&mut client, other, "[\"EOSE\",\"dm\"").await;
     running.stop().await;

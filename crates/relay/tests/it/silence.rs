@@ -1,4 +1,4 @@
-//! Connections that say nothing, and servers that are full, over real sockets.
+//! Idle connections and a full server.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use tokio_tungstenite::tungstenite::{
 
 use crate::support::{PATIENCE, Running, closed};
 
-/// case NR-28: a client that does not even answer pings is gone after a while, and its
-/// subscriptions with it; a quiet one that answers stays.
+/// case NR-28: a client that ignores pings is dropped with its subscriptions. An idle client that
+/// answers them stays.
 #[tokio::test(flavor = "multi_thread")]
 async fn case_nr_28_the_dead_are_told_from_the_quiet() {
     let running = Running::start(|settings| {
@@ -35,7 +35,7 @@ async fn case_nr_28_the_dead_are_told_from_the_quiet() {
     });
     subscribed.await.expect("it is subscribed");
     assert_eq!(figures.connections(), 2);
-    // Reading is what answers pings: the dead one does not read, until it is too late.
+    // Pings are answered only while reading, and the dead client reads too late.
     let pings = async {
         let mut pings = 0;
         while pings < 8 {
@@ -87,7 +87,7 @@ async fn a_full_server_says_so() {
     running.stop().await;
 }
 
-/// Who opens a connection and says nothing, or a byte a second, holds nothing for long.
+/// A silent or very slow handshake times out.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_handshake_has_its_time() {
     let running = Running::start(|settings| {
@@ -119,7 +119,7 @@ async fn a_relay_that_stops_says_goodbye() {
     again.expect("nothing holds the store").shutdown().await;
 }
 
-/// NOS-40: who closes gets a close frame back, and not a connection that just ends.
+/// NOS-40: a close frame is answered with a close frame.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_closes_gets_an_answer() {
     let running = Running::start(|_| {}).await;

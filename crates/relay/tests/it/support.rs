@@ -51,8 +51,7 @@ impl Running {
         Ok(socket)
     }
 
-    /// Connects as a proxy does that names the addresses from which it was asked; the challenge,
-    /// too.
+    /// Connects like a proxy, with `X-Forwarded-For`. Also returns the challenge.
     pub(crate) async fn connect_by(
         &self,
         forwarded_for: Option<&'static str>,
@@ -75,7 +74,7 @@ impl Running {
     }
 }
 
-/// Sends a text, and reads up to a message that begins so.
+/// Sends `text` and returns the first message that starts with `begins`.
 pub(crate) async fn ask(socket: &mut Socket, text: &str, begins: &str) -> String {
     socket.send(Message::text(text)).await.expect("it is open");
     let read = async {
@@ -90,7 +89,7 @@ pub(crate) async fn ask(socket: &mut Socket, text: &str, begins: &str) -> String
     timeout(PATIENCE, read).await.expect("an answer")
 }
 
-/// The code of the close frame that comes.
+/// Waits for a close frame and returns its code.
 pub(crate) async fn closed(socket: &mut Socket) -> Option<u16> {
     let read = async {
         while let Some(message) = socket.next().await {

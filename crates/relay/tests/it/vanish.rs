@@ -4,7 +4,7 @@ use osier_nostr::{Event, nip::nip42::RelayUrl, testing};
 
 use crate::support::{Running, ask};
 
-/// NOS-27, NOS-60: who knows the relay by its plain URL names that one.
+/// NOS-27, NOS-60.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_to_vanish_may_name_the_plain_url() {
     let running = Running::start(|settings| {

@@ -1,4 +1,4 @@
-//! Relays that end their pages as relays do.
+//! Paging against model relays.
 
 use osier_nostr::{Coverage, Event, testing};
 
@@ -8,15 +8,14 @@ use super::*;
 struct Relay {
     /// Newest first, the lowest id first.
     events: Vec<Event>,
-    /// Events that it gives at once.
+    /// The page cap.
     page: usize,
-    /// How many events it has that nobody asks for.
+    /// Number of events outside the filter.
     others: usize,
-    /// Whether it leaves out the second that is named by `until`.
+    /// Whether `until` is exclusive.
     exclusive: bool,
 }
 
-/// What was read of it.
 struct Read {
     events: u64,
     doubt: Option<&'static str>,
@@ -57,7 +56,7 @@ impl Relay {
                 (next, drained) = pages.weighed(given as u64);
             }
             if let Some(span) = drained {
-                // What is covered is never ahead of what has come.
+                // Coverage never includes an event that was not received.
                 for event in self.events.iter().filter(|it| holds(span, it)) {
                     assert!(seen.contains(&event.id()), "{span:?}");
                 }
@@ -107,9 +106,8 @@ fn every_event_is_read_whatever_the_page() {
     }
 }
 
-/// NOS-72: a second with more events than a page cannot be read, and is never called complete,
-/// whatever a page of the relay is: three seconds of 150 events, the newest of them alone, or the
-/// oldest.
+/// NOS-72: a second with more events than a page is never reported as complete, whatever the page
+/// cap and wherever that second lies.
 #[test]
 fn a_dense_second_is_passed_and_told() {
     let most = usize::try_from(limit::MIRROR_PAGE).unwrap();
@@ -142,7 +140,7 @@ fn a_dense_second_is_passed_and_told() {
     }
 }
 
-/// One second and nothing else: whether the page was cut is shown by what else the relay gives.
+/// With a single second, only a probe shows whether the page was truncated.
 #[test]
 fn a_lone_second_is_weighed() {
     for (others, doubt) in [(0, Some(DENSE)), (1, None)] {
@@ -155,7 +153,7 @@ fn a_lone_second_is_weighed() {
     assert_eq!(relay.read(&Filter::default()).doubt, Some(DENSE));
 }
 
-/// A relay that takes `until` for a bound beyond the last second hides what a page has cut off.
+/// An exclusive `until` hides the truncated part of a second.
 #[test]
 fn a_relay_that_leaves_the_edge_out_is_found() {
     let mut relay = Relay::new(events(100, 3), 7);
@@ -165,7 +163,6 @@ fn a_relay_that_leaves_the_edge_out_is_found() {
     assert_eq!(read.doubt, Some(DENSE));
 }
 
-/// Who names a limit gets as many, in as many pages as it takes.
 #[test]
 fn a_limit_is_kept_over_pages() {
     let relay = Relay::new(events(400, 3), 50);
@@ -175,7 +172,7 @@ fn a_limit_is_kept_over_pages() {
     }
 }
 
-/// CT-10: only a relay that has said so, or shows nothing more, is read to its end.
+/// CT-10: paging is complete only after `finish` or an empty page.
 #[test]
 fn hints_end_paging() {
     let some: Vec<UnverifiedEvent> = events(30, 1).into_iter().rev().map(Into::into).collect();
@@ -192,15 +189,14 @@ fn hints_end_paging() {
     let more = PageEnd::Cut { more: true };
     assert_eq!(pages.read(&[], more), (Next::End, None));
     assert_eq!(pages.doubt(), Some(WITHHELD));
-    // It says that there is more, and there is nothing older: then it is of the last second.
+    // `more` without older events means that the last second was truncated.
     let mut pages = begin();
     assert_eq!(pages.read(&some, more).0, Next::Page);
     assert_eq!(pages.read(&[], PageEnd::Cut { more: false }).0, Next::End);
     assert_eq!(pages.doubt(), Some(DENSE));
 }
 
-/// NOS-72: a relay that sends in another order says nothing by the oldest that it sent, unless that
-/// is all that it has.
+/// NOS-72: the oldest event of an unsorted page proves nothing, unless the page is complete.
 #[test]
 fn what_comes_in_another_order_covers_nothing() {
     for (count, doubt) in [(3, None), (30, Some(UNSORTED))] {
