@@ -9,14 +9,14 @@ use std::{
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-use crate::{connection_limiter::Full, http, quota::Place, server::Front};
+use crate::{connection_limiter::LimitReached, http, quota::ClientAddr, server::Frontend};
 
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Overload tends to last, so its warnings are throttled.
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
-pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: CancellationToken) {
+pub(crate) async fn run(listener: TcpListener, frontend: Arc<Frontend>, stop: CancellationToken) {
     let mut warned = None;
     loop {
         let accepted = tokio::select! {
@@ -25,7 +25,7 @@ pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: Cancella
         };
         match accepted {
             Ok((stream, from)) => {
-                if let Err(Full::All) = greet(&front, &stop, stream, from.ip())
+                if let Err(LimitReached::All) = spawn_handshake(&frontend, &stop, stream, from.ip())
                     && is_due(&mut warned)
                 {
                     tracing::warn!("too many handshakes at once: new connections are closed");
@@ -36,29 +36,29 @@ pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: Cancella
                 if is_due(&mut warned) {
                     tracing::warn!(%error, "cannot accept a connection; check `ulimit -n`");
                 }
-                tokio::time::sleep(AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
 }
 
 /// Spawns the HTTP handshake, or closes the connection if too many are in progress.
-fn greet(
-    front: &Arc<Front>,
+fn spawn_handshake(
+    frontend: &Arc<Frontend>,
     stop: &CancellationToken,
     stream: TcpStream,
     from: IpAddr,
-) -> Result<(), Full> {
+) -> Result<(), LimitReached> {
     // A trusted proxy carries many clients, so it has no per-address limit.
-    let is_shared = front.proxies.has(from);
-    let place = if is_shared {
-        Place::HERE
+    let is_shared = frontend.proxies.contains(from);
+    let address = if is_shared {
+        ClientAddr::LOOPBACK
     } else {
-        Place::of(from)
+        ClientAddr::of(from)
     };
-    let permit = front.handshakes.enter(place)?;
-    let (own, stop) = (Arc::clone(front), stop.clone());
-    front.tasks.spawn(async move {
+    let permit = frontend.handshakes.acquire(address)?;
+    let (own, stop) = (Arc::clone(frontend), stop.clone());
+    frontend.tasks.spawn(async move {
         // An unfinished handshake must not delay shutdown.
         stop.run_until_cancelled(http::serve(own, stream, from))
             .await;

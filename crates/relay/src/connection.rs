@@ -22,15 +22,15 @@ use tokio_tungstenite::tungstenite::{
 use crate::{
     limit,
     peer::{CloseReason, ConnectionEvent, Live, Peer, Rest, Scanned},
-    quota::Place,
+    quota::ClientAddr,
     relay::Relay,
-    scan::{Cursor, Read, Session, Wanted, Work},
+    scan::{Cursor, Read, RequestGuard, Session, Work},
     socket::Socket,
 };
 
 pub(crate) struct Connection {
     relay: Arc<Relay>,
-    place: Place,
+    address: ClientAddr,
     peer: Arc<Peer>,
     machine: Machine,
     socket: Socket,
@@ -41,25 +41,25 @@ pub(crate) struct Connection {
     /// Negentropy sessions. `None` while a reader thread has the session.
     sessions: BTreeMap<Generation, Option<Box<Session>>>,
     /// Requests with reads in progress. Dropping the guard cancels them (`NOS-47`).
-    wanted: BTreeMap<Generation, Wanted>,
+    guards: BTreeMap<Generation, RequestGuard>,
     /// Subscriptions registered for live events.
     live: BTreeSet<Generation>,
-    todo: VecDeque<Output>,
+    outputs: VecDeque<Output>,
     /// Number of events at the verifiers.
     verifying: usize,
 }
 
-enum Woke {
-    ConnectionEvent,
+enum Wakeup {
+    Inbox,
     /// A paused scan can continue.
-    Room,
+    Writable,
     Frame(Option<Result<Message, Error>>),
     Failed,
 }
 
 enum End {
     /// The client left or the socket failed.
-    Gone,
+    Disconnected,
     Close(u16, &'static str),
 }
 
@@ -67,7 +67,7 @@ impl Connection {
     /// Registers an upgraded connection and queues its `AUTH` challenge.
     pub(crate) fn open(
         relay: Arc<Relay>,
-        (id, place): (ConnectionId, Place),
+        (id, address): (ConnectionId, ClientAddr),
         challenge: &str,
         socket: Socket,
     ) -> Box<Self> {
@@ -76,25 +76,25 @@ impl Connection {
         let machine = Machine::open(id, settings, challenge, &mut out);
         let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
         let peer = Arc::new(peer);
-        relay.hub.enter(&peer);
+        relay.hub.register(&peer);
         Box::new(Self {
             relay,
-            place,
+            address,
             peer,
             machine,
             socket,
             scans: BTreeMap::new(),
             resumed: Generation(0),
             sessions: BTreeMap::new(),
-            wanted: BTreeMap::new(),
+            guards: BTreeMap::new(),
             live: BTreeSet::new(),
-            todo: out.into(),
+            outputs: out.into(),
             verifying: 0,
         })
     }
 
     /// Overrides the relay's default settings for this client.
-    pub(crate) fn hold_to(&mut self, settings: Arc<Settings>) {
+    pub(crate) fn set_settings(&mut self, settings: Arc<Settings>) {
         self.machine.hold_to(settings);
     }
 
@@ -102,28 +102,28 @@ impl Connection {
     pub(crate) async fn run(mut self: Box<Self>) {
         let end = self.serve().await;
         // A client may disconnect without waiting for `OK`. Its events still count.
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, self.take_in()).await;
+        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
         self.handle(Input::Gone);
-        self.carry_out();
-        self.relay.hub.leave(self.peer.id);
+        self.execute_outputs();
+        self.relay.hub.unregister(self.peer.id);
         match end {
-            End::Close(code, sentence) => Box::pin(self.socket.close(code, sentence)).await,
-            End::Gone => Box::pin(self.socket.end()).await,
+            End::Close(code, message) => Box::pin(self.socket.close(code, message)).await,
+            End::Disconnected => Box::pin(self.socket.end()).await,
         }
     }
 
     async fn serve(&mut self) -> End {
         loop {
-            self.carry_out();
+            self.execute_outputs();
             let end = match self.wake().await {
-                Woke::ConnectionEvent => self.mail(),
-                Woke::Room => {
+                Wakeup::Inbox => self.drain_inbox(),
+                Wakeup::Writable => {
                     self.resume();
                     None
                 }
-                Woke::Frame(Some(Ok(message))) => self.message(&message),
-                Woke::Frame(Some(Err(error))) => Some(closing(&error)),
-                Woke::Frame(None) | Woke::Failed => Some(End::Gone),
+                Wakeup::Frame(Some(Ok(message))) => self.message(&message),
+                Wakeup::Frame(Some(Err(error))) => Some(on_read_error(&error)),
+                Wakeup::Frame(None) | Wakeup::Failed => Some(End::Disconnected),
             };
             if let Some(end) = end {
                 return end;
@@ -132,55 +132,55 @@ impl Connection {
     }
 
     /// Waits for pending verifications and queues their events for storage.
-    async fn take_in(&mut self) {
+    async fn finish_verifying(&mut self) {
         while self.verifying > 0 {
             poll_fn(|cx| {
-                self.peer.wake_by(cx.waker());
-                if self.peer.has_mail(false) {
+                self.peer.register_waker(cx.waker());
+                if self.peer.has_events(false) {
                     Poll::Ready(())
                 } else {
                     Poll::Pending
                 }
             })
             .await;
-            for mail in self.peer.take_mail() {
+            for event in self.peer.take_events() {
                 if let ConnectionEvent::Verified {
                     purpose,
                     id,
                     outcome,
-                } = mail
+                } = event
                 {
                     self.verified(purpose, id, outcome);
                 }
             }
-            self.carry_out();
+            self.execute_outputs();
         }
     }
 
-    async fn wake(&mut self) -> Woke {
+    async fn wake(&mut self) -> Wakeup {
         poll_fn(|cx| {
-            self.peer.wake_by(cx.waker());
+            self.peer.register_waker(cx.waker());
             let Ok(wrote) = self.socket.write(cx) else {
-                return Poll::Ready(Woke::Failed);
+                return Poll::Ready(Wakeup::Failed);
             };
             self.peer
-                .waits(!wrote.all, wrote.some, || self.relay.clock.millis());
-            let waiting = self.socket.waiting_bytes();
-            if self.peer.has_mail(waiting < limit::OUT_BYTES_LOW) {
-                return Poll::Ready(Woke::ConnectionEvent);
+                .track_writes(!wrote.all, wrote.some, || self.relay.clock.millis());
+            let waiting = self.socket.queued_bytes();
+            if self.peer.has_events(waiting < limit::OUT_BYTES_LOW) {
+                return Poll::Ready(Wakeup::Inbox);
             }
             // Resume one scan at a time: a single chunk can fill the output buffer.
             let paused = !self.scans.is_empty() && self.scans.values().all(Option::is_some);
             if paused && waiting < limit::OUT_BYTES_LOW {
-                return Poll::Ready(Woke::Room);
+                return Poll::Ready(Wakeup::Writable);
             }
             let reads = waiting < limit::OUT_BYTES_HIGH
                 && self.machine.wants_input()
-                && self.peer.may_read()
+                && self.peer.can_queue_read()
                 && self.relay.ingest.has_room(&self.peer);
-            self.peer.listens(reads, || self.relay.clock.millis());
+            self.peer.set_reading(reads, || self.relay.clock.millis());
             if reads {
-                return self.socket.read(cx).map(Woke::Frame);
+                return self.socket.read(cx).map(Wakeup::Frame);
             }
             Poll::Pending
         })
@@ -188,7 +188,7 @@ impl Connection {
     }
 
     fn message(&mut self, message: &Message) -> Option<End> {
-        self.peer.heard(self.relay.clock.millis());
+        self.peer.record_input(self.relay.clock.millis());
         match message {
             Message::Text(text) => self.handle(Input::Text(text)),
             Message::Binary(_) => self.handle(Input::Binary),
@@ -199,10 +199,10 @@ impl Connection {
     }
 
     /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
-    fn mail(&mut self) -> Option<End> {
+    fn drain_inbox(&mut self) -> Option<End> {
         let mut end = None;
-        for mail in self.peer.take_mail() {
-            match mail {
+        for event in self.peer.take_events() {
+            match event {
                 ConnectionEvent::Verified {
                     purpose,
                     id,
@@ -217,7 +217,7 @@ impl Connection {
                     outcome,
                 } => {
                     let outcome = outcome.map(|answer| *answer);
-                    self.done(generation);
+                    self.finish_request(generation);
                     self.handle(Input::Counted {
                         generation,
                         outcome,
@@ -239,10 +239,10 @@ impl Connection {
                 ConnectionEvent::Lost => self.lost(),
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
-                ConnectionEvent::Close(farewell) => end = end.or_else(|| Some(close(farewell))),
+                ConnectionEvent::Close(reason) => end = end.or_else(|| Some(close(reason))),
             }
         }
-        if end.is_none() && self.socket.waiting_bytes() < limit::OUT_BYTES_LOW {
+        if end.is_none() && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
             for (generation, live) in self.peer.take_live(limit::OUT_BYTES_LOW) {
                 self.live(generation, &live);
             }
@@ -264,7 +264,7 @@ impl Connection {
             outcome,
         });
         if purpose == Purpose::Authenticate {
-            self.peer.speaks_for(self.machine.viewer());
+            self.peer.set_viewer(self.machine.viewer());
         }
     }
 
@@ -300,7 +300,7 @@ impl Connection {
             }
             Rest::Ended(end) => {
                 self.scans.remove(&generation);
-                self.done(generation);
+                self.finish_request(generation);
                 self.handle(Input::ScanEnded { generation, end });
             }
         }
@@ -321,14 +321,14 @@ impl Connection {
     fn handle(&mut self, input: Input<'_>) {
         let mut out = Vec::new();
         self.machine.handle(self.relay.clock.now(), input, &mut out);
-        self.todo.extend(out);
+        self.outputs.extend(out);
     }
 
-    fn carry_out(&mut self) {
-        while let Some(output) = self.todo.pop_front() {
+    fn execute_outputs(&mut self) {
+        while let Some(output) = self.outputs.pop_front() {
             match output {
                 Output::Send(frame) => {
-                    self.relay.tally.note(&frame);
+                    self.relay.tally.record(&frame);
                     self.socket.push(frame);
                 }
                 Output::Verify { purpose, event } => self.verify(purpose, event),
@@ -376,7 +376,7 @@ impl Connection {
             }
         }
         // Most connections are idle: free the buffer.
-        self.todo = VecDeque::new();
+        self.outputs = VecDeque::new();
     }
 
     /// Ends a request for no stored events. The commit is read here rather than on a reader thread,
@@ -388,7 +388,7 @@ impl Connection {
 
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
         let now = self.relay.clock.now().instant;
-        let refusal = self.relay.quota.of_place(self.place, now);
+        let refusal = self.relay.quota.charge_address(self.address, now);
         if let Some(reason) = refusal.or_else(|| self.relay.ingest.refusal()) {
             return self.refuse(event.claimed_id(), reason);
         }
@@ -398,9 +398,9 @@ impl Connection {
 
     fn publish(&mut self, event: Event) {
         let now = self.relay.clock.now().instant;
-        match self.relay.quota.of_key(event.pubkey(), now) {
+        match self.relay.quota.charge_key(event.pubkey(), now) {
             Some(reason) => self.refuse(event.id(), reason),
-            None if event.kind().is_ephemeral() => self.relay.ingest.pass(&self.peer, event),
+            None if event.kind().is_ephemeral() => self.relay.ingest.forward(&self.peer, event),
             None => self.relay.ingest.append(&self.peer, event),
         }
     }
@@ -411,16 +411,16 @@ impl Connection {
     }
 
     fn read(&mut self, generation: Generation, work: Work) {
-        let wanted = self.wanted.entry(generation).or_default();
-        let read = Read::new(&self.peer, generation, wanted, work);
+        let guards = self.guards.entry(generation).or_default();
+        let read = Read::new(&self.peer, generation, guards, work);
         self.relay.readers.submit(read);
         // Requests that hold a snapshot have a deadline (`NOS-47`).
         self.peer.want_ticks(true);
     }
 
-    fn done(&mut self, generation: Generation) {
-        self.wanted.remove(&generation);
-        self.peer.want_ticks(!self.wanted.is_empty());
+    fn finish_request(&mut self, generation: Generation) {
+        self.guards.remove(&generation);
+        self.peer.want_ticks(!self.guards.is_empty());
     }
 
     fn neg_frame(&mut self, generation: Generation, frame: Vec<u8>) {
@@ -437,7 +437,7 @@ impl Connection {
         }
         self.scans.remove(&generation);
         self.sessions.remove(&generation);
-        self.done(generation);
+        self.finish_request(generation);
     }
 }
 
@@ -448,45 +448,45 @@ fn next_after<T>(all: &BTreeMap<Generation, T>, last: Generation) -> Option<Gene
     next.map(|(generation, _)| *generation)
 }
 
-fn close(farewell: CloseReason) -> End {
-    End::Close(farewell.code(), farewell.sentence())
+fn close(reason: CloseReason) -> End {
+    End::Close(reason.code(), reason.message())
 }
 
-fn closing(error: &Error) -> End {
+fn on_read_error(error: &Error) -> End {
     match error {
         Error::Capacity(CapacityError::MessageTooLong { .. }) => End::Close(
             1009,
             "a message is longer than max_message_length of NIP-11",
         ),
         Error::Utf8(_) => End::Close(1007, "a text message is not UTF-8"),
-        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => End::Gone,
+        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => End::Disconnected,
         Error::Protocol(_) => End::Close(1002, "a frame breaks the WebSocket protocol"),
-        _ => End::Gone,
+        _ => End::Disconnected,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
     /// NOS-47: closing or replacing a request, or disconnecting, cancels its reads. The connection
     /// gets ticks only while reads are in progress.
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_closed_is_wanted_no_more() {
-        let bench = Bench::with_notes(1).await;
-        let (mut connection, _client) = bench.connect().await;
+    async fn closing_a_request_cancels_its_reads() {
+        let fixture = Fixture::with_notes(1).await;
+        let (mut connection, _client) = fixture.connect().await;
         let mut say = |text: &str| {
             connection.handle(Input::Text(text));
-            connection.carry_out();
-            connection.peer.look(0, 9, 9);
+            connection.execute_outputs();
+            connection.peer.check_timeouts(0, 9, 9);
             let ticks = connection
                 .peer
-                .take_mail()
+                .take_events()
                 .iter()
                 .any(|it| matches!(it, ConnectionEvent::Tick));
-            assert_eq!(ticks, !connection.wanted.is_empty(), "{text}");
-            connection.wanted.keys().map(|it| it.0).collect::<Vec<_>>()
+            assert_eq!(ticks, !connection.guards.is_empty(), "{text}");
+            connection.guards.keys().map(|it| it.0).collect::<Vec<_>>()
         };
         assert_eq!(say(r#"["REQ","a",{}]"#), [1]);
         assert_eq!(say(r#"["REQ","a",{"kinds":[1]}]"#), [2], "it is replaced");
@@ -498,38 +498,38 @@ mod tests {
         assert_eq!(say(r#"["COUNT","a",{}]"#), [5]);
         assert_eq!(say(r#"["REQ","a",{}]"#), [5, 6]);
         connection.handle(Input::Gone);
-        connection.carry_out();
-        assert!(connection.wanted.is_empty());
+        connection.execute_outputs();
+        assert!(connection.guards.is_empty());
         drop(connection);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     /// An event verified during shutdown is still stored.
     #[tokio::test(flavor = "multi_thread")]
-    async fn mail_behind_a_farewell_is_read() {
-        let bench = Bench::with_notes(0).await;
-        let (mut connection, _client) = bench.connect().await;
-        connection.carry_out();
+    async fn events_queued_after_a_close_are_handled() {
+        let fixture = Fixture::with_notes(0).await;
+        let (mut connection, _client) = fixture.connect().await;
+        connection.execute_outputs();
         connection.verifying = 1;
         let event = osier_nostr::testing::note(1, 1, "x");
         connection
             .peer
-            .post(ConnectionEvent::Close(CloseReason::Stopping));
+            .post(ConnectionEvent::Close(CloseReason::Shutdown));
         connection.peer.post(ConnectionEvent::Verified {
             purpose: Purpose::Publish,
             id: event.id(),
             outcome: Ok(Box::new(event.clone())),
         });
-        let end = connection.mail();
+        let end = connection.drain_inbox();
         assert!(matches!(end, Some(End::Close(1001, _))));
         assert_eq!(connection.verifying, 0);
-        assert_eq!(connection.todo, [Output::Append(event)]);
+        assert_eq!(connection.outputs, [Output::Append(event)]);
         drop(connection);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     #[test]
-    fn answers_take_turns() {
+    fn scans_resume_round_robin() {
         let mut all: BTreeMap<Generation, u8> = [1, 4, 9].map(|n| (Generation(n), 0)).into();
         let mut last = Generation(0);
         let mut next = |all: &BTreeMap<Generation, u8>| {

@@ -5,30 +5,30 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use crate::quota::Place;
+use crate::quota::ClientAddr;
 
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {
     connections_max: usize,
     per_ip_max: usize,
-    inside: Mutex<Inside>,
+    counts: Mutex<Counts>,
 }
 
 #[derive(Debug, Default)]
-struct Inside {
+struct Counts {
     all: usize,
-    by_place: BTreeMap<Place, usize>,
+    by_address: BTreeMap<ClientAddr, usize>,
 }
 
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
-    place: Place,
+    address: ClientAddr,
 }
 
 /// The limit that was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Full {
+pub(crate) enum LimitReached {
     All,
     Ip,
 }
@@ -38,47 +38,50 @@ impl ConnectionLimiter {
         Arc::new(Self {
             connections_max,
             per_ip_max,
-            inside: Mutex::default(),
+            counts: Mutex::default(),
         })
     }
 
-    pub(crate) fn enter(self: &Arc<Self>, place: Place) -> Result<ConnectionPermit, Full> {
-        let mut inside = self.lock();
-        if inside.all >= self.connections_max {
-            return Err(Full::All);
+    pub(crate) fn acquire(
+        self: &Arc<Self>,
+        address: ClientAddr,
+    ) -> Result<ConnectionPermit, LimitReached> {
+        let mut counts = self.lock();
+        if counts.all >= self.connections_max {
+            return Err(LimitReached::All);
         }
-        let own = inside.by_place.get(&place).copied().unwrap_or_default();
-        if own >= self.per_ip_max && !place.is_here() {
-            return Err(Full::Ip);
+        let own = counts.by_address.get(&address).copied().unwrap_or_default();
+        if own >= self.per_ip_max && !address.is_loopback() {
+            return Err(LimitReached::Ip);
         }
-        inside.by_place.insert(place, own + 1);
-        inside.all += 1;
-        drop(inside);
+        counts.by_address.insert(address, own + 1);
+        counts.all += 1;
+        drop(counts);
         Ok(ConnectionPermit {
             limiter: Arc::clone(self),
-            place,
+            address,
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inside> {
-        self.inside.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Counts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl ConnectionPermit {
-    pub(crate) fn place(&self) -> Place {
-        self.place
+    pub(crate) fn address(&self) -> ClientAddr {
+        self.address
     }
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut inside = self.limiter.lock();
-        inside.all -= 1;
-        if let Some(own) = inside.by_place.get_mut(&self.place) {
+        let mut counts = self.limiter.lock();
+        counts.all -= 1;
+        if let Some(own) = counts.by_address.get_mut(&self.address) {
             *own -= 1;
             if *own == 0 {
-                inside.by_place.remove(&self.place);
+                counts.by_address.remove(&self.address);
             }
         }
     }
@@ -91,30 +94,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_a_share_and_all_have_a_bound() {
+    fn limits_apply_per_address_and_in_total() {
         let limiter = ConnectionLimiter::new(4, 2);
-        let ip = |n: u8| Place::of([192, 0, 2, n].into());
-        let first = limiter.enter(ip(1)).unwrap();
-        let _second = limiter.enter(ip(1)).unwrap();
-        assert_eq!(limiter.enter(ip(1)).unwrap_err(), Full::Ip);
+        let ip = |n: u8| ClientAddr::of([192, 0, 2, n].into());
+        let first = limiter.acquire(ip(1)).unwrap();
+        let _second = limiter.acquire(ip(1)).unwrap();
+        assert_eq!(limiter.acquire(ip(1)).unwrap_err(), LimitReached::Ip);
         let mapped: IpAddr = "::ffff:192.0.2.1".parse().unwrap();
         assert_eq!(
-            limiter.enter(Place::of(mapped)).unwrap_err(),
-            Full::Ip,
+            limiter.acquire(ClientAddr::of(mapped)).unwrap_err(),
+            LimitReached::Ip,
             "the same address"
         );
-        let _other = [limiter.enter(ip(2)).unwrap(), limiter.enter(ip(3)).unwrap()];
-        assert_eq!(limiter.enter(ip(4)).unwrap_err(), Full::All);
+        let _other = [
+            limiter.acquire(ip(2)).unwrap(),
+            limiter.acquire(ip(3)).unwrap(),
+        ];
+        assert_eq!(limiter.acquire(ip(4)).unwrap_err(), LimitReached::All);
         drop(first);
-        let again = limiter.enter(ip(1));
+        let again = limiter.acquire(ip(1));
         assert!(again.is_ok());
-        assert_eq!(limiter.lock().by_place.len(), 3);
+        assert_eq!(limiter.lock().by_address.len(), 3);
     }
 
     #[test]
-    fn a_proxy_on_this_machine_has_the_share_of_all() {
+    fn loopback_has_no_per_address_limit() {
         let limiter = ConnectionLimiter::new(4, 2);
-        let guests: Vec<_> = (0..4).map(|_| limiter.enter(Place::HERE)).collect();
-        assert!(guests.iter().all(Result::is_ok));
+        let permits: Vec<_> = (0..4)
+            .map(|_| limiter.acquire(ClientAddr::LOOPBACK))
+            .collect();
+        assert!(permits.iter().all(Result::is_ok));
     }
 }

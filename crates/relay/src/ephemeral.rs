@@ -12,7 +12,7 @@ use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, PublicKey, Published, Reason, read_ephemeral_item};
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use crate::{clock::Clock, hub::Hub, limit, rates::Rates, scan::trouble};
+use crate::{clock::Clock, hub::Hub, limit, rate_limiter::RateLimiter, scan::index_failure};
 
 #[derive(Debug)]
 pub(crate) struct Ephemeral {
@@ -20,24 +20,24 @@ pub(crate) struct Ephemeral {
     hub: Arc<Hub>,
     clock: Clock,
     secp: Secp256k1<VerifyOnly>,
-    memory: Mutex<Memory>,
+    state: Mutex<State>,
 }
 
 #[derive(Debug)]
-struct Memory {
+struct State {
     seen: Seen,
-    signers: Rates<PublicKey>,
+    signers: RateLimiter<PublicKey>,
 }
 
 impl Ephemeral {
     pub(crate) fn new(index: EventIndex, hub: Arc<Hub>, clock: Clock) -> Self {
-        let signers = Rates::new(limit::EPHEMERAL_PER_SIGNER, limit::EPHEMERAL_SIGNERS_MAX);
+        let signers = RateLimiter::new(limit::EPHEMERAL_PER_SIGNER, limit::EPHEMERAL_SIGNERS_MAX);
         Self {
             index,
             hub,
             clock,
             secp: Secp256k1::verification_only(),
-            memory: Mutex::new(Memory {
+            state: Mutex::new(State {
                 seen: Seen::default(),
                 signers,
             }),
@@ -46,14 +46,14 @@ impl Ephemeral {
 
     /// Handles an item from another node. Invalid items are dropped, as there is no client to
     /// answer. Blocks on the index.
-    pub(crate) fn hear(&self, kind: Kind, item: &[u8]) {
+    pub(crate) fn receive_remote(&self, kind: Kind, item: &[u8]) {
         if kind != Kind::NOSTR || self.hub.is_idle() {
             return;
         }
         let Ok(event) = read_ephemeral_item(item) else {
             return;
         };
-        if self.lock().seen.has(&event.claimed_id()) {
+        if self.lock().seen.contains(&event.claimed_id()) {
             return;
         }
         let Ok(event) = event.verify(&self.secp) else {
@@ -68,13 +68,13 @@ impl Ephemeral {
     pub(crate) fn admit(&self, event: &Event) -> Option<Published> {
         let now = self.clock.now();
         {
-            let mut memory = self.lock();
-            if memory.seen.has(&event.id()) {
+            let mut state = self.lock();
+            if state.seen.contains(&event.id()) {
                 return Some(Published::Duplicate);
             }
-            if !memory.signers.take(event.pubkey(), now.instant) {
-                let sentence = "too many ephemeral events of this key; slow down";
-                let reason = Reason::new(Prefix::RateLimited, sentence);
+            if !state.signers.take(event.pubkey(), now.instant) {
+                let message = "too many ephemeral events of this key; slow down";
+                let reason = Reason::new(Prefix::RateLimited, message);
                 return Some(Published::Refused(reason));
             }
         }
@@ -85,13 +85,13 @@ impl Ephemeral {
         match admission {
             Ok(Admission::Hidden(hidden)) => Some(Published::Refused(hidden.reason())),
             Ok(Admission::New | Admission::Held) => None,
-            Err(error) => Some(Published::Refused(trouble(&error))),
+            Err(error) => Some(Published::Refused(index_failure(&error))),
         }
     }
 
     /// Returns the number of subscriptions reached, or `None` if another copy got there first.
     pub(crate) fn deliver(&self, event: Event) -> Option<usize> {
-        let is_new = self.lock().seen.note(event.id());
+        let is_new = self.lock().seen.insert(event.id());
         is_new.then(|| self.hub.publish(event, None))
     }
 
@@ -100,8 +100,8 @@ impl Ephemeral {
         self.lock().seen.forget(id);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -113,13 +113,13 @@ struct Seen {
 }
 
 impl Seen {
-    fn has(&self, id: &EventId) -> bool {
+    fn contains(&self, id: &EventId) -> bool {
         self.young.contains(id) || self.old.contains(id)
     }
 
     /// Returns whether the id is new.
-    fn note(&mut self, id: EventId) -> bool {
-        if self.has(&id) {
+    fn insert(&mut self, id: EventId) -> bool {
+        if self.contains(&id) {
             return false;
         }
         if self.young.len() >= limit::EPHEMERAL_SEEN_MAX / 2 {
@@ -137,25 +137,25 @@ impl Seen {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
     /// NOS-32: of two copies admitted concurrently, one is delivered.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_event_is_handed_out_once() {
-        let bench = Bench::with_notes(0).await;
+        let fixture = Fixture::with_notes(0).await;
         let hub = Arc::new(Hub::new(1));
-        let ephemeral = Ephemeral::new(bench.index.clone(), hub, bench.clock);
+        let ephemeral = Ephemeral::new(fixture.index.clone(), hub, fixture.clock);
         let event = osier_nostr::testing::event(1, 1, 20_001, &[], "");
         assert!(ephemeral.admit(&event).is_none() && ephemeral.admit(&event).is_none());
         assert_eq!(ephemeral.deliver(event.clone()), Some(0));
         assert_eq!(ephemeral.deliver(event.clone()), None);
         assert_eq!(ephemeral.admit(&event), Some(Published::Duplicate));
         drop(ephemeral);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     #[test]
-    fn what_came_of_late_is_known_and_the_rest_forgotten() {
+    fn only_recent_ids_are_remembered() {
         let mut seen = Seen::default();
         let id = |n: u32| {
             let mut bytes = [0; 32];
@@ -164,12 +164,12 @@ mod tests {
         };
         let most = u32::try_from(limit::EPHEMERAL_SEEN_MAX).unwrap();
         for n in 0..most * 2 {
-            assert!(seen.note(id(n)) && !seen.note(id(n)));
-            assert!(seen.has(&id(n)) && seen.has(&id(n.saturating_sub(most / 2))));
+            assert!(seen.insert(id(n)) && !seen.insert(id(n)));
+            assert!(seen.contains(&id(n)) && seen.contains(&id(n.saturating_sub(most / 2))));
             assert!(seen.young.len() + seen.old.len() <= limit::EPHEMERAL_SEEN_MAX);
         }
-        assert!(!seen.has(&id(0)));
+        assert!(!seen.contains(&id(0)));
         seen.forget(&id(most));
-        assert!(!seen.has(&id(most)));
+        assert!(!seen.contains(&id(most)));
     }
 }

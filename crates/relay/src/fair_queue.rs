@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Debug)]
 pub(crate) struct FairQueue<J> {
-    of: BTreeMap<u64, VecDeque<J>>,
+    by_owner: BTreeMap<u64, VecDeque<J>>,
     /// Owners with queued jobs, next first.
     order: VecDeque<u64>,
 }
@@ -12,7 +12,7 @@ pub(crate) struct FairQueue<J> {
 impl<J> FairQueue<J> {
     pub(crate) const fn new() -> Self {
         Self {
-            of: BTreeMap::new(),
+            by_owner: BTreeMap::new(),
             order: VecDeque::new(),
         }
     }
@@ -22,7 +22,7 @@ impl<J> FairQueue<J> {
     }
 
     pub(crate) fn push(&mut self, owner: u64, job: J) {
-        let jobs = self.of.entry(owner).or_default();
+        let jobs = self.by_owner.entry(owner).or_default();
         if jobs.is_empty() {
             self.order.push_back(owner);
         }
@@ -31,10 +31,10 @@ impl<J> FairQueue<J> {
 
     pub(crate) fn pop(&mut self) -> Option<J> {
         let owner = self.order.pop_front()?;
-        let jobs = self.of.get_mut(&owner)?;
+        let jobs = self.by_owner.get_mut(&owner)?;
         let job = jobs.pop_front();
         if jobs.is_empty() {
-            self.of.remove(&owner);
+            self.by_owner.remove(&owner);
         } else {
             self.order.push_back(owner);
         }
@@ -47,16 +47,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_owner_with_many_jobs_waits_for_itself() {
-        let mut turns = FairQueue::new();
-        (0..1_000).for_each(|n| turns.push(1, (1, n)));
-        turns.push(2, (2, 0));
-        turns.push(3, (3, 0));
-        turns.push(2, (2, 1));
-        let first: Vec<_> = (0..6).filter_map(|_| turns.pop()).collect();
+    fn a_busy_owner_does_not_delay_others() {
+        let mut queue = FairQueue::new();
+        (0..1_000).for_each(|n| queue.push(1, (1, n)));
+        queue.push(2, (2, 0));
+        queue.push(3, (3, 0));
+        queue.push(2, (2, 1));
+        let first: Vec<_> = (0..6).filter_map(|_| queue.pop()).collect();
         assert_eq!(first, [(1, 0), (2, 0), (3, 0), (1, 1), (2, 1), (1, 2)]);
-        let rest: Vec<_> = std::iter::from_fn(|| turns.pop()).collect();
+        let rest: Vec<_> = std::iter::from_fn(|| queue.pop()).collect();
         assert_eq!(rest.len(), 997);
-        assert!(rest.is_sorted() && turns.is_empty() && turns.of.is_empty());
+        assert!(rest.is_sorted() && queue.is_empty() && queue.by_owner.is_empty());
     }
 }

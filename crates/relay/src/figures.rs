@@ -7,13 +7,13 @@ use std::sync::{
 
 use osier_nostr::Prefix;
 
-use crate::{hub::Hub, relay::Relay, tally::Tally};
+use crate::{hub::Hub, relay::Relay, tally::Counters};
 
 /// A handle to the metrics. Reading a gauge briefly locks each hub shard.
 #[derive(Debug, Clone)]
 pub struct Figures {
     hub: Arc<Hub>,
-    tally: Arc<Tally>,
+    tally: Arc<Counters>,
 }
 
 /// Non-zero refusal counts by reason prefix.

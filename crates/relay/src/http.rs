@@ -20,44 +20,44 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response;
 
 use crate::{
     connection::Connection,
-    connection_limiter::{ConnectionPermit, Full as NoRoom},
+    connection_limiter::{ConnectionPermit, LimitReached},
     limit,
-    quota::Place,
-    server::Front,
+    quota::ClientAddr,
+    server::Frontend,
     socket::Socket,
 };
 
-type Answer = Response<Full<Bytes>>;
+type HttpResponse = Response<Full<Bytes>>;
 
 /// Serves one TCP connection until it is upgraded.
-pub(crate) async fn serve(front: Arc<Front>, stream: TcpStream, from: IpAddr) {
+pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAddr) {
     // Nagle's algorithm would delay small frames.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
     let answer = |request| {
-        let front = Arc::clone(&front);
-        async move { Ok::<_, Infallible>(answer(&front, request, from)) }
+        let frontend = Arc::clone(&frontend);
+        async move { Ok::<_, Infallible>(answer(&frontend, request, from)) }
     };
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(front.handshake_within)
+        .header_read_timeout(frontend.handshake_timeout)
         .max_buf_size(limit::REQUEST_HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service_fn(answer))
         .with_upgrades();
     // Request bodies are never read, so the same timeout can cover the response.
-    match tokio::time::timeout(front.handshake_within, served).await {
+    match tokio::time::timeout(frontend.handshake_timeout, served).await {
         Ok(Ok(())) | Err(_) => {}
         Ok(Err(error)) => tracing::debug!(%error, %from, "a request failed"),
     }
 }
 
-fn answer(front: &Arc<Front>, request: Request<Incoming>, from: IpAddr) -> Answer {
+fn answer(frontend: &Arc<Frontend>, request: Request<Incoming>, from: IpAddr) -> HttpResponse {
     if asks_for_websocket(request.headers()) {
-        let ip = front.proxies.client(from, request.headers());
-        return upgrade(front, request, ip);
+        let ip = frontend.proxies.client(from, request.headers());
+        return upgrade(frontend, request, ip);
     }
-    let mut answer = describe(front, &request);
+    let mut answer = describe(frontend, &request);
     // No keep-alive: an idle connection would hold a handshake permit.
     let close = HeaderValue::from_static("close");
     answer.headers_mut().insert(CONNECTION, close);
@@ -73,13 +73,13 @@ fn asks_for_websocket(headers: &HeaderMap) -> bool {
     protocols.any(|protocol| protocol.trim().eq_ignore_ascii_case("websocket"))
 }
 
-fn describe(front: &Front, request: &Request<Incoming>) -> Answer {
+fn describe(frontend: &Frontend, request: &Request<Incoming>) -> HttpResponse {
     match *request.method() {
         Method::OPTIONS => with_cors(plain(StatusCode::NO_CONTENT, "")),
         Method::GET | Method::HEAD if asks_for_document(request) => {
-            document(front, request.uri().path())
+            document(frontend, request.uri().path())
         }
-        Method::GET | Method::HEAD => with_cors(plain(StatusCode::OK, WHAT_THIS_IS)),
+        Method::GET | Method::HEAD => with_cors(plain(StatusCode::OK, LANDING_TEXT)),
         _ => with_cors(plain(
             StatusCode::METHOD_NOT_ALLOWED,
             "ask by GET, or open a WebSocket\n",
@@ -87,7 +87,7 @@ fn describe(front: &Front, request: &Request<Incoming>) -> Answer {
     }
 }
 
-const WHAT_THIS_IS: &str = "This is a Nostr relay: connect to this URL with a Nostr client.\n\
+const LANDING_TEXT: &str = "This is a Nostr relay: connect to this URL with a Nostr client.\n\
     For its description ask with the header Accept: application/nostr+json.\n";
 
 fn asks_for_document(request: &Request<Incoming>) -> bool {
@@ -97,14 +97,14 @@ fn asks_for_document(request: &Request<Incoming>) -> bool {
         .any(nip11::is_asked_for)
 }
 
-fn document(front: &Front, path: &str) -> Answer {
-    let mut answer = Response::new(Full::from(front.document(path)));
+fn document(frontend: &Frontend, path: &str) -> HttpResponse {
+    let mut answer = Response::new(Full::from(frontend.document(path)));
     let media = HeaderValue::from_static(nip11::MEDIA_TYPE);
     answer.headers_mut().insert(CONTENT_TYPE, media);
     with_cors(answer)
 }
 
-fn with_cors(mut answer: Answer) -> Answer {
+fn with_cors(mut answer: HttpResponse) -> HttpResponse {
     for (name, value) in nip11::CORS {
         answer
             .headers_mut()
@@ -113,7 +113,7 @@ fn with_cors(mut answer: Answer) -> Answer {
     answer
 }
 
-fn plain(status: StatusCode, text: &'static str) -> Answer {
+fn plain(status: StatusCode, text: &'static str) -> HttpResponse {
     let mut answer = Response::new(Full::from(text));
     *answer.status_mut() = status;
     let media = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -121,23 +121,23 @@ fn plain(status: StatusCode, text: &'static str) -> Answer {
     answer
 }
 
-fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> Answer {
-    let permit = match front.limiter.enter(Place::of(ip)) {
+fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr) -> HttpResponse {
+    let permit = match frontend.limiter.acquire(ClientAddr::of(ip)) {
         Ok(permit) => permit,
-        Err(NoRoom::All) => {
+        Err(LimitReached::All) => {
             return plain(
                 StatusCode::SERVICE_UNAVAILABLE,
                 "too many connections; try later\n",
             );
         }
-        Err(NoRoom::Ip) => {
+        Err(LimitReached::Ip) => {
             return plain(
                 StatusCode::TOO_MANY_REQUESTS,
                 "too many connections from your address; close some\n",
             );
         }
     };
-    let settings = Arc::clone(front.settings(request.uri().path()));
+    let settings = Arc::clone(frontend.settings(request.uri().path()));
     let upgraded = hyper::upgrade::on(&mut request);
     let head = request.map(|_| ());
     let switched = match create_response(&head) {
@@ -150,8 +150,8 @@ fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> An
             );
         }
     };
-    let opened = Arc::clone(front);
-    front.tasks.spawn(async move {
+    let opened = Arc::clone(frontend);
+    frontend.tasks.spawn(async move {
         match upgraded.await {
             Ok(upgraded) => open(&opened, settings, upgraded, permit).await,
             Err(error) => tracing::debug!(%error, %ip, "an upgrade failed"),
@@ -162,7 +162,7 @@ fn upgrade(front: &Arc<Front>, mut request: Request<Incoming>, ip: IpAddr) -> An
 
 /// Spawns a separate task for the connection, to keep the long-lived future small.
 async fn open(
-    front: &Front,
+    frontend: &Frontend,
     settings: Arc<Settings>,
     upgraded: Upgraded,
     permit: ConnectionPermit,
@@ -177,11 +177,11 @@ async fn open(
     };
     let challenge = data_encoding::HEXLOWER.encode(&challenge);
     let socket = Socket::new(parts.io.into_inner(), parts.read_buf.to_vec()).await;
-    let relay = Arc::clone(&front.relay);
+    let relay = Arc::clone(&frontend.relay);
     let id = relay.next_connection();
-    let mut connection = Connection::open(relay, (id, permit.place()), &challenge, socket);
-    connection.hold_to(settings);
-    front.tasks.spawn(async move {
+    let mut connection = Connection::open(relay, (id, permit.address()), &challenge, socket);
+    connection.set_settings(settings);
+    frontend.tasks.spawn(async move {
         connection.run().await;
         drop(permit);
     });

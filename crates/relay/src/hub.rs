@@ -42,11 +42,11 @@ impl Hub {
         }
     }
 
-    pub(crate) fn enter(&self, peer: &Arc<Peer>) {
+    pub(crate) fn register(&self, peer: &Arc<Peer>) {
         let mut shard = self.shard(peer.id);
         shard.peers.insert(peer.id, Arc::clone(peer));
         if shard.is_closed {
-            peer.post(ConnectionEvent::Close(CloseReason::Stopping));
+            peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
         }
     }
 
@@ -55,13 +55,13 @@ impl Hub {
         for mut shard in self.all() {
             shard.is_closed = true;
             for peer in shard.peers.values() {
-                peer.post(ConnectionEvent::Close(CloseReason::Stopping));
+                peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
             }
         }
     }
 
     /// The caller must unsubscribe first.
-    pub(crate) fn leave(&self, id: ConnectionId) {
+    pub(crate) fn unregister(&self, id: ConnectionId) {
         self.shard(id).peers.remove(&id);
     }
 
@@ -73,11 +73,18 @@ impl Hub {
         self.all().map(|shard| shard.index.len()).sum()
     }
 
-    /// Checks one of [`limit::LOOK_PARTS`] groups of connections, to spread pings over time.
-    pub(crate) fn look(&self, part: u32, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
-        let is_due = |id: &ConnectionId| id.0 % u64::from(limit::LOOK_PARTS) == u64::from(part);
+    /// Checks one of [`limit::TIMEOUT_CHECK_GROUPS`] groups of connections, to spread pings over time.
+    pub(crate) fn check_timeouts(
+        &self,
+        group: u32,
+        now_ms: u64,
+        ping_after_ms: u64,
+        idle_timeout_ms: u64,
+    ) {
+        let is_due =
+            |id: &ConnectionId| id.0 % u64::from(limit::TIMEOUT_CHECK_GROUPS) == u64::from(group);
         for peer in self.peers(is_due) {
-            peer.look(now_ms, ping_after_ms, gone_after_ms);
+            peer.check_timeouts(now_ms, ping_after_ms, idle_timeout_ms);
         }
     }
 
@@ -96,18 +103,18 @@ impl Hub {
         for filter in filters.iter().cloned() {
             let mut shard = self.shard(key.connection);
             let entering = shard.index.enter(key, filter);
-            self.move_on(shard, key.connection, entering);
+            self.apply_in_steps(shard, key.connection, entering);
         }
     }
 
     pub(crate) fn unsubscribe(&self, key: RequestKey) {
         let mut shard = self.shard(key.connection);
         let leaving = shard.index.leave(&key);
-        self.move_on(shard, key.connection, leaving.into_iter().flatten());
+        self.apply_in_steps(shard, key.connection, leaving.into_iter().flatten());
     }
 
     /// Adds or removes filters in steps, yielding the lock so that they do not delay live events.
-    fn move_on<'a>(
+    fn apply_in_steps<'a>(
         &'a self,
         mut shard: MutexGuard<'a, Shard>,
         id: ConnectionId,
@@ -148,7 +155,7 @@ impl Hub {
     }
 
     /// Closes all subscriptions after live events were lost (`NOS-40`).
-    pub(crate) fn lose(&self) {
+    pub(crate) fn close_subscriptions(&self) {
         for peer in self.peers(|_| true) {
             peer.post(ConnectionEvent::Lost);
         }
@@ -183,13 +190,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_goes_to_those_whom_it_matches_and_to_nobody_who_left() {
+    fn events_reach_only_open_matching_subscriptions() {
         let hub = Hub::new(3);
         let peers: Vec<Arc<Peer>> = (0..7)
             .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
         for peer in &peers {
-            hub.enter(peer);
+            hub.register(peer);
             let own = testing::pubkey(u8::try_from(peer.id.0 % 2 + 1).unwrap());
             let filter = format!("{{\"authors\":[\"{own}\"]}}");
             let key = RequestKey {
@@ -210,33 +217,33 @@ mod tests {
             generation: Generation(1),
         });
         assert_eq!(hub.subscriptions(), 6);
-        hub.leave(ConnectionId(4));
+        hub.unregister(ConnectionId(4));
         assert_eq!(hub.publish(event, None), 2);
     }
 
     /// Every connection is still checked once per interval, so the timeouts hold.
     #[test]
-    fn who_came_together_is_not_asked_together() {
+    fn pings_are_spread_over_time() {
         let hub = Hub::new(3);
         let peers: Vec<Arc<Peer>> = (0..1_000)
             .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
         for peer in &peers {
-            hub.enter(peer);
+            hub.register(peer);
         }
         let millis = |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap();
-        let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::GONE_AFTER));
-        let every = millis(limit::LOOK_EVERY);
+        let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::IDLE_TIMEOUT));
+        let every = millis(limit::TIMEOUT_CHECK_INTERVAL);
         let (mut asked, mut ended) = (0, 0);
         for tick in 0_u32.. {
-            let now = u64::from(tick) * every / u64::from(limit::LOOK_PARTS);
+            let now = u64::from(tick) * every / u64::from(limit::TIMEOUT_CHECK_GROUPS);
             if now > gone + every {
                 break;
             }
-            hub.look(tick % limit::LOOK_PARTS, now, ping, gone);
-            let mail = peers.iter().flat_map(|peer| peer.take_mail());
+            hub.check_timeouts(tick % limit::TIMEOUT_CHECK_GROUPS, now, ping, gone);
+            let events = peers.iter().flat_map(|peer| peer.take_events());
             let (pings, others): (Vec<_>, Vec<_>) =
-                mail.partition(|it| matches!(it, ConnectionEvent::Ping));
+                events.partition(|it| matches!(it, ConnectionEvent::Ping));
             assert!(pings.len() <= 20, "{} at once", pings.len());
             assert!(pings.is_empty() || now >= ping);
             assert!(others.is_empty() || now >= gone);
@@ -251,29 +258,29 @@ mod tests {
 
     /// Otherwise a handshake that finishes during shutdown would block it.
     #[test]
-    fn everybody_is_told_that_the_relay_stops() {
+    fn shutdown_closes_late_connections_too() {
         let hub = Hub::new(2);
         let peers = [1, 2, 3].map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)));
-        hub.enter(&peers[0]);
-        hub.enter(&peers[1]);
+        hub.register(&peers[0]);
+        hub.register(&peers[1]);
         hub.close();
-        hub.enter(&peers[2]);
+        hub.register(&peers[2]);
         for peer in &peers {
-            let mail = peer.take_mail();
+            let events = peer.take_events();
             assert!(
-                matches!(mail[0], ConnectionEvent::Close(CloseReason::Stopping)),
-                "{mail:?}"
+                matches!(events[0], ConnectionEvent::Close(CloseReason::Shutdown)),
+                "{events:?}"
             );
         }
     }
 
     /// NOS-32.
     #[test]
-    fn who_may_not_see_an_event_is_no_listener() {
+    fn unauthorized_clients_do_not_count_as_listeners() {
         let hub = Hub::new(1);
         let peer = Peer::new(ConnectionId(1), Viewer::new(Gate::default()), 0);
         let peer = Arc::new(peer);
-        hub.enter(&peer);
+        hub.register(&peer);
         let key = RequestKey {
             connection: peer.id,
             generation: Generation(1),
@@ -284,7 +291,7 @@ mod tests {
         assert_eq!(hub.publish(wrap.clone(), None), 0);
         let mut viewer = Viewer::new(Gate::default());
         viewer.authenticate(testing::pubkey(2));
-        peer.speaks_for(&viewer);
+        peer.set_viewer(&viewer);
         assert_eq!(hub.publish(wrap, None), 1);
         assert_eq!(peer.take_live(usize::MAX).len(), 1);
     }

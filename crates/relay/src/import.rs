@@ -11,8 +11,8 @@ use osier_nostr::{
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{
-    clock::Clock, error::RelayError, ingest::no_topic, judge::Judge, limit, relay::cores,
-    target::Target,
+    admission::BatchAdmission, clock::Clock, error::RelayError, ingest::no_topic, limit,
+    relay::cores, target::Target,
 };
 
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ pub fn is_event(line: &str) -> bool {
 }
 
 /// A value with its zero-based line number.
-type Placed<T> = (u64, T);
+type Numbered<T> = (u64, T);
 
 impl Importer {
     pub(crate) fn new(index: EventIndex, clock: Clock) -> Self {
@@ -78,10 +78,11 @@ impl Importer {
         giver: Giver<'_>,
     ) -> Result<Imported, RelayError> {
         let mut imported = Imported::default();
-        let all: Vec<Placed<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
+        let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
-            let fresh =
-                tokio::task::block_in_place(|| self.judge(batch, (target, giver), &mut imported))?;
+            let fresh = tokio::task::block_in_place(|| {
+                self.admit_batch(batch, (target, giver), &mut imported)
+            })?;
             for event in &fresh {
                 self.index.db().vouch(event);
             }
@@ -97,14 +98,14 @@ impl Importer {
         Ok(imported)
     }
 
-    fn judge(
+    fn admit_batch(
         &self,
-        batch: &[Placed<&[u8]>],
+        batch: &[Numbered<&[u8]>],
         (target, giver): (&Target, Giver<'_>),
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
-        let judge = Judge::begin(&self.index, self.clock.now().wall);
-        let mut judge = judge.map_err(RelayError::Index)?;
+        let admission = BatchAdmission::new(&self.index, self.clock.now().wall);
+        let mut admission = admission.map_err(RelayError::Index)?;
         let mut fresh = Vec::new();
         for (at, outcome) in self.verify(batch) {
             let event = match outcome {
@@ -114,12 +115,12 @@ impl Importer {
                     continue;
                 }
             };
-            let homeless = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = homeless.or_else(|| giver.refusal(&event)) {
+            let unrouted = target.of(&event).is_none().then(no_topic);
+            if let Some(reason) = unrouted.or_else(|| giver.refusal(&event)) {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }
-            match judge.admit(&event).map_err(RelayError::Index)? {
+            match admission.admit(&event).map_err(RelayError::Index)? {
                 Admission::New => fresh.push(event),
                 Admission::Held => imported.held += 1,
                 Admission::Hidden(hidden) => {
@@ -134,7 +135,7 @@ impl Importer {
     }
 
     /// Verifies non-empty lines on all cores, preserving their order.
-    fn verify(&self, batch: &[Placed<&[u8]>]) -> Vec<Placed<Result<Event, String>>> {
+    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Numbered<Result<Event, String>>> {
         let share = batch.len().div_ceil(cores()).max(1);
         let done = Mutex::new(Vec::with_capacity(batch.len()));
         thread::scope(|scope| {

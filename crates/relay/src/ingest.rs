@@ -6,8 +6,8 @@
 //! ```
 
 mod append;
-mod pass;
-mod room;
+mod budget;
+mod forward;
 mod verify;
 
 use std::{io, sync::Arc};
@@ -15,81 +15,81 @@ use std::{io, sync::Arc};
 use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent};
 
 use self::{
-    append::Waiting,
-    room::Room,
-    verify::{Check, check},
+    append::PendingQueue,
+    budget::IngestBudget,
+    verify::{VerifyJob, check},
 };
 pub(crate) use self::{
     append::{Appender, no_topic},
-    pass::EphemeralForwarder,
+    forward::EphemeralForwarder,
 };
 use crate::{limit, peer::Peer, workers::Workers};
 
 #[derive(Debug)]
 pub(crate) struct Ingest {
-    room: Arc<Room>,
-    verifiers: Workers<Check>,
-    waiting: Arc<Waiting>,
-    passing: Arc<Waiting>,
+    budget: Arc<IngestBudget>,
+    verifiers: Workers<VerifyJob>,
+    waiting: Arc<PendingQueue>,
+    passing: Arc<PendingQueue>,
 }
 
 impl Ingest {
     /// Starts the verifiers. The caller runs the appender and the forwarder.
     pub(crate) fn start(threads: usize) -> io::Result<Self> {
-        let room = Room::of(
+        let budget = IngestBudget::new(
             limit::INGEST_BYTES_WAITING_MAX,
             limit::INGEST_BYTES_PER_CLIENT_MAX,
         );
         let secp = secp256k1::Secp256k1::verification_only();
-        let run = move |it: Check| {
-            check(&secp, it);
+        let run = move |pending: VerifyJob| {
+            check(&secp, pending);
             None
         };
         Ok(Self {
             verifiers: Workers::start("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
             waiting: Arc::default(),
             passing: Arc::default(),
-            room: Arc::new(room),
+            budget: Arc::new(budget),
         })
     }
 
     /// Refuses all events under overload.
     pub(crate) fn refusal(&self) -> Option<Reason> {
-        let sentence = "too many events wait to be stored; try again";
-        let overfull = self.room.is_overfull();
-        overfull.then(|| Reason::new(Prefix::RateLimited, sentence))
+        let message = "too many events wait to be stored; try again";
+        let overfull = self.budget.is_overfull();
+        overfull.then(|| Reason::new(Prefix::RateLimited, message))
     }
 
     /// Whether to read from this client. If not, it is woken when that changes.
     pub(crate) fn has_room(&self, peer: &Arc<Peer>) -> bool {
-        self.room.has_room(peer)
+        self.budget.has_room(peer)
     }
 
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
-        let held = Room::hold(&self.room, peer, event.size());
-        self.verifiers.submit(Check {
+        let permit = IngestBudget::reserve(&self.budget, peer, event.size());
+        self.verifiers.submit(VerifyJob {
             peer: Arc::clone(peer),
             purpose,
             event,
-            _held: held,
+            _permit: permit,
         });
     }
 
     pub(crate) fn append(&self, peer: &Arc<Peer>, event: Event) {
-        let held = Room::hold(&self.room, peer, event.json().len());
-        self.waiting.push(peer, event, held);
+        let permit = IngestBudget::reserve(&self.budget, peer, event.json().len());
+        self.waiting.push(peer, event, permit);
     }
 
-    pub(crate) fn pass(&self, peer: &Arc<Peer>, event: Event) {
-        let held = Room::hold(&self.room, peer, event.json().len());
-        self.passing.push(peer, event, held);
+    pub(crate) fn forward(&self, peer: &Arc<Peer>, event: Event) {
+        let permit = IngestBudget::reserve(&self.budget, peer, event.json().len());
+        self.passing.push(peer, event, permit);
     }
 
-    pub(crate) fn passing(&self) -> Arc<Waiting> {
+    pub(crate) fn passing(&self) -> Arc<PendingQueue> {
         Arc::clone(&self.passing)
     }
 
-    pub(crate) fn waiting(&self) -> Arc<Waiting> {
+    pub(crate) fn waiting(&self) -> Arc<PendingQueue> {
         Arc::clone(&self.waiting)
     }
 }

@@ -28,6 +28,7 @@
 //! durable.
 
 mod accept;
+mod admission;
 mod clock;
 mod connection;
 mod connection_limiter;
@@ -40,7 +41,6 @@ mod http;
 mod hub;
 mod import;
 mod ingest;
-mod judge;
 pub mod limit;
 mod memory_budget;
 mod mirror;
@@ -48,7 +48,7 @@ mod peer;
 mod proxies;
 mod purge;
 mod quota;
-mod rates;
+mod rate_limiter;
 mod relay;
 mod scan;
 mod server;

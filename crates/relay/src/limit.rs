@@ -12,7 +12,7 @@ pub const CONNECTIONS_MAX: usize = 20_000;
 pub const CONNECTIONS_PER_IP_MAX: usize = 256;
 
 /// Time to send the request head. Slower clients are disconnected.
-pub const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
+pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Connections not yet upgraded. Each costs a file descriptor and about 12 KiB, normally for a few
 /// milliseconds. Further ones are closed.
@@ -47,7 +47,7 @@ pub const SCAN_EVENTS: usize = 128;
 pub const SCAN_BYTES: usize = 128 * 1024;
 
 /// Index rows visited per step of any read, matching or not: a few milliseconds.
-pub const TURN_ROWS: usize = 4_096;
+pub const STEP_ROWS: usize = 4_096;
 
 /// Queued and running reads per client, enough for an app's startup. At the limit its input is
 /// paused, so opening and cancelling requests slows only that client.
@@ -106,22 +106,22 @@ pub const EPHEMERAL_SEEN_MAX: usize = 65_536;
 pub const PING_AFTER: Duration = Duration::from_secs(30);
 
 /// Idle time before disconnecting: two unanswered pings.
-pub const GONE_AFTER: Duration = Duration::from_secs(90);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Time without write progress before disconnecting.
-pub const STALLED_AFTER: Duration = Duration::from_mins(1);
+pub const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How often the three timeouts above are checked.
-pub const LOOK_EVERY: Duration = Duration::from_secs(5);
+pub const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Connections are checked in this many groups: pinging all at once would delay live events.
-pub const LOOK_PARTS: u32 = 50;
+pub const TIMEOUT_CHECK_GROUPS: u32 = 50;
 
 /// How often expired events leave the index. Until then they are hidden, but slow down counts.
 pub const PURGE_EVERY: Duration = Duration::from_secs(10);
 
 /// Time for a client to read the close frame.
-pub const CLOSE_WITHIN: Duration = Duration::from_secs(2);
+pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Input discarded while closing, so that no TCP reset destroys the close frame.
 pub const CLOSE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -138,16 +138,16 @@ const _: () = assert!(INGEST_BYTES_PER_CLIENT_MAX < INGEST_BYTES_WAITING_MAX);
 pub const IMPORT_REASONS_MAX: usize = 20;
 
 /// Time to connect to another relay, TLS and handshake included.
-pub const MIRROR_CONNECT_WITHIN: Duration = Duration::from_secs(15);
+pub const MIRROR_CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Time to wait for an `AUTH` challenge after connecting. Relays that send one do so at once.
-pub const MIRROR_ASKED_WITHIN: Duration = Duration::from_secs(1);
+pub const MIRROR_CHALLENGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Default time for a relay to answer before the request fails. A followed relay is pinged.
 pub const MIRROR_PATIENCE: Duration = Duration::from_secs(30);
 
 /// Larger timeouts are clamped to this.
-pub const MIRROR_PATIENCE_MAX: Duration = Duration::from_hours(24);
+pub const MIRROR_TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
 /// Unanswered pings after which a followed relay counts as disconnected.
 pub const MIRROR_PINGS: u32 = 2;
@@ -160,7 +160,7 @@ pub const MIRROR_PAGE: u64 = 500;
 
 /// We assume that no relay caps pages below this. Otherwise a relay with a single event could never
 /// be reported as complete.
-pub const MIRROR_PAGE_LEAST: u64 = 10;
+pub const MIRROR_PAGE_MIN: u64 = 10;
 
 /// Bytes buffered per page, for relays that ignore `limit`. The rest is requested again.
 pub const MIRROR_PAGE_BYTES: usize = 8 * 1024 * 1024;
@@ -172,22 +172,22 @@ pub const MIRROR_NEED_MAX: usize = 1_000_000;
 pub const MIRROR_UNREADABLE_MAX: usize = 1_000;
 
 /// Recent history that the next pull reads again: clocks drift and phones send late.
-pub const MIRROR_SETTLES_S: u64 = 3_600;
+pub const MIRROR_OVERLAP_S: u64 = 3_600;
 
 /// Coverage is stored per kind for filters with up to this many kinds, else per filter.
 pub const MIRROR_KINDS_MAX: usize = 64;
 
 /// First delay after `rate-limited:`. It doubles, for two minutes in total.
-pub const MIRROR_SLOWER: Duration = Duration::from_secs(1);
+pub const MIRROR_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Retries without progress before the events count as rejected.
-pub const MIRROR_SLOWER_MAX: u32 = 7;
+pub const MIRROR_RETRIES_MAX: u32 = 7;
 
 /// Ids per request.
 pub const MIRROR_IDS: usize = 200;
 
 /// Sent events awaiting their `OK`.
-pub const MIRROR_SENDING: usize = 200;
+pub const MIRROR_IN_FLIGHT_MAX: usize = 200;
 
 /// Time to collect a followed relay's live events into one batch.
-pub const MIRROR_GATHER: Duration = Duration::from_millis(50);
+pub const MIRROR_BATCH_DELAY: Duration = Duration::from_millis(50);

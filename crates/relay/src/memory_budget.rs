@@ -9,33 +9,33 @@ use crate::peer::Peer;
 
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
-    most: u64,
-    share_max: u64,
-    held: AtomicU64,
+    max: u64,
+    per_client_max: u64,
+    used: AtomicU64,
 }
 
 /// One session's share, released on drop.
 #[derive(Debug)]
 pub(crate) struct Reservation {
-    of: Arc<MemoryBudget>,
+    budget: Arc<MemoryBudget>,
     /// The client's total. An `Arc<Peer>` would form a cycle while the session is in its inbox.
-    own: Arc<AtomicU64>,
+    client_used: Arc<AtomicU64>,
     count: u64,
 }
 
 impl MemoryBudget {
-    pub(crate) fn of(most: u64, share_max: u64) -> Arc<Self> {
+    pub(crate) fn new(max: u64, per_client_max: u64) -> Arc<Self> {
         Arc::new(Self {
-            most,
-            share_max,
-            held: AtomicU64::new(0),
+            max,
+            per_client_max,
+            used: AtomicU64::new(0),
         })
     }
 
-    pub(crate) fn begin(gathered: &Arc<Self>, peer: &Peer) -> Reservation {
+    pub(crate) fn reserve(budget: &Arc<Self>, peer: &Peer) -> Reservation {
         Reservation {
-            of: Arc::clone(gathered),
-            own: Arc::clone(&peer.comparing),
+            budget: Arc::clone(budget),
+            client_used: Arc::clone(&peer.neg_records),
             count: 0,
         }
     }
@@ -44,12 +44,12 @@ impl MemoryBudget {
 impl Reservation {
     /// Resizes the reservation. Returns false and changes nothing if that would exceed a limit.
     pub(crate) fn set(&mut self, count: u64) -> bool {
-        let (own, all) = (&self.own, &self.of.held);
-        if !change(own, (self.count, count), self.of.share_max) {
+        let (client_used, all) = (&self.client_used, &self.budget.used);
+        if !change(client_used, (self.count, count), self.budget.per_client_max) {
             return false;
         }
-        if !change(all, (self.count, count), self.of.most) {
-            change(own, (count, self.count), u64::MAX);
+        if !change(all, (self.count, count), self.budget.max) {
+            change(client_used, (count, self.count), u64::MAX);
             return false;
         }
         self.count = count;
@@ -58,10 +58,10 @@ impl Reservation {
 }
 
 /// Replaces the term `from` of a sum with `to`, unless that grows the sum beyond `max`.
-fn change(sum: &AtomicU64, (from, to): (u64, u64), most: u64) -> bool {
+fn change(sum: &AtomicU64, (from, to): (u64, u64), max: u64) -> bool {
     let changed = |sum: u64| {
         let after = sum - from + to;
-        (after <= most || to <= from).then_some(after)
+        (after <= max || to <= from).then_some(after)
     };
     let outcome = sum.fetch_update(Ordering::SeqCst, Ordering::SeqCst, changed);
     outcome.is_ok()
@@ -86,28 +86,28 @@ mod tests {
     /// NOS-80.
     #[test]
     fn sessions_share_one_bound_and_give_back_what_they_held() {
-        let gathered = MemoryBudget::of(100, 100);
-        let mut all = [1, 2, 3].map(|id| MemoryBudget::begin(&gathered, &peer(id)));
+        let budget = MemoryBudget::new(100, 100);
+        let mut all = [1, 2, 3].map(|id| MemoryBudget::reserve(&budget, &peer(id)));
         let [first, second, third] = &mut all;
         assert!(first.set(30) && first.set(60) && !second.set(41));
         assert!(second.set(40) && !second.set(41) && !first.set(61));
         assert!(third.set(0), "what costs nothing");
         assert!(first.set(50) && third.set(10) && !third.set(11));
         drop(all);
-        assert!(MemoryBudget::begin(&gathered, &peer(1)).set(100));
-        assert_eq!(gathered.held.load(Ordering::SeqCst), 0);
+        assert!(MemoryBudget::reserve(&budget, &peer(1)).set(100));
+        assert_eq!(budget.used.load(Ordering::SeqCst), 0);
     }
 
     /// NOS-80: the per-client limit spans all its sessions.
     #[test]
     fn a_client_has_its_share() {
-        let gathered = MemoryBudget::of(100, 60);
+        let budget = MemoryBudget::new(100, 60);
         let (one, two) = (peer(1), peer(2));
-        let [mut first, mut second] = [(); 2].map(|()| MemoryBudget::begin(&gathered, &one));
-        let mut other = MemoryBudget::begin(&gathered, &two);
+        let [mut first, mut second] = [(); 2].map(|()| MemoryBudget::reserve(&budget, &one));
+        let mut other = MemoryBudget::reserve(&budget, &two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));
         assert!(other.set(40) && !other.set(41));
-        assert_eq!(two.comparing.load(Ordering::SeqCst), 40, "as before");
+        assert_eq!(two.neg_records.load(Ordering::SeqCst), 40, "as before");
         drop(first);
         assert!(second.set(60) && !second.set(61));
     }

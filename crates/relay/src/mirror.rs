@@ -4,16 +4,16 @@
 //! `pager`, `checkpoint`). It is complete only if every event is accounted for. A refusal, a
 //! timeout or a lost connection is an error (`NOS-72`).
 
+mod checkpoint;
 mod compare;
 mod count;
 mod error;
 mod fetch;
 mod follow;
 mod link;
-mod page;
-mod pages;
+mod pager;
+mod paging;
 mod push;
-mod reading;
 mod request;
 
 use std::{collections::BTreeSet, fmt::Display, time::Duration};
@@ -21,7 +21,7 @@ use std::{collections::BTreeSet, fmt::Display, time::Duration};
 use osier_eventdb::EventIndex;
 use osier_nostr::{EventId, EventKey, Filter, Reason, nip::nip17::Viewer};
 
-use self::{compare::Difference, link::Link, reading::Reading};
+use self::{checkpoint::Checkpoint, compare::Difference, link::Link};
 pub use self::{
     count::{Answer, Counted, count},
     error::MirrorError,
@@ -127,77 +127,79 @@ impl Mirror {
     pub async fn run(&self, target: &Target, order: &Order) -> Result<Mirrored, MirrorError> {
         let link = Link::open(&order.url, order.key.clone(), order.patience, self.clock);
         let mut link = link.await?;
-        link.introduce().await?;
+        link.authenticate_early().await?;
         let viewer = self.viewer(order);
-        let reading = Reading::open(&self.index, target, order, self.clock.now().wall)?;
-        let mut done = Mirrored::default();
+        let checkpoint = Checkpoint::open(&self.index, target, order, self.clock.now().wall)?;
+        let mut report = Mirrored::default();
         loop {
             let asked = (&order.filter, order.direction);
             let difference = match self.compare(&mut link, asked, &viewer).await? {
                 Ok(difference) => difference,
                 Err(why) => {
-                    done.paged_because = Some(why);
-                    let what = (order, &reading, &viewer);
-                    self.move_all(&mut link, target, what, &mut done).await?;
+                    report.paged_because = Some(why);
+                    let what = (order, &checkpoint, &viewer);
+                    self.transfer_by_pages(&mut link, target, what, &mut report)
+                        .await?;
                     break;
                 }
             };
-            let (stored, what) = (done.stored, (order, &difference, &viewer));
-            self.even_out(&mut link, target, what, &mut done).await?;
+            let (stored, what) = (report.stored, (order, &difference, &viewer));
+            self.transfer_difference(&mut link, target, what, &mut report)
+                .await?;
             if !difference.more {
                 if order.direction != Direction::Push {
-                    reading.cover_all()?;
-                    done.extent = Extent::Everything;
+                    checkpoint.cover_all()?;
+                    report.extent = Extent::Everything;
                 }
                 break;
             }
-            if done.stored == stored {
+            if report.stored == stored {
                 // Another round would find the same difference.
-                done.extent = Extent::Part("it offers too many events that are not taken here");
+                report.extent = Extent::Part("it offers too many events that are not taken here");
                 break;
             }
         }
         link.close().await;
-        Ok(done)
+        Ok(report)
     }
 
-    async fn even_out(
+    async fn transfer_difference(
         &self,
         link: &mut Link,
         target: &Target,
         (order, difference, viewer): (&Order, &Difference, &Viewer),
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
         let Difference { have, need, .. } = difference;
         if order.direction != Direction::Push {
-            self.fetch(link, target, need, done).await?;
+            self.fetch(link, target, need, report).await?;
         }
         if order.direction == Direction::Sync {
-            let gone = self.deletions_at(&done.deleted, viewer)?;
-            self.push(link, &gone, viewer, done).await?;
+            let deletions = self.deletions_at(&report.deleted, viewer)?;
+            self.push(link, &deletions, viewer, report).await?;
         }
         if order.direction != Direction::Pull {
-            let gone = self.deletions_of(need, viewer)?;
-            self.push(link, &gone, viewer, done).await?;
-            self.push(link, have, viewer, done).await?;
+            let deletions = self.deletions_of(need, viewer)?;
+            self.push(link, &deletions, viewer, report).await?;
+            self.push(link, have, viewer, report).await?;
         }
         Ok(())
     }
 
     /// The fallback without negentropy.
-    async fn move_all(
+    async fn transfer_by_pages(
         &self,
         link: &mut Link,
         target: &Target,
-        (order, reading, viewer): (&Order, &Reading, &Viewer),
-        done: &mut Mirrored,
+        (order, checkpoint, viewer): (&Order, &Checkpoint, &Viewer),
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
         if order.direction != Direction::Push {
-            let what = (&order.filter, reading);
-            self.pages(link, target, what, done).await?;
+            let what = (&order.filter, checkpoint);
+            self.pull_pages(link, target, what, report).await?;
         }
         if order.direction != Direction::Pull {
-            self.push_all(link, &order.filter, viewer, done).await?;
+            self.push_all(link, &order.filter, viewer, report).await?;
         }
         Ok(())
     }
@@ -212,7 +214,7 @@ impl Mirror {
     }
 }
 
-fn words(reason: &Reason) -> String {
+fn reason_text(reason: &Reason) -> String {
     match reason.text() {
         "" => "no reason given".to_owned(),
         text => text.to_owned(),

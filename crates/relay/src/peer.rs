@@ -72,10 +72,10 @@ pub(crate) struct Live {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CloseReason {
-    Stopping,
-    Gone,
+    Shutdown,
+    Idle,
     Stalled,
-    Unread,
+    Overflow,
 }
 
 #[derive(Debug)]
@@ -85,25 +85,25 @@ pub(crate) struct Peer {
     viewer: Mutex<Viewer>,
     waker: AtomicWaker,
     /// Timestamps are milliseconds on the relay's clock.
-    heard_ms: AtomicU64,
-    asked_ms: AtomicU64,
+    last_input_ms: AtomicU64,
+    last_ping_ms: AtomicU64,
     /// When writing last made progress, or 0 if no output is queued.
     waiting_since_ms: AtomicU64,
     /// Whether a request has a deadline.
     wants_ticks: AtomicBool,
     /// False while input is paused.
-    listens: AtomicBool,
+    reading: AtomicBool,
     /// Queued and running index reads.
     reads: AtomicUsize,
     /// This client's share of the ingest budget.
-    pub(crate) publishing: AtomicUsize,
+    pub(crate) ingest_bytes: AtomicUsize,
     /// This client's share of the negentropy memory budget.
-    pub(crate) comparing: Arc<AtomicU64>,
+    pub(crate) neg_records: Arc<AtomicU64>,
 }
 
 #[derive(Debug, Default)]
 struct Inbox {
-    mail: VecDeque<ConnectionEvent>,
+    events: VecDeque<ConnectionEvent>,
     live: VecDeque<(Generation, Arc<Live>)>,
     live_bytes: usize,
     overflowed: bool,
@@ -116,20 +116,20 @@ impl Peer {
             inbox: Mutex::default(),
             viewer: Mutex::new(viewer),
             waker: AtomicWaker::new(),
-            heard_ms: AtomicU64::new(now_ms),
-            asked_ms: AtomicU64::new(now_ms),
+            last_input_ms: AtomicU64::new(now_ms),
+            last_ping_ms: AtomicU64::new(now_ms),
             waiting_since_ms: AtomicU64::new(0),
             wants_ticks: AtomicBool::new(false),
-            listens: AtomicBool::new(true),
+            reading: AtomicBool::new(true),
             reads: AtomicUsize::new(0),
-            publishing: AtomicUsize::new(0),
-            comparing: Arc::default(),
+            ingest_bytes: AtomicUsize::new(0),
+            neg_records: Arc::default(),
         }
     }
 
     /// Needs no limit of its own: the connection limits the requests that these events answer.
-    pub(crate) fn post(&self, mail: ConnectionEvent) {
-        self.lock().mail.push_back(mail);
+    pub(crate) fn post(&self, event: ConnectionEvent) {
+        self.lock().events.push_back(event);
         self.waker.wake();
     }
 
@@ -145,8 +145,8 @@ impl Peer {
             inbox.live = VecDeque::new();
             inbox.live_bytes = 0;
             inbox
-                .mail
-                .push_front(ConnectionEvent::Close(CloseReason::Unread));
+                .events
+                .push_front(ConnectionEvent::Close(CloseReason::Overflow));
         } else {
             inbox.live.push_back((generation, Arc::clone(live)));
         }
@@ -154,7 +154,7 @@ impl Peer {
         self.waker.wake();
     }
 
-    pub(crate) fn speaks_for(&self, viewer: &Viewer) {
+    pub(crate) fn set_viewer(&self, viewer: &Viewer) {
         let mut own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
         own.clone_from(viewer);
     }
@@ -166,14 +166,14 @@ impl Peer {
     }
 
     /// Live events count only if the output buffer has `room`.
-    pub(crate) fn has_mail(&self, room: bool) -> bool {
+    pub(crate) fn has_events(&self, room: bool) -> bool {
         let inbox = self.lock();
-        !inbox.mail.is_empty() || room && !inbox.live.is_empty()
+        !inbox.events.is_empty() || room && !inbox.live.is_empty()
     }
 
     /// Takes the allocation too, since most inboxes stay empty.
-    pub(crate) fn take_mail(&self) -> VecDeque<ConnectionEvent> {
-        std::mem::take(&mut self.lock().mail)
+    pub(crate) fn take_events(&self) -> VecDeque<ConnectionEvent> {
+        std::mem::take(&mut self.lock().events)
     }
 
     /// Takes live events up to `bytes`, but at least one.
@@ -197,7 +197,7 @@ impl Peer {
     }
 
     /// Call before checking the inbox, or a wakeup may be lost.
-    pub(crate) fn wake_by(&self, waker: &Waker) {
+    pub(crate) fn register_waker(&self, waker: &Waker) {
         self.waker.register(waker);
     }
 
@@ -205,11 +205,11 @@ impl Peer {
         self.waker.wake();
     }
 
-    pub(crate) fn heard(&self, now_ms: u64) {
-        self.heard_ms.store(now_ms, Ordering::Relaxed);
+    pub(crate) fn record_input(&self, now_ms: u64) {
+        self.last_input_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    pub(crate) fn read_begins(&self) {
+    pub(crate) fn read_started(&self) {
         self.reads.fetch_add(1, Ordering::SeqCst);
     }
 
@@ -220,19 +220,19 @@ impl Peer {
     }
 
     /// Whether another index read may be queued. If not, the connection is woken later.
-    pub(crate) fn may_read(&self) -> bool {
+    pub(crate) fn can_queue_read(&self) -> bool {
         self.reads.load(Ordering::SeqCst) < limit::READS_MAX
     }
 
     /// Resuming input restarts the idle timer.
-    pub(crate) fn listens(&self, listens: bool, now_ms: impl FnOnce() -> u64) {
-        if self.listens.swap(listens, Ordering::Relaxed) != listens && listens {
-            self.heard(now_ms());
+    pub(crate) fn set_reading(&self, reading: bool, now_ms: impl FnOnce() -> u64) {
+        if self.reading.swap(reading, Ordering::Relaxed) != reading && reading {
+            self.record_input(now_ms());
         }
     }
 
     /// Starts, restarts or clears the stall timer.
-    pub(crate) fn waits(&self, waiting: bool, progress: bool, now_ms: impl FnOnce() -> u64) {
+    pub(crate) fn track_writes(&self, waiting: bool, progress: bool, now_ms: impl FnOnce() -> u64) {
         let since = self.waiting_since_ms.load(Ordering::Relaxed);
         if !waiting {
             if since != 0 {
@@ -248,19 +248,19 @@ impl Peer {
         self.wants_ticks.store(wants, Ordering::Relaxed);
     }
 
-    pub(crate) fn look(&self, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
-        let heard = now_ms.saturating_sub(self.heard_ms.load(Ordering::Relaxed));
-        let asked = now_ms.saturating_sub(self.asked_ms.load(Ordering::Relaxed));
+    pub(crate) fn check_timeouts(&self, now_ms: u64, ping_after_ms: u64, idle_timeout_ms: u64) {
+        let idle_ms = now_ms.saturating_sub(self.last_input_ms.load(Ordering::Relaxed));
+        let since_ping_ms = now_ms.saturating_sub(self.last_ping_ms.load(Ordering::Relaxed));
         let waiting_since = self.waiting_since_ms.load(Ordering::Relaxed);
-        let stalled_after = u64::try_from(limit::STALLED_AFTER.as_millis()).unwrap_or(u64::MAX);
+        let stalled_after = u64::try_from(limit::STALL_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
         if waiting_since != 0 && now_ms.saturating_sub(waiting_since) >= stalled_after {
             self.post(ConnectionEvent::Close(CloseReason::Stalled));
-        } else if !self.listens.load(Ordering::Relaxed) {
+        } else if !self.reading.load(Ordering::Relaxed) {
             // We have paused reading, so the client's silence means nothing.
-        } else if heard >= gone_after_ms {
-            self.post(ConnectionEvent::Close(CloseReason::Gone));
-        } else if heard >= ping_after_ms && asked >= ping_after_ms {
-            self.asked_ms.store(now_ms, Ordering::Relaxed);
+        } else if idle_ms >= idle_timeout_ms {
+            self.post(ConnectionEvent::Close(CloseReason::Idle));
+        } else if idle_ms >= ping_after_ms && since_ping_ms >= ping_after_ms {
+            self.last_ping_ms.store(now_ms, Ordering::Relaxed);
             self.post(ConnectionEvent::Ping);
         }
         if self.wants_ticks.load(Ordering::Relaxed) {
@@ -282,19 +282,19 @@ impl CloseReason {
     /// The RFC 6455 close code.
     pub(crate) const fn code(self) -> u16 {
         match self {
-            Self::Stopping => 1001,
-            Self::Gone | Self::Stalled => 1008,
-            Self::Unread => 1013,
+            Self::Shutdown => 1001,
+            Self::Idle | Self::Stalled => 1008,
+            Self::Overflow => 1013,
         }
     }
 
     /// A close frame has room for 123 bytes.
-    pub(crate) const fn sentence(self) -> &'static str {
+    pub(crate) const fn message(self) -> &'static str {
         match self {
-            Self::Stopping => "the relay stops",
-            Self::Gone => "nothing was heard from you, not even an answer to pings",
+            Self::Shutdown => "the relay stops",
+            Self::Idle => "nothing was heard from you, not even an answer to pings",
             Self::Stalled => "you do not read what you have asked for",
-            Self::Unread => "too many live events wait for you; connect and subscribe again",
+            Self::Overflow => "too many live events wait for you; connect and subscribe again",
         }
     }
 }
@@ -322,72 +322,72 @@ mod tests {
         for _ in 0..fits {
             peer.deliver(Generation(1), &event);
         }
-        assert!(peer.take_mail().is_empty());
+        assert!(peer.take_events().is_empty());
         assert_eq!(peer.take_live(usize::MAX).len(), fits);
         for _ in 0..fits + 9 {
             peer.deliver(Generation(1), &event);
         }
-        let mail = peer.take_mail();
+        let event = peer.take_events();
         assert!(
             matches!(
-                mail.front(),
-                Some(ConnectionEvent::Close(CloseReason::Unread))
+                event.front(),
+                Some(ConnectionEvent::Close(CloseReason::Overflow))
             ),
-            "{mail:?}"
+            "{event:?}"
         );
-        assert_eq!(mail.len(), 1);
+        assert_eq!(event.len(), 1);
         assert!(peer.take_live(usize::MAX).is_empty());
     }
 
     #[test]
-    fn live_events_wait_for_room_and_mail_does_not() {
+    fn only_live_events_wait_for_room() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
         (0..3).for_each(|_| peer.deliver(Generation(1), &live(1_000)));
-        assert!(!peer.has_mail(false) && peer.has_mail(true));
+        assert!(!peer.has_events(false) && peer.has_events(true));
         assert_eq!(peer.take_live(2_500).len(), 1);
         assert_eq!(peer.take_live(1).len(), 1, "at least one");
         peer.post(ConnectionEvent::Tick);
-        assert!(peer.has_mail(false));
+        assert!(peer.has_events(false));
     }
 
     /// NR-28.
     #[test]
-    fn silence_is_asked_about_and_then_ends_the_connection() {
+    fn idle_clients_are_pinged_then_closed() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let look = |now| {
-            peer.look(now, 30, 90);
-            peer.take_mail().pop_front()
+        let check_timeouts = |now| {
+            peer.check_timeouts(now, 30, 90);
+            peer.take_events().pop_front()
         };
-        assert!(look(29).is_none());
-        assert!(matches!(look(31), Some(ConnectionEvent::Ping)));
-        assert!(look(40).is_none(), "once in a while");
-        peer.heard(41);
-        assert!(look(70).is_none());
-        assert!(matches!(look(75), Some(ConnectionEvent::Ping)));
-        assert!(matches!(look(106), Some(ConnectionEvent::Ping)));
+        assert!(check_timeouts(29).is_none());
+        assert!(matches!(check_timeouts(31), Some(ConnectionEvent::Ping)));
+        assert!(check_timeouts(40).is_none(), "once in a while");
+        peer.record_input(41);
+        assert!(check_timeouts(70).is_none());
+        assert!(matches!(check_timeouts(75), Some(ConnectionEvent::Ping)));
+        assert!(matches!(check_timeouts(106), Some(ConnectionEvent::Ping)));
         assert!(matches!(
-            look(131),
-            Some(ConnectionEvent::Close(CloseReason::Gone))
+            check_timeouts(131),
+            Some(ConnectionEvent::Close(CloseReason::Idle))
         ));
     }
 
     /// Input from a slow reader is paused, so its pongs go unseen.
     #[test]
-    fn who_is_not_listened_to_is_not_silent() {
+    fn paused_clients_do_not_time_out() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let look = |now| {
-            peer.look(now, 30, 90);
-            peer.take_mail().pop_front()
+        let check_timeouts = |now| {
+            peer.check_timeouts(now, 30, 90);
+            peer.take_events().pop_front()
         };
-        peer.listens(false, || 10);
-        assert!(look(31).is_none() && look(500).is_none());
-        peer.listens(true, || 600);
-        assert!(look(629).is_none());
-        assert!(matches!(look(631), Some(ConnectionEvent::Ping)));
-        peer.listens(true, || 650);
+        peer.set_reading(false, || 10);
+        assert!(check_timeouts(31).is_none() && check_timeouts(500).is_none());
+        peer.set_reading(true, || 600);
+        assert!(check_timeouts(629).is_none());
+        assert!(matches!(check_timeouts(631), Some(ConnectionEvent::Ping)));
+        peer.set_reading(true, || 650);
         assert!(matches!(
-            look(691),
-            Some(ConnectionEvent::Close(CloseReason::Gone))
+            check_timeouts(691),
+            Some(ConnectionEvent::Close(CloseReason::Idle))
         ));
     }
 
@@ -396,41 +396,41 @@ mod tests {
     fn reads_that_wait_have_a_bound() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
         for _ in 0..limit::READS_MAX {
-            assert!(peer.may_read());
-            peer.read_begins();
+            assert!(peer.can_queue_read());
+            peer.read_started();
         }
-        assert!(!peer.may_read());
+        assert!(!peer.can_queue_read());
         peer.read_ended();
-        assert!(peer.may_read());
+        assert!(peer.can_queue_read());
     }
 
     #[test]
     fn a_client_that_takes_nothing_is_closed() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let after = u64::try_from(limit::STALLED_AFTER.as_millis()).unwrap();
+        let after = u64::try_from(limit::STALL_TIMEOUT.as_millis()).unwrap();
         let closes = |now| {
-            peer.heard(now);
-            peer.look(now, after * 9, after * 9);
-            !peer.take_mail().is_empty()
+            peer.record_input(now);
+            peer.check_timeouts(now, after * 9, after * 9);
+            !peer.take_events().is_empty()
         };
-        peer.waits(true, true, || 5);
-        peer.waits(true, false, || 500);
+        peer.track_writes(true, true, || 5);
+        peer.track_writes(true, false, || 500);
         assert!(!closes(after + 4) && closes(after + 5));
-        peer.waits(true, true, || 700);
+        peer.track_writes(true, true, || 700);
         assert!(!closes(after + 5));
-        peer.waits(false, false, || 800);
+        peer.track_writes(false, false, || 800);
         assert!(!closes(after * 3));
     }
 
     #[test]
-    fn a_farewell_fits_into_a_close_frame() {
-        for farewell in [
-            CloseReason::Stopping,
-            CloseReason::Gone,
+    fn close_reasons_fit_a_close_frame() {
+        for reason in [
+            CloseReason::Shutdown,
+            CloseReason::Idle,
             CloseReason::Stalled,
-            CloseReason::Unread,
+            CloseReason::Overflow,
         ] {
-            assert!(farewell.sentence().len() <= 123);
+            assert!(reason.message().len() <= 123);
         }
     }
 }

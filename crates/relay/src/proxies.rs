@@ -28,20 +28,20 @@ impl FromIterator<Network> for Proxies {
 }
 
 impl Proxies {
-    pub(crate) fn has(&self, ip: IpAddr) -> bool {
-        self.0.iter().any(|network| network.has(ip))
+    pub(crate) fn contains(&self, ip: IpAddr) -> bool {
+        self.0.iter().any(|network| network.contains(ip))
     }
 
     /// The last forwarded address that is not a trusted proxy. Earlier ones can be forged.
     pub(crate) fn client(&self, from: IpAddr, headers: &HeaderMap) -> IpAddr {
-        if !self.has(from) {
+        if !self.contains(from) {
             return from;
         }
         let lines = headers.get_all(FORWARDED_FOR).into_iter().rev();
         let hops = lines.flat_map(|line: &HeaderValue| line.to_str().unwrap_or("").rsplit(','));
         // Stop at a malformed hop: nothing before it can be trusted.
         let mut hops = hops.map_while(|hop| address(hop.trim()));
-        hops.find(|ip| !self.has(*ip)).unwrap_or(from)
+        hops.find(|ip| !self.contains(*ip)).unwrap_or(from)
     }
 }
 
@@ -52,7 +52,7 @@ fn address(text: &str) -> Option<IpAddr> {
 }
 
 impl Network {
-    fn has(&self, ip: IpAddr) -> bool {
+    fn contains(&self, ip: IpAddr) -> bool {
         let differs = number(ip) ^ self.first;
         // All 128 bits may be free.
         differs.checked_shr(u128::BITS - self.bits).unwrap_or(0) == 0
@@ -118,7 +118,7 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn only_a_proxy_that_is_named_is_believed() {
+    fn only_configured_proxies_are_trusted() {
         let header = ["203.0.113.5"];
         let none = Proxies::default();
         assert_eq!(client(&none, "127.0.0.1", &header), "127.0.0.1");
@@ -131,7 +131,7 @@ mod tests {
 
     /// NOS-47: a client may send the header too. Proxies append to it.
     #[test]
-    fn what_a_client_makes_up_is_not_believed() {
+    fn forged_hops_are_ignored() {
         let proxies = proxies(&["127.0.0.1", "10.0.0.0/8", "2001:db8:1::/48"]);
         let from = |lines: &[&'static str]| client(&proxies, "127.0.0.1", lines);
         assert_eq!(from(&["127.0.0.1, 192.0.2.1, 203.0.113.5"]), "203.0.113.5");
@@ -145,15 +145,15 @@ mod tests {
     }
 
     #[test]
-    fn a_network_is_all_that_begins_alike() {
-        let has = |network: &str, ip: &str| {
+    fn networks_match_by_prefix() {
+        let contains = |network: &str, ip: &str| {
             let network: Network = network.parse().unwrap();
-            network.has(ip.parse().unwrap())
+            network.contains(ip.parse().unwrap())
         };
-        assert!(has("10.0.0.0/8", "10.255.0.1") && !has("10.0.0.0/8", "11.0.0.1"));
-        assert!(has("10.1.2.3/8", "10.0.0.1") && !has("10.1.2.3", "10.1.2.4"));
-        assert!(has("0.0.0.0/0", "192.0.2.1") && !has("0.0.0.0/0", "2001:db8::1"));
-        assert!(has("::/0", "2001:db8::1") && has("fd00::/8", "fd12::1"));
+        assert!(contains("10.0.0.0/8", "10.255.0.1") && !contains("10.0.0.0/8", "11.0.0.1"));
+        assert!(contains("10.1.2.3/8", "10.0.0.1") && !contains("10.1.2.3", "10.1.2.4"));
+        assert!(contains("0.0.0.0/0", "192.0.2.1") && !contains("0.0.0.0/0", "2001:db8::1"));
+        assert!(contains("::/0", "2001:db8::1") && contains("fd00::/8", "fd12::1"));
         for text in [
             "",
             "localhost",

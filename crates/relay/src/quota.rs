@@ -8,14 +8,14 @@ use std::{
 use osier::Instant;
 use osier_nostr::{Prefix, PublicKey, Quotas, Reason};
 
-use crate::{limit, rates::Rates};
+use crate::{limit, rate_limiter::RateLimiter};
 
 /// The unit of per-address limits: an IPv4 address, or the IPv6 /64 that one customer gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place(IpAddr);
+pub(crate) struct ClientAddr(IpAddr);
 
-impl Place {
-    pub(crate) const HERE: Self = Self(IpAddr::V4(Ipv4Addr::LOCALHOST));
+impl ClientAddr {
+    pub(crate) const LOOPBACK: Self = Self(IpAddr::V4(Ipv4Addr::LOCALHOST));
 
     pub(crate) fn of(ip: IpAddr) -> Self {
         Self(match ip.to_canonical() {
@@ -28,53 +28,53 @@ impl Place {
     }
 
     /// Loopback is the operator or a reverse proxy, and exempt from per-address limits.
-    pub(crate) fn is_here(self) -> bool {
+    pub(crate) fn is_loopback(self) -> bool {
         self.0.is_loopback()
     }
 }
 
 #[derive(Debug)]
 pub(crate) struct Quota {
-    keys: Option<Mutex<Rates<PublicKey>>>,
-    places: Option<Mutex<Rates<Place>>>,
+    keys: Option<Mutex<RateLimiter<PublicKey>>>,
+    addresses: Option<Mutex<RateLimiter<ClientAddr>>>,
 }
 
 impl Quota {
     pub(crate) fn new(quotas: &Quotas) -> Self {
-        fn table<K: Ord>(minute: Option<u32>) -> Option<Mutex<Rates<K>>> {
+        fn table<K: Ord>(minute: Option<u32>) -> Option<Mutex<RateLimiter<K>>> {
             let rate = minute.map(Quotas::rate)?;
-            Some(Mutex::new(Rates::new(rate, limit::QUOTA_HOLDERS_MAX)))
+            Some(Mutex::new(RateLimiter::new(rate, limit::QUOTA_HOLDERS_MAX)))
         }
         Self {
             keys: table(quotas.events_per_key),
-            places: table(quotas.events_per_address),
+            addresses: table(quotas.events_per_address),
         }
     }
 
     /// Charges one event to an address. Returns a refusal if it is over quota.
-    pub(crate) fn of_place(&self, place: Place, now: Instant) -> Option<Reason> {
-        let places = self.places.as_ref().filter(|_| !place.is_here())?;
-        let sentence = "too many events from your address in a minute; see NIP-11";
-        refusal(places, place, now, sentence)
+    pub(crate) fn charge_address(&self, address: ClientAddr, now: Instant) -> Option<Reason> {
+        let addresses = self.addresses.as_ref().filter(|_| !address.is_loopback())?;
+        let message = "too many events from your address in a minute; see NIP-11";
+        refusal(addresses, address, now, message)
     }
 
     /// The same for a key. Verify the event first, or anyone could use up another's quota.
-    pub(crate) fn of_key(&self, key: PublicKey, now: Instant) -> Option<Reason> {
+    pub(crate) fn charge_key(&self, key: PublicKey, now: Instant) -> Option<Reason> {
         let keys = self.keys.as_ref()?;
-        let sentence = "too many events of this key in a minute; see NIP-11";
-        refusal(keys, key, now, sentence)
+        let message = "too many events of this key in a minute; see NIP-11";
+        refusal(keys, key, now, message)
     }
 }
 
 fn refusal<K: Ord>(
-    rates: &Mutex<Rates<K>>,
-    who: K,
+    rates: &Mutex<RateLimiter<K>>,
+    key: K,
     now: Instant,
-    sentence: &str,
+    message: &str,
 ) -> Option<Reason> {
     let mut rates = rates.lock().unwrap_or_else(PoisonError::into_inner);
-    let taken = rates.take(who, now);
-    (!taken).then(|| Reason::new(Prefix::RateLimited, sentence))
+    let taken = rates.take(key, now);
+    (!taken).then(|| Reason::new(Prefix::RateLimited, message))
 }
 
 #[cfg(test)]
@@ -100,31 +100,33 @@ mod tests {
     #[test]
     fn a_key_and_an_address_have_shares_of_their_own() {
         let quota = quota();
-        let key = |n, ms| quota.of_key(testing::pubkey(n), at(ms)).is_none();
+        let key = |n, ms| quota.charge_key(testing::pubkey(n), at(ms)).is_none();
         assert_eq!((0..100).filter(|_| key(1, 5)).count(), 60);
         assert!(key(2, 5) && !key(1, 900) && key(1, 1_005) && !key(1, 1_006));
-        let place = |ip: &str| {
+        let address = |ip: &str| {
             quota
-                .of_place(Place::of(ip.parse().unwrap()), at(5))
+                .charge_address(ClientAddr::of(ip.parse().unwrap()), at(5))
                 .is_none()
         };
-        assert_eq!((0..200).filter(|_| place("192.0.2.1")).count(), 120);
-        assert!(place("192.0.2.2") && !place("::ffff:192.0.2.1"));
+        assert_eq!((0..200).filter(|_| address("192.0.2.1")).count(), 120);
+        assert!(address("192.0.2.2") && !address("::ffff:192.0.2.1"));
         let reason = quota
-            .of_place(Place::of([192, 0, 2, 1].into()), at(5))
+            .charge_address(ClientAddr::of([192, 0, 2, 1].into()), at(5))
             .unwrap();
         assert_eq!(reason.prefix(), Some(Prefix::RateLimited));
     }
 
     #[test]
-    fn who_has_a_network_of_ipv6_has_one_share() {
+    fn an_ipv6_prefix_shares_one_quota() {
         let quota = quota();
-        let place = |n: u16| {
+        let address = |n: u16| {
             let ip = Ipv6Addr::new(0x2001, 0xdb8, 1, 2, n, 0, 0, 1);
-            quota.of_place(Place::of(ip.into()), at(5)).is_none()
+            quota
+                .charge_address(ClientAddr::of(ip.into()), at(5))
+                .is_none()
         };
-        assert_eq!((0..200).filter(|n| place(*n)).count(), 120);
-        let here = || quota.of_place(Place::of(Ipv6Addr::LOCALHOST.into()), at(5));
+        assert_eq!((0..200).filter(|n| address(*n)).count(), 120);
+        let here = || quota.charge_address(ClientAddr::of(Ipv6Addr::LOCALHOST.into()), at(5));
         assert!(
             (0..200).all(|_| here().is_none()),
             "a proxy, or the operator"

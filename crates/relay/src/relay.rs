@@ -20,7 +20,7 @@ use crate::{
     memory_budget::MemoryBudget,
     quota::Quota,
     scan::{Read, Reader},
-    tally::Tally,
+    tally::Counters,
     topics::Completion,
     workers::Workers,
 };
@@ -31,7 +31,7 @@ pub(crate) struct Relay {
     pub(crate) settings: Arc<Settings>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) ingest: Ingest,
-    pub(crate) tally: Arc<Tally>,
+    pub(crate) tally: Arc<Counters>,
     pub(crate) quota: Quota,
     pub(crate) readers: Workers<Read>,
     reader: Arc<Reader>,
@@ -51,7 +51,7 @@ impl Relay {
             completion,
             clock,
             neg_items_max: settings.neg_items_max,
-            gathered: MemoryBudget::of(
+            memory: MemoryBudget::new(
                 limit::NEG_ITEMS_HELD_MAX,
                 limit::NEG_ITEMS_HELD_PER_CLIENT_MAX,
             ),

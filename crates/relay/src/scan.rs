@@ -35,7 +35,7 @@ pub(crate) struct Read {
 }
 
 /// That a request waits for what is read for it: dropped with the request.
-pub(crate) type Wanted = Arc<()>;
+pub(crate) type RequestGuard = Arc<()>;
 
 /// Who waits for a piece of work, which counts among the connection's until it is dropped.
 #[derive(Debug)]
@@ -128,7 +128,7 @@ pub(crate) struct Reader {
     /// Records that are gathered for one negentropy session.
     pub(crate) neg_items_max: u64,
     /// And for all of them.
-    pub(crate) gathered: Arc<MemoryBudget>,
+    pub(crate) memory: Arc<MemoryBudget>,
 }
 
 impl Read {
@@ -136,10 +136,10 @@ impl Read {
     pub(crate) fn new(
         peer: &Arc<Peer>,
         generation: Generation,
-        wanted: &Wanted,
+        wanted: &RequestGuard,
         work: Work,
     ) -> Self {
-        peer.read_begins();
+        peer.read_started();
         let asker = Asker {
             peer: Arc::clone(peer),
             wanted: Arc::downgrade(wanted),
@@ -201,8 +201,8 @@ impl Reader {
                 });
             }
             Err(_) => {
-                let sentence = "the relay failed at this; that is a bug";
-                failure(generation, Reason::new(Prefix::Error, sentence))
+                let message = "the relay failed at this; that is a bug";
+                failure(generation, Reason::new(Prefix::Error, message))
             }
         };
         asker.peer.post(mail);
@@ -213,7 +213,7 @@ impl Reader {
         match work {
             Work::Open { pages, viewer } => Turned::Done(match self.open(pages, &viewer) {
                 Ok(cursor) => go_on(generation, cursor),
-                Err(error) => failed_scan(generation, trouble(&error)),
+                Err(error) => failed_scan(generation, index_failure(&error)),
             }),
             Work::Scan { cursor } => Turned::Done(go_on(generation, cursor)),
             Work::Count { filters, viewer } => {
@@ -221,7 +221,7 @@ impl Reader {
                 let view = self.index.view();
                 match view.map(|view| view.start_count(filters, &viewer, now)) {
                     Ok(count) => go_on_counting(generation, Box::new(count)),
-                    Err(error) => Turned::Done(failed_count(generation, trouble(&error))),
+                    Err(error) => Turned::Done(failed_count(generation, index_failure(&error))),
                 }
             }
             Work::Counting(count) => go_on_counting(generation, count),
@@ -231,7 +231,7 @@ impl Reader {
                 frame,
             } => match self.compare(peer, filter, &viewer, frame) {
                 Ok(opening) => self.go_on_gathering(generation, opening),
-                Err(error) => Turned::Done(failed_session(generation, trouble(&error))),
+                Err(error) => Turned::Done(failed_session(generation, index_failure(&error))),
             },
             Work::Gathering(opening) => self.go_on_gathering(generation, opening),
             Work::Answer { session, frame } => Turned::Done(answer(generation, session, &frame)),
@@ -272,7 +272,7 @@ impl Reader {
         let view = self.index.view()?;
         Ok(Box::new(Opening {
             gathering: view.start_records(filter, viewer, now, self.neg_items_max),
-            held: MemoryBudget::begin(&self.gathered, peer),
+            held: MemoryBudget::reserve(&self.memory, peer),
             frame,
         }))
     }
@@ -296,8 +296,8 @@ impl Reader {
     /// A turn of gathering records; the end of the session where there are too many (`NOS-80`), or
     /// no room for more (`NOS-80`).
     fn gather(&self, opening: &mut Opening) -> Result<Option<(Records, NegSession)>, NegEnd> {
-        let gathered = opening.gathering.next(limit::TURN_ROWS);
-        let records = gathered.map_err(|error| NegEnd::because(trouble(&error)))?;
+        let gathered = opening.gathering.next(limit::STEP_ROWS);
+        let records = gathered.map_err(|error| NegEnd::because(index_failure(&error)))?;
         let held = match &records {
             None => Some(opening.gathering.held()),
             Some(records) => records.gathered(),
@@ -320,11 +320,11 @@ fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> ConnectionEvent {
     let budget = Budget {
         events: limit::SCAN_EVENTS,
         bytes: limit::SCAN_BYTES,
-        rows: limit::TURN_ROWS,
+        rows: limit::STEP_ROWS,
     };
     let ScanChunk { events, end } = match cursor.scan.next(budget) {
         Ok(chunk) => chunk,
-        Err(error) => return failed_scan(generation, trouble(&error)),
+        Err(error) => return failed_scan(generation, index_failure(&error)),
     };
     let rest = match end {
         None => Rest::More(cursor),
@@ -345,10 +345,10 @@ fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> ConnectionEvent {
 
 /// A turn of a count.
 fn go_on_counting(generation: Generation, mut count: Box<Count>) -> Turned {
-    let outcome = match count.next(limit::TURN_ROWS) {
+    let outcome = match count.next(limit::STEP_ROWS) {
         Ok(None) => return Turned::Left(Work::Counting(count)),
         Ok(Some(answer)) => Ok(Box::new(answer)),
-        Err(error) => Err(trouble(&error)),
+        Err(error) => Err(index_failure(&error)),
     };
     Turned::Done(ConnectionEvent::Counted {
         generation,
@@ -400,7 +400,7 @@ fn failed_scan(generation: Generation, reason: Reason) -> ConnectionEvent {
 
 /// What the client is told. Our own trouble goes to our log, and no more than that to the client;
 /// a question that is too much to answer is the client's.
-pub(crate) fn trouble(error: &EventDbError) -> Reason {
+pub(crate) fn index_failure(error: &EventDbError) -> Reason {
     if !error.is_too_much() {
         tracing::error!(%error, "the event index cannot be read");
     }
@@ -413,18 +413,18 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
     /// More than one step can read.
     const NOTES: u64 = 1_200;
 
-    fn reader(bench: &Bench, held_max: u64) -> Reader {
+    fn reader(fixture: &Fixture, held_max: u64) -> Reader {
         Reader {
-            index: bench.index.clone(),
+            index: fixture.index.clone(),
             completion: Arc::new(Completion::new(watch::channel(0).1)),
-            clock: bench.clock,
+            clock: fixture.clock,
             neg_items_max: 10_000,
-            gathered: MemoryBudget::of(held_max, held_max),
+            memory: MemoryBudget::new(held_max, held_max),
         }
     }
 
@@ -446,19 +446,19 @@ mod tests {
 
     /// NOS-47: counts and negentropy run in steps and can be cancelled between them.
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_nobody_waits_for_is_given_up() {
-        let bench = Bench::with_notes(NOTES).await;
-        let reader = reader(&bench, 10_000);
+    async fn cancelled_reads_stop() {
+        let fixture = Fixture::with_notes(NOTES).await;
+        let reader = reader(&fixture, 10_000);
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
         for of in ["COUNT", "NEG-OPEN"] {
-            let wanted = Wanted::default();
-            let read = |wanted: &Wanted| Read::new(&peer, Generation(1), wanted, work(of));
+            let wanted = RequestGuard::default();
+            let read = |wanted: &RequestGuard| Read::new(&peer, Generation(1), wanted, work(of));
             let mut left = reader.run(read(&wanted));
-            assert!(left.is_some() && peer.take_mail().is_empty(), "{of}");
+            assert!(left.is_some() && peer.take_events().is_empty(), "{of}");
             while let Some(read) = left {
                 left = reader.run(read);
             }
-            match peer.take_mail().pop_front() {
+            match peer.take_events().pop_front() {
                 Some(ConnectionEvent::Counted { outcome, .. }) => {
                     assert_eq!(outcome.unwrap().count, NOTES);
                 }
@@ -470,25 +470,25 @@ mod tests {
             }
             let left = reader.run(read(&wanted)).unwrap();
             drop(wanted);
-            assert!(reader.run(left).is_none() && peer.take_mail().is_empty());
-            let unwanted = read(&Wanted::default());
+            assert!(reader.run(left).is_none() && peer.take_events().is_empty());
+            let unwanted = read(&RequestGuard::default());
             assert!(reader.run(unwanted).is_none());
-            assert!(peer.take_mail().is_empty(), "{of}");
+            assert!(peer.take_events().is_empty(), "{of}");
         }
         drop(reader);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     /// NOS-80: records count against the budget while they are collected.
     #[tokio::test(flavor = "multi_thread")]
     async fn gathering_ends_where_there_is_no_room() {
-        let bench = Bench::with_notes(NOTES).await;
-        let reader = reader(&bench, 100);
+        let fixture = Fixture::with_notes(NOTES).await;
+        let reader = reader(&fixture, 100);
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
-        let wanted = Wanted::default();
+        let wanted = RequestGuard::default();
         let read = Read::new(&peer, Generation(1), &wanted, work("NEG-OPEN"));
         assert!(reader.run(read).is_none(), "in its first turn");
-        match peer.take_mail().pop_front() {
+        match peer.take_events().pop_front() {
             Some(ConnectionEvent::NegAnswered { outcome, .. }) => {
                 assert_eq!(
                     outcome.unwrap_err().reason.prefix(),
@@ -498,10 +498,10 @@ mod tests {
             other => panic!("{other:?}"),
         }
         assert!(
-            MemoryBudget::begin(&reader.gathered, &peer).set(100),
+            MemoryBudget::reserve(&reader.memory, &peer).set(100),
             "all is given back"
         );
         drop(reader);
-        bench.stop().await;
+        fixture.stop().await;
     }
 }

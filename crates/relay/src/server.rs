@@ -14,7 +14,7 @@ use crate::{
     connection_limiter::ConnectionLimiter,
     ephemeral::Ephemeral,
     error::RelayError,
-    feed::{Feeder, Stretch},
+    feed::{Feeder, LogRange},
     figures::Figures,
     hub::Hub,
     import::Importer,
@@ -26,7 +26,7 @@ use crate::{
     relay::{Relay, cores},
     settings::Settings,
     target::Target,
-    topics::{Completion, Feed, Followed},
+    topics::{Completion, Feed, TopicWatcher},
     workers::Workers,
 };
 
@@ -51,14 +51,14 @@ pub struct Attached {
 pub struct Server {
     target: watch::Sender<Target>,
     address: SocketAddr,
-    front: Arc<Front>,
+    frontend: Arc<Frontend>,
     stop: CancellationToken,
     tasks: JoinSet<()>,
 }
 
 /// State of the listener and the HTTP handshake.
 #[derive(Debug)]
-pub(crate) struct Front {
+pub(crate) struct Frontend {
     pub(crate) relay: Arc<Relay>,
     pub(crate) limiter: Arc<ConnectionLimiter>,
     /// Connections not yet upgraded.
@@ -66,14 +66,14 @@ pub(crate) struct Front {
     pub(crate) proxies: Proxies,
     /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
-    pub(crate) handshake_within: Duration,
+    pub(crate) handshake_timeout: Duration,
     /// Settings for clients of the `/plain` URL.
     plain: Arc<osier_nostr::Settings>,
     identity: Identity,
     completion: Arc<Completion>,
 }
 
-impl Front {
+impl Frontend {
     /// The settings for a URL path (`NOS-60`).
     pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
         let last = path.trim_end_matches('/').rsplit('/').next();
@@ -89,7 +89,7 @@ impl Front {
             time_s: None,
             count: None,
         };
-        let topics = self.completion.shown();
+        let topics = self.completion.nip11_states();
         nip11::document(&self.identity, self.settings(path), &[forever], &topics)
     }
 }
@@ -181,9 +181,9 @@ impl Attached {
         let ephemeral = Ephemeral::new(index.clone(), Arc::clone(&hub), clock);
         let ephemeral = Arc::new(ephemeral);
         let heard = Arc::clone(&ephemeral);
-        let followed = Followed::start(osier, settings.topics.clone(), feeds, heard).await?;
+        let watcher = TopicWatcher::start(osier, settings.topics.clone(), feeds, heard).await?;
         let nostr = settings.enforced(address);
-        let completion = followed.completion();
+        let completion = watcher.completion();
         let shown = Arc::clone(&completion);
         let relay = Relay::start(clock, nostr, hub, index.clone(), completion);
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
@@ -200,7 +200,7 @@ impl Attached {
             target,
             clock,
         };
-        let front = Arc::new(Front {
+        let frontend = Arc::new(Frontend {
             plain: Arc::new(osier_nostr::Settings::clone(&relay.settings).plain()),
             relay,
             limiter: ConnectionLimiter::new(
@@ -213,22 +213,22 @@ impl Attached {
             ),
             proxies: settings.proxies.clone(),
             tasks: TaskTracker::new(),
-            handshake_within: settings.handshake_within,
+            handshake_timeout: settings.handshake_timeout,
             identity: settings.identity.clone(),
             completion: shown,
         });
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
-        tasks.spawn(accept::run(listener, Arc::clone(&front), stop.clone()));
-        tasks.spawn(followed.run());
+        tasks.spawn(accept::run(listener, Arc::clone(&frontend), stop.clone()));
+        tasks.spawn(watcher.run());
         tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
-        tasks.spawn(look(Arc::clone(&front), settings));
+        tasks.spawn(check_timeouts(Arc::clone(&frontend), settings));
         Ok(Server {
             target: retarget,
             address,
-            front,
+            frontend,
             stop,
             tasks,
         })
@@ -241,7 +241,7 @@ fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, Relay
         hub: Arc::clone(hub),
         clock,
     };
-    let run = move |stretch: Stretch| feeder.run(stretch);
+    let run = move |range: LogRange| feeder.run(range);
     let workers = Workers::start("osier-feed", 1, 64, run).map_err(RelayError::Thread)?;
     Ok(Arc::new(workers))
 }
@@ -257,21 +257,21 @@ impl Server {
     }
 
     pub fn figures(&self) -> Figures {
-        Figures::of(&self.front.relay)
+        Figures::of(&self.frontend.relay)
     }
 
     /// Closes all connections and releases the store, within a few seconds.
     pub async fn shutdown(mut self) {
         self.end();
-        self.front.tasks.close();
-        let patience = limit::CLOSE_WITHIN * 2;
-        let _ = tokio::time::timeout(patience, self.front.tasks.wait()).await;
+        self.frontend.tasks.close();
+        let patience = limit::CLOSE_TIMEOUT * 2;
+        let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
         self.tasks.shutdown().await;
     }
 
     fn end(&self) {
         self.stop.cancel();
-        self.front.relay.hub.close();
+        self.frontend.relay.hub.close();
     }
 }
 
@@ -281,14 +281,15 @@ impl Drop for Server {
     }
 }
 
-async fn look(front: Arc<Front>, settings: Settings) {
+async fn check_timeouts(frontend: Arc<Frontend>, settings: Settings) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let (ping, gone) = (millis(settings.ping_after), millis(settings.gone_after));
-    let mut ticks = tokio::time::interval(settings.look_every / limit::LOOK_PARTS);
+    let (ping, gone) = (millis(settings.ping_after), millis(settings.idle_timeout));
+    let mut ticks =
+        tokio::time::interval(settings.timeout_check_interval / limit::TIMEOUT_CHECK_GROUPS);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    for part in (0..limit::LOOK_PARTS).cycle() {
+    for part in (0..limit::TIMEOUT_CHECK_GROUPS).cycle() {
         ticks.tick().await;
-        let now = front.relay.clock.millis();
-        front.relay.hub.look(part, now, ping, gone);
+        let now = frontend.relay.clock.millis();
+        frontend.relay.hub.check_timeouts(part, now, ping, gone);
     }
 }

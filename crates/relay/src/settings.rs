@@ -33,10 +33,10 @@ pub struct Settings {
     pub proxies: Proxies,
     pub handshakes_max: usize,
     pub handshakes_per_ip_max: usize,
-    pub handshake_within: Duration,
+    pub handshake_timeout: Duration,
     pub ping_after: Duration,
-    pub gone_after: Duration,
-    pub look_every: Duration,
+    pub idle_timeout: Duration,
+    pub timeout_check_interval: Duration,
 }
 
 impl Settings {
@@ -65,10 +65,10 @@ impl Settings {
             proxies: Proxies::default(),
             handshakes_max: limit::HANDSHAKES_MAX,
             handshakes_per_ip_max: limit::HANDSHAKES_PER_IP_MAX,
-            handshake_within: limit::HANDSHAKE_WITHIN,
+            handshake_timeout: limit::HANDSHAKE_TIMEOUT,
             ping_after: limit::PING_AFTER,
-            gone_after: limit::GONE_AFTER,
-            look_every: limit::LOOK_EVERY,
+            idle_timeout: limit::IDLE_TIMEOUT,
+            timeout_check_interval: limit::TIMEOUT_CHECK_INTERVAL,
         }
     }
 }

@@ -21,14 +21,14 @@ use crate::{limit, write_coalescer::WriteCoalescer};
 
 pub(crate) struct Socket {
     stream: WebSocketStream<WriteCoalescer<TcpStream>>,
-    waiting: VecDeque<Frame>,
-    waiting_bytes: usize,
+    queue: VecDeque<Frame>,
+    queued_bytes: usize,
     ping: bool,
     unflushed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wrote {
+pub(crate) struct WriteProgress {
     pub(crate) some: bool,
     pub(crate) all: bool,
 }
@@ -49,16 +49,16 @@ impl Socket {
             WebSocketStream::from_partially_read(stream, read, Role::Server, Some(config)).await;
         Self {
             stream,
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
             ping: false,
             unflushed: false,
         }
     }
 
     pub(crate) fn push(&mut self, frame: Frame) {
-        self.waiting_bytes += frame.bytes();
-        self.waiting.push_back(frame);
+        self.queued_bytes += frame.bytes();
+        self.queue.push_back(frame);
     }
 
     /// Queues a ping ahead of other frames.
@@ -66,12 +66,12 @@ impl Socket {
         self.ping = true;
     }
 
-    pub(crate) fn waiting_bytes(&self) -> usize {
-        self.waiting_bytes
+    pub(crate) fn queued_bytes(&self) -> usize {
+        self.queued_bytes
     }
 
     /// Writes until the queue is empty or the socket would block.
-    pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<Wrote, Error> {
+    pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<WriteProgress, Error> {
         let mut some = false;
         while let Some(ready) = self.ready(cx) {
             ready?;
@@ -86,13 +86,13 @@ impl Socket {
             flushed?;
             self.unflushed = false;
         }
-        let all = !self.unflushed && self.waiting.is_empty();
-        Ok(Wrote { some, all })
+        let all = !self.unflushed && self.queue.is_empty();
+        Ok(WriteProgress { some, all })
     }
 
     /// Whether a frame can be taken; none if not now, or if there is none.
     fn ready(&mut self, cx: &mut Context<'_>) -> Option<Result<(), Error>> {
-        if !self.ping && self.waiting.is_empty() {
+        if !self.ping && self.queue.is_empty() {
             return None;
         }
         match Pin::new(&mut self.stream).poll_ready(cx) {
@@ -105,10 +105,10 @@ impl Socket {
         if std::mem::take(&mut self.ping) {
             return Some(Message::Ping(bytes::Bytes::new()));
         }
-        let frame = self.waiting.pop_front()?;
-        self.waiting_bytes -= frame.bytes();
-        if self.waiting.is_empty() {
-            self.waiting = VecDeque::new();
+        let frame = self.queue.pop_front()?;
+        self.queued_bytes -= frame.bytes();
+        if self.queue.is_empty() {
+            self.queue = VecDeque::new();
         }
         Some(message(frame))
     }
@@ -122,30 +122,30 @@ impl Socket {
 
     /// Flushes the reply to the client's close frame and disconnects (`NOS-40`).
     pub(crate) async fn end(mut self) {
-        let farewell = async {
+        let closing = async {
             // Fails with "connection closed" once the reply is written.
             let _ = self.stream.flush().await;
-            hang_up(self.stream.get_mut()).await
+            linger(self.stream.get_mut()).await
         };
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
+        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
     }
 
-    pub(crate) async fn close(mut self, code: u16, sentence: &'static str) {
+    pub(crate) async fn close(mut self, code: u16, message: &'static str) {
         let frame = CloseFrame {
             code: CloseCode::from(code),
-            reason: Utf8Bytes::from_static(sentence),
+            reason: Utf8Bytes::from_static(message),
         };
-        let farewell = async {
+        let closing = async {
             self.stream.send(Message::Close(Some(frame))).await.ok()?;
-            hang_up(self.stream.get_mut()).await
+            linger(self.stream.get_mut()).await
         };
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
+        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
     }
 }
 
 /// Flushes, shuts down our side and drains the input. Closing with unread input would reset the
 /// connection and destroy the close frame.
-async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
+async fn linger(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     use tokio::io::AsyncWriteExt;
     socket.shutdown().await.ok()?;
     let mut left = limit::CLOSE_BYTES_MAX;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use osier_nostr::{Frame, Prefix, Verdict};
 
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct Counters {
     pub(crate) taken: AtomicU64,
     pub(crate) known: AtomicU64,
     pub(crate) sent: AtomicU64,
@@ -15,8 +15,8 @@ pub(crate) struct Tally {
     pub(crate) requests: [AtomicU64; Prefix::COUNT],
 }
 
-impl Tally {
-    pub(crate) fn note(&self, frame: &Frame) {
+impl Counters {
+    pub(crate) fn record(&self, frame: &Frame) {
         let counter = match frame {
             Frame::Text(_) => return,
             Frame::Event { .. } => &self.sent,
@@ -36,16 +36,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_said_is_counted_under_its_reason() {
-        let tally = Tally::default();
+    fn answers_are_counted_by_reason() {
+        let tally = Counters::default();
         let answer = |verdict| Frame::Answer {
             text: String::new(),
             verdict,
         };
-        tally.note(&answer(Verdict::Taken));
-        tally.note(&answer(Verdict::EventRefused(Prefix::Closed)));
-        tally.note(&answer(Verdict::RequestRefused(Prefix::RateLimited)));
-        tally.note(&Frame::Text("[\"EOSE\"]".into()));
+        tally.record(&answer(Verdict::Taken));
+        tally.record(&answer(Verdict::EventRefused(Prefix::Closed)));
+        tally.record(&answer(Verdict::RequestRefused(Prefix::RateLimited)));
+        tally.record(&Frame::Text("[\"EOSE\"]".into()));
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         assert_eq!((read(&tally.taken), read(&tally.sent)), (1, 0));
         assert_eq!(read(&tally.events[Prefix::Closed.index()]), 1);

@@ -12,11 +12,11 @@ use tokio::{
 };
 
 use crate::{
-    Bridge, Giver, Settings, Target, clock::Clock, connection::Connection, hub::Hub, quota::Place,
-    relay::Relay, socket::Socket, topics::Completion,
+    Bridge, Giver, Settings, Target, clock::Clock, connection::Connection, hub::Hub,
+    quota::ClientAddr, relay::Relay, socket::Socket, topics::Completion,
 };
 
-pub(crate) struct Bench {
+pub(crate) struct Fixture {
     pub(crate) relay: Arc<Relay>,
     pub(crate) index: EventIndex,
     pub(crate) clock: Clock,
@@ -24,7 +24,7 @@ pub(crate) struct Bench {
     _dir: tempfile::TempDir,
 }
 
-impl Bench {
+impl Fixture {
     /// Each note has the tags `["t","x"]` and `["r","y"]`.
     pub(crate) async fn with_notes(notes: u64) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
@@ -77,7 +77,7 @@ impl Bench {
         let (client, server) = tokio::join!(client, listener.accept());
         let (server, _) = server.expect("a client");
         let socket = Socket::new(server, Vec::new()).await;
-        let who = (self.relay.next_connection(), Place::HERE);
+        let who = (self.relay.next_connection(), ClientAddr::LOOPBACK);
         let connection = Connection::open(Arc::clone(&self.relay), who, "c", socket);
         (connection, client.expect("a server"))
     }

@@ -10,25 +10,25 @@ use std::{
 };
 
 use osier::{Coverage, Fault, Lsn, Osier, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::nip::nip11::TopicState as Shown;
+use osier_nostr::nip::nip11::TopicState;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
 };
 
-use crate::{ephemeral::Ephemeral, feed::Stretch, workers::Workers};
+use crate::{ephemeral::Ephemeral, feed::LogRange, workers::Workers};
 
 /// `EOSE` carries `finish` only if every served topic is complete.
 #[derive(Debug)]
 pub(crate) struct Completion {
-    topics: Mutex<BTreeMap<TopicId, Known>>,
+    topics: Mutex<BTreeMap<TopicId, ServedTopic>>,
     /// The version of the topic list that `topics` reflects.
-    seen: AtomicU64,
+    version: AtomicU64,
     changes: watch::Receiver<u64>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct ServedTopic {
     name: String,
     state: State,
 }
@@ -83,40 +83,40 @@ impl Completion {
         Self {
             topics: Mutex::default(),
             // Until the list has been read once, nothing is complete.
-            seen: AtomicU64::new(u64::MAX),
+            version: AtomicU64::new(u64::MAX),
             changes,
         }
     }
 
     pub(crate) fn is_complete(&self) -> bool {
-        let current = self.seen.load(Ordering::SeqCst) == *self.changes.borrow();
-        let complete = |known: &Known| matches!(known.state, State::Sole | State::Complete);
+        let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
+        let complete = |served: &ServedTopic| matches!(served.state, State::Sole | State::Complete);
         current && self.lock().values().all(complete)
     }
 
-    pub(crate) fn shown(&self) -> Vec<Shown> {
+    pub(crate) fn nip11_states(&self) -> Vec<TopicState> {
         let topics = self.lock();
-        let shown = topics.values().map(|known| Shown {
-            name: known.name.clone(),
-            state: known.state.word().to_owned(),
+        let shown = topics.values().map(|served| TopicState {
+            name: served.name.clone(),
+            state: served.state.word().to_owned(),
         });
         shown.collect()
     }
 
     fn set(&self, topic: TopicId, state: State) {
-        if let Some(known) = self.lock().get_mut(&topic) {
-            known.state = state;
+        if let Some(served) = self.lock().get_mut(&topic) {
+            served.state = state;
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TopicId, Known>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TopicId, ServedTopic>> {
         self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Follows the served topics, including those joined later.
 #[derive(Debug)]
-pub(crate) struct Followed {
+pub(crate) struct TopicWatcher {
     osier: Osier,
     /// `None` serves all topics.
     served: Option<BTreeSet<TopicId>>,
@@ -127,14 +127,14 @@ pub(crate) struct Followed {
     tasks: JoinSet<()>,
     watched: BTreeMap<TopicId, AbortHandle>,
     /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
-    told: BTreeMap<TopicId, Arc<AtomicU64>>,
+    fed: BTreeMap<TopicId, Arc<AtomicU64>>,
 }
 
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-pub(crate) type Feed = Arc<Workers<Stretch>>;
+pub(crate) type Feed = Arc<Workers<LogRange>>;
 
-impl Followed {
+impl TopicWatcher {
     pub(crate) async fn start(
         osier: Osier,
         served: Option<BTreeSet<TopicId>>,
@@ -142,7 +142,7 @@ impl Followed {
         ephemeral: Arc<Ephemeral>,
     ) -> osier::Result<Self> {
         let changes = osier.topic_changes();
-        let mut followed = Self {
+        let mut watcher = Self {
             completion: Arc::new(Completion::new(changes.clone())),
             osier,
             served,
@@ -151,10 +151,10 @@ impl Followed {
             ephemeral,
             tasks: JoinSet::new(),
             watched: BTreeMap::new(),
-            told: BTreeMap::new(),
+            fed: BTreeMap::new(),
         };
-        followed.look(Start::Now).await?;
-        Ok(followed)
+        watcher.refresh(Start::Now).await?;
+        Ok(watcher)
     }
 
     pub(crate) fn completion(&self) -> Arc<Completion> {
@@ -172,19 +172,19 @@ impl Followed {
                 }
                 // Reopening a topic in another role ends its stream.
                 Some(_) = self.tasks.join_next() => {}
-                () = tokio::time::sleep(AGAIN_AFTER), if !current => {}
+                () = tokio::time::sleep(RETRY_DELAY), if !current => {}
             }
-            let looked = self.look(Start::Beginning).await;
-            if let Err(error) = &looked {
+            let refreshed = self.refresh(Start::Beginning).await;
+            if let Err(error) = &refreshed {
                 // Until a retry succeeds, nothing is complete and live events are delayed.
                 tracing::error!(%error, "cannot read the node's topics");
             }
-            current = looked.is_ok();
+            current = refreshed.is_ok();
         }
     }
 
-    async fn look(&mut self, start: Start) -> osier::Result<()> {
-        let seen = *self.changes.borrow_and_update();
+    async fn refresh(&mut self, start: Start) -> osier::Result<()> {
+        let version = *self.changes.borrow_and_update();
         let mut topics = self.osier.topics()?;
         if let Some(served) = &self.served {
             topics.retain(|topic| served.contains(&topic.id()));
@@ -197,11 +197,11 @@ impl Followed {
                 match self.follow(topic, start).await {
                     // Left or reopened meanwhile. It stays pending until the list changes again.
                     Err(error) if error.fault() == Fault::Unknown => {}
-                    followed => followed?,
+                    watcher => watcher?,
                 }
             }
         }
-        self.completion.seen.store(seen, Ordering::SeqCst);
+        self.completion.version.store(version, Ordering::SeqCst);
         Ok(())
     }
 
@@ -218,43 +218,43 @@ impl Followed {
 
     async fn follow(&mut self, topic: Topic, start: Start) -> osier::Result<()> {
         let id = topic.id();
-        let known = Known {
+        let served = ServedTopic {
             name: topic.name().to_owned(),
             state: State::Pending,
         };
-        self.completion.lock().insert(id, known);
+        self.completion.lock().insert(id, served);
         let mut events = topic.events().await?;
         let Some((upto, event)) = events.next().await else {
             return Ok(());
         };
-        note(&self.completion, id, &event);
-        let before = self.told.entry(id).or_default();
+        update_completion(&self.completion, id, &event);
+        let before = self.fed.entry(id).or_default();
         if start == Start::Now {
             before.store(upto.get(), Ordering::SeqCst);
         }
         // A recreated log may be shorter than the old one.
         before.fetch_min(upto.get(), Ordering::SeqCst);
         let before = Arc::clone(before);
-        let mut passing = topic.ephemeral().await?;
+        let mut ephemeral_items = topic.ephemeral().await?;
         let (completion, feed) = (Arc::clone(&self.completion), Arc::clone(&self.feed));
         let ephemeral = Arc::clone(&self.ephemeral);
         let handle = self.tasks.spawn(async move {
-            let tell = |upto: Lsn| {
+            let feed_up_to = |upto: Lsn| {
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
                 if upto > after {
-                    feed.submit(Stretch {
+                    feed.submit(LogRange {
                         topic: id,
                         after,
                         upto,
                     });
                 }
             };
-            tell(upto);
+            feed_up_to(upto);
             loop {
                 let next = tokio::select! {
                     next = events.next() => next,
-                    Some((kind, item)) = passing.next() => {
-                        tokio::task::block_in_place(|| ephemeral.hear(kind, &item));
+                    Some((kind, item)) = ephemeral_items.next() => {
+                        tokio::task::block_in_place(|| ephemeral.receive_remote(kind, &item));
                         continue;
                     }
                 };
@@ -263,8 +263,8 @@ impl Followed {
                     SyncEvent::Appended { upto: last, .. } => last.max(upto),
                     _ => upto,
                 };
-                tell(upto);
-                note(&completion, id, &event);
+                feed_up_to(upto);
+                update_completion(&completion, id, &event);
             }
         });
         self.watched.insert(id, handle);
@@ -280,7 +280,7 @@ enum Start {
     Beginning,
 }
 
-fn note(completion: &Completion, topic: TopicId, event: &SyncEvent) {
+fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {
     let state = match event {
         SyncEvent::State(state) => State::of(state.phase, state.synced.as_ref()),
         SyncEvent::HistorySynced(synced) => State::synced(synced),

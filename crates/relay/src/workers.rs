@@ -159,7 +159,7 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn what_is_left_of_a_job_goes_behind_what_others_wait_for() {
+    fn remainders_are_requeued_fairly() {
         #[derive(Debug)]
         struct Steps(u64, usize);
         impl Job for Steps {
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_at_the_end_is_not_done() {
+    fn drop_discards_queued_jobs() {
         let (begin, begun) = mpsc::sync_channel(1_000);
         let (release, released) = mpsc::sync_channel::<()>(1);
         let released = Mutex::new(released);

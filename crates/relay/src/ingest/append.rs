@@ -13,20 +13,20 @@ use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
 use tokio::sync::{Notify, watch};
 
-use super::room::IngestPermit;
+use super::budget::IngestPermit;
 use crate::{
+    admission::BatchAdmission,
     clock::Clock,
-    judge::Judge,
     limit,
     peer::{ConnectionEvent, Peer},
-    scan::trouble,
+    scan::index_failure,
     target::Target,
 };
 
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingQueue {
     queue: Mutex<VecDeque<Pending>>,
-    came: Notify,
+    notify: Notify,
 }
 
 /// A verified event awaiting its `OK`. Dropping it answers with an error.
@@ -35,40 +35,40 @@ pub(super) struct Pending {
     peer: Arc<Peer>,
     event: Event,
     answered: bool,
-    _held: IngestPermit,
+    _permit: IngestPermit,
 }
 
 /// Group commit: events that arrive during one write form the next batch.
 #[derive(Debug)]
 pub(crate) struct Appender {
-    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) waiting: Arc<PendingQueue>,
     pub(crate) index: EventIndex,
     pub(crate) target: watch::Receiver<Target>,
     pub(crate) clock: Clock,
 }
 
 /// New events by topic, each with all clients that sent it.
-type Fresh = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
+type NewEvents = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
 
-impl Waiting {
-    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, held: IngestPermit) {
+impl PendingQueue {
+    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
         self.lock().push_back(Pending {
             peer: Arc::clone(peer),
             event,
             answered: false,
-            _held: held,
+            _permit: permit,
         });
-        self.came.notify_one();
+        self.notify.notify_one();
     }
 
     /// Waits for the next batch.
     pub(super) async fn take(&self) -> Vec<Pending> {
         loop {
-            let taken = self.take_now();
-            if !taken.is_empty() {
-                return taken;
+            let batch = self.take_now();
+            if !batch.is_empty() {
+                return batch;
             }
-            self.came.notified().await;
+            self.notify.notified().await;
         }
     }
 
@@ -83,11 +83,11 @@ impl Waiting {
                 bytes <= limit::APPEND_BYTES_MAX
             });
         let count = fits.count().max(1).min(queue.len());
-        let taken = queue.drain(..count).collect();
+        let batch = queue.drain(..count).collect();
         if queue.is_empty() {
             *queue = VecDeque::new();
         }
-        taken
+        batch
     }
 
     fn lock(&self) -> MutexGuard<'_, VecDeque<Pending>> {
@@ -98,51 +98,51 @@ impl Waiting {
 impl Appender {
     pub(crate) async fn run(self) {
         loop {
-            let taken = self.waiting.take().await;
+            let batch = self.waiting.take().await;
             // A panic must not stop later batches.
-            let _ = AssertUnwindSafe(self.append(taken)).catch_unwind().await;
+            let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
         }
     }
 
-    async fn append(&self, taken: Vec<Pending>) {
-        let fresh = tokio::task::block_in_place(|| self.judge(taken));
+    async fn append(&self, batch: Vec<Pending>) {
+        let fresh = tokio::task::block_in_place(|| self.admit_batch(batch));
         for (topic, events) in fresh {
             self.write(topic, events).await;
         }
     }
 
     /// Answers duplicates and hidden events, and returns the rest.
-    fn judge(&self, taken: Vec<Pending>) -> Fresh {
-        let mut judge = match Judge::begin(&self.index, self.clock.now().wall) {
-            Ok(judge) => judge,
+    fn admit_batch(&self, batch: Vec<Pending>) -> NewEvents {
+        let mut admission = match BatchAdmission::new(&self.index, self.clock.now().wall) {
+            Ok(admission) => admission,
             Err(error) => {
-                let reason = trouble(&error);
-                for it in taken {
+                let reason = index_failure(&error);
+                for it in batch {
                     it.answer(Published::Refused(reason.clone()));
                 }
-                return Fresh::new();
+                return NewEvents::new();
             }
         };
-        let mut fresh = Fresh::new();
-        let mut places: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
-        for it in taken {
+        let mut fresh = NewEvents::new();
+        let mut positions: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
+        for it in batch {
             let id = it.event.id();
-            if let Some((topic, at)) = places.get(&id) {
+            if let Some((topic, at)) = positions.get(&id) {
                 fresh.entry(*topic).or_default()[*at].1.push(it);
                 continue;
             }
-            match judge.admit(&it.event).map(Admission::answer) {
+            match admission.admit(&it.event).map(Admission::answer) {
                 Ok(None) => {
                     let Some(topic) = self.target.borrow().of(&it.event) else {
                         it.answer(Published::Refused(no_topic()));
                         continue;
                     };
                     let events = fresh.entry(topic).or_default();
-                    places.insert(id, (topic, events.len()));
+                    positions.insert(id, (topic, events.len()));
                     events.push((it.event.clone(), vec![it]));
                 }
                 Ok(Some(answer)) => it.answer(answer),
-                Err(error) => it.answer(Published::Refused(trouble(&error))),
+                Err(error) => it.answer(Published::Refused(index_failure(&error))),
             }
         }
         fresh
@@ -182,10 +182,10 @@ impl Pending {
     }
 
     pub(super) fn answer(mut self, outcome: Published) {
-        self.tell(outcome);
+        self.post(outcome);
     }
 
-    fn tell(&mut self, outcome: Published) {
+    fn post(&mut self, outcome: Published) {
         self.answered = true;
         let id = self.event.id();
         self.peer.post(ConnectionEvent::Published { id, outcome });
@@ -195,22 +195,22 @@ impl Pending {
 impl Drop for Pending {
     fn drop(&mut self) {
         if !self.answered {
-            let sentence = "the relay failed at this event, or stops; try again";
-            self.tell(Published::Refused(Reason::new(Prefix::Error, sentence)));
+            let message = "the relay failed at this event, or stops; try again";
+            self.post(Published::Refused(Reason::new(Prefix::Error, message)));
         }
     }
 }
 
 pub(crate) fn no_topic() -> Reason {
-    let sentence = "no topic takes this event: the relay's operator has to choose one";
-    Reason::new(Prefix::Blocked, sentence)
+    let message = "no topic takes this event: the relay's operator has to choose one";
+    Reason::new(Prefix::Blocked, message)
 }
 
 /// Logs a storage error and returns the reason to give the client.
 fn refusal(error: &osier::Error) -> Reason {
     if error.fault() == Fault::Busy {
-        let sentence = "too much waits to be stored; try again";
-        return Reason::new(Prefix::RateLimited, sentence);
+        let message = "too much waits to be stored; try again";
+        return Reason::new(Prefix::RateLimited, message);
     }
     tracing::error!(%error, "events cannot be stored");
     Reason::new(
@@ -224,22 +224,22 @@ mod tests {
     use osier_nostr::{ConnectionId, nip::nip17::Viewer, testing};
 
     use super::*;
-    use crate::ingest::room::Room;
+    use crate::ingest::budget::IngestBudget;
 
     /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
     fn an_event_that_is_lost_is_answered() {
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
-        let room = Arc::new(Room::of(9, 9));
-        let waiting = Waiting::default();
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let waiting = PendingQueue::default();
         for n in 1..3 {
-            let held = Room::hold(&room, &peer, 1);
-            waiting.push(&peer, testing::note(1, n, ""), held);
+            let permit = IngestBudget::reserve(&budget, &peer, 1);
+            waiting.push(&peer, testing::note(1, n, ""), permit);
         }
-        let mut taken = waiting.take_now().into_iter();
-        taken.next().unwrap().answer(Published::Stored);
-        drop(taken);
-        let said: Vec<_> = peer.take_mail().into_iter().collect();
+        let mut batch = waiting.take_now().into_iter();
+        batch.next().unwrap().answer(Published::Stored);
+        drop(batch);
+        let said: Vec<_> = peer.take_events().into_iter().collect();
         match &said[..] {
             [
                 ConnectionEvent::Published {

@@ -8,27 +8,27 @@ use std::{
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use super::room::IngestPermit;
+use super::budget::IngestPermit;
 use crate::{
     peer::{ConnectionEvent, Peer},
     workers::Job,
 };
 
 #[derive(Debug)]
-pub(super) struct Check {
+pub(super) struct VerifyJob {
     pub(super) peer: Arc<Peer>,
     pub(super) purpose: Purpose,
     pub(super) event: UnverifiedEvent,
-    pub(super) _held: IngestPermit,
+    pub(super) _permit: IngestPermit,
 }
 
-impl Job for Check {
+impl Job for VerifyJob {
     fn owner(&self) -> u64 {
         self.peer.id.0
     }
 }
 
-pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
+pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: VerifyJob) {
     let id = check.event.claimed_id();
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
     // The client gets an answer even after a panic.
@@ -39,8 +39,8 @@ pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
         outcome,
     });
     peer.post(told.unwrap_or_else(|_| {
-        let sentence = "the relay failed at this event; that is a bug";
-        let outcome = Published::Refused(Reason::new(Prefix::Error, sentence));
+        let message = "the relay failed at this event; that is a bug";
+        let outcome = Published::Refused(Reason::new(Prefix::Error, message));
         ConnectionEvent::Published { id, outcome }
     }));
 }

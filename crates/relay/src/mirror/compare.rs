@@ -5,10 +5,10 @@ use osier_nostr::{
     nip::{nip17::Viewer, nip77::NegAsking},
 };
 
-use super::{Direction, Link, Mirror, MirrorError, words};
+use super::{Direction, Link, Mirror, MirrorError, reason_text};
 use crate::limit;
 
-const DOING: &str = "to compare";
+const ACTION: &str = "to compare";
 
 /// The ids that only we `have`, and those that we `need` from the relay.
 #[derive(Debug, Default)]
@@ -59,14 +59,14 @@ impl Mirror {
             Err(why) => return Ok(Err(why)),
         };
         let id = link.next_id();
-        let (now, patience) = (link.now(), link.for_asking());
+        let (now, patience) = (link.now(), link.request_timeout());
         let (mut asking, open) = Asking::compare(id.clone(), filter.clone(), frame, patience, now);
-        link.begin(DOING, &mut asking, &open).await?;
+        link.begin(ACTION, &mut asking, &open).await?;
         let mut difference = Difference::default();
         loop {
-            let frame = match link.step(DOING, &mut asking, &open).await? {
+            let frame = match link.step(ACTION, &mut asking, &open).await? {
                 Step::Frame(frame) => frame,
-                Step::Ended(Ending::Refused(reason)) => return Ok(Err(words(&reason))),
+                Step::Ended(Ending::Refused(reason)) => return Ok(Err(reason_text(&reason))),
                 Step::Ended(_) => {
                     let why = "it does not answer NEG-OPEN; it may not know NIP-77";
                     return Ok(Err(why.to_owned()));
@@ -77,16 +77,16 @@ impl Mirror {
             let found = match own.reply(&records, &frame) {
                 Ok(found) => found,
                 Err(why) => {
-                    link.send(DOING, &ClientMessage::NegClose { id }).await?;
+                    link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                     return Ok(Err(why));
                 }
             };
-            let goes_on = difference.add(found.have, found.need, direction);
-            let Some(frame) = found.next.filter(|_| goes_on) else {
-                link.send(DOING, &ClientMessage::NegClose { id }).await?;
+            let has_room = difference.add(found.have, found.need, direction);
+            let Some(frame) = found.next.filter(|_| has_room) else {
+                link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                 return Ok(Ok(difference));
             };
-            link.send(DOING, &ClientMessage::NegMsg { id, frame })
+            link.send(ACTION, &ClientMessage::NegMsg { id, frame })
                 .await?;
         }
     }
@@ -98,7 +98,7 @@ mod tests {
 
     /// NOS-72: memory is bounded however much a relay offers.
     #[test]
-    fn what_is_offered_is_bounded() {
+    fn offered_ids_are_bounded() {
         let frame = || vec![EventId::from_bytes([7; 32]); limit::MIRROR_NEED_MAX / 10];
         for direction in [Direction::Pull, Direction::Sync, Direction::Push] {
             let mut found = Difference::default();

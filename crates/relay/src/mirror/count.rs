@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::{Link, MirrorError};
 use crate::{clock::Clock, limit};
 
-const DOING: &str = "to count";
+const ACTION: &str = "to count";
 
 #[derive(Debug)]
 pub struct Answer {
@@ -54,17 +54,17 @@ async fn ask(
     clock: Clock,
 ) -> Result<CountAnswer, MirrorError> {
     let mut link = Link::open(url, key, limit::MIRROR_PATIENCE, clock).await?;
-    link.introduce().await?;
-    let (id, now, patience) = (link.next_id(), link.now(), link.for_asking());
+    link.authenticate_early().await?;
+    let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
     let (mut asking, request) = Asking::count(id, filter, patience, now);
-    link.begin(DOING, &mut asking, &request).await?;
+    link.begin(ACTION, &mut asking, &request).await?;
     loop {
-        match link.step(DOING, &mut asking, &request).await? {
+        match link.step(ACTION, &mut asking, &request).await? {
             Step::Counted(answer) => {
                 link.close().await;
                 return Ok(answer);
             }
-            Step::Ended(ending) => return Err(link.ended(DOING, &ending)),
+            Step::Ended(ending) => return Err(link.ended(ACTION, &ending)),
             _ => {}
         }
     }

@@ -4,7 +4,7 @@ use osier_eventdb::EventDbError;
 
 use crate::error::RelayError;
 
-/// `doing` completes the phrase "asked ...", as in "to count".
+/// `action` completes the phrase "asked ...", as in "to count".
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum MirrorError {
@@ -12,22 +12,22 @@ pub enum MirrorError {
     Url(String),
     #[error("cannot connect to {url}: {cause}")]
     Connect { url: String, cause: String },
-    #[error("{url} closed the connection when asked {doing}: {cause}")]
+    #[error("{url} closed the connection when asked {action}: {cause}")]
     Lost {
         url: String,
-        doing: &'static str,
+        action: &'static str,
         cause: String,
     },
-    #[error("{url} refused {doing}: {reason}")]
+    #[error("{url} refused {action}: {reason}")]
     Refused {
         url: String,
-        doing: &'static str,
+        action: &'static str,
         reason: String,
     },
-    #[error("{url} said nothing for {seconds} s when asked {doing}{notice}")]
+    #[error("{url} said nothing for {seconds} s when asked {action}{notice}")]
     Silent {
         url: String,
-        doing: &'static str,
+        action: &'static str,
         seconds: u64,
         /// A clause that quotes the relay's last `NOTICE`, or empty.
         notice: String,

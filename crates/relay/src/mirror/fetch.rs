@@ -8,7 +8,7 @@ use osier_nostr::{EventId, Filter, UnverifiedEvent};
 use super::{Link, Mirror, MirrorError, Mirrored, Target, request::Page};
 use crate::limit;
 
-const DOING: &str = "to send events by id";
+const ACTION: &str = "to send events by id";
 
 impl Mirror {
     /// Fails if the relay does not serve all of the events that it offered.
@@ -17,7 +17,7 @@ impl Mirror {
         link: &mut Link,
         target: &Target,
         need: &[EventId],
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
         let mut missing: Vec<EventId> = Vec::new();
         for ids in need.chunks(limit::MIRROR_IDS) {
@@ -27,13 +27,13 @@ impl Mirror {
                 let before = wanted.len();
                 let filter = Filter::default().with_ids(wanted.iter().copied());
                 let mut page = Page::default();
-                let end = link.read(DOING, &filter, &mut page).await;
+                let end = link.read(ACTION, &filter, &mut page).await;
                 let came = |event: &&UnverifiedEvent| wanted.remove(&event.claimed_id());
                 let events: Vec<_> = page.events.iter().filter(came).collect();
-                self.take((link, target), &events, done).await?;
+                self.store((link, target), &events, report).await?;
                 page.unreadable
                     .retain(|(id, _)| id.as_ref().is_none_or(|id| wanted.remove(id)));
-                done.refuse(&page.unreadable);
+                report.refuse(&page.unreadable);
                 end?;
                 if wanted.len() == before {
                     missing.extend(wanted);
@@ -51,11 +51,11 @@ impl Mirror {
         })
     }
 
-    pub(super) async fn take(
+    pub(super) async fn store(
         &self,
         (link, target): (&Link, &Target),
         events: &[&UnverifiedEvent],
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
         if events.is_empty() {
             return Ok(());
@@ -63,19 +63,19 @@ impl Mirror {
         let lines: Vec<&str> = events.iter().map(|event| event.json()).collect();
         let lines = Bytes::from(lines.join("\n"));
         let imported = self.importer.import(target, &lines, link.giver()).await?;
-        done.received += events.len() as u64;
-        done.stored += imported.stored;
-        done.held += imported.held;
-        done.refused += imported.refused;
+        report.received += events.len() as u64;
+        report.stored += imported.stored;
+        report.held += imported.held;
+        report.refused += imported.refused;
         let event_at = |at: &u64| usize::try_from(*at).ok().and_then(|at| events.get(at));
         for event in imported.deleted.iter().filter_map(event_at) {
             // The importer verifies an event before it checks for deletion.
             let address = (*event).clone().trust_stored().address();
-            done.deleted.extend(address.map(|it| it.to_string()));
+            report.deleted.extend(address.map(|it| it.to_string()));
         }
         for (at, why) in &imported.reasons {
             if let Some(event) = event_at(at) {
-                done.reason(event.claimed_id(), why);
+                report.reason(event.claimed_id(), why);
             }
         }
         Ok(())

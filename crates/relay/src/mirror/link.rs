@@ -19,10 +19,10 @@ use tokio_tungstenite::{
     tungstenite::{Error, Message, protocol::WebSocketConfig},
 };
 
-use super::{MirrorError, words};
+use super::{MirrorError, reason_text};
 use crate::{clock::Clock, import::Giver, limit};
 
-const KNOCKING: &str = "to accept our key";
+const AUTH_ACTION: &str = "to accept our key";
 
 pub(super) struct Link {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
@@ -31,9 +31,9 @@ pub(super) struct Link {
     own: BTreeSet<PublicKey>,
     challenge: Option<Box<str>>,
     /// Whether the relay has accepted our answer to the challenge.
-    is_known: bool,
+    authenticated: bool,
     /// `OK` messages that arrived during authentication.
-    aside: VecDeque<RelayMessage>,
+    deferred: VecDeque<RelayMessage>,
     /// Malformed events, with their parse errors.
     unreadable: Vec<(Option<EventId>, String)>,
     /// Pings since the last received frame.
@@ -66,7 +66,7 @@ impl Link {
             .max_message_size(bytes_max)
             .max_frame_size(bytes_max);
         let connecting = Box::pin(connect_async_with_config(url, Some(config), true));
-        let connected = timeout(limit::MIRROR_CONNECT_WITHIN, connecting).await;
+        let connected = timeout(limit::MIRROR_CONNECT_TIMEOUT, connecting).await;
         let (socket, _) = connected
             .map_err(|_| failed("no answer in time; is the address right?".to_owned()))?
             .map_err(|error| failed(error.to_string()))?;
@@ -76,11 +76,11 @@ impl Link {
             own: key.iter().map(EventKey::pubkey).collect(),
             key,
             challenge: None,
-            is_known: false,
-            aside: VecDeque::new(),
+            authenticated: false,
+            deferred: VecDeque::new(),
             unreadable: Vec::new(),
             pings: 0,
-            patience: patience.clamp(limit::MIRROR_TICK, limit::MIRROR_PATIENCE_MAX),
+            patience: patience.clamp(limit::MIRROR_TICK, limit::MIRROR_TIMEOUT_MAX),
             clock,
             requests: 0,
         })
@@ -95,14 +95,14 @@ impl Link {
     }
 
     /// Authenticates up front if possible. Otherwise the relay may silently omit private events.
-    pub(super) async fn introduce(&mut self) -> Result<(), MirrorError> {
+    pub(super) async fn authenticate_early(&mut self) -> Result<(), MirrorError> {
         if self.key.is_none() {
             return Ok(());
         }
-        let until = Instant::now() + limit::MIRROR_ASKED_WITHIN;
-        while self.challenge.is_none() && self.receive(KNOCKING, until).await?.is_some() {}
+        let until = Instant::now() + limit::MIRROR_CHALLENGE_TIMEOUT;
+        while self.challenge.is_none() && self.receive(AUTH_ACTION, until).await?.is_some() {}
         match self.challenge.clone() {
-            Some(challenge) => self.authenticate(KNOCKING, &challenge).await,
+            Some(challenge) => self.authenticate(AUTH_ACTION, &challenge).await,
             None => Ok(()),
         }
     }
@@ -120,7 +120,7 @@ impl Link {
     }
 
     /// The challenge, if we have a key to answer it with.
-    pub(super) fn answerable(&self) -> Option<Box<str>> {
+    pub(super) fn usable_challenge(&self) -> Option<Box<str>> {
         self.challenge.clone().filter(|_| self.key.is_some())
     }
 
@@ -131,35 +131,35 @@ impl Link {
 
     pub(super) async fn send(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         message: &ClientMessage,
     ) -> Result<(), MirrorError> {
-        self.write(doing, Message::text(message.to_json())).await
+        self.write(action, Message::text(message.to_json())).await
     }
 
-    async fn write(&mut self, doing: &'static str, message: Message) -> Result<(), MirrorError> {
+    async fn write(&mut self, action: &'static str, message: Message) -> Result<(), MirrorError> {
         match timeout(self.patience, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(self.lost(doing, &error.to_string())),
-            Err(_) => Err(self.silent(doing, "")),
+            Ok(Err(error)) => Err(self.lost(action, &error.to_string())),
+            Err(_) => Err(self.silent(action, "")),
         }
     }
 
     /// Returns `None` on timeout.
     pub(super) async fn next(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         within: Duration,
     ) -> Result<Option<RelayMessage>, MirrorError> {
-        match self.aside.pop_front() {
+        match self.deferred.pop_front() {
             Some(message) => Ok(Some(message)),
-            None => self.receive(doing, Instant::now() + within).await,
+            None => self.receive(action, Instant::now() + within).await,
         }
     }
 
     async fn receive(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         until: Instant,
     ) -> Result<Option<RelayMessage>, MirrorError> {
         // `timeout_at` alone never fires while messages keep arriving.
@@ -167,21 +167,21 @@ impl Link {
             let message = match timeout_at(until, self.socket.next()).await {
                 Err(_) => return Ok(None),
                 Ok(None | Some(Err(Error::ConnectionClosed))) => {
-                    return Err(self.lost(doing, "without a reason"));
+                    return Err(self.lost(action, "without a reason"));
                 }
-                Ok(Some(Err(error))) => return Err(self.lost(doing, &error.to_string())),
+                Ok(Some(Err(error))) => return Err(self.lost(action, &error.to_string())),
                 Ok(Some(Ok(message))) => message,
             };
             self.pings = 0;
             match message {
                 Message::Text(text) => {
-                    if let Some(message) = self.understand(&text) {
+                    if let Some(message) = self.parse(&text) {
                         return Ok(Some(message));
                     }
                 }
                 Message::Close(frame) => {
                     let cause = frame.map_or_else(String::new, |frame| frame.to_string());
-                    return Err(self.lost(doing, &cause));
+                    return Err(self.lost(action, &cause));
                 }
                 _ => {}
             }
@@ -189,12 +189,12 @@ impl Link {
         Ok(None)
     }
 
-    fn understand(&mut self, text: &str) -> Option<RelayMessage> {
+    fn parse(&mut self, text: &str) -> Option<RelayMessage> {
         match RelayMessage::parse(text) {
             Ok(message) => {
                 if let RelayMessage::Auth { challenge } = &message {
                     self.challenge = Some(challenge.clone());
-                    self.is_known = false;
+                    self.authenticated = false;
                 }
                 Some(message)
             }
@@ -216,13 +216,13 @@ impl Link {
     }
 
     /// Sleeps while answering pings and discarding other messages.
-    pub(super) async fn rest(
+    pub(super) async fn sleep(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         time: Duration,
     ) -> Result<(), MirrorError> {
         let until = Instant::now() + time;
-        while self.receive(doing, until).await?.is_some() {}
+        while self.receive(action, until).await?.is_some() {}
         Ok(())
     }
 
@@ -230,13 +230,13 @@ impl Link {
     /// (`NOS-72`).
     pub(super) async fn authenticate(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         challenge: &str,
     ) -> Result<(), MirrorError> {
         let Some(key) = &self.key else {
-            return Err(self.refused(doing, "it wants to know who asks; set OSIER_NOSTR_KEY"));
+            return Err(self.refused(action, "it wants to know who asks; set OSIER_NOSTR_KEY"));
         };
-        if self.is_known {
+        if self.authenticated {
             return Ok(());
         }
         let tag = |name: &str, value: &str| Tag::new([name, value]);
@@ -249,16 +249,16 @@ impl Link {
         };
         let event = draft.sign(key);
         let id = event.id();
-        self.send(KNOCKING, &ClientMessage::Auth(event.into()))
+        self.send(AUTH_ACTION, &ClientMessage::Auth(event.into()))
             .await?;
-        self.accepted(id).await?;
-        self.is_known = true;
+        self.await_auth_ok(id).await?;
+        self.authenticated = true;
         Ok(())
     }
 
-    async fn accepted(&mut self, own: EventId) -> Result<(), MirrorError> {
+    async fn await_auth_ok(&mut self, own: EventId) -> Result<(), MirrorError> {
         let until = Instant::now() + self.patience;
-        while let Some(message) = self.receive(KNOCKING, until).await? {
+        while let Some(message) = self.receive(AUTH_ACTION, until).await? {
             match &message {
                 RelayMessage::Ok {
                     id,
@@ -267,61 +267,61 @@ impl Link {
                 } if *id == own => {
                     return match accepted {
                         true => Ok(()),
-                        false => Err(self.refused(KNOCKING, &words(reason))),
+                        false => Err(self.refused(AUTH_ACTION, &reason_text(reason))),
                     };
                 }
                 // At most this many events are in flight.
-                RelayMessage::Ok { .. } if self.aside.len() < limit::MIRROR_SENDING => {
-                    self.aside.push_back(message);
+                RelayMessage::Ok { .. } if self.deferred.len() < limit::MIRROR_IN_FLIGHT_MAX => {
+                    self.deferred.push_back(message);
                 }
                 _ => {}
             }
         }
-        Err(self.silent(KNOCKING, ""))
+        Err(self.silent(AUTH_ACTION, ""))
     }
 
     /// Fails if too many earlier pings are unanswered.
-    pub(super) async fn ping(&mut self, doing: &'static str) -> Result<(), MirrorError> {
+    pub(super) async fn ping(&mut self, action: &'static str) -> Result<(), MirrorError> {
         if self.pings == limit::MIRROR_PINGS {
-            return Err(self.silent_for(self.patience * (self.pings + 1), doing, ""));
+            return Err(self.silent_for(self.patience * (self.pings + 1), action, ""));
         }
         self.pings += 1;
-        self.write(doing, Message::Ping(bytes::Bytes::new())).await
+        self.write(action, Message::Ping(bytes::Bytes::new())).await
     }
 
     pub(super) async fn close(mut self) {
-        let _ = timeout(limit::CLOSE_WITHIN, self.socket.close(None)).await;
+        let _ = timeout(limit::CLOSE_TIMEOUT, self.socket.close(None)).await;
     }
 
-    pub(super) fn refused(&self, doing: &'static str, reason: &str) -> MirrorError {
+    pub(super) fn refused(&self, action: &'static str, reason: &str) -> MirrorError {
         MirrorError::Refused {
             url: self.url.clone(),
-            doing,
+            action,
             reason: reason.to_owned(),
         }
     }
 
-    pub(super) fn silent(&self, doing: &'static str, notice: &str) -> MirrorError {
-        self.silent_for(self.patience, doing, notice)
+    pub(super) fn silent(&self, action: &'static str, notice: &str) -> MirrorError {
+        self.silent_for(self.patience, action, notice)
     }
 
-    fn silent_for(&self, time: Duration, doing: &'static str, notice: &str) -> MirrorError {
+    fn silent_for(&self, time: Duration, action: &'static str, notice: &str) -> MirrorError {
         let notice = match notice {
             "" => String::new(),
             text => format!("; its last notice was: {text}"),
         };
         MirrorError::Silent {
             url: self.url.clone(),
-            doing,
+            action,
             seconds: time.as_secs(),
             notice,
         }
     }
 
-    fn lost(&self, doing: &'static str, cause: &str) -> MirrorError {
+    fn lost(&self, action: &'static str, cause: &str) -> MirrorError {
         MirrorError::Lost {
             url: self.url.clone(),
-            doing,
+            action,
             cause: cause.to_owned(),
         }
     }

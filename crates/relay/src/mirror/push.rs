@@ -11,10 +11,10 @@ use osier_nostr::{
     nip::nip17::Viewer,
 };
 
-use super::{Link, Mirror, MirrorError, Mirrored, words};
+use super::{Link, Mirror, MirrorError, Mirrored, reason_text};
 use crate::limit;
 
-const DOING: &str = "to take events";
+const ACTION: &str = "to take events";
 
 impl Mirror {
     pub(super) async fn push(
@@ -22,11 +22,11 @@ impl Mirror {
         link: &mut Link,
         ids: &[EventId],
         viewer: &Viewer,
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
-        for ids in ids.chunks(limit::MIRROR_SENDING) {
+        for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
             let events = self.events(ids, viewer)?;
-            self.send(link, events, done).await?;
+            self.send(link, events, report).await?;
         }
         Ok(())
     }
@@ -85,10 +85,10 @@ impl Mirror {
         link: &mut Link,
         filter: &Filter,
         viewer: &Viewer,
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
         let ids = self.ids(filter.clone(), viewer)?;
-        self.push(link, &ids, viewer, done).await
+        self.push(link, &ids, viewer, report).await
     }
 
     /// Matching ids, newest first. Only ids, so that a slow relay pins no snapshot or bodies.
@@ -117,25 +117,25 @@ impl Mirror {
         &self,
         link: &mut Link,
         events: Vec<Event>,
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<(), MirrorError> {
-        done.sent += events.len() as u64;
-        let (mut left, mut wait, mut tries) = (events, limit::MIRROR_SLOWER, 0);
+        report.sent += events.len() as u64;
+        let (mut left, mut wait, mut tries) = (events, limit::MIRROR_BACKOFF, 0);
         loop {
             let before = left.len();
-            let slowed = self.send_once(link, left, done).await?;
-            if slowed.len() < before {
-                (wait, tries) = (limit::MIRROR_SLOWER, 0);
+            let rate_limited = self.send_once(link, left, report).await?;
+            if rate_limited.len() < before {
+                (wait, tries) = (limit::MIRROR_BACKOFF, 0);
             }
-            if slowed.is_empty() || tries == limit::MIRROR_SLOWER_MAX {
-                for (event, reason) in slowed {
-                    answered(event.id(), false, &reason, done);
+            if rate_limited.is_empty() || tries == limit::MIRROR_RETRIES_MAX {
+                for (event, reason) in rate_limited {
+                    record_answer(event.id(), false, &reason, report);
                 }
                 return Ok(());
             }
-            link.rest(DOING, wait).await?;
+            link.sleep(ACTION, wait).await?;
             (wait, tries) = (wait * 2, tries + 1);
-            left = slowed.into_iter().map(|(event, _)| event).collect();
+            left = rate_limited.into_iter().map(|(event, _)| event).collect();
         }
     }
 
@@ -144,63 +144,63 @@ impl Mirror {
         &self,
         link: &mut Link,
         events: Vec<Event>,
-        done: &mut Mirrored,
+        report: &mut Mirrored,
     ) -> Result<Vec<(Event, Reason)>, MirrorError> {
         let mut waiting: BTreeMap<EventId, Event> = BTreeMap::new();
         for event in events {
-            link.send(DOING, &ClientMessage::Event(event.clone().into()))
+            link.send(ACTION, &ClientMessage::Event(event.clone().into()))
                 .await?;
             waiting.insert(event.id(), event);
         }
-        let mut slowed = Vec::new();
+        let mut rate_limited = Vec::new();
         let mut asked_again = BTreeSet::new();
         let mut notice = String::new();
         let mut until = Instant::now() + link.patience();
         while !waiting.is_empty() {
             // Unrelated messages do not extend the deadline (`NOS-72`).
             let left = until.saturating_duration_since(Instant::now());
-            let (id, accepted, reason) = match link.next(DOING, left).await? {
+            let (id, accepted, reason) = match link.next(ACTION, left).await? {
                 Some(RelayMessage::Ok {
                     id,
                     accepted,
                     reason,
                 }) => (id, accepted, reason),
                 Some(RelayMessage::Notice(reason)) => {
-                    notice = words(&reason);
+                    notice = reason_text(&reason);
                     continue;
                 }
                 Some(_) => continue,
-                None => return Err(link.silent(DOING, &notice)),
+                None => return Err(link.silent(ACTION, &notice)),
             };
             let Some(event) = waiting.remove(&id) else {
                 continue;
             };
             until = Instant::now() + link.patience();
             let refused = reason.prefix().filter(|_| !accepted);
-            let wall = refused == Some(Prefix::AuthRequired) && asked_again.insert(id);
-            if let Some(challenge) = link.answerable().filter(|_| wall) {
-                link.authenticate(DOING, &challenge).await?;
+            let needs_auth = refused == Some(Prefix::AuthRequired) && asked_again.insert(id);
+            if let Some(challenge) = link.usable_challenge().filter(|_| needs_auth) {
+                link.authenticate(ACTION, &challenge).await?;
                 until = Instant::now() + link.patience();
-                link.send(DOING, &ClientMessage::Event(event.clone().into()))
+                link.send(ACTION, &ClientMessage::Event(event.clone().into()))
                     .await?;
                 waiting.insert(id, event);
             } else if refused == Some(Prefix::RateLimited) {
-                slowed.push((event, reason));
+                rate_limited.push((event, reason));
             } else {
-                answered(id, accepted, &reason, done);
+                record_answer(id, accepted, &reason, report);
             }
         }
-        Ok(slowed)
+        Ok(rate_limited)
     }
 }
 
-fn answered(id: EventId, accepted: bool, reason: &Reason, done: &mut Mirrored) {
+fn record_answer(id: EventId, accepted: bool, reason: &Reason, report: &mut Mirrored) {
     match (accepted, reason.prefix()) {
         (true, Some(Prefix::Duplicate)) => {}
-        (true, _) => done.taken += 1,
+        (true, _) => report.taken += 1,
         (false, _) => {
-            done.rejected += 1;
-            done.reason(id, &words(reason));
+            report.rejected += 1;
+            report.reason(id, &reason_text(reason));
         }
     }
 }

@@ -4,7 +4,7 @@ use osier_nostr::{
     Asking, ClientMessage, Ending, EventId, Filter, Step, SubscriptionId, UnverifiedEvent,
 };
 
-use super::{Link, MirrorError, words};
+use super::{Link, MirrorError, reason_text};
 use crate::limit;
 
 #[derive(Debug, Default)]
@@ -27,40 +27,40 @@ impl Link {
     /// Requests stored events. `page` is valid even after an error.
     pub(super) async fn read(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         filter: &Filter,
         page: &mut Page,
     ) -> Result<PageEnd, MirrorError> {
-        let (id, end) = self.subscribe(doing, filter, page).await?;
-        self.send(doing, &ClientMessage::Close { id }).await?;
+        let (id, end) = self.subscribe(action, filter, page).await?;
+        self.send(action, &ClientMessage::Close { id }).await?;
         Ok(end)
     }
 
     /// Like `read`, but leaves the subscription open.
     pub(super) async fn subscribe(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         filter: &Filter,
         page: &mut Page,
     ) -> Result<(SubscriptionId, PageEnd), MirrorError> {
         let id = self.next_id();
-        let (now, patience) = (self.now(), self.for_asking());
+        let (now, patience) = (self.now(), self.request_timeout());
         let (mut asking, request) = Asking::read(id.clone(), filter.clone(), patience, now);
-        let end = self.page(doing, (&mut asking, &request), page).await;
+        let end = self.page(action, (&mut asking, &request), page).await;
         page.unreadable.extend(self.unreadable());
         Ok((id, end?))
     }
 
     async fn page(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         (asking, request): (&mut Asking, &ClientMessage),
         page: &mut Page,
     ) -> Result<PageEnd, MirrorError> {
-        self.begin(doing, asking, request).await?;
+        self.begin(action, asking, request).await?;
         let mut bytes = 0;
         loop {
-            match self.step(doing, asking, request).await? {
+            match self.step(action, asking, request).await? {
                 Step::Event(event) => {
                     bytes += event.size();
                     page.events.push(event);
@@ -71,56 +71,56 @@ impl Link {
                 }
                 Step::Ended(Ending::Drained) => return Ok(PageEnd::Drained),
                 Step::Ended(Ending::Cut { more }) => return Ok(PageEnd::Cut { more }),
-                Step::Ended(ending) => return Err(self.ended(doing, &ending)),
+                Step::Ended(ending) => return Err(self.ended(action, &ending)),
                 Step::None | Step::Frame(_) | Step::Counted(_) | Step::Authenticate(_) => {}
             }
         }
     }
 
-    pub(super) fn ended(&self, doing: &'static str, ending: &Ending) -> MirrorError {
+    pub(super) fn ended(&self, action: &'static str, ending: &Ending) -> MirrorError {
         match ending {
-            Ending::Refused(reason) => self.refused(doing, &words(reason)),
+            Ending::Refused(reason) => self.refused(action, &reason_text(reason)),
             Ending::Silent { notice } => {
-                let notice = notice.as_ref().map(words).unwrap_or_default();
-                self.silent(doing, &notice)
+                let notice = notice.as_ref().map(reason_text).unwrap_or_default();
+                self.silent(action, &notice)
             }
-            Ending::Drained | Ending::Cut { .. } => self.silent(doing, ""),
+            Ending::Drained | Ending::Cut { .. } => self.silent(action, ""),
         }
     }
 
-    pub(super) fn for_asking(&self) -> osier::Duration {
+    pub(super) fn request_timeout(&self) -> osier::Duration {
         let millis = u64::try_from(self.patience().as_millis()).unwrap_or(u64::MAX);
         osier::Duration::from_millis(millis)
     }
 
     pub(super) async fn begin(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
     ) -> Result<(), MirrorError> {
         if let Some(challenge) = self.challenge() {
             asking.challenged(challenge);
         }
-        self.send(doing, request).await
+        self.send(action, request).await
     }
 
     /// Feeds the request a message or a tick. On `auth-required:`, authenticates and resends it.
     pub(super) async fn step(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
     ) -> Result<Step, MirrorError> {
-        let message = self.next(doing, limit::MIRROR_TICK).await?;
+        let message = self.next(action, limit::MIRROR_TICK).await?;
         let now = self.now();
         match message.map_or(Step::None, |message| asking.handle(now, message)) {
             // Unrelated messages do not extend the deadline (`NOS-72`).
             Step::None => Ok(asking.tick(now)),
             Step::Authenticate(challenge) => {
-                self.authenticate(doing, &challenge).await?;
+                self.authenticate(action, &challenge).await?;
                 asking.again(self.now());
-                self.send(doing, request).await?;
+                self.send(action, request).await?;
                 Ok(Step::None)
             }
             step => Ok(step),

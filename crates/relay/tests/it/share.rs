@@ -22,7 +22,7 @@ async fn is_closed(stream: &mut TcpStream) -> bool {
 async fn handshakes_have_a_bound() {
     let running = Running::start(|settings| {
         settings.handshakes_max = 2;
-        settings.handshake_within = Duration::from_mins(10);
+        settings.handshake_timeout = Duration::from_mins(10);
     })
     .await;
     let connect = || TcpStream::connect(running.address());
@@ -47,7 +47,7 @@ async fn handshakes_have_a_bound() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_stops_during_a_handshake() {
     let running = Running::start(|settings| {
-        settings.handshake_within = Duration::from_mins(10);
+        settings.handshake_timeout = Duration::from_mins(10);
     })
     .await;
     let mut silent = TcpStream::connect(running.address()).await.unwrap();
@@ -102,7 +102,7 @@ async fn clients_behind_a_proxy_are_told_apart() {
 
 /// NOS-47: only configured proxies are trusted.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_is_not_taken_from_just_anybody() {
+async fn untrusted_forwarding_headers_are_ignored() {
     let running = Running::start(|settings| {
         one_each(settings);
         let elsewhere = "10.0.0.1".parse::<Network>().unwrap();

@@ -18,8 +18,8 @@ use crate::support::{PATIENCE, Running, closed};
 async fn case_nr_28_the_dead_are_told_from_the_quiet() {
     let running = Running::start(|settings| {
         settings.ping_after = Duration::from_millis(200);
-        settings.gone_after = Duration::from_millis(900);
-        settings.look_every = Duration::from_millis(50);
+        settings.idle_timeout = Duration::from_millis(900);
+        settings.timeout_check_interval = Duration::from_millis(50);
     })
     .await;
     let mut dead = running.connect().await.unwrap();
@@ -89,9 +89,9 @@ async fn a_full_server_says_so() {
 
 /// A silent or very slow handshake times out.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handshake_has_its_time() {
+async fn slow_handshakes_time_out() {
     let running = Running::start(|settings| {
-        settings.handshake_within = Duration::from_millis(300);
+        settings.handshake_timeout = Duration::from_millis(300);
     })
     .await;
     let mut stream = TcpStream::connect(running.address()).await.unwrap();

@@ -18,7 +18,7 @@ struct Relay {
 
 struct Read {
     events: u64,
-    doubt: Option<&'static str>,
+    incomplete: Option<&'static str>,
     covered: Coverage,
 }
 
@@ -43,17 +43,17 @@ impl Relay {
     }
 
     fn read(&self, filter: &Filter) -> Read {
-        let mut pages = Pages::new(filter, Seconds::MAX);
-        assert!(pages.begin(Span::ALL));
+        let mut pager = Pager::new(filter, Seconds::MAX);
+        assert!(pager.begin(Span::ALL));
         let (mut seen, mut covered) = (BTreeSet::new(), Coverage::none());
         for _ in 0..10_000 {
-            let page = self.answer(&pages.filter());
+            let page = self.answer(&pager.filter());
             seen.extend(page.iter().map(UnverifiedEvent::claimed_id));
-            let (mut next, mut drained) = pages.read(&page, PageEnd::Cut { more: false });
-            if let Next::Weigh(events) = next {
+            let (mut next, mut drained) = pager.read(&page, PageEnd::Cut { more: false });
+            if let Next::Probe(events) = next {
                 let all = self.events.len() + self.others;
-                let given = all.min(self.page).min(usize::try_from(events).unwrap() + 1);
-                (next, drained) = pages.weighed(given as u64);
+                let largest_page = all.min(self.page).min(usize::try_from(events).unwrap() + 1);
+                (next, drained) = pager.probed(largest_page as u64);
             }
             if let Some(span) = drained {
                 // Coverage never includes an event that was not received.
@@ -65,7 +65,7 @@ impl Relay {
             if next == Next::End {
                 return Read {
                     events: seen.len() as u64,
-                    doubt: pages.doubt(),
+                    incomplete: pager.incomplete(),
                     covered,
                 };
             }
@@ -101,7 +101,7 @@ fn every_event_is_read_whatever_the_page() {
     ] {
         let read = Relay::new(events(count, per_second), page).read(&Filter::default());
         let what = format!("{per_second} a second, {page} a page");
-        assert_eq!((read.events, read.doubt), (count, None), "{what}");
+        assert_eq!((read.events, read.incomplete), (count, None), "{what}");
         assert_eq!(read.covered.spans(), [Span::ALL], "{what}");
     }
 }
@@ -109,14 +109,14 @@ fn every_event_is_read_whatever_the_page() {
 /// NOS-72: a second with more events than a page is never reported as complete, whatever the page
 /// cap and wherever that second lies.
 #[test]
-fn a_dense_second_is_passed_and_told() {
+fn a_dense_second_is_skipped_and_reported() {
     let most = usize::try_from(limit::MIRROR_PAGE).unwrap();
     for page in [20, 100, 300, most, 2 * most] {
         let at_once = page.min(most);
         let dense = 3 * at_once as u64 / 2;
         let relay = Relay::new(events(3 * dense, dense), page);
         let read = relay.read(&Filter::default());
-        assert_eq!(read.doubt, Some(DENSE), "{page} a page");
+        assert_eq!(read.incomplete, Some(DENSE), "{page} a page");
         let unread = Span::between(second(0), second(2)).unwrap();
         assert_eq!(
             read.covered.gaps(Span::ALL),
@@ -133,7 +133,7 @@ fn a_dense_second_is_passed_and_told() {
                 draft.unsigned(&author)
             }));
             let read = Relay::new(all, page).read(&Filter::default());
-            assert_eq!(read.doubt, Some(DENSE), "{page} a page, second {lone}");
+            assert_eq!(read.incomplete, Some(DENSE), "{page} a page, second {lone}");
             let unread = Span::between(second(lone), second(lone)).unwrap();
             assert_eq!(read.covered.gaps(Span::ALL), [unread]);
         }
@@ -142,15 +142,15 @@ fn a_dense_second_is_passed_and_told() {
 
 /// With a single second, only a probe shows whether the page was truncated.
 #[test]
-fn a_lone_second_is_weighed() {
-    for (others, doubt) in [(0, Some(DENSE)), (1, None)] {
+fn a_lone_second_is_probed() {
+    for (others, incomplete) in [(0, Some(DENSE)), (1, None)] {
         let mut relay = Relay::new(events(60, 60), 500);
         relay.others = others;
-        assert_eq!(relay.read(&Filter::default()).doubt, doubt);
+        assert_eq!(relay.read(&Filter::default()).incomplete, incomplete);
     }
     let mut relay = Relay::new(events(60, 60), 50);
     relay.others = 1_000;
-    assert_eq!(relay.read(&Filter::default()).doubt, Some(DENSE));
+    assert_eq!(relay.read(&Filter::default()).incomplete, Some(DENSE));
 }
 
 /// An exclusive `until` hides the truncated part of a second.
@@ -160,7 +160,7 @@ fn a_relay_that_leaves_the_edge_out_is_found() {
     relay.exclusive = true;
     let read = relay.read(&Filter::default());
     assert!(read.events < 100);
-    assert_eq!(read.doubt, Some(DENSE));
+    assert_eq!(read.incomplete, Some(DENSE));
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn a_limit_is_kept_over_pages() {
     let relay = Relay::new(events(400, 3), 50);
     for wanted in [1, 49, 50, 51, 120, 399, 400, 1_000] {
         let read = relay.read(&Filter::default().with_limit(Some(wanted)));
-        assert_eq!((read.events, read.doubt), (wanted.min(400), None));
+        assert_eq!((read.events, read.incomplete), (wanted.min(400), None));
     }
 }
 
@@ -177,39 +177,39 @@ fn a_limit_is_kept_over_pages() {
 fn hints_end_paging() {
     let some: Vec<UnverifiedEvent> = events(30, 1).into_iter().rev().map(Into::into).collect();
     let begin = || {
-        let mut pages = Pages::new(&Filter::default(), Seconds::MAX);
-        pages.begin(Span::ALL);
-        pages
+        let mut pager = Pager::new(&Filter::default(), Seconds::MAX);
+        pager.begin(Span::ALL);
+        pager
     };
-    let mut pages = begin();
+    let mut pager = begin();
     let drained = (Next::End, Some(Span::ALL));
-    assert_eq!(pages.read(&some, PageEnd::Drained), drained);
-    assert_eq!(pages.doubt(), None);
-    let mut pages = begin();
+    assert_eq!(pager.read(&some, PageEnd::Drained), drained);
+    assert_eq!(pager.incomplete(), None);
+    let mut pager = begin();
     let more = PageEnd::Cut { more: true };
-    assert_eq!(pages.read(&[], more), (Next::End, None));
-    assert_eq!(pages.doubt(), Some(WITHHELD));
+    assert_eq!(pager.read(&[], more), (Next::End, None));
+    assert_eq!(pager.incomplete(), Some(WITHHELD));
     // `more` without older events means that the last second was truncated.
-    let mut pages = begin();
-    assert_eq!(pages.read(&some, more).0, Next::Page);
-    assert_eq!(pages.read(&[], PageEnd::Cut { more: false }).0, Next::End);
-    assert_eq!(pages.doubt(), Some(DENSE));
+    let mut pager = begin();
+    assert_eq!(pager.read(&some, more).0, Next::Page);
+    assert_eq!(pager.read(&[], PageEnd::Cut { more: false }).0, Next::End);
+    assert_eq!(pager.incomplete(), Some(DENSE));
 }
 
 /// NOS-72: the oldest event of an unsorted page proves nothing, unless the page is complete.
 #[test]
-fn what_comes_in_another_order_covers_nothing() {
-    for (count, doubt) in [(3, None), (30, Some(UNSORTED))] {
+fn unsorted_pages_cover_nothing() {
+    for (count, incomplete) in [(3, None), (30, Some(UNSORTED))] {
         let some: Vec<UnverifiedEvent> = events(count, 1).into_iter().map(Into::into).collect();
-        let mut pages = Pages::new(&Filter::default(), Seconds::MAX);
-        pages.begin(Span::ALL);
+        let mut pager = Pager::new(&Filter::default(), Seconds::MAX);
+        pager.begin(Span::ALL);
         let cut = PageEnd::Cut { more: false };
-        assert_eq!(pages.read(&some, cut), (Next::Page, None));
-        let mut end = pages.read(&some[..1], cut);
-        if let Next::Weigh(events) = end.0 {
-            end = pages.weighed(events);
+        assert_eq!(pager.read(&some, cut), (Next::Page, None));
+        let mut end = pager.read(&some[..1], cut);
+        if let Next::Probe(events) = end.0 {
+            end = pager.probed(events);
         }
         assert_eq!(end, (Next::End, None));
-        assert_eq!(pages.doubt(), doubt);
+        assert_eq!(pager.incomplete(), incomplete);
     }
 }

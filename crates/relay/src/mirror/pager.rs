@@ -17,17 +17,17 @@ const WITHHELD: &str = "it says that it has more, and sends nothing";
 const UNREADABLE: &str = "it sends a page of events of which none can be read here";
 
 #[derive(Debug)]
-pub(super) struct Pages {
+pub(super) struct Pager {
     filter: Filter,
     /// What remains of the filter's `limit`.
     wanted: Option<u64>,
     /// Newer events may have arrived live during the page, so their order is not checked.
     settled: Seconds,
     /// The largest page seen.
-    given: u64,
+    largest_page: u64,
     /// The largest page that was not sorted newest first. If truncated, it may have gaps anywhere.
     unsorted: u64,
-    doubt: Option<&'static str>,
+    incomplete: Option<&'static str>,
     within: Span,
     until: Seconds,
     edge: Option<Edge>,
@@ -48,23 +48,23 @@ struct Edge {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
     Page,
-    /// Test whether the relay serves pages larger than this, then call [`Pages::weighed`].
-    Weigh(u64),
+    /// Test whether the relay serves pages larger than this, then call [`Pager::probed`].
+    Probe(u64),
     End,
 }
 
 /// The next action, and the range that the page completed.
 pub(super) type Step = (Next, Option<Span>);
 
-impl Pages {
+impl Pager {
     pub(super) fn new(filter: &Filter, settled: Seconds) -> Self {
         Self {
             filter: filter.clone(),
             wanted: filter.limit(),
             settled,
-            given: 0,
+            largest_page: 0,
             unsorted: 0,
-            doubt: None,
+            incomplete: None,
             within: Span::ALL,
             until: Seconds::MAX,
             edge: None,
@@ -82,8 +82,8 @@ impl Pages {
     }
 
     /// Why events may be missing from any range so far.
-    pub(super) fn doubt(&self) -> Option<&'static str> {
-        self.doubt
+    pub(super) fn incomplete(&self) -> Option<&'static str> {
+        self.incomplete
     }
 
     pub(super) fn filter(&self) -> Filter {
@@ -91,38 +91,38 @@ impl Pages {
         let since = Some(self.within.since).filter(|since| *since > Seconds::ZERO);
         let until = Some(self.until).filter(|until| *until < Seconds::MAX);
         let filter = self.filter.clone().with_since(since).with_until(until);
-        filter.with_limit(Some(self.asked()))
+        filter.with_limit(Some(self.page_limit()))
     }
 
     /// Repeated events do not count against the filter's limit.
-    fn asked(&self) -> u64 {
+    fn page_limit(&self) -> u64 {
         let known = self.edge.as_ref().map_or(0, |edge| edge.ids.len() as u64);
         let wanted = self.wanted.map(|wanted| wanted.saturating_add(known));
         wanted.map_or(limit::MIRROR_PAGE, |it| it.min(limit::MIRROR_PAGE))
     }
 
     /// Whether the event is a repeat from the previous page.
-    pub(super) fn knows(&self, event: &UnverifiedEvent) -> bool {
+    pub(super) fn is_repeat(&self, event: &UnverifiedEvent) -> bool {
         let edge = self.edge.as_ref();
         edge.is_some_and(|edge| edge.ids.contains(&event.claimed_id()))
     }
 
     /// Handles a page, which must include the repeated events.
     pub(super) fn read(&mut self, page: &[UnverifiedEvent], end: PageEnd) -> Step {
-        let fresh = page.iter().filter(|event| !self.knows(event)).count();
+        let fresh = page.iter().filter(|event| !self.is_repeat(event)).count();
         self.wanted = self.wanted.map(|it| it.saturating_sub(fresh as u64));
-        self.given = self.given.max(page.len() as u64);
+        self.largest_page = self.largest_page.max(page.len() as u64);
         if end != PageEnd::Drained && !self.is_sorted(page) {
             self.unsorted = self.unsorted.max(page.len() as u64);
         }
-        self.look_at_edge(page);
+        self.check_edge(page);
         let oldest = page.iter().map(UnverifiedEvent::claimed_time).min();
         match (oldest, end) {
             // Reaching the limit proves nothing about coverage.
             _ if self.wanted == Some(0) => (Next::End, None),
-            (Some(oldest), PageEnd::Cut { more }) => self.go_on(page, oldest, more),
+            (Some(oldest), PageEnd::Cut { more }) => self.advance(page, oldest, more),
             (None, PageEnd::Cut { more: true }) => {
-                self.doubt = Some(WITHHELD);
+                self.incomplete = Some(WITHHELD);
                 (Next::End, None)
             }
             (None, PageEnd::Cut { more: false }) | (_, PageEnd::Drained) => self.end(),
@@ -130,11 +130,11 @@ impl Pages {
     }
 
     pub(super) fn stop_at_unreadable(&mut self) {
-        self.doubt = Some(UNREADABLE);
+        self.incomplete = Some(UNREADABLE);
     }
 
     /// Checks whether the previous page's oldest second is now complete.
-    fn look_at_edge(&mut self, page: &[UnverifiedEvent]) {
+    fn check_edge(&mut self, page: &[UnverifiedEvent]) {
         let Some(edge) = self.edge.take() else { return };
         let has = |order| {
             let mut times = page.iter().map(UnverifiedEvent::claimed_time);
@@ -144,12 +144,12 @@ impl Pages {
             // It is complete, or this page ends in it too.
             (true, _) => {}
             // Older events exist, so the previous page was truncated in that second.
-            (false, true) => self.pass_over(edge.second),
+            (false, true) => self.skip_second(edge.second),
             (false, false) => self.edge = Some(edge),
         }
     }
 
-    fn go_on(&mut self, page: &[UnverifiedEvent], oldest: Seconds, more: bool) -> Step {
+    fn advance(&mut self, page: &[UnverifiedEvent], oldest: Seconds, more: bool) -> Step {
         let drained = self.drained_from(oldest.after(1));
         let mut edge = Edge {
             second: oldest,
@@ -178,28 +178,28 @@ impl Pages {
     fn end(&mut self) -> Step {
         let edge = self.edge.as_ref().map_or(0, |edge| edge.page);
         let largest = edge.max(self.unsorted);
-        if self.may_be_cut(largest) && largest < limit::MIRROR_PAGE {
-            return (Next::Weigh(largest), None);
+        if self.may_be_truncated(largest) && largest < limit::MIRROR_PAGE {
+            return (Next::Probe(largest), None);
         }
-        self.weighed(0)
+        self.probed(0)
     }
 
     /// Ends the range, given the size of the probe's answer.
-    pub(super) fn weighed(&mut self, given: u64) -> Step {
-        self.given = self.given.max(given);
+    pub(super) fn probed(&mut self, largest_page: u64) -> Step {
+        self.largest_page = self.largest_page.max(largest_page);
         let edge = self.edge.take();
-        if let Some(edge) = edge.filter(|edge| self.may_be_cut(edge.page)) {
-            self.pass_over(edge.second);
+        if let Some(edge) = edge.filter(|edge| self.may_be_truncated(edge.page)) {
+            self.skip_second(edge.second);
         }
-        if self.may_be_cut(self.unsorted) {
-            self.doubt = Some(UNSORTED);
+        if self.may_be_truncated(self.unsorted) {
+            self.incomplete = Some(UNSORTED);
         }
         (Next::End, self.drained_from(self.within.since))
     }
 
     /// Whether a final page of this size may have hit our limit or the relay's.
-    fn may_be_cut(&self, events: u64) -> bool {
-        events >= limit::MIRROR_PAGE || events >= self.given.max(limit::MIRROR_PAGE_LEAST)
+    fn may_be_truncated(&self, events: u64) -> bool {
+        events >= limit::MIRROR_PAGE || events >= self.largest_page.max(limit::MIRROR_PAGE_MIN)
     }
 
     /// NIP-01 requires newest first.
@@ -211,8 +211,8 @@ impl Pages {
     }
 
     /// Leaves a possibly truncated second uncovered.
-    fn pass_over(&mut self, second: Seconds) {
-        self.doubt = Some(DENSE);
+    fn skip_second(&mut self, second: Seconds) {
+        self.incomplete = Some(DENSE);
         self.top = self.below(second);
     }
 

@@ -7,12 +7,12 @@ use osier::{Kind, PassedOn};
 use osier_nostr::{Event, Published, Reach};
 use tokio::sync::watch;
 
-use super::append::{Pending, Waiting};
+use super::append::{Pending, PendingQueue};
 use crate::{ephemeral::Ephemeral, target::Target};
 
 #[derive(Debug)]
 pub(crate) struct EphemeralForwarder {
-    pub(crate) waiting: Arc<Waiting>,
+    pub(crate) waiting: Arc<PendingQueue>,
     pub(crate) target: watch::Receiver<Target>,
     pub(crate) ephemeral: Arc<Ephemeral>,
 }
@@ -20,24 +20,24 @@ pub(crate) struct EphemeralForwarder {
 impl EphemeralForwarder {
     pub(crate) async fn run(self) {
         loop {
-            for it in self.waiting.take().await {
+            for pending in self.waiting.take().await {
                 // A panic must not stop later events.
-                let _ = AssertUnwindSafe(self.judge(it)).catch_unwind().await;
+                let _ = AssertUnwindSafe(self.handle(pending)).catch_unwind().await;
             }
         }
     }
 
-    async fn judge(&self, it: Pending) {
-        let refused = tokio::task::block_in_place(|| self.ephemeral.admit(it.event()));
+    async fn handle(&self, pending: Pending) {
+        let refused = tokio::task::block_in_place(|| self.ephemeral.admit(pending.event()));
         let outcome = match refused {
             Some(refused) => refused,
-            None => self.pass(it.event().clone()).await,
+            None => self.forward(pending.event().clone()).await,
         };
-        it.answer(outcome);
+        pending.answer(outcome);
     }
 
-    async fn pass(&self, event: Event) -> Published {
-        let reach = self.reach(&event).await;
+    async fn forward(&self, event: Event) -> Published {
+        let reach = self.send_to_peers(&event).await;
         let id = event.id();
         // Another node's copy may have been delivered since admission.
         let Some(listeners) = self.ephemeral.deliver(event) else {
@@ -49,7 +49,7 @@ impl EphemeralForwarder {
         Published::Broadcast { listeners, reach }
     }
 
-    async fn reach(&self, event: &Event) -> Reach {
+    async fn send_to_peers(&self, event: &Event) -> Reach {
         let id = self.target.borrow().of(event);
         let topic = id.and_then(|id| self.target.borrow().topic(id).cloned());
         let Some(topic) = topic else {

@@ -14,38 +14,38 @@ use crate::peer::Peer;
 
 /// A soft limit: it is checked before reading, so each client may overshoot by one frame.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct IngestBudget {
     bytes_max: usize,
-    share_max: usize,
+    per_client_max: usize,
     bytes: AtomicUsize,
     /// Clients paused by the total limit.
-    waiting: Mutex<BTreeMap<ConnectionId, Arc<Peer>>>,
+    paused: Mutex<BTreeMap<ConnectionId, Arc<Peer>>>,
 }
 
 /// Releases its bytes on drop.
 #[derive(Debug)]
 pub(super) struct IngestPermit {
-    room: Arc<Room>,
+    budget: Arc<IngestBudget>,
     peer: Arc<Peer>,
     bytes: usize,
 }
 
-impl Room {
-    pub(super) fn of(bytes_max: usize, share_max: usize) -> Self {
+impl IngestBudget {
+    pub(super) fn new(bytes_max: usize, per_client_max: usize) -> Self {
         Self {
             bytes_max,
-            share_max,
+            per_client_max,
             bytes: AtomicUsize::new(0),
-            waiting: Mutex::default(),
+            paused: Mutex::default(),
         }
     }
 
     /// Always succeeds, because the event is already in memory.
-    pub(super) fn hold(room: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
-        peer.publishing.fetch_add(bytes, Ordering::SeqCst);
-        room.bytes.fetch_add(bytes, Ordering::SeqCst);
+    pub(super) fn reserve(budget: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
+        peer.ingest_bytes.fetch_add(bytes, Ordering::SeqCst);
+        budget.bytes.fetch_add(bytes, Ordering::SeqCst);
         IngestPermit {
-            room: Arc::clone(room),
+            budget: Arc::clone(budget),
             peer: Arc::clone(peer),
             bytes,
         }
@@ -54,11 +54,11 @@ impl Room {
     /// Whether to read from this client. If not, it is woken later. A client without pending events
     /// is never paused, so queries keep working and every publisher makes progress.
     pub(super) fn has_room(&self, peer: &Arc<Peer>) -> bool {
-        let own = peer.publishing.load(Ordering::SeqCst);
-        if own == 0 || own < self.share_max && !self.is_full() {
+        let own = peer.ingest_bytes.load(Ordering::SeqCst);
+        if own == 0 || own < self.per_client_max && !self.is_full() {
             return true;
         }
-        if own >= self.share_max {
+        if own >= self.per_client_max {
             return false;
         }
         self.lock().insert(peer.id, Arc::clone(peer));
@@ -75,11 +75,11 @@ impl Room {
         self.bytes.load(Ordering::SeqCst) >= self.bytes_max
     }
 
-    fn free(&self, peer: &Peer, bytes: usize) {
-        let own = peer.publishing.fetch_sub(bytes, Ordering::SeqCst);
+    fn release(&self, peer: &Peer, bytes: usize) {
+        let own = peer.ingest_bytes.fetch_sub(bytes, Ordering::SeqCst);
         let before = self.bytes.fetch_sub(bytes, Ordering::SeqCst);
         let own_left = own - bytes;
-        let has_share_again = own >= self.share_max && own_left < self.share_max;
+        let has_share_again = own >= self.per_client_max && own_left < self.per_client_max;
         if has_share_again || own_left == 0 && before - bytes >= self.bytes_max {
             peer.wake();
         }
@@ -92,13 +92,13 @@ impl Room {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<ConnectionId, Arc<Peer>>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.paused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for IngestPermit {
     fn drop(&mut self) {
-        self.room.free(&self.peer, self.bytes);
+        self.budget.release(&self.peer, self.bytes);
     }
 }
 
@@ -137,10 +137,11 @@ mod tests {
         }
 
         /// Whether it may be read from; if not, it sleeps.
-        fn may(&self, room: &Room) -> bool {
-            self.peer.wake_by(&Waker::from(Arc::clone(&self.woken)));
+        fn may(&self, budget: &IngestBudget) -> bool {
+            self.peer
+                .register_waker(&Waker::from(Arc::clone(&self.woken)));
             self.woken.0.store(false, Ordering::SeqCst);
-            room.has_room(&self.peer)
+            budget.has_room(&self.peer)
         }
 
         fn woke(&self) -> bool {
@@ -150,50 +151,50 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn a_full_room_is_closed_to_those_who_fill_it() {
-        let room = Arc::new(Room::of(100, 80));
+    fn a_full_budget_pauses_only_publishers() {
+        let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two, asks] = [1, 2, 3].map(Client::new);
-        let first = Room::hold(&room, &one.peer, 60);
-        let small = Room::hold(&room, &one.peer, 1);
-        assert!(one.may(&room) && two.may(&room));
-        let second = Room::hold(&room, &two.peer, 60);
-        assert!(!one.may(&room) && !two.may(&room) && !one.may(&room));
-        assert!(asks.may(&room), "who only asks is served");
-        assert_eq!(room.lock().len(), 2);
+        let first = IngestBudget::reserve(&budget, &one.peer, 60);
+        let small = IngestBudget::reserve(&budget, &one.peer, 1);
+        assert!(one.may(&budget) && two.may(&budget));
+        let second = IngestBudget::reserve(&budget, &two.peer, 60);
+        assert!(!one.may(&budget) && !two.may(&budget) && !one.may(&budget));
+        assert!(asks.may(&budget), "who only asks is served");
+        assert_eq!(budget.lock().len(), 2);
         drop(small);
         assert!(!one.woke(), "the room is still full");
         drop(first);
-        assert!(one.woke() && two.woke() && room.lock().is_empty());
-        assert!(one.may(&room) && two.may(&room));
+        assert!(one.woke() && two.woke() && budget.lock().is_empty());
+        assert!(one.may(&budget) && two.may(&budget));
         drop(second);
-        assert_eq!(room.bytes.load(Ordering::SeqCst), 0);
+        assert_eq!(budget.bytes.load(Ordering::SeqCst), 0);
     }
 
     /// NOS-47: a client without pending events is never paused.
     #[test]
     fn each_client_gets_an_event_in() {
-        let room = Arc::new(Room::of(100, 80));
+        let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two] = [1, 2].map(Client::new);
         let _others: Vec<IngestPermit> = (3..6)
-            .map(|id| Room::hold(&room, &Client::new(id).peer, 50))
+            .map(|id| IngestBudget::reserve(&budget, &Client::new(id).peer, 50))
             .collect();
-        let first = Room::hold(&room, &one.peer, 10);
-        assert!(!one.may(&room) && two.may(&room) && !room.is_overfull());
+        let first = IngestBudget::reserve(&budget, &one.peer, 10);
+        assert!(!one.may(&budget) && two.may(&budget) && !budget.is_overfull());
         drop(first);
-        assert!(one.woke() && one.may(&room));
-        let _more = Room::hold(&room, &two.peer, 50);
-        assert!(room.is_overfull());
+        assert!(one.woke() && one.may(&budget));
+        let _more = IngestBudget::reserve(&budget, &two.peer, 50);
+        assert!(budget.is_overfull());
     }
 
     /// NOS-47: one client cannot use the whole budget.
     #[test]
     fn a_client_has_its_share() {
-        let room = Arc::new(Room::of(100, 20));
+        let budget = Arc::new(IngestBudget::new(100, 20));
         let [one, two] = [1, 2].map(Client::new);
-        let held = [10, 10].map(|bytes| Room::hold(&room, &one.peer, bytes));
-        let _other = Room::hold(&room, &two.peer, 10);
-        assert!(!one.may(&room) && two.may(&room));
-        drop(held);
-        assert!(one.woke() && one.may(&room));
+        let permit = [10, 10].map(|bytes| IngestBudget::reserve(&budget, &one.peer, bytes));
+        let _other = IngestBudget::reserve(&budget, &two.peer, 10);
+        assert!(!one.may(&budget) && two.may(&budget));
+        drop(permit);
+        assert!(one.woke() && one.may(&budget));
     }
 }

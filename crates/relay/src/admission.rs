@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use osier_eventdb::{Admission, EventDbError, EventIndex, EventView};
 use osier_nostr::{Event, EventId, Ledger, Seconds, hidden_from_all};
 
-pub(crate) struct Judge<'i> {
+pub(crate) struct BatchAdmission<'i> {
     index: &'i EventIndex,
     view: EventView,
     now: Seconds,
@@ -15,8 +15,8 @@ pub(crate) struct Judge<'i> {
     effects: Ledger,
 }
 
-impl<'i> Judge<'i> {
-    pub(crate) fn begin(index: &'i EventIndex, now: Seconds) -> Result<Self, EventDbError> {
+impl<'i> BatchAdmission<'i> {
+    pub(crate) fn new(index: &'i EventIndex, now: Seconds) -> Result<Self, EventDbError> {
         Ok(Self {
             index,
             view: index.view()?,
@@ -50,25 +50,25 @@ mod tests {
     use osier_nostr::{Hidden, testing};
 
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
     /// NOS-32: a backup that is published newest first.
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_the_batch_itself_hides_is_refused() {
-        let bench = Bench::with_notes(1).await;
-        let mut judge = Judge::begin(&bench.index, Seconds::ZERO).unwrap();
+    async fn events_hidden_by_their_batch_are_refused() {
+        let fixture = Fixture::with_notes(1).await;
+        let mut admission = BatchAdmission::new(&fixture.index, Seconds::ZERO).unwrap();
         let profile = |time: u64| testing::event(1, time, 0, &[], "x");
         let note = testing::event(2, 5, 1, &[], "x");
         let id = note.id().to_string();
         let deletion = testing::event(2, 6, 5, &[&["e", &id]], "");
-        let mut admit = |event: &Event| judge.admit(event).unwrap();
+        let mut admit = |event: &Event| admission.admit(event).unwrap();
         assert_eq!(admit(&profile(9)), Admission::New);
         assert_eq!(admit(&profile(9)), Admission::Held);
         assert_eq!(admit(&profile(8)), Admission::Hidden(Hidden::Replaced));
         assert_eq!(admit(&profile(10)), Admission::New);
         assert_eq!(admit(&deletion), Admission::New);
         assert_eq!(admit(&note), Admission::Hidden(Hidden::Deleted));
-        drop(judge);
-        bench.stop().await;
+        drop(admission);
+        fixture.stop().await;
     }
 }

@@ -8,14 +8,14 @@ use osier_nostr::{Bucket, Rate};
 /// Two generations approximate LRU eviction. An unknown key starts with a full bucket, so only a
 /// per-address limit stops a client that keeps changing keys.
 #[derive(Debug)]
-pub(crate) struct Rates<K> {
+pub(crate) struct RateLimiter<K> {
     rate: Rate,
     keys_max: usize,
     young: BTreeMap<K, Bucket>,
     old: BTreeMap<K, Bucket>,
 }
 
-impl<K: Ord> Rates<K> {
+impl<K: Ord> RateLimiter<K> {
     pub(crate) fn new(rate: Rate, keys_max: usize) -> Self {
         Self {
             rate,
@@ -57,16 +57,17 @@ mod tests {
 
     #[test]
     fn each_key_has_its_own_share() {
-        let mut rates = Rates::new(Rate::per_second(1, 3), 100);
-        let taken = |rates: &mut Rates<u32>, key| (0..9).filter(|_| rates.take(key, at(5))).count();
+        let mut rates = RateLimiter::new(Rate::per_second(1, 3), 100);
+        let taken =
+            |rates: &mut RateLimiter<u32>, key| (0..9).filter(|_| rates.take(key, at(5))).count();
         assert_eq!((taken(&mut rates, 1), taken(&mut rates, 2)), (3, 3));
         assert_eq!(taken(&mut rates, 1), 0);
         assert!(rates.take(1, at(1_005)) && !rates.take(1, at(1_005)));
     }
 
     #[test]
-    fn the_table_has_a_bound_and_keeps_who_is_held_back() {
-        let mut rates = Rates::new(Rate::per_minute(1, 1), 100);
+    fn eviction_keeps_limited_keys() {
+        let mut rates = RateLimiter::new(Rate::per_minute(1, 1), 100);
         assert!(rates.take(0, at(0)));
         for key in 1..10_000 {
             assert!(rates.take(key, at(1)));

@@ -8,7 +8,7 @@ use crate::limit;
 
 /// Coverage for one relay, filter and target. It includes only complete, durable ranges.
 #[derive(Debug)]
-pub(super) struct Reading {
+pub(super) struct Checkpoint {
     index: EventIndex,
     /// One key per kind, so that filters with overlapping kinds share coverage.
     keys: Vec<CoveredKey>,
@@ -18,7 +18,7 @@ pub(super) struct Reading {
     settled: Seconds,
 }
 
-impl Reading {
+impl Checkpoint {
     pub(super) fn open(
         index: &EventIndex,
         target: &Target,
@@ -60,7 +60,7 @@ impl Reading {
                 since,
                 until: since,
             }),
-            settled: now.before(limit::MIRROR_SETTLES_S),
+            settled: now.before(limit::MIRROR_OVERLAP_S),
         })
     }
 

@@ -1,0 +1,78 @@
+//! Reads a relay by pages, newest first. [`Pager`] makes the decisions.
+
+use osier_nostr::{Filter, UnverifiedEvent};
+
+use super::{
+    Extent, Link, Mirror, MirrorError, Mirrored, Target,
+    checkpoint::Checkpoint,
+    pager::{Next, Pager},
+    request::Page,
+};
+
+const ACTION: &str = "to send stored events";
+
+impl Mirror {
+    /// Reads the time ranges not yet covered, saving progress after each page.
+    pub(super) async fn pull_pages(
+        &self,
+        link: &mut Link,
+        target: &Target,
+        (filter, checkpoint): (&Filter, &Checkpoint),
+        report: &mut Mirrored,
+    ) -> Result<(), MirrorError> {
+        report.resumed = checkpoint.is_resumed();
+        let mut pager = Pager::new(filter, checkpoint.settled());
+        for gap in checkpoint.gaps() {
+            if !pager.begin(gap) {
+                break;
+            }
+            self.pull_range(link, target, (&mut pager, checkpoint), report)
+                .await?;
+        }
+        report.extent = pager.incomplete().map_or(Extent::Everything, Extent::Part);
+        Ok(())
+    }
+
+    async fn pull_range(
+        &self,
+        link: &mut Link,
+        target: &Target,
+        (pager, checkpoint): (&mut Pager, &Checkpoint),
+        report: &mut Mirrored,
+    ) -> Result<(), MirrorError> {
+        loop {
+            let mut page = Page::default();
+            let end = link.read(ACTION, &pager.filter(), &mut page).await;
+            let fresh = |event: &&UnverifiedEvent| !pager.is_repeat(event);
+            let fresh: Vec<_> = page.events.iter().filter(fresh).collect();
+            self.store((link, target), &fresh, report).await?;
+            report.refuse(&page.unreadable);
+            let end = end?;
+            if page.events.is_empty() && !page.unreadable.is_empty() {
+                // Without a timestamp there is no `until` for the next page.
+                pager.stop_at_unreadable();
+                return Ok(());
+            }
+            let (mut next, mut drained) = pager.read(&page.events, end);
+            if let Next::Probe(events) = next {
+                (next, drained) = pager.probed(probe(link, events).await?);
+            }
+            if let Some(span) = drained {
+                checkpoint.cover(span)?;
+            }
+            if next == Next::End {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Probes the relay's page cap by asking for any `events + 1` events. A refusal counts as zero.
+async fn probe(link: &mut Link, events: u64) -> Result<u64, MirrorError> {
+    let filter = Filter::default().with_limit(Some(events + 1));
+    let mut page = Page::default();
+    match link.read(ACTION, &filter, &mut page).await {
+        Err(error @ MirrorError::Lost { .. }) => Err(error),
+        _ => Ok(page.events.len() as u64),
+    }
+}
