@@ -5,27 +5,24 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     future::poll_fn,
-    ops::Bound,
+    ops::{Bound, ControlFlow},
     sync::Arc,
     task::Poll,
 };
 
 use osier_nostr::{
-    Connection as Machine, ConnectionId, Event, EventForged, EventId, Generation, Input, Output,
-    Published, Purpose, Reason, Settings, UnverifiedEvent,
+    Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
+    Purpose, Reason, ScanEnd, Settings, UnverifiedEvent,
 };
-use tokio_tungstenite::tungstenite::{
-    Error, Message,
-    error::{CapacityError, ProtocolError},
-};
+use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::{
     limit,
-    peer::{CloseReason, ConnectionEvent, Live, Peer, Rest, Scanned},
+    peer::{ConnectionEvent, Peer},
     quota::ClientAddr,
     relay::Relay,
-    scan::{Cursor, Read, RequestGuard, Session, Work},
-    socket::Socket,
+    scan::{Cursor, Read, Reply, RequestGuard, Session, Work},
+    socket::{CloseReason, Socket},
 };
 
 pub(crate) struct Connection {
@@ -38,8 +35,8 @@ pub(crate) struct Connection {
     scans: BTreeMap<Generation, Option<Box<Cursor>>>,
     /// The scan resumed last, for round-robin.
     resumed: Generation,
-    /// Negentropy sessions. `None` while a reader thread has the session.
-    sessions: BTreeMap<Generation, Option<Box<Session>>>,
+    /// Negentropy sessions waiting for the client's next frame.
+    sessions: BTreeMap<Generation, Box<Session>>,
     /// Requests with reads in progress. Dropping the guard cancels them (`NOS-47`).
     guards: BTreeMap<Generation, RequestGuard>,
     /// Subscriptions registered for live events.
@@ -57,23 +54,19 @@ enum Wakeup {
     Failed,
 }
 
-enum End {
-    /// The client left or the socket failed.
-    Disconnected,
-    Close(u16, &'static str),
-}
-
 impl Connection {
     /// Registers an upgraded connection and queues its `AUTH` challenge.
     pub(crate) fn open(
         relay: Arc<Relay>,
-        (id, address): (ConnectionId, ClientAddr),
+        address: ClientAddr,
+        settings: Arc<Settings>,
         challenge: &str,
         socket: Socket,
     ) -> Box<Self> {
         let mut out = Vec::new();
-        let settings = Arc::clone(&relay.settings);
-        let machine = Machine::open(id, settings, challenge, &mut out);
+        let id = relay.next_connection();
+        let mut machine = Machine::open(id, Arc::clone(&relay.settings), challenge, &mut out);
+        machine.hold_to(settings);
         let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
         let peer = Arc::new(peer);
         relay.hub.register(&peer);
@@ -93,40 +86,31 @@ impl Connection {
         })
     }
 
-    /// Overrides the relay's default settings for this client.
-    pub(crate) fn set_settings(&mut self, settings: Arc<Settings>) {
-        self.machine.hold_to(settings);
-    }
-
     /// Boxed because a future stores its arguments twice, and there is one per connection.
     pub(crate) async fn run(mut self: Box<Self>) {
-        let end = self.serve().await;
+        let reason = self.serve().await;
         // A client may disconnect without waiting for `OK`. Its events still count.
         let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
         self.handle(Input::Gone);
         self.execute_outputs();
         self.relay.hub.unregister(self.peer.id);
-        match end {
-            End::Close(code, message) => Box::pin(self.socket.close(code, message)).await,
-            End::Disconnected => Box::pin(self.socket.end()).await,
-        }
+        Box::pin(self.socket.close(reason)).await;
     }
 
-    async fn serve(&mut self) -> End {
+    /// Returns why we close the connection, or `None` if the client left.
+    async fn serve(&mut self) -> Option<CloseReason> {
         loop {
             self.execute_outputs();
-            let end = match self.wake().await {
-                Wakeup::Inbox => self.drain_inbox(),
-                Wakeup::Writable => {
-                    self.resume();
-                    None
+            match self.wake().await {
+                Wakeup::Inbox => {
+                    if let Some(reason) = self.drain_inbox() {
+                        return Some(reason);
+                    }
                 }
+                Wakeup::Writable => self.resume(),
                 Wakeup::Frame(Some(Ok(message))) => self.message(&message),
-                Wakeup::Frame(Some(Err(error))) => Some(on_read_error(&error)),
-                Wakeup::Frame(None) | Wakeup::Failed => Some(End::Disconnected),
-            };
-            if let Some(end) = end {
-                return end;
+                Wakeup::Frame(Some(Err(error))) => return CloseReason::of_read_error(&error),
+                Wakeup::Frame(None) | Wakeup::Failed => return None,
             }
         }
     }
@@ -144,12 +128,7 @@ impl Connection {
             })
             .await;
             for event in self.peer.take_events() {
-                if let ConnectionEvent::Verified {
-                    purpose,
-                    id,
-                    outcome,
-                } = event
-                {
+                if let ConnectionEvent::Verified(purpose, id, outcome) = event {
                     self.verified(purpose, id, outcome);
                 }
             }
@@ -187,7 +166,7 @@ impl Connection {
         .await
     }
 
-    fn message(&mut self, message: &Message) -> Option<End> {
+    fn message(&mut self, message: &Message) {
         self.peer.record_input(self.relay.clock.millis());
         match message {
             Message::Text(text) => self.handle(Input::Text(text)),
@@ -195,56 +174,33 @@ impl Connection {
             // tungstenite answers pings and close frames.
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) | Message::Close(_) => {}
         }
-        None
     }
 
     /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
-    fn drain_inbox(&mut self) -> Option<End> {
+    fn drain_inbox(&mut self) -> Option<CloseReason> {
         let mut end = None;
         for event in self.peer.take_events() {
             match event {
-                ConnectionEvent::Verified {
-                    purpose,
-                    id,
-                    outcome,
-                } => self.verified(purpose, id, outcome),
+                ConnectionEvent::Verified(purpose, id, outcome) => {
+                    self.verified(purpose, id, outcome);
+                }
                 ConnectionEvent::Published { id, outcome } => {
                     self.handle(Input::Published { id, outcome });
                 }
-                ConnectionEvent::Scanned(scanned) => self.scanned(*scanned),
-                ConnectionEvent::Counted {
-                    generation,
-                    outcome,
-                } => {
-                    let outcome = outcome.map(|answer| *answer);
-                    self.finish_request(generation);
-                    self.handle(Input::Counted {
-                        generation,
-                        outcome,
-                    });
-                }
-                ConnectionEvent::NegAnswered {
-                    generation,
-                    outcome,
-                    session,
-                } => {
-                    if let Some(own) = self.sessions.get_mut(&generation) {
-                        *own = session;
-                        self.handle(Input::NegAnswered {
-                            generation,
-                            outcome,
-                        });
-                    }
-                }
+                ConnectionEvent::Read(generation, reply) => self.on_reply(generation, *reply),
                 ConnectionEvent::Lost => self.lost(),
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
-                ConnectionEvent::Close(reason) => end = end.or_else(|| Some(close(reason))),
+                ConnectionEvent::Close(reason) => end = end.or(Some(reason)),
             }
         }
         if end.is_none() && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
             for (generation, live) in self.peer.take_live(limit::OUT_BYTES_LOW) {
-                self.live(generation, &live);
+                self.handle(Input::Live {
+                    generation,
+                    event: &live.event,
+                    commit: live.commit,
+                });
             }
         }
         end
@@ -274,34 +230,42 @@ impl Connection {
         }
     }
 
-    fn live(&mut self, generation: Generation, live: &Live) {
-        self.handle(Input::Live {
-            generation,
-            event: &live.event,
-            commit: live.commit,
-        });
-    }
-
-    fn scanned(&mut self, scanned: Scanned) {
-        let Scanned {
-            generation,
-            events,
-            rest,
-        } = scanned;
-        if !self.scans.contains_key(&generation) {
+    fn on_reply(&mut self, generation: Generation, reply: Reply) {
+        // The request may have been closed while the reply was queued.
+        if !self.guards.contains_key(&generation) {
             return;
         }
-        for event in &events {
-            self.handle(Input::Stored { generation, event });
-        }
-        match rest {
-            Rest::More(cursor) => {
-                self.scans.insert(generation, Some(cursor));
+        match reply {
+            Reply::Scan(events, next) => {
+                for event in &events {
+                    self.handle(Input::Stored { generation, event });
+                }
+                match next {
+                    ControlFlow::Continue(cursor) => {
+                        self.scans.insert(generation, Some(cursor));
+                    }
+                    ControlFlow::Break(end) => {
+                        self.finish_request(generation);
+                        self.handle(Input::ScanEnded { generation, end });
+                    }
+                }
             }
-            Rest::Ended(end) => {
-                self.scans.remove(&generation);
+            Reply::Count(outcome) => {
                 self.finish_request(generation);
-                self.handle(Input::ScanEnded { generation, end });
+                self.handle(Input::Counted {
+                    generation,
+                    outcome: outcome.map(|answer| *answer),
+                });
+            }
+            Reply::Neg(outcome) => {
+                let outcome = outcome.map(|(session, frame)| {
+                    self.sessions.insert(generation, session);
+                    frame
+                });
+                self.handle(Input::NegAnswered {
+                    generation,
+                    outcome,
+                });
             }
         }
     }
@@ -314,7 +278,7 @@ impl Connection {
         self.resumed = generation;
         let cursor = self.scans.get_mut(&generation).and_then(Option::take);
         if let Some(cursor) = cursor {
-            self.read(generation, Work::Scan { cursor });
+            self.read(generation, Work::Scan(cursor));
         }
     }
 
@@ -328,7 +292,7 @@ impl Connection {
         while let Some(output) = self.outputs.pop_front() {
             match output {
                 Output::Send(frame) => {
-                    self.relay.tally.record(&frame);
+                    self.relay.counters.record(&frame);
                     self.socket.push(frame);
                 }
                 Output::Verify { purpose, event } => self.verify(purpose, event),
@@ -347,30 +311,20 @@ impl Connection {
                     viewer,
                 } => {
                     self.scans.insert(generation, None);
-                    self.read(generation, Work::Open { pages, viewer });
+                    self.read(generation, Work::StartScan(pages, viewer));
                 }
                 Output::Mark { generation } => self.mark(generation),
                 Output::Count {
                     generation,
                     filters,
                     viewer,
-                } => self.read(generation, Work::Count { filters, viewer }),
+                } => self.read(generation, Work::StartCount(filters, viewer)),
                 Output::NegOpen {
                     generation,
                     filter,
                     viewer,
                     frame,
-                } => {
-                    self.sessions.insert(generation, None);
-                    self.read(
-                        generation,
-                        Work::Compare {
-                            filter,
-                            viewer,
-                            frame,
-                        },
-                    );
-                }
+                } => self.read(generation, Work::NegOpen(filter, viewer, frame)),
                 Output::NegFrame { generation, frame } => self.neg_frame(generation, frame),
                 Output::Stop { generation } => self.stop(generation),
             }
@@ -382,7 +336,12 @@ impl Connection {
     /// Ends a request for no stored events. The commit is read here rather than on a reader thread,
     /// so that it precedes the client's next frame.
     fn mark(&mut self, generation: Generation) {
-        let end = self.relay.mark();
+        let end = ScanEnd::Done {
+            drained: true,
+            more: false,
+            synced: true,
+            commit: self.relay.index.commit(),
+        };
         self.handle(Input::ScanEnded { generation, end });
     }
 
@@ -400,8 +359,7 @@ impl Connection {
         let now = self.relay.clock.now().instant;
         match self.relay.quota.charge_key(event.pubkey(), now) {
             Some(reason) => self.refuse(event.id(), reason),
-            None if event.kind().is_ephemeral() => self.relay.ingest.forward(&self.peer, event),
-            None => self.relay.ingest.append(&self.peer, event),
+            None => self.relay.ingest.publish(&self.peer, event),
         }
     }
 
@@ -411,23 +369,24 @@ impl Connection {
     }
 
     fn read(&mut self, generation: Generation, work: Work) {
-        let guards = self.guards.entry(generation).or_default();
-        let read = Read::new(&self.peer, generation, guards, work);
+        let guard = self.guards.entry(generation).or_default();
+        let read = Read::new(&self.peer, generation, guard, work);
         self.relay.readers.submit(read);
         // Requests that hold a snapshot have a deadline (`NOS-47`).
         self.peer.want_ticks(true);
     }
 
     fn finish_request(&mut self, generation: Generation) {
+        self.scans.remove(&generation);
+        self.sessions.remove(&generation);
         self.guards.remove(&generation);
         self.peer.want_ticks(!self.guards.is_empty());
     }
 
     fn neg_frame(&mut self, generation: Generation, frame: Vec<u8>) {
         // The two sides alternate, so no reader thread has the session now.
-        let session = self.sessions.get_mut(&generation).and_then(Option::take);
-        if let Some(session) = session {
-            self.read(generation, Work::Answer { session, frame });
+        if let Some(session) = self.sessions.remove(&generation) {
+            self.read(generation, Work::NegAnswer(session, frame));
         }
     }
 
@@ -435,8 +394,6 @@ impl Connection {
         if self.live.remove(&generation) {
             self.relay.hub.unsubscribe(self.machine.key(generation));
         }
-        self.scans.remove(&generation);
-        self.sessions.remove(&generation);
         self.finish_request(generation);
     }
 }
@@ -446,23 +403,6 @@ fn next_after<T>(all: &BTreeMap<Generation, T>, last: Generation) -> Option<Gene
     let after = (Bound::Excluded(last), Bound::Unbounded);
     let next = all.range(after).next().or_else(|| all.first_key_value());
     next.map(|(generation, _)| *generation)
-}
-
-fn close(reason: CloseReason) -> End {
-    End::Close(reason.code(), reason.message())
-}
-
-fn on_read_error(error: &Error) -> End {
-    match error {
-        Error::Capacity(CapacityError::MessageTooLong { .. }) => End::Close(
-            1009,
-            "a message is longer than max_message_length of NIP-11",
-        ),
-        Error::Utf8(_) => End::Close(1007, "a text message is not UTF-8"),
-        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => End::Disconnected,
-        Error::Protocol(_) => End::Close(1002, "a frame breaks the WebSocket protocol"),
-        _ => End::Disconnected,
-    }
 }
 
 #[cfg(test)]
@@ -515,13 +455,13 @@ mod tests {
         connection
             .peer
             .post(ConnectionEvent::Close(CloseReason::Shutdown));
-        connection.peer.post(ConnectionEvent::Verified {
-            purpose: Purpose::Publish,
-            id: event.id(),
-            outcome: Ok(Box::new(event.clone())),
-        });
+        connection.peer.post(ConnectionEvent::Verified(
+            Purpose::Publish,
+            event.id(),
+            Ok(Box::new(event.clone())),
+        ));
         let end = connection.drain_inbox();
-        assert!(matches!(end, Some(End::Close(1001, _))));
+        assert_eq!(end, Some(CloseReason::Shutdown));
         assert_eq!(connection.verifying, 0);
         assert_eq!(connection.outputs, [Output::Append(event)]);
         drop(connection);

@@ -1,9 +1,8 @@
 //! Limits open connections, in total and per address.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
+
+use parking_lot::Mutex;
 
 use crate::quota::ClientAddr;
 
@@ -23,7 +22,7 @@ struct Counts {
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
-    address: ClientAddr,
+    pub(crate) address: ClientAddr,
 }
 
 /// The limit that was reached.
@@ -46,7 +45,7 @@ impl ConnectionLimiter {
         self: &Arc<Self>,
         address: ClientAddr,
     ) -> Result<ConnectionPermit, LimitReached> {
-        let mut counts = self.lock();
+        let mut counts = self.counts.lock();
         if counts.all >= self.connections_max {
             return Err(LimitReached::All);
         }
@@ -62,21 +61,11 @@ impl ConnectionLimiter {
             address,
         })
     }
-
-    fn lock(&self) -> MutexGuard<'_, Counts> {
-        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl ConnectionPermit {
-    pub(crate) fn address(&self) -> ClientAddr {
-        self.address
-    }
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut counts = self.limiter.lock();
+        let mut counts = self.limiter.counts.lock();
         counts.all -= 1;
         if let Some(own) = counts.by_address.get_mut(&self.address) {
             *own -= 1;
@@ -114,7 +103,7 @@ mod tests {
         drop(first);
         let again = limiter.acquire(ip(1));
         assert!(again.is_ok());
-        assert_eq!(limiter.lock().by_address.len(), 3);
+        assert_eq!(limiter.counts.lock().by_address.len(), 3);
     }
 
     #[test]

@@ -2,14 +2,12 @@
 //!
 //! Events from other nodes get the same checks as a client's: signature, rate and visibility.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, PublicKey, Published, Reason, read_ephemeral_item};
+use parking_lot::Mutex;
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{clock::Clock, hub::Hub, limit, rate_limiter::RateLimiter, scan::index_failure};
@@ -53,7 +51,7 @@ impl Ephemeral {
         let Ok(event) = read_ephemeral_item(item) else {
             return;
         };
-        if self.lock().seen.contains(&event.claimed_id()) {
+        if self.state.lock().seen.contains(&event.claimed_id()) {
             return;
         }
         let Ok(event) = event.verify(&self.secp) else {
@@ -68,7 +66,7 @@ impl Ephemeral {
     pub(crate) fn admit(&self, event: &Event) -> Option<Published> {
         let now = self.clock.now();
         {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             if state.seen.contains(&event.id()) {
                 return Some(Published::Duplicate);
             }
@@ -91,17 +89,13 @@ impl Ephemeral {
 
     /// Returns the number of subscriptions reached, or `None` if another copy got there first.
     pub(crate) fn deliver(&self, event: Event) -> Option<usize> {
-        let is_new = self.lock().seen.insert(event.id());
+        let is_new = self.state.lock().seen.insert(event.id());
         is_new.then(|| self.hub.publish(event, None))
     }
 
     /// Allows a retry of an event that reached nobody.
     pub(crate) fn forget(&self, id: &EventId) {
-        self.lock().seen.forget(id);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().seen.forget(id);
     }
 }
 

@@ -14,7 +14,7 @@ pub enum RelayError {
     #[error("cannot start the relay's threads: {0}; check the limit of processes (ulimit -u)")]
     Thread(#[source] io::Error),
     #[error(transparent)]
-    Index(osier_eventdb::EventDbError),
+    Index(#[from] osier_eventdb::EventDbError),
     #[error(transparent)]
     Node(#[from] osier::Error),
 }

@@ -178,9 +178,7 @@ async fn open(
     let challenge = data_encoding::HEXLOWER.encode(&challenge);
     let socket = Socket::new(parts.io.into_inner(), parts.read_buf.to_vec()).await;
     let relay = Arc::clone(&frontend.relay);
-    let id = relay.next_connection();
-    let mut connection = Connection::open(relay, (id, permit.address()), &challenge, socket);
-    connection.set_settings(settings);
+    let connection = Connection::open(relay, permit.address, settings, &challenge, socket);
     frontend.tasks.spawn(async move {
         connection.run().await;
         drop(permit);

@@ -2,30 +2,20 @@
 //!
 //! It is sharded by connection, so a client that keeps resubscribing contends with one shard only.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_nostr::{Commit, ConnectionId, Event, Fanout, Filter, Moving, RequestKey};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
     limit,
-    peer::{CloseReason, ConnectionEvent, Live, Peer},
+    peer::{ConnectionEvent, Live, Peer},
+    socket::CloseReason,
 };
 
 #[derive(Debug)]
 pub(crate) struct Hub {
-    shards: Box<[InTurn]>,
-}
-
-/// A shard behind a lock that is taken in turn.
-#[derive(Debug, Default)]
-struct InTurn {
-    /// Whoever is next holds it. With the lock alone, a thread that gives it back and takes it
-    /// again at once would leave the others waiting.
-    next: Mutex<()>,
-    shard: Mutex<Shard>,
+    shards: Box<[Mutex<Shard>]>,
 }
 
 #[derive(Debug, Default)]
@@ -38,7 +28,7 @@ struct Shard {
 impl Hub {
     pub(crate) fn new(shards: usize) -> Self {
         Self {
-            shards: (0..shards.max(1)).map(|_| InTurn::default()).collect(),
+            shards: (0..shards.max(1)).map(|_| Mutex::default()).collect(),
         }
     }
 
@@ -100,36 +90,18 @@ impl Hub {
     /// A snapshot taken after this call leaves no gap before the live events. An event published
     /// during the call may appear in both.
     pub(crate) fn subscribe(&self, key: RequestKey, filters: &[Filter]) {
-        for filter in filters.iter().cloned() {
-            let mut shard = self.shard(key.connection);
-            let entering = shard.index.enter(key, filter);
-            self.apply_in_steps(shard, key.connection, entering);
+        let mut shard = self.shard(key.connection);
+        for filter in filters {
+            if let Some(filter) = shard.index.enter(key, filter.clone()) {
+                apply_in_steps(&mut shard, filter);
+            }
         }
     }
 
     pub(crate) fn unsubscribe(&self, key: RequestKey) {
         let mut shard = self.shard(key.connection);
-        let leaving = shard.index.leave(&key);
-        self.apply_in_steps(shard, key.connection, leaving.into_iter().flatten());
-    }
-
-    /// Adds or removes filters in steps, yielding the lock so that they do not delay live events.
-    fn apply_in_steps<'a>(
-        &'a self,
-        mut shard: MutexGuard<'a, Shard>,
-        id: ConnectionId,
-        filters: impl IntoIterator<Item = Moving>,
-    ) {
-        let mut is_first = true;
-        for mut filter in filters {
-            if !std::mem::take(&mut is_first) {
-                drop(shard);
-                shard = self.shard(id);
-            }
-            while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
-                drop(shard);
-                shard = self.shard(id);
-            }
+        for filter in shard.index.leave(&key).into_iter().flatten() {
+            apply_in_steps(&mut shard, filter);
         }
     }
 
@@ -162,7 +134,7 @@ impl Hub {
     }
 
     fn all(&self) -> impl Iterator<Item = MutexGuard<'_, Shard>> {
-        self.shards.iter().map(InTurn::lock)
+        self.shards.iter().map(Mutex::lock)
     }
 
     fn shard(&self, id: ConnectionId) -> MutexGuard<'_, Shard> {
@@ -172,11 +144,13 @@ impl Hub {
     }
 }
 
-impl InTurn {
-    fn lock(&self) -> MutexGuard<'_, Shard> {
-        let _next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
-        self.shard.lock().unwrap_or_else(PoisonError::into_inner)
+/// Adds or removes a filter in steps. `bump` hands the lock to a waiting thread after each, so that
+/// a long filter does not delay live events.
+fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: Moving) {
+    while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
+        MutexGuard::bump(shard);
     }
+    MutexGuard::bump(shard);
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Verifies and stores events from files and other relays.
 
-use std::{collections::BTreeSet, sync::Mutex, thread};
+use std::{collections::BTreeSet, panic::resume_unwind, thread};
 
 use bytes::Bytes;
 use osier::Kind;
@@ -104,8 +104,7 @@ impl Importer {
         (target, giver): (&Target, Giver<'_>),
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
-        let admission = BatchAdmission::new(&self.index, self.clock.now().wall);
-        let mut admission = admission.map_err(RelayError::Index)?;
+        let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
         let mut fresh = Vec::new();
         for (at, outcome) in self.verify(batch) {
             let event = match outcome {
@@ -120,7 +119,7 @@ impl Importer {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }
-            match admission.admit(&event).map_err(RelayError::Index)? {
+            match admission.admit(&event)? {
                 Admission::New => fresh.push(event),
                 Admission::Held => imported.held += 1,
                 Admission::Hidden(hidden) => {
@@ -137,27 +136,22 @@ impl Importer {
     /// Verifies non-empty lines on all cores, preserving their order.
     fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Numbered<Result<Event, String>>> {
         let share = batch.len().div_ceil(cores()).max(1);
-        let done = Mutex::new(Vec::with_capacity(batch.len()));
+        let verify_part = |part: &[Numbered<&[u8]>]| -> Vec<_> {
+            part.iter()
+                .filter(|(_, line)| !line.trim_ascii().is_empty())
+                .map(|(at, line)| (*at, self.verify_one(line)))
+                .collect()
+        };
         thread::scope(|scope| {
-            for part in batch.chunks(share) {
-                let done = &done;
-                scope.spawn(move || {
-                    let events: Vec<_> = part
-                        .iter()
-                        .filter(|(_, line)| !line.trim_ascii().is_empty())
-                        .map(|(at, line)| (*at, self.verify_one(line)))
-                        .collect();
-                    done.lock()
-                        .unwrap_or_else(std::sync::PoisonError::into_inner)
-                        .extend(events);
-                });
-            }
-        });
-        let mut done = done
-            .into_inner()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
-        done.sort_unstable_by_key(|(at, _)| *at);
-        done
+            let threads: Vec<_> = batch
+                .chunks(share)
+                .map(|part| scope.spawn(|| verify_part(part)))
+                .collect();
+            threads
+                .into_iter()
+                .flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        })
     }
 
     fn verify_one(&self, line: &[u8]) -> Result<Event, String> {

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  connection -> verifiers -> connection (admission) -> appender -> node -> OK
-//!                                         (ephemeral) -> passer   -> node, hub -> OK
+//!                                         (ephemeral) -> forwarder -> node, hub -> OK
 //! ```
 
 mod append;
@@ -29,8 +29,8 @@ use crate::{limit, peer::Peer, workers::Workers};
 pub(crate) struct Ingest {
     budget: Arc<IngestBudget>,
     verifiers: Workers<VerifyJob>,
-    waiting: Arc<PendingQueue>,
-    passing: Arc<PendingQueue>,
+    pub(crate) to_append: Arc<PendingQueue>,
+    pub(crate) to_forward: Arc<PendingQueue>,
 }
 
 impl Ingest {
@@ -41,14 +41,14 @@ impl Ingest {
             limit::INGEST_BYTES_PER_CLIENT_MAX,
         );
         let secp = secp256k1::Secp256k1::verification_only();
-        let run = move |pending: VerifyJob| {
-            check(&secp, pending);
+        let run = move |job: VerifyJob| {
+            check(&secp, job);
             None
         };
         Ok(Self {
             verifiers: Workers::start("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
-            waiting: Arc::default(),
-            passing: Arc::default(),
+            to_append: Arc::default(),
+            to_forward: Arc::default(),
             budget: Arc::new(budget),
         })
     }
@@ -66,7 +66,7 @@ impl Ingest {
     }
 
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
-        let permit = IngestBudget::reserve(&self.budget, peer, event.size());
+        let permit = self.budget.reserve(peer, event.size());
         self.verifiers.submit(VerifyJob {
             peer: Arc::clone(peer),
             purpose,
@@ -75,21 +75,12 @@ impl Ingest {
         });
     }
 
-    pub(crate) fn append(&self, peer: &Arc<Peer>, event: Event) {
-        let permit = IngestBudget::reserve(&self.budget, peer, event.json().len());
-        self.waiting.push(peer, event, permit);
-    }
-
-    pub(crate) fn forward(&self, peer: &Arc<Peer>, event: Event) {
-        let permit = IngestBudget::reserve(&self.budget, peer, event.json().len());
-        self.passing.push(peer, event, permit);
-    }
-
-    pub(crate) fn passing(&self) -> Arc<PendingQueue> {
-        Arc::clone(&self.passing)
-    }
-
-    pub(crate) fn waiting(&self) -> Arc<PendingQueue> {
-        Arc::clone(&self.waiting)
+    pub(crate) fn publish(&self, peer: &Arc<Peer>, event: Event) {
+        let permit = self.budget.reserve(peer, event.json().len());
+        if event.kind().is_ephemeral() {
+            self.to_forward.push(peer, event, permit);
+        } else {
+            self.to_append.push(peer, event, permit);
+        }
     }
 }

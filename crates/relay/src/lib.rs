@@ -36,13 +36,13 @@ mod ephemeral;
 mod error;
 mod fair_queue;
 mod feed;
-mod figures;
 mod http;
 mod hub;
 mod import;
 mod ingest;
 pub mod limit;
 mod memory_budget;
+mod metric;
 mod mirror;
 mod peer;
 mod proxies;
@@ -54,7 +54,6 @@ mod scan;
 mod server;
 mod settings;
 mod socket;
-mod tally;
 mod target;
 #[cfg(test)]
 mod testing;
@@ -63,8 +62,8 @@ mod workers;
 mod write_coalescer;
 
 pub use error::RelayError;
-pub use figures::{Figures, Refusals};
 pub use import::{Giver, Imported, Importer, is_event};
+pub use metric::{Figures, Refusals};
 pub use mirror::{Answer, Counted, Direction, Extent, Mirror, MirrorError, Mirrored, Order, count};
 pub use osier_nostr::{
     EventKey, Filter, PublicKey, Quotas, Settings as NostrSettings,

@@ -32,9 +32,9 @@ impl MemoryBudget {
         })
     }
 
-    pub(crate) fn reserve(budget: &Arc<Self>, peer: &Peer) -> Reservation {
+    pub(crate) fn reserve(self: &Arc<Self>, peer: &Peer) -> Reservation {
         Reservation {
-            budget: Arc::clone(budget),
+            budget: Arc::clone(self),
             client_used: Arc::clone(&peer.neg_records),
             count: 0,
         }
@@ -87,14 +87,14 @@ mod tests {
     #[test]
     fn sessions_share_one_bound_and_give_back_what_they_held() {
         let budget = MemoryBudget::new(100, 100);
-        let mut all = [1, 2, 3].map(|id| MemoryBudget::reserve(&budget, &peer(id)));
+        let mut all = [1, 2, 3].map(|id| budget.reserve(&peer(id)));
         let [first, second, third] = &mut all;
         assert!(first.set(30) && first.set(60) && !second.set(41));
         assert!(second.set(40) && !second.set(41) && !first.set(61));
         assert!(third.set(0), "what costs nothing");
         assert!(first.set(50) && third.set(10) && !third.set(11));
         drop(all);
-        assert!(MemoryBudget::reserve(&budget, &peer(1)).set(100));
+        assert!(budget.reserve(&peer(1)).set(100));
         assert_eq!(budget.used.load(Ordering::SeqCst), 0);
     }
 
@@ -103,8 +103,8 @@ mod tests {
     fn a_client_has_its_share() {
         let budget = MemoryBudget::new(100, 60);
         let (one, two) = (peer(1), peer(2));
-        let [mut first, mut second] = [(); 2].map(|()| MemoryBudget::reserve(&budget, &one));
-        let mut other = MemoryBudget::reserve(&budget, &two);
+        let [mut first, mut second] = [(); 2].map(|()| budget.reserve(&one));
+        let mut other = budget.reserve(&two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));
         assert!(other.set(40) && !other.set(41));
         assert_eq!(two.neg_records.load(Ordering::SeqCst), 40, "as before");

@@ -19,9 +19,9 @@ mod request;
 use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 use osier_eventdb::EventIndex;
-use osier_nostr::{EventId, EventKey, Filter, Reason, nip::nip17::Viewer};
+use osier_nostr::{EventId, EventKey, Filter, Reason, Seconds, nip::nip17::Viewer};
 
-use self::{checkpoint::Checkpoint, compare::Difference, link::Link};
+use self::{checkpoint::Checkpoint, compare::Difference, error::Result, link::Link};
 pub use self::{
     count::{Answer, Counted, count},
     error::MirrorError,
@@ -124,93 +124,94 @@ impl Mirror {
     }
 
     /// Transfers events once. After an error, what was already transferred stays.
-    pub async fn run(&self, target: &Target, order: &Order) -> Result<Mirrored, MirrorError> {
-        let link = Link::open(&order.url, order.key.clone(), order.patience, self.clock);
-        let mut link = link.await?;
-        link.authenticate_early().await?;
-        let viewer = self.viewer(order);
-        let checkpoint = Checkpoint::open(&self.index, target, order, self.clock.now().wall)?;
-        let mut report = Mirrored::default();
-        loop {
-            let asked = (&order.filter, order.direction);
-            let difference = match self.compare(&mut link, asked, &viewer).await? {
-                Ok(difference) => difference,
-                Err(why) => {
-                    report.paged_because = Some(why);
-                    let what = (order, &checkpoint, &viewer);
-                    self.transfer_by_pages(&mut link, target, what, &mut report)
-                        .await?;
-                    break;
-                }
-            };
-            let (stored, what) = (report.stored, (order, &difference, &viewer));
-            self.transfer_difference(&mut link, target, what, &mut report)
-                .await?;
-            if !difference.more {
-                if order.direction != Direction::Push {
-                    checkpoint.cover_all()?;
-                    report.extent = Extent::Everything;
-                }
-                break;
-            }
-            if report.stored == stored {
-                // Another round would find the same difference.
-                report.extent = Extent::Part("it offers too many events that are not taken here");
-                break;
-            }
-        }
-        link.close().await;
-        Ok(report)
+    pub async fn run(&self, target: &Target, order: &Order) -> Result<Mirrored> {
+        let transfer = Transfer::connect(self, target, order).await?;
+        Box::pin(transfer.run()).await
     }
+}
 
-    async fn transfer_difference(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        (order, difference, viewer): (&Order, &Difference, &Viewer),
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
-        let Difference { have, need, .. } = difference;
-        if order.direction != Direction::Push {
-            self.fetch(link, target, need, report).await?;
-        }
-        if order.direction == Direction::Sync {
-            let deletions = self.deletions_at(&report.deleted, viewer)?;
-            self.push(link, &deletions, viewer, report).await?;
-        }
-        if order.direction != Direction::Pull {
-            let deletions = self.deletions_of(need, viewer)?;
-            self.push(link, &deletions, viewer, report).await?;
-            self.push(link, have, viewer, report).await?;
-        }
-        Ok(())
-    }
+/// The state of one connection's transfer.
+struct Transfer<'a> {
+    mirror: &'a Mirror,
+    target: &'a Target,
+    order: &'a Order,
+    link: Link,
+    /// Hides private messages that do not belong to our key.
+    viewer: Viewer,
+    report: Mirrored,
+}
 
-    /// The fallback without negentropy.
-    async fn transfer_by_pages(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        (order, checkpoint, viewer): (&Order, &Checkpoint, &Viewer),
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
-        if order.direction != Direction::Push {
-            let what = (&order.filter, checkpoint);
-            self.pull_pages(link, target, what, report).await?;
-        }
-        if order.direction != Direction::Pull {
-            self.push_all(link, &order.filter, viewer, report).await?;
-        }
-        Ok(())
-    }
-
-    /// Private messages are sent only if they belong to our key.
-    fn viewer(&self, order: &Order) -> Viewer {
-        let mut viewer = Viewer::new(self.index.db().settings().gate.clone());
+impl<'a> Transfer<'a> {
+    async fn connect(mirror: &'a Mirror, target: &'a Target, order: &'a Order) -> Result<Self> {
+        let link = Link::open(&order.url, order.key.clone(), order.patience, mirror.clock).await?;
+        let mut viewer = Viewer::new(mirror.index.db().settings().gate.clone());
         if let Some(key) = &order.key {
             viewer.authenticate(key.pubkey());
         }
-        viewer
+        Ok(Self {
+            mirror,
+            target,
+            order,
+            link,
+            viewer,
+            report: Mirrored::default(),
+        })
+    }
+
+    async fn run(mut self) -> Result<Mirrored> {
+        let checkpoint = Checkpoint::open(&self.mirror.index, self.target, self.order, self.now())?;
+        loop {
+            let difference = match self.compare().await? {
+                Ok(difference) => difference,
+                Err(why) => {
+                    self.report.paged_because = Some(why);
+                    self.transfer_by_pages(&checkpoint).await?;
+                    break;
+                }
+            };
+            let stored = self.report.stored;
+            self.transfer_difference(&difference).await?;
+            if !difference.more {
+                if self.order.direction != Direction::Push {
+                    checkpoint.cover_all()?;
+                    self.report.extent = Extent::Everything;
+                }
+                break;
+            }
+            if self.report.stored == stored {
+                // Another round would find the same difference.
+                self.report.extent = Extent::Part("it offers too many events that we refuse");
+                break;
+            }
+        }
+        self.link.close().await;
+        Ok(self.report)
+    }
+
+    async fn transfer_difference(&mut self, difference: &Difference) -> Result<()> {
+        if self.order.direction != Direction::Push {
+            self.fetch(&difference.need).await?;
+        }
+        if self.order.direction != Direction::Pull {
+            self.push_deletions(&difference.need).await?;
+            self.push(&difference.have).await?;
+        }
+        Ok(())
+    }
+
+    async fn transfer_by_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
+        if self.order.direction != Direction::Push {
+            self.pull_pages(checkpoint).await?;
+        }
+        if self.order.direction != Direction::Pull {
+            let ids = self.local_ids(self.order.filter.clone())?;
+            self.push(&ids).await?;
+        }
+        Ok(())
+    }
+
+    fn now(&self) -> Seconds {
+        self.mirror.clock.now().wall
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     task::Waker,
@@ -11,37 +11,22 @@ use std::{
 
 use futures_util::task::AtomicWaker;
 use osier_nostr::{
-    Commit, ConnectionId, CountAnswer, Event, EventForged, EventId, Generation, Published, Purpose,
-    Reason, ScanEnd,
-    nip::{nip17::Viewer, nip77::NegEnd},
+    Commit, ConnectionId, Event, EventForged, EventId, Generation, Published, Purpose,
+    nip::nip17::Viewer,
 };
+use parking_lot::Mutex;
 
-use crate::{
-    limit,
-    scan::{Cursor, Session},
-};
+use crate::{limit, scan::Reply, socket::CloseReason};
 
 #[derive(Debug)]
 pub(crate) enum ConnectionEvent {
-    Verified {
-        purpose: Purpose,
-        id: EventId,
-        outcome: Result<Box<Event>, EventForged>,
-    },
+    /// The id is the one that the event claims.
+    Verified(Purpose, EventId, Result<Box<Event>, EventForged>),
     Published {
         id: EventId,
         outcome: Published,
     },
-    Scanned(Box<Scanned>),
-    Counted {
-        generation: Generation,
-        outcome: Result<Box<CountAnswer>, Reason>,
-    },
-    NegAnswered {
-        generation: Generation,
-        outcome: Result<Vec<u8>, NegEnd>,
-        session: Option<Box<Session>>,
-    },
+    Read(Generation, Box<Reply>),
     /// Live events were lost.
     Lost,
     Tick,
@@ -49,33 +34,11 @@ pub(crate) enum ConnectionEvent {
     Close(CloseReason),
 }
 
-/// A part of the stored events of a request.
-#[derive(Debug)]
-pub(crate) struct Scanned {
-    pub(crate) generation: Generation,
-    pub(crate) events: Vec<Event>,
-    pub(crate) rest: Rest,
-}
-
-#[derive(Debug)]
-pub(crate) enum Rest {
-    More(Box<Cursor>),
-    Ended(ScanEnd),
-}
-
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) event: Event,
     /// `None` for ephemeral events.
     pub(crate) commit: Option<Commit>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CloseReason {
-    Shutdown,
-    Idle,
-    Stalled,
-    Overflow,
 }
 
 #[derive(Debug)]
@@ -129,13 +92,13 @@ impl Peer {
 
     /// Needs no limit of its own: the connection limits the requests that these events answer.
     pub(crate) fn post(&self, event: ConnectionEvent) {
-        self.lock().events.push_back(event);
+        self.inbox.lock().events.push_back(event);
         self.waker.wake();
     }
 
     /// Queues a live event, or closes the connection if too many are queued.
     pub(crate) fn deliver(&self, generation: Generation, live: &Arc<Live>) {
-        let mut inbox = self.lock();
+        let mut inbox = self.inbox.lock();
         if inbox.overflowed {
             return;
         }
@@ -155,30 +118,28 @@ impl Peer {
     }
 
     pub(crate) fn set_viewer(&self, viewer: &Viewer) {
-        let mut own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
-        own.clone_from(viewer);
+        self.viewer.lock().clone_from(viewer);
     }
 
     /// Keys are only ever added, so `true` stays valid while the event is queued.
     pub(crate) fn sees(&self, event: &Event) -> bool {
-        let own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
-        own.sees(event)
+        self.viewer.lock().sees(event)
     }
 
     /// Live events count only if the output buffer has `room`.
     pub(crate) fn has_events(&self, room: bool) -> bool {
-        let inbox = self.lock();
+        let inbox = self.inbox.lock();
         !inbox.events.is_empty() || room && !inbox.live.is_empty()
     }
 
     /// Takes the allocation too, since most inboxes stay empty.
     pub(crate) fn take_events(&self) -> VecDeque<ConnectionEvent> {
-        std::mem::take(&mut self.lock().events)
+        std::mem::take(&mut self.inbox.lock().events)
     }
 
     /// Takes live events up to `bytes`, but at least one.
     pub(crate) fn take_live(&self, bytes: usize) -> Vec<(Generation, Arc<Live>)> {
-        let mut inbox = self.lock();
+        let mut inbox = self.inbox.lock();
         let mut taken = Vec::new();
         let mut room = bytes;
         while let Some((_, live)) = inbox.live.front() {
@@ -267,36 +228,11 @@ impl Peer {
             self.post(ConnectionEvent::Tick);
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Inbox> {
-        self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// The event is shared, but charged in full to each inbox.
 fn size(live: &Live) -> usize {
     live.event.json().len() + 64
-}
-
-impl CloseReason {
-    /// The RFC 6455 close code.
-    pub(crate) const fn code(self) -> u16 {
-        match self {
-            Self::Shutdown => 1001,
-            Self::Idle | Self::Stalled => 1008,
-            Self::Overflow => 1013,
-        }
-    }
-
-    /// A close frame has room for 123 bytes.
-    pub(crate) const fn message(self) -> &'static str {
-        match self {
-            Self::Shutdown => "the relay stops",
-            Self::Idle => "nothing was heard from you, not even an answer to pings",
-            Self::Stalled => "you do not read what you have asked for",
-            Self::Overflow => "too many live events wait for you; connect and subscribe again",
-        }
-    }
 }
 
 #[cfg(test)]
@@ -420,17 +356,5 @@ mod tests {
         assert!(!closes(after + 5));
         peer.track_writes(false, false, || 800);
         assert!(!closes(after * 3));
-    }
-
-    #[test]
-    fn close_reasons_fit_a_close_frame() {
-        for reason in [
-            CloseReason::Shutdown,
-            CloseReason::Idle,
-            CloseReason::Stalled,
-            CloseReason::Overflow,
-        ] {
-            assert!(reason.message().len() <= 123);
-        }
     }
 }

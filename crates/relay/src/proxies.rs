@@ -6,6 +6,7 @@ use std::{
 };
 
 use hyper::header::{HeaderMap, HeaderValue};
+use ipnet::{IpNet, Ipv6Net};
 
 /// Each proxy appends the address of its own client.
 const FORWARDED_FOR: &str = "x-forwarded-for";
@@ -15,11 +16,7 @@ pub struct Proxies(Vec<Network>);
 
 /// An address such as `127.0.0.1`, or a network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network {
-    /// IPv4 addresses are mapped into IPv6, so that one may be written either way.
-    first: u128,
-    bits: u32,
-}
+pub struct Network(Ipv6Net);
 
 impl FromIterator<Network> for Proxies {
     fn from_iter<I: IntoIterator<Item = Network>>(networks: I) -> Self {
@@ -53,9 +50,7 @@ fn address(text: &str) -> Option<IpAddr> {
 
 impl Network {
     fn contains(&self, ip: IpAddr) -> bool {
-        let differs = number(ip) ^ self.first;
-        // All 128 bits may be free.
-        differs.checked_shr(u128::BITS - self.bits).unwrap_or(0) == 0
+        self.0.contains(&mapped(ip.into()))
     }
 }
 
@@ -63,23 +58,11 @@ impl FromStr for Network {
     type Err = NotANetwork;
 
     fn from_str(text: &str) -> Result<Self, NotANetwork> {
-        let (ip, bits) = match text.split_once('/') {
-            Some((ip, bits)) => (ip, Some(bits)),
-            None => (text, None),
-        };
-        let ip: IpAddr = ip.parse().map_err(|_| NotANetwork)?;
-        let own = if ip.is_ipv4() { 32 } else { 128 };
-        let bits = match bits {
-            Some(bits) => bits.parse().map_err(|_| NotANetwork)?,
-            None => own,
-        };
-        if bits > own {
-            return Err(NotANetwork);
-        }
-        Ok(Self {
-            first: number(ip),
-            bits: u128::BITS - own + bits,
-        })
+        let network = text
+            .parse::<IpAddr>()
+            .map(IpNet::from)
+            .or_else(|_| text.parse());
+        network.map(mapped).map(Self).map_err(|_| NotANetwork)
     }
 }
 
@@ -87,10 +70,11 @@ impl FromStr for Network {
 #[error("expected an address such as 127.0.0.1, or a network such as 10.0.0.0/8")]
 pub struct NotANetwork;
 
-fn number(ip: IpAddr) -> u128 {
-    match ip {
-        IpAddr::V4(ip) => ip.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(ip) => ip.to_bits(),
+/// Maps IPv4 into IPv6, so that both spellings of an address match.
+fn mapped(network: IpNet) -> Ipv6Net {
+    match network {
+        IpNet::V4(v4) => Ipv6Net::new_assert(v4.addr().to_ipv6_mapped(), 96 + v4.prefix_len()),
+        IpNet::V6(v6) => v6,
     }
 }
 

@@ -6,7 +6,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use crate::{clock::Clock, limit};
 
 /// Purges the index periodically and, with `drop_hidden`, the bodies in the log.
-pub(crate) async fn run(index: EventIndex, clock: Clock, drops: bool) {
+pub(crate) async fn run(index: EventIndex, clock: Clock, drop_hidden: bool) {
     let mut ticks = interval(limit::PURGE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -14,12 +14,12 @@ pub(crate) async fn run(index: EventIndex, clock: Clock, drops: bool) {
         let (index, now) = (index.clone(), clock.now().wall);
         let work = move || {
             let purged = index.purge(now)?;
-            let dropped = if drops { index.drop_hidden()? } else { 0 };
+            let dropped = if drop_hidden { index.drop_hidden()? } else { 0 };
             Ok::<_, osier_eventdb::EventDbError>((purged, dropped))
         };
         match tokio::task::spawn_blocking(work).await {
             Ok(Ok((0, 0))) => {}
-            Ok(Ok((purged, dropped))) => tracing::debug!(purged, dropped, "events have gone"),
+            Ok(Ok((purged, dropped))) => tracing::debug!(purged, dropped, "purged events"),
             Ok(Err(error)) => tracing::error!(%error, "hidden events cannot be removed"),
             // The panic hook has printed it. The next tick retries.
             Err(error) if error.is_panic() => {}

@@ -1,12 +1,10 @@
 //! Publishing quotas per key and per address, across all connections (`NOS-47`).
 
-use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
-    sync::{Mutex, PoisonError},
-};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use osier::Instant;
 use osier_nostr::{Prefix, PublicKey, Quotas, Reason};
+use parking_lot::Mutex;
 
 use crate::{limit, rate_limiter::RateLimiter};
 
@@ -72,7 +70,7 @@ fn refusal<K: Ord>(
     now: Instant,
     message: &str,
 ) -> Option<Reason> {
-    let mut rates = rates.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut rates = rates.lock();
     let taken = rates.take(key, now);
     (!taken).then(|| Reason::new(Prefix::RateLimited, message))
 }

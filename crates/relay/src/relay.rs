@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier_eventdb::EventIndex;
-use osier_nostr::{ConnectionId, ScanEnd, Settings};
+use osier_nostr::{ConnectionId, Settings};
 
 use crate::{
     clock::Clock,
@@ -18,9 +18,9 @@ use crate::{
     ingest::Ingest,
     limit,
     memory_budget::MemoryBudget,
+    metric::Counters,
     quota::Quota,
     scan::{Read, Reader},
-    tally::Counters,
     topics::Completion,
     workers::Workers,
 };
@@ -31,10 +31,10 @@ pub(crate) struct Relay {
     pub(crate) settings: Arc<Settings>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) ingest: Ingest,
-    pub(crate) tally: Arc<Counters>,
+    pub(crate) counters: Arc<Counters>,
     pub(crate) quota: Quota,
     pub(crate) readers: Workers<Read>,
-    reader: Arc<Reader>,
+    pub(crate) index: EventIndex,
     next_connection: AtomicU64,
 }
 
@@ -46,8 +46,8 @@ impl Relay {
         index: EventIndex,
         completion: Arc<Completion>,
     ) -> io::Result<Self> {
-        let reader = Arc::new(Reader {
-            index,
+        let reader = Reader {
+            index: index.clone(),
             completion,
             clock,
             neg_items_max: settings.neg_items_max,
@@ -55,25 +55,20 @@ impl Relay {
                 limit::NEG_ITEMS_HELD_MAX,
                 limit::NEG_ITEMS_HELD_PER_CLIENT_MAX,
             ),
-        });
-        let work = Arc::clone(&reader);
-        let run = move |read: Read| work.run(read);
+        };
+        let run = move |read: Read| reader.run(read);
         let cores = cores();
         Ok(Self {
             clock,
-            tally: Arc::default(),
+            counters: Arc::default(),
             quota: Quota::new(&settings.quotas),
             settings: Arc::new(settings),
             hub,
             ingest: Ingest::start(cores)?,
             readers: Workers::start("osier-read", cores + limit::READERS_EXTRA, 1, run)?,
-            reader,
+            index,
             next_connection: AtomicU64::new(1),
         })
-    }
-
-    pub(crate) fn mark(&self) -> ScanEnd {
-        self.reader.mark()
     }
 
     pub(crate) fn next_connection(&self) -> ConnectionId {

@@ -4,13 +4,14 @@
 //! for a profile. Cancellation takes effect between steps (`NOS-47`).
 
 use std::{
+    ops::ControlFlow::{self, Break, Continue},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Weak},
 };
 
 use osier_eventdb::{Budget, Count, EventDbError, EventIndex, Gathering, Records, Scan, ScanChunk};
 use osier_nostr::{
-    Commit, Filter, Generation, Page, Prefix, Reason, ScanEnd,
+    CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd,
     nip::{
         nip17::Viewer,
         nip77::{NegEnd, NegSession},
@@ -21,385 +22,239 @@ use crate::{
     clock::Clock,
     limit,
     memory_budget::{MemoryBudget, Reservation},
-    peer::{ConnectionEvent, Peer, Rest, Scanned},
+    peer::{ConnectionEvent, Peer},
     topics::Completion,
     workers::Job,
 };
 
-/// One piece of work, and who waits for it.
+/// A job for the reader threads.
 #[derive(Debug)]
 pub(crate) struct Read {
-    asker: Asker,
-    generation: Generation,
+    requester: Requester,
     work: Work,
 }
 
-/// That a request waits for what is read for it: dropped with the request.
+/// Dropping it cancels the request's reads.
 pub(crate) type RequestGuard = Arc<()>;
 
-/// Who waits for a piece of work, which counts among the connection's until it is dropped.
+/// Counts against [`limit::READS_MAX`] until dropped.
 #[derive(Debug)]
-struct Asker {
+struct Requester {
     peer: Arc<Peer>,
-    wanted: Weak<()>,
+    generation: Generation,
+    guard: Weak<()>,
 }
 
-/// What is read.
 #[derive(Debug)]
 pub(crate) enum Work {
-    /// Stored events, from the newest.
-    Open {
-        /// What is asked for.
-        pages: Vec<Page>,
-        /// Who asks.
-        viewer: Viewer,
-    },
-    /// More of them.
-    Scan { cursor: Box<Cursor> },
-    /// How many match.
-    Count {
-        /// Any of these.
-        filters: Vec<Filter>,
-        /// Who asks.
-        viewer: Viewer,
-    },
-    /// The count goes on.
-    Counting(Box<Count>),
-    /// A negentropy session opens.
-    Compare {
-        /// What is compared.
-        filter: Filter,
-        /// Who asks.
-        viewer: Viewer,
-        /// The first frame.
-        frame: Vec<u8>,
-    },
-    /// Its records are gathered.
-    Gathering(Box<Opening>),
-    /// It goes on.
-    Answer {
-        session: Box<Session>,
-        /// The next frame.
-        frame: Vec<u8>,
-    },
+    StartScan(Vec<Page>, Viewer),
+    Scan(Box<Cursor>),
+    StartCount(Vec<Filter>, Viewer),
+    Count(Box<Count>),
+    NegOpen(Filter, Viewer, NegFrame),
+    /// Collects the records needed to answer the opening frame.
+    NegCollect(Box<Gathering>, Reservation, NegFrame),
+    NegAnswer(Box<Session>, NegFrame),
 }
 
-/// Where a scan stands.
+type NegFrame = Vec<u8>;
+
+/// Cursors and sessions return to the connection, which resubmits them when the client is ready.
+#[derive(Debug)]
+pub(crate) enum Reply {
+    Scan(Vec<Event>, ControlFlow<ScanEnd, Box<Cursor>>),
+    Count(Result<Box<CountAnswer>, Reason>),
+    Neg(Result<(Box<Session>, NegFrame), NegEnd>),
+}
+
+type Step = Result<ControlFlow<Reply, Work>, EventDbError>;
+
 #[derive(Debug)]
 pub(crate) struct Cursor {
     scan: Scan,
-    commit: Commit,
+    /// Whether all topics were complete when the snapshot was taken.
     synced: bool,
 }
 
-/// A negentropy session whose records are being gathered.
-#[derive(Debug)]
-pub(crate) struct Opening {
-    gathering: Gathering,
-    held: Reservation,
-    frame: Vec<u8>,
-}
-
-/// What came of a turn.
-enum Turned {
-    /// Who waits is told.
-    Done(ConnectionEvent),
-    /// There is more to be read before.
-    Left(Work),
-}
-
-/// A negentropy session: a snapshot and what has been compared of it.
+/// A negentropy session over a snapshot.
 #[derive(Debug)]
 pub(crate) struct Session {
     records: Records,
     responder: NegSession,
-    _held: Reservation,
+    _memory: Reservation,
 }
 
-/// What readers share.
 #[derive(Debug)]
 pub(crate) struct Reader {
-    /// What is read.
     pub(crate) index: EventIndex,
-    /// Whether topics are complete.
     pub(crate) completion: Arc<Completion>,
-    /// The time.
     pub(crate) clock: Clock,
-    /// Records that are gathered for one negentropy session.
+    /// Records that one negentropy session may collect.
     pub(crate) neg_items_max: u64,
-    /// And for all of them.
     pub(crate) memory: Arc<MemoryBudget>,
 }
 
 impl Read {
-    /// A piece of work for a request of a connection.
     pub(crate) fn new(
         peer: &Arc<Peer>,
         generation: Generation,
-        wanted: &RequestGuard,
+        guard: &RequestGuard,
         work: Work,
     ) -> Self {
         peer.read_started();
-        let asker = Asker {
+        let requester = Requester {
             peer: Arc::clone(peer),
-            wanted: Arc::downgrade(wanted),
-        };
-        Self {
-            asker,
             generation,
-            work,
-        }
+            guard: Arc::downgrade(guard),
+        };
+        Self { requester, work }
     }
 }
 
 impl Job for Read {
     fn owner(&self) -> u64 {
-        self.asker.peer.id.0
+        self.requester.peer.id.0
     }
 }
 
-impl Drop for Asker {
+impl Drop for Requester {
     fn drop(&mut self) {
         self.peer.read_ended();
     }
 }
 
 impl Work {
-    /// How it is told that the work has failed.
-    fn failure(&self) -> fn(Generation, Reason) -> ConnectionEvent {
+    fn failure(&self) -> fn(Reason) -> Reply {
         match self {
-            Self::Open { .. } | Self::Scan { .. } => failed_scan,
-            Self::Count { .. } | Self::Counting(_) => failed_count,
-            Self::Compare { .. } | Self::Gathering(_) | Self::Answer { .. } => failed_session,
+            Self::StartScan(..) | Self::Scan(_) => {
+                |why| Reply::Scan(Vec::new(), Break(ScanEnd::Failed(why)))
+            }
+            Self::StartCount(..) | Self::Count(_) => |why| Reply::Count(Err(why)),
+            Self::NegOpen(..) | Self::NegCollect(..) | Self::NegAnswer(..) => {
+                |why| neg_end(NegEnd::because(why))
+            }
         }
     }
 }
 
 impl Reader {
-    /// Does a turn of some work, if somebody still waits for it. What is left of it comes back, or
-    /// who waits is told.
-    pub(crate) fn run(&self, read: Read) -> Option<Read> {
-        let Read {
-            asker,
-            generation,
-            work,
-        } = read;
-        if asker.wanted.strong_count() == 0 {
+    /// Runs one step. Either replies to the connection or returns the remaining work.
+    pub(crate) fn run(&self, Read { requester, work }: Read) -> Option<Read> {
+        if requester.guard.strong_count() == 0 {
             return None;
         }
-        let failure = work.failure();
-        // A panic is a bug, and no reason to leave a client without an answer.
-        let mail = match catch_unwind(AssertUnwindSafe(|| {
-            self.work(&asker.peer, generation, work)
-        })) {
-            Ok(Turned::Done(mail)) => mail,
-            Ok(Turned::Left(work)) => {
-                return Some(Read {
-                    asker,
-                    generation,
-                    work,
-                });
-            }
-            Err(_) => {
-                let message = "the relay failed at this; that is a bug";
-                failure(generation, Reason::new(Prefix::Error, message))
-            }
+        let (peer, failure) = (&requester.peer, work.failure());
+        // The client gets an answer even after a panic.
+        let reply = match catch_unwind(AssertUnwindSafe(|| self.step(peer, work))) {
+            Ok(Ok(Continue(work))) => return Some(Read { requester, work }),
+            Ok(Ok(Break(reply))) => reply,
+            Ok(Err(error)) => failure(index_failure(&error)),
+            Err(_) => failure(Reason::new(Prefix::Error, "internal error; this is a bug")),
         };
-        asker.peer.post(mail);
+        peer.post(ConnectionEvent::Read(requester.generation, Box::new(reply)));
         None
     }
 
-    fn work(&self, peer: &Peer, generation: Generation, work: Work) -> Turned {
-        match work {
-            Work::Open { pages, viewer } => Turned::Done(match self.open(pages, &viewer) {
-                Ok(cursor) => go_on(generation, cursor),
-                Err(error) => failed_scan(generation, index_failure(&error)),
-            }),
-            Work::Scan { cursor } => Turned::Done(go_on(generation, cursor)),
-            Work::Count { filters, viewer } => {
-                let now = self.clock.now().wall;
-                let view = self.index.view();
-                match view.map(|view| view.start_count(filters, &viewer, now)) {
-                    Ok(count) => go_on_counting(generation, Box::new(count)),
-                    Err(error) => Turned::Done(failed_count(generation, index_failure(&error))),
-                }
-            }
-            Work::Counting(count) => go_on_counting(generation, count),
-            Work::Compare {
-                filter,
-                viewer,
-                frame,
-            } => match self.compare(peer, filter, &viewer, frame) {
-                Ok(opening) => self.go_on_gathering(generation, opening),
-                Err(error) => Turned::Done(failed_session(generation, index_failure(&error))),
-            },
-            Work::Gathering(opening) => self.go_on_gathering(generation, opening),
-            Work::Answer { session, frame } => Turned::Done(answer(generation, session, &frame)),
-        }
-    }
-
-    fn open(&self, pages: Vec<Page>, viewer: &Viewer) -> Result<Box<Cursor>, EventDbError> {
-        // Before the snapshot: what was complete then is in it.
-        let synced = self.completion.is_complete();
-        let view = self.index.view()?;
-        let commit = view.commit();
-        let scan = view.scan(pages, viewer, self.clock.now().wall);
-        Ok(Box::new(Cursor {
-            scan,
-            commit,
-            synced,
-        }))
-    }
-
-    /// The end of a scan that reads nothing.
-    pub(crate) fn mark(&self) -> ScanEnd {
-        ScanEnd::Done {
-            drained: true,
-            more: false,
-            synced: true,
-            commit: self.index.commit(),
-        }
-    }
-
-    fn compare(
-        &self,
-        peer: &Peer,
-        filter: Filter,
-        viewer: &Viewer,
-        frame: Vec<u8>,
-    ) -> Result<Box<Opening>, EventDbError> {
+    fn step(&self, peer: &Peer, work: Work) -> Step {
         let now = self.clock.now().wall;
-        let view = self.index.view()?;
-        Ok(Box::new(Opening {
-            gathering: view.start_records(filter, viewer, now, self.neg_items_max),
-            held: MemoryBudget::reserve(&self.memory, peer),
-            frame,
-        }))
-    }
-
-    fn go_on_gathering(&self, generation: Generation, mut opening: Box<Opening>) -> Turned {
-        match self.gather(&mut opening) {
-            Ok(None) => Turned::Left(Work::Gathering(opening)),
-            Ok(Some((records, responder))) => {
-                let Opening { held, frame, .. } = *opening;
-                let session = Box::new(Session {
-                    records,
-                    responder,
-                    _held: held,
-                });
-                Turned::Done(answer(generation, session, &frame))
+        match work {
+            Work::StartScan(pages, viewer) => {
+                // Checked first, so that the snapshot contains whatever made the topics complete.
+                let synced = self.completion.is_complete();
+                let scan = self.index.view()?.scan(pages, &viewer, now);
+                scan_step(Box::new(Cursor { scan, synced }))
             }
-            Err(end) => Turned::Done(neg_end(generation, end)),
+            Work::Scan(cursor) => scan_step(cursor),
+            Work::StartCount(filters, viewer) => {
+                let count = self.index.view()?.start_count(filters, &viewer, now);
+                count_step(Box::new(count))
+            }
+            Work::Count(count) => count_step(count),
+            Work::NegOpen(filter, viewer, frame) => {
+                let view = self.index.view()?;
+                let collector = view.start_records(filter, &viewer, now, self.neg_items_max);
+                self.collect(Box::new(collector), self.memory.reserve(peer), frame)
+            }
+            Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
+            Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
     }
 
-    /// A turn of gathering records; the end of the session where there are too many (`NOS-80`), or
-    /// no room for more (`NOS-80`).
-    fn gather(&self, opening: &mut Opening) -> Result<Option<(Records, NegSession)>, NegEnd> {
-        let gathered = opening.gathering.next(limit::STEP_ROWS);
-        let records = gathered.map_err(|error| NegEnd::because(index_failure(&error)))?;
-        let held = match &records {
-            None => Some(opening.gathering.held()),
+    /// Collects records within the session's limit and the shared memory budget (`NOS-80`).
+    fn collect(
+        &self,
+        mut collector: Box<Gathering>,
+        mut memory: Reservation,
+        frame: NegFrame,
+    ) -> Step {
+        let records = collector.next(limit::STEP_ROWS)?;
+        let in_memory = match &records {
+            None => Some(collector.held()),
             Some(records) => records.gathered(),
         };
-        let held = held.ok_or_else(|| NegEnd::too_many(self.neg_items_max))?;
-        if !opening.held.set(held) {
-            return Err(NegEnd::crowded());
+        let Some(in_memory) = in_memory else {
+            return Ok(Break(neg_end(NegEnd::too_many(self.neg_items_max))));
+        };
+        if !memory.set(in_memory) {
+            return Ok(Break(neg_end(NegEnd::crowded())));
         }
         let Some(records) = records else {
-            return Ok(None);
+            return Ok(Continue(Work::NegCollect(collector, memory, frame)));
         };
-        // What is not gathered may have any size (`NOS-80`).
-        let responder = NegSession::open(&records, u64::MAX)?;
-        Ok(Some((records, responder)))
+        // Records read directly from an order index need no limit.
+        let session = match NegSession::open(&records, u64::MAX) {
+            Ok(responder) => Session {
+                records,
+                responder,
+                _memory: memory,
+            },
+            Err(end) => return Ok(Break(neg_end(end))),
+        };
+        Ok(Break(neg_answer(Box::new(session), &frame)))
     }
 }
 
-/// A turn of a scan.
-fn go_on(generation: Generation, mut cursor: Box<Cursor>) -> ConnectionEvent {
-    let budget = Budget {
+fn scan_step(mut cursor: Box<Cursor>) -> Step {
+    let ScanChunk { events, end } = cursor.scan.next(Budget {
         events: limit::SCAN_EVENTS,
         bytes: limit::SCAN_BYTES,
         rows: limit::STEP_ROWS,
-    };
-    let ScanChunk { events, end } = match cursor.scan.next(budget) {
-        Ok(chunk) => chunk,
-        Err(error) => return failed_scan(generation, index_failure(&error)),
-    };
-    let rest = match end {
-        None => Rest::More(cursor),
-        Some(outcome) => Rest::Ended(ScanEnd::Done {
+    })?;
+    let next = match end {
+        None => Continue(cursor),
+        Some(outcome) => Break(ScanEnd::Done {
             drained: outcome.drained,
             more: outcome.more,
             synced: cursor.synced,
-            commit: cursor.commit,
+            commit: cursor.scan.view().commit(),
         }),
     };
     let events = events.iter().map(|hit| hit.event().clone()).collect();
-    ConnectionEvent::Scanned(Box::new(Scanned {
-        generation,
-        events,
-        rest,
-    }))
+    Ok(Break(Reply::Scan(events, next)))
 }
 
-/// A turn of a count.
-fn go_on_counting(generation: Generation, mut count: Box<Count>) -> Turned {
-    let outcome = match count.next(limit::STEP_ROWS) {
-        Ok(None) => return Turned::Left(Work::Counting(count)),
-        Ok(Some(answer)) => Ok(Box::new(answer)),
-        Err(error) => Err(index_failure(&error)),
-    };
-    Turned::Done(ConnectionEvent::Counted {
-        generation,
-        outcome,
+fn count_step(mut count: Box<Count>) -> Step {
+    Ok(match count.next(limit::STEP_ROWS)? {
+        Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
+        None => Continue(Work::Count(count)),
     })
 }
 
-/// The next frame of a comparison.
-fn answer(generation: Generation, mut session: Box<Session>, frame: &[u8]) -> ConnectionEvent {
+fn neg_answer(mut session: Box<Session>, frame: &[u8]) -> Reply {
     match session.responder.answer(&session.records, frame) {
-        Ok(frame) => ConnectionEvent::NegAnswered {
-            generation,
-            outcome: Ok(frame),
-            session: Some(session),
-        },
-        Err(end) => neg_end(generation, end),
+        Ok(frame) => Reply::Neg(Ok((session, frame))),
+        Err(end) => neg_end(end),
     }
 }
 
-fn neg_end(generation: Generation, end: NegEnd) -> ConnectionEvent {
+fn neg_end(end: NegEnd) -> Reply {
     if let Some(trouble) = &end.trouble {
-        tracing::error!(%trouble, "a comparison failed");
+        tracing::error!(%trouble, "a negentropy session failed");
     }
-    ConnectionEvent::NegAnswered {
-        generation,
-        outcome: Err(end),
-        session: None,
-    }
+    Reply::Neg(Err(end))
 }
 
-fn failed_session(generation: Generation, reason: Reason) -> ConnectionEvent {
-    neg_end(generation, NegEnd::because(reason))
-}
-
-fn failed_count(generation: Generation, reason: Reason) -> ConnectionEvent {
-    ConnectionEvent::Counted {
-        generation,
-        outcome: Err(reason),
-    }
-}
-
-fn failed_scan(generation: Generation, reason: Reason) -> ConnectionEvent {
-    ConnectionEvent::Scanned(Box::new(Scanned {
-        generation,
-        events: Vec::new(),
-        rest: Rest::Ended(ScanEnd::Failed(reason)),
-    }))
-}
-
-/// What the client is told. Our own trouble goes to our log, and no more than that to the client;
-/// a question that is too much to answer is the client's.
+/// The reason to give the client. Logs the details, unless the query was merely too expensive.
 pub(crate) fn index_failure(error: &EventDbError) -> Reason {
     if !error.is_too_much() {
         tracing::error!(%error, "the event index cannot be read");
@@ -432,15 +287,15 @@ mod tests {
         let filter = Filter::parse(r##"{"#t":["x"],"#r":["y"]}"##).unwrap();
         let viewer = Viewer::new(Gate::default());
         match of {
-            "COUNT" => Work::Count {
-                filters: vec![filter],
-                viewer,
-            },
-            _ => Work::Compare {
-                filter,
-                viewer,
-                frame: vec![0x61, 0, 0, 2, 0],
-            },
+            "COUNT" => Work::StartCount(vec![filter], viewer),
+            _ => Work::NegOpen(filter, viewer, vec![0x61, 0, 0, 2, 0]),
+        }
+    }
+
+    fn reply(peer: &Peer) -> Reply {
+        match peer.take_events().pop_front() {
+            Some(ConnectionEvent::Read(_, reply)) => *reply,
+            other => panic!("{other:?}"),
         }
     }
 
@@ -458,12 +313,12 @@ mod tests {
             while let Some(read) = left {
                 left = reader.run(read);
             }
-            match peer.take_events().pop_front() {
-                Some(ConnectionEvent::Counted { outcome, .. }) => {
+            match reply(&peer) {
+                Reply::Count(outcome) => {
                     assert_eq!(outcome.unwrap().count, NOTES);
                 }
-                Some(ConnectionEvent::NegAnswered { session, .. }) => {
-                    let held = session.unwrap().records.gathered();
+                Reply::Neg(Ok((session, _))) => {
+                    let held = session.records.gathered();
                     assert_eq!(held, Some(NOTES));
                 }
                 other => panic!("{other:?}"),
@@ -488,8 +343,8 @@ mod tests {
         let wanted = RequestGuard::default();
         let read = Read::new(&peer, Generation(1), &wanted, work("NEG-OPEN"));
         assert!(reader.run(read).is_none(), "in its first turn");
-        match peer.take_events().pop_front() {
-            Some(ConnectionEvent::NegAnswered { outcome, .. }) => {
+        match reply(&peer) {
+            Reply::Neg(outcome) => {
                 assert_eq!(
                     outcome.unwrap_err().reason.prefix(),
                     Some(Prefix::RateLimited)
@@ -497,10 +352,7 @@ mod tests {
             }
             other => panic!("{other:?}"),
         }
-        assert!(
-            MemoryBudget::reserve(&reader.memory, &peer).set(100),
-            "all is given back"
-        );
+        assert!(reader.memory.reserve(&peer).set(100), "all is given back");
         drop(reader);
         fixture.stop().await;
     }

@@ -15,11 +15,11 @@ use crate::{
     ephemeral::Ephemeral,
     error::RelayError,
     feed::{Feeder, LogRange},
-    figures::Figures,
     hub::Hub,
     import::Importer,
     ingest::{Appender, EphemeralForwarder},
     limit,
+    metric::Figures,
     mirror::Mirror,
     proxies::Proxies,
     purge,
@@ -42,7 +42,7 @@ pub struct Bridge {
 pub struct Attached {
     settings: Settings,
     osier: Osier,
-    index: EventIndex,
+    pub(crate) index: EventIndex,
     clock: Clock,
 }
 
@@ -115,7 +115,7 @@ impl Bridge {
         let Self { settings, db } = self;
         let store = osier.store()?;
         let attach = || db.attach(&store, progress);
-        let index = tokio::task::block_in_place(attach).map_err(RelayError::Index)?;
+        let index = tokio::task::block_in_place(attach)?;
         let checked = index.clone();
         osier.check_also(move || check(&checked));
         Ok(Attached {
@@ -131,11 +131,11 @@ fn check(index: &EventIndex) -> Result<Vec<String>, String> {
     let report = index
         .check(&mut |_, _| {})
         .map_err(|error| error.to_string())?;
-    let told = report
+    let mut faults: Vec<String> = report
         .findings
         .iter()
-        .map(|it| format!("event index, table {}: {}", it.table, it.what));
-    let mut faults: Vec<String> = told.collect();
+        .map(|it| format!("event index, table {}: {}", it.table, it.what))
+        .collect();
     if report.more > 0 {
         faults.push(format!("and {} more in the event index", report.more));
     }
@@ -147,11 +147,6 @@ impl Attached {
     pub fn listen(mut self, listen: SocketAddr) -> Self {
         self.settings.listen = listen;
         self
-    }
-
-    #[cfg(test)]
-    pub(crate) fn index(&self) -> &EventIndex {
-        &self.index
     }
 
     pub fn importer(&self) -> Importer {
@@ -177,25 +172,22 @@ impl Attached {
         let address = listener.local_addr().map_err(bind)?;
 
         let hub = Arc::new(Hub::new(cores()));
-        let feeds = feeds(&index, &hub, clock)?;
-        let ephemeral = Ephemeral::new(index.clone(), Arc::clone(&hub), clock);
-        let ephemeral = Arc::new(ephemeral);
-        let heard = Arc::clone(&ephemeral);
-        let watcher = TopicWatcher::start(osier, settings.topics.clone(), feeds, heard).await?;
+        let feed = start_feed(&index, &hub, clock)?;
+        let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
+        let served = settings.topics.clone();
+        let watcher = TopicWatcher::start(osier, served, feed, Arc::clone(&ephemeral)).await?;
         let nostr = settings.enforced(address);
-        let completion = watcher.completion();
-        let shown = Arc::clone(&completion);
-        let relay = Relay::start(clock, nostr, hub, index.clone(), completion);
+        let relay = Relay::start(clock, nostr, hub, index.clone(), watcher.completion());
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         let purging = purge::run(index.clone(), clock, settings.drop_hidden);
         let (retarget, target) = watch::channel(target.into());
         let forwarder = EphemeralForwarder {
-            waiting: relay.ingest.passing(),
+            waiting: Arc::clone(&relay.ingest.to_forward),
             target: target.clone(),
             ephemeral,
         };
         let appender = Appender {
-            waiting: relay.ingest.waiting(),
+            waiting: Arc::clone(&relay.ingest.to_append),
             index,
             target,
             clock,
@@ -215,7 +207,7 @@ impl Attached {
             tasks: TaskTracker::new(),
             handshake_timeout: settings.handshake_timeout,
             identity: settings.identity.clone(),
-            completion: shown,
+            completion: watcher.completion(),
         });
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
@@ -235,7 +227,7 @@ impl Attached {
     }
 }
 
-fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
+fn start_feed(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
     let feeder = Feeder {
         index: index.clone(),
         hub: Arc::clone(hub),

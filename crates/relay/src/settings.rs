@@ -71,9 +71,7 @@ impl Settings {
             timeout_check_interval: limit::TIMEOUT_CHECK_INTERVAL,
         }
     }
-}
 
-impl Settings {
     /// The effective protocol settings, as advertised by NIP-11.
     pub(crate) fn enforced(&self, listen: SocketAddr) -> osier_nostr::Settings {
         let shown = |count: usize| u32::try_from(count).ok();
@@ -109,19 +107,12 @@ impl Settings {
 /// The URLs by which local programs reach this address.
 fn local_urls(listen: SocketAddr) -> impl Iterator<Item = RelayUrl> {
     let port = listen.port();
-    let hosts = [
-        "127.0.0.1".to_owned(),
-        "localhost".to_owned(),
-        "[::1]".to_owned(),
-    ];
-    let own = match listen {
-        SocketAddr::V4(at) => at.ip().to_string(),
-        SocketAddr::V6(at) => format!("[{}]", at.ip()),
-    };
-    hosts
+    let own = SocketAddr::new(listen.ip(), port);
+    ["127.0.0.1", "localhost", "[::1]"]
+        .map(|host| format!("ws://{host}:{port}"))
         .into_iter()
-        .chain([own])
-        .filter_map(move |host| RelayUrl::parse(&format!("ws://{host}:{port}")))
+        .chain([format!("ws://{own}")])
+        .filter_map(|url| RelayUrl::parse(&url))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
         Error, Message, Utf8Bytes,
+        error::{CapacityError, ProtocolError},
         protocol::{CloseFrame, Role, WebSocketConfig, frame::coding::CloseCode},
     },
 };
@@ -31,6 +32,51 @@ pub(crate) struct Socket {
 pub(crate) struct WriteProgress {
     pub(crate) some: bool,
     pub(crate) all: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[cfg_attr(test, derive(strum::VariantNames))]
+pub(crate) enum CloseReason {
+    #[strum(to_string = "the relay is shutting down")]
+    Shutdown,
+    #[strum(to_string = "idle timeout: pings went unanswered")]
+    Idle,
+    #[strum(to_string = "write timeout: you are not reading the answers")]
+    Stalled,
+    #[strum(to_string = "too many live events wait for you; connect and subscribe again")]
+    Overflow,
+    #[strum(to_string = "a message is longer than max_message_length of NIP-11")]
+    TooLong,
+    #[strum(to_string = "a text message is not UTF-8")]
+    NotUtf8,
+    #[strum(to_string = "a frame breaks the WebSocket protocol")]
+    Protocol,
+}
+
+impl CloseReason {
+    /// `None` if the client is already gone.
+    pub(crate) fn of_read_error(error: &Error) -> Option<Self> {
+        match error {
+            Error::Capacity(CapacityError::MessageTooLong { .. }) => Some(Self::TooLong),
+            Error::Utf8(_) => Some(Self::NotUtf8),
+            Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
+            Error::Protocol(_) => Some(Self::Protocol),
+            _ => None,
+        }
+    }
+
+    fn frame(self) -> CloseFrame {
+        let code = match self {
+            Self::Shutdown => CloseCode::Away,
+            Self::Idle | Self::Stalled => CloseCode::Policy,
+            Self::Overflow => CloseCode::Again,
+            Self::TooLong => CloseCode::Size,
+            Self::NotUtf8 => CloseCode::Invalid,
+            Self::Protocol => CloseCode::Protocol,
+        };
+        let reason = Utf8Bytes::from_static(self.into());
+        CloseFrame { code, reason }
+    }
 }
 
 impl Socket {
@@ -73,32 +119,18 @@ impl Socket {
     /// Writes until the queue is empty or the socket would block.
     pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<WriteProgress, Error> {
         let mut some = false;
-        while let Some(ready) = self.ready(cx) {
-            ready?;
+        while (self.ping || !self.queue.is_empty()) && self.stream.poll_ready_unpin(cx)?.is_ready()
+        {
             let Some(message) = self.next() else { break };
             Pin::new(&mut self.stream).start_send(message)?;
             self.unflushed = true;
             some = true;
         }
-        if self.unflushed
-            && let Poll::Ready(flushed) = Pin::new(&mut self.stream).poll_flush(cx)
-        {
-            flushed?;
+        if self.unflushed && self.stream.poll_flush_unpin(cx)?.is_ready() {
             self.unflushed = false;
         }
         let all = !self.unflushed && self.queue.is_empty();
         Ok(WriteProgress { some, all })
-    }
-
-    /// Whether a frame can be taken; none if not now, or if there is none.
-    fn ready(&mut self, cx: &mut Context<'_>) -> Option<Result<(), Error>> {
-        if !self.ping && self.queue.is_empty() {
-            return None;
-        }
-        match Pin::new(&mut self.stream).poll_ready(cx) {
-            Poll::Ready(ready) => Some(ready),
-            Poll::Pending => None,
-        }
     }
 
     fn next(&mut self) -> Option<Message> {
@@ -120,23 +152,14 @@ impl Socket {
         read
     }
 
-    /// Flushes the reply to the client's close frame and disconnects (`NOS-40`).
-    pub(crate) async fn end(mut self) {
+    /// Sends a close frame or, without a reason, the reply to the client's (`NOS-40`).
+    pub(crate) async fn close(mut self, reason: Option<CloseReason>) {
         let closing = async {
-            // Fails with "connection closed" once the reply is written.
-            let _ = self.stream.flush().await;
-            linger(self.stream.get_mut()).await
-        };
-        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
-    }
-
-    pub(crate) async fn close(mut self, code: u16, message: &'static str) {
-        let frame = CloseFrame {
-            code: CloseCode::from(code),
-            reason: Utf8Bytes::from_static(message),
-        };
-        let closing = async {
-            self.stream.send(Message::Close(Some(frame))).await.ok()?;
+            match reason.map(CloseReason::frame) {
+                Some(frame) => self.stream.send(Message::Close(Some(frame))).await.ok()?,
+                // Fails with "connection closed" once the reply is written.
+                None => drop(self.stream.flush().await),
+            }
             linger(self.stream.get_mut()).await
         };
         let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
@@ -164,5 +187,17 @@ fn message(frame: Frame) -> Message {
     match frame {
         Frame::Text(text) | Frame::Answer { text, .. } => Message::Text(text.into()),
         Frame::Event { .. } => Message::Text(frame.to_text().into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strum::VariantNames;
+
+    use super::*;
+
+    #[test]
+    fn close_reasons_fit_a_close_frame() {
+        assert!(CloseReason::VARIANTS.iter().all(|text| text.len() <= 123));
     }
 }

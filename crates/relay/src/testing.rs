@@ -46,7 +46,7 @@ impl Fixture {
             .await;
         assert_eq!(imported.expect("it is stored").stored, notes);
         let clock = Clock::start();
-        let index = EventIndex::clone(attached.index());
+        let index = attached.index.clone();
         let completion = Arc::new(Completion::new(watch::channel(0).1));
         let hub = Arc::new(Hub::new(1));
         let relay = Relay::start(
@@ -77,8 +77,14 @@ impl Fixture {
         let (client, server) = tokio::join!(client, listener.accept());
         let (server, _) = server.expect("a client");
         let socket = Socket::new(server, Vec::new()).await;
-        let who = (self.relay.next_connection(), ClientAddr::LOOPBACK);
-        let connection = Connection::open(Arc::clone(&self.relay), who, "c", socket);
+        let settings = Arc::clone(&self.relay.settings);
+        let connection = Connection::open(
+            Arc::clone(&self.relay),
+            ClientAddr::LOOPBACK,
+            settings,
+            "c",
+            socket,
+        );
         (connection, client.expect("a server"))
     }
 

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
@@ -11,6 +11,7 @@ use std::{
 
 use osier::{Coverage, Fault, Lsn, Osier, SyncEvent, Synced, Topic, TopicId, TopicPhase};
 use osier_nostr::nip::nip11::TopicState;
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
@@ -33,7 +34,8 @@ struct ServedTopic {
     state: State,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 enum State {
     /// Complete, because no other node could hold more.
     Sole,
@@ -65,17 +67,6 @@ impl State {
             (true, _) => Self::Complete,
         }
     }
-
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Sole => "sole",
-            Self::Complete => "complete",
-            Self::From => "from",
-            Self::Pending => "pending",
-            Self::Failed => "failed",
-            Self::Diverged => "diverged",
-        }
-    }
 }
 
 impl Completion {
@@ -91,26 +82,22 @@ impl Completion {
     pub(crate) fn is_complete(&self) -> bool {
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
         let complete = |served: &ServedTopic| matches!(served.state, State::Sole | State::Complete);
-        current && self.lock().values().all(complete)
+        current && self.topics.lock().values().all(complete)
     }
 
     pub(crate) fn nip11_states(&self) -> Vec<TopicState> {
-        let topics = self.lock();
+        let topics = self.topics.lock();
         let shown = topics.values().map(|served| TopicState {
             name: served.name.clone(),
-            state: served.state.word().to_owned(),
+            state: served.state.to_string(),
         });
         shown.collect()
     }
 
     fn set(&self, topic: TopicId, state: State) {
-        if let Some(served) = self.lock().get_mut(&topic) {
+        if let Some(served) = self.topics.lock().get_mut(&topic) {
             served.state = state;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TopicId, ServedTopic>> {
-        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -206,7 +193,7 @@ impl TopicWatcher {
     }
 
     fn forget(&mut self, gone: impl Fn(&TopicId) -> bool) {
-        self.completion.lock().retain(|id, _| !gone(id));
+        self.completion.topics.lock().retain(|id, _| !gone(id));
         self.watched.retain(|id, handle| {
             let gone = gone(id);
             if gone {
@@ -222,7 +209,7 @@ impl TopicWatcher {
             name: topic.name().to_owned(),
             state: State::Pending,
         };
-        self.completion.lock().insert(id, served);
+        self.completion.topics.lock().insert(id, served);
         let mut events = topic.events().await?;
         let Some((upto, event)) = events.next().await else {
             return Ok(());

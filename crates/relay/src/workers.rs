@@ -3,9 +3,11 @@
 use std::{
     io,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread::{self, JoinHandle},
 };
+
+use parking_lot::{Condvar, Mutex};
 
 use crate::fair_queue::FairQueue;
 
@@ -59,11 +61,9 @@ impl<J: Job> Workers<J> {
                 while let Some(jobs) = queue.take(batch) {
                     for job in jobs {
                         // A panic loses its job, but must not kill the thread.
-                        let left = catch_unwind(AssertUnwindSafe(|| run(job)));
-                        left.ok()
-                            .flatten()
-                            .into_iter()
-                            .for_each(|job| queue.push(job));
+                        if let Ok(Some(rest)) = catch_unwind(AssertUnwindSafe(|| run(job))) {
+                            queue.push(rest);
+                        }
                     }
                 }
             };
@@ -80,7 +80,7 @@ impl<J: Job> Workers<J> {
 
 impl<J: Job> Queue<J> {
     fn push(&self, job: J) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.closed {
             // Unlock first: dropping a job runs its destructors.
             drop(state);
@@ -90,24 +90,15 @@ impl<J: Job> Queue<J> {
         drop(state);
         self.changed.notify_one();
     }
-}
-
-impl<J> Queue<J> {
-    fn lock(&self) -> MutexGuard<'_, State<J>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 
     /// Blocks until there are jobs. Returns `None` once closed.
     fn take(&self, batch: usize) -> Option<Vec<J>> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         while state.jobs.is_empty() {
             if state.closed {
                 return None;
             }
-            state = self
-                .changed
-                .wait(state)
-                .unwrap_or_else(PoisonError::into_inner);
+            self.changed.wait(&mut state);
         }
         let jobs = std::iter::from_fn(|| state.jobs.pop());
         Some(jobs.take(batch).collect())
@@ -117,7 +108,7 @@ impl<J> Queue<J> {
 impl<J> Drop for Workers<J> {
     /// Discards queued jobs and waits for running ones.
     fn drop(&mut self) {
-        let mut state = self.queue.lock();
+        let mut state = self.queue.state.lock();
         state.closed = true;
         let unwanted = std::mem::replace(&mut state.jobs, FairQueue::new());
         drop(state);
@@ -172,7 +163,7 @@ mod tests {
         let begun = Mutex::new(begun);
         let workers = Workers::start("test", 1, 1, move |Steps(owner, left): Steps| {
             if left == 9 {
-                let _ = begun.lock().unwrap().recv();
+                let _ = begun.lock().recv();
             }
             done.send(owner).unwrap();
             (left > 1).then(|| Steps(owner, left - 1))
@@ -210,7 +201,7 @@ mod tests {
         // The remainder of the running job is discarded too.
         let workers = Workers::start("test", 1, 1, move |job: usize| {
             begin.send(()).unwrap();
-            let _ = released.lock().unwrap().recv();
+            let _ = released.lock().recv();
             count.fetch_add(1, Ordering::SeqCst);
             Some(job)
         });
@@ -219,7 +210,7 @@ mod tests {
         begun.recv().unwrap();
         let queue = Arc::clone(&workers.queue);
         let ends = thread::spawn(move || drop(workers));
-        while !queue.lock().closed {
+        while !queue.state.lock().closed {
             thread::yield_now();
         }
         drop(release);

@@ -4,13 +4,14 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     panic::AssertUnwindSafe,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use futures_util::FutureExt;
 use osier::{Fault, Kind, TopicId};
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::budget::IngestPermit;
@@ -47,12 +48,12 @@ pub(crate) struct Appender {
     pub(crate) clock: Clock,
 }
 
-/// New events by topic, each with all clients that sent it.
-type NewEvents = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
+/// New events by topic, each with its duplicates from the same batch.
+type NewEvents = BTreeMap<TopicId, Vec<(Pending, Vec<Pending>)>>;
 
 impl PendingQueue {
     pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
-        self.lock().push_back(Pending {
+        self.queue.lock().push_back(Pending {
             peer: Arc::clone(peer),
             event,
             answered: false,
@@ -73,13 +74,13 @@ impl PendingQueue {
     }
 
     fn take_now(&self) -> Vec<Pending> {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         let mut bytes = 0;
         let fits = queue
             .iter()
             .take(limit::APPEND_EVENTS_MAX)
-            .take_while(|it| {
-                bytes += it.event.json().len();
+            .take_while(|pending| {
+                bytes += pending.event.json().len();
                 bytes <= limit::APPEND_BYTES_MAX
             });
         let count = fits.count().max(1).min(queue.len());
@@ -88,10 +89,6 @@ impl PendingQueue {
             *queue = VecDeque::new();
         }
         batch
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Pending>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,42 +114,42 @@ impl Appender {
             Ok(admission) => admission,
             Err(error) => {
                 let reason = index_failure(&error);
-                for it in batch {
-                    it.answer(Published::Refused(reason.clone()));
+                for pending in batch {
+                    pending.answer(Published::Refused(reason.clone()));
                 }
                 return NewEvents::new();
             }
         };
         let mut fresh = NewEvents::new();
         let mut positions: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
-        for it in batch {
-            let id = it.event.id();
+        for pending in batch {
+            let id = pending.event.id();
             if let Some((topic, at)) = positions.get(&id) {
-                fresh.entry(*topic).or_default()[*at].1.push(it);
+                fresh.entry(*topic).or_default()[*at].1.push(pending);
                 continue;
             }
-            match admission.admit(&it.event).map(Admission::answer) {
+            match admission.admit(&pending.event).map(Admission::answer) {
                 Ok(None) => {
-                    let Some(topic) = self.target.borrow().of(&it.event) else {
-                        it.answer(Published::Refused(no_topic()));
+                    let Some(topic) = self.target.borrow().of(&pending.event) else {
+                        pending.answer(Published::Refused(no_topic()));
                         continue;
                     };
                     let events = fresh.entry(topic).or_default();
                     positions.insert(id, (topic, events.len()));
-                    events.push((it.event.clone(), vec![it]));
+                    events.push((pending, Vec::new()));
                 }
-                Ok(Some(answer)) => it.answer(answer),
-                Err(error) => it.answer(Published::Refused(index_failure(&error))),
+                Ok(Some(answer)) => pending.answer(answer),
+                Err(error) => pending.answer(Published::Refused(index_failure(&error))),
             }
         }
         fresh
     }
 
-    async fn write(&self, topic: TopicId, events: Vec<(Event, Vec<Pending>)>) {
-        for (event, _) in &events {
-            self.index.db().vouch(event);
+    async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
+        for (first, _) in &events {
+            self.index.db().vouch(&first.event);
         }
-        let entries = bodies(events.iter().map(|(event, _)| event));
+        let entries = bodies(events.iter().map(|(first, _)| &first.event));
         let known = self.target.borrow().topic(topic).cloned();
         let written = match known {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
@@ -162,16 +159,14 @@ impl Appender {
             Ok(_) => Published::Stored,
             Err(error) => Published::Refused(refusal(error)),
         };
-        for (_, waiting) in events {
-            let mut waiting = waiting.into_iter();
-            if let Some(first) = waiting.next() {
-                first.answer(outcome.clone());
+        for (first, duplicates) in events {
+            first.answer(outcome.clone());
+            for duplicate in duplicates {
+                duplicate.answer(match &outcome {
+                    Published::Stored => Published::Duplicate,
+                    other => other.clone(),
+                });
             }
-            let again = match &outcome {
-                Published::Stored => Published::Duplicate,
-                other => other.clone(),
-            };
-            waiting.for_each(|it| it.answer(again.clone()));
         }
     }
 }
@@ -233,7 +228,7 @@ mod tests {
         let budget = Arc::new(IngestBudget::new(9, 9));
         let waiting = PendingQueue::default();
         for n in 1..3 {
-            let permit = IngestBudget::reserve(&budget, &peer, 1);
+            let permit = budget.reserve(&peer, 1);
             waiting.push(&peer, testing::note(1, n, ""), permit);
         }
         let mut batch = waiting.take_now().into_iter();

@@ -3,12 +3,13 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
 };
 
 use osier_nostr::ConnectionId;
+use parking_lot::Mutex;
 
 use crate::peer::Peer;
 
@@ -41,11 +42,11 @@ impl IngestBudget {
     }
 
     /// Always succeeds, because the event is already in memory.
-    pub(super) fn reserve(budget: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
+    pub(super) fn reserve(self: &Arc<Self>, peer: &Arc<Peer>, bytes: usize) -> IngestPermit {
         peer.ingest_bytes.fetch_add(bytes, Ordering::SeqCst);
-        budget.bytes.fetch_add(bytes, Ordering::SeqCst);
+        self.bytes.fetch_add(bytes, Ordering::SeqCst);
         IngestPermit {
-            budget: Arc::clone(budget),
+            budget: Arc::clone(self),
             peer: Arc::clone(peer),
             bytes,
         }
@@ -61,7 +62,7 @@ impl IngestBudget {
         if own >= self.per_client_max {
             return false;
         }
-        self.lock().insert(peer.id, Arc::clone(peer));
+        self.paused.lock().insert(peer.id, Arc::clone(peer));
         // Check again: bytes may have been released before we registered.
         !self.is_full()
     }
@@ -84,15 +85,11 @@ impl IngestBudget {
             peer.wake();
         }
         if before >= self.bytes_max && before - bytes < self.bytes_max {
-            let woken = std::mem::take(&mut *self.lock());
+            let woken = std::mem::take(&mut *self.paused.lock());
             for peer in woken.values() {
                 peer.wake();
             }
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<ConnectionId, Arc<Peer>>> {
-        self.paused.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -154,17 +151,17 @@ mod tests {
     fn a_full_budget_pauses_only_publishers() {
         let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two, asks] = [1, 2, 3].map(Client::new);
-        let first = IngestBudget::reserve(&budget, &one.peer, 60);
-        let small = IngestBudget::reserve(&budget, &one.peer, 1);
+        let first = budget.reserve(&one.peer, 60);
+        let small = budget.reserve(&one.peer, 1);
         assert!(one.may(&budget) && two.may(&budget));
-        let second = IngestBudget::reserve(&budget, &two.peer, 60);
+        let second = budget.reserve(&two.peer, 60);
         assert!(!one.may(&budget) && !two.may(&budget) && !one.may(&budget));
         assert!(asks.may(&budget), "who only asks is served");
-        assert_eq!(budget.lock().len(), 2);
+        assert_eq!(budget.paused.lock().len(), 2);
         drop(small);
         assert!(!one.woke(), "the room is still full");
         drop(first);
-        assert!(one.woke() && two.woke() && budget.lock().is_empty());
+        assert!(one.woke() && two.woke() && budget.paused.lock().is_empty());
         assert!(one.may(&budget) && two.may(&budget));
         drop(second);
         assert_eq!(budget.bytes.load(Ordering::SeqCst), 0);
@@ -176,13 +173,13 @@ mod tests {
         let budget = Arc::new(IngestBudget::new(100, 80));
         let [one, two] = [1, 2].map(Client::new);
         let _others: Vec<IngestPermit> = (3..6)
-            .map(|id| IngestBudget::reserve(&budget, &Client::new(id).peer, 50))
+            .map(|id| budget.reserve(&Client::new(id).peer, 50))
             .collect();
-        let first = IngestBudget::reserve(&budget, &one.peer, 10);
+        let first = budget.reserve(&one.peer, 10);
         assert!(!one.may(&budget) && two.may(&budget) && !budget.is_overfull());
         drop(first);
         assert!(one.woke() && one.may(&budget));
-        let _more = IngestBudget::reserve(&budget, &two.peer, 50);
+        let _more = budget.reserve(&two.peer, 50);
         assert!(budget.is_overfull());
     }
 
@@ -191,8 +188,8 @@ mod tests {
     fn a_client_has_its_share() {
         let budget = Arc::new(IngestBudget::new(100, 20));
         let [one, two] = [1, 2].map(Client::new);
-        let permit = [10, 10].map(|bytes| IngestBudget::reserve(&budget, &one.peer, bytes));
-        let _other = IngestBudget::reserve(&budget, &two.peer, 10);
+        let permit = [10, 10].map(|bytes| budget.reserve(&one.peer, bytes));
+        let _other = budget.reserve(&two.peer, 10);
         assert!(!one.may(&budget) && two.may(&budget));
         drop(permit);
         assert!(one.woke() && one.may(&budget));

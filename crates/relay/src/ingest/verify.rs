@@ -33,14 +33,11 @@ pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: VerifyJob) {
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
     // The client gets an answer even after a panic.
     let verified = catch_unwind(AssertUnwindSafe(|| event.verify(secp).map(Box::new)));
-    let told = verified.map(|outcome| ConnectionEvent::Verified {
-        purpose,
-        id,
-        outcome,
-    });
-    peer.post(told.unwrap_or_else(|_| {
-        let message = "the relay failed at this event; that is a bug";
-        let outcome = Published::Refused(Reason::new(Prefix::Error, message));
+    peer.post(if let Ok(outcome) = verified {
+        ConnectionEvent::Verified(purpose, id, outcome)
+    } else {
+        let reason = Reason::new(Prefix::Error, "internal error; this is a bug");
+        let outcome = Published::Refused(reason);
         ConnectionEvent::Published { id, outcome }
-    }));
+    });
 }

@@ -1,11 +1,8 @@
 //! Finds the difference to a relay by negentropy (NIP-77).
 
-use osier_nostr::{
-    Asking, ClientMessage, Ending, EventId, Filter, Step,
-    nip::{nip17::Viewer, nip77::NegAsking},
-};
+use osier_nostr::{Asking, ClientMessage, Ending, EventId, Step, nip::nip77::NegAsking};
 
-use super::{Direction, Link, Mirror, MirrorError, reason_text};
+use super::{Direction, Result, Transfer, reason_text};
 use crate::limit;
 
 const ACTION: &str = "to compare";
@@ -39,17 +36,13 @@ impl Difference {
     }
 }
 
-impl Mirror {
+impl Transfer<'_> {
     /// The inner error says why negentropy is unavailable. The caller then reads by pages.
-    pub(super) async fn compare(
-        &self,
-        link: &mut Link,
-        (filter, direction): (&Filter, Direction),
-        viewer: &Viewer,
-    ) -> Result<Result<Difference, String>, MirrorError> {
-        let now = self.clock.now().wall;
-        let view = self.index.view()?;
-        let records = match view.records(filter, viewer, now, u64::MAX) {
+    pub(super) async fn compare(&mut self) -> Result<Result<Difference, String>> {
+        let now = self.now();
+        let (link, filter) = (&mut self.link, &self.order.filter);
+        let view = self.mirror.index.view()?;
+        let records = match view.records(filter, &self.viewer, now, u64::MAX) {
             Ok(records) => records,
             Err(error) if error.is_too_much() => return Ok(Err(error.to_string())),
             Err(error) => return Err(error.into()),
@@ -81,7 +74,7 @@ impl Mirror {
                     return Ok(Err(why));
                 }
             };
-            let has_room = difference.add(found.have, found.need, direction);
+            let has_room = difference.add(found.have, found.need, self.order.direction);
             let Some(frame) = found.next.filter(|_| has_room) else {
                 link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                 return Ok(Ok(difference));

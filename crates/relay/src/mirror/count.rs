@@ -1,12 +1,12 @@
 //! Counts events across several relays (NIP-45).
 
+use futures_util::future::join_all;
 use osier_nostr::{
     Asking, CountAnswer, EventKey, Filter, Step,
     nip::nip45::{self, RelayCount, Total},
 };
-use tokio::task::JoinSet;
 
-use super::{Link, MirrorError};
+use super::{Link, Result};
 use crate::{clock::Clock, limit};
 
 const ACTION: &str = "to count";
@@ -14,7 +14,7 @@ const ACTION: &str = "to count";
 #[derive(Debug)]
 pub struct Answer {
     pub url: String,
-    pub outcome: Result<CountAnswer, MirrorError>,
+    pub outcome: Result<CountAnswer>,
 }
 
 #[derive(Debug)]
@@ -28,17 +28,13 @@ pub struct Counted {
 /// Asks all relays concurrently, authenticating with `key` where challenged.
 pub async fn count(urls: &[String], filter: &Filter, key: Option<&EventKey>) -> Counted {
     let clock = Clock::start();
-    let mut asked = JoinSet::new();
-    for (at, url) in urls.iter().cloned().enumerate() {
-        let (filter, key) = (filter.clone(), key.cloned());
-        asked.spawn(async move {
-            let outcome = ask(&url, filter, key, clock).await;
-            (at, Answer { url, outcome })
-        });
-    }
-    let mut answers = asked.join_all().await;
-    answers.sort_unstable_by_key(|(at, _)| *at);
-    let answers: Vec<Answer> = answers.into_iter().map(|(_, answer)| answer).collect();
+    let requests = urls.iter().map(|url| async move {
+        Answer {
+            url: url.clone(),
+            outcome: ask(url, filter.clone(), key.cloned(), clock).await,
+        }
+    });
+    let answers = join_all(requests).await;
     let counts = answers.iter().map(|answer| match &answer.outcome {
         Ok(answer) => RelayCount::Answered(answer.clone()),
         Err(_) => RelayCount::Missing,
@@ -52,9 +48,8 @@ async fn ask(
     filter: Filter,
     key: Option<EventKey>,
     clock: Clock,
-) -> Result<CountAnswer, MirrorError> {
+) -> Result<CountAnswer> {
     let mut link = Link::open(url, key, limit::MIRROR_PATIENCE, clock).await?;
-    link.authenticate_early().await?;
     let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
     let (mut asking, request) = Asking::count(id, filter, patience, now);
     link.begin(ACTION, &mut asking, &request).await?;

@@ -4,6 +4,8 @@ use osier_eventdb::EventDbError;
 
 use crate::error::RelayError;
 
+pub(super) type Result<T, E = MirrorError> = std::result::Result<T, E>;
+
 /// `action` completes the phrase "asked ...", as in "to count".
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]

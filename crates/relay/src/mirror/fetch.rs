@@ -5,20 +5,14 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use osier_nostr::{EventId, Filter, UnverifiedEvent};
 
-use super::{Link, Mirror, MirrorError, Mirrored, Target, request::Page};
+use super::{MirrorError, Result, Transfer, request::Page};
 use crate::limit;
 
 const ACTION: &str = "to send events by id";
 
-impl Mirror {
+impl Transfer<'_> {
     /// Fails if the relay does not serve all of the events that it offered.
-    pub(super) async fn fetch(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        need: &[EventId],
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
+    pub(super) async fn fetch(&mut self, need: &[EventId]) -> Result<()> {
         let mut missing: Vec<EventId> = Vec::new();
         for ids in need.chunks(limit::MIRROR_IDS) {
             let mut wanted: BTreeSet<EventId> = ids.iter().copied().collect();
@@ -27,13 +21,13 @@ impl Mirror {
                 let before = wanted.len();
                 let filter = Filter::default().with_ids(wanted.iter().copied());
                 let mut page = Page::default();
-                let end = link.read(ACTION, &filter, &mut page).await;
+                let end = self.link.read(ACTION, &filter, &mut page).await;
                 let came = |event: &&UnverifiedEvent| wanted.remove(&event.claimed_id());
                 let events: Vec<_> = page.events.iter().filter(came).collect();
-                self.store((link, target), &events, report).await?;
+                self.store(&events).await?;
                 page.unreadable
                     .retain(|(id, _)| id.as_ref().is_none_or(|id| wanted.remove(id)));
-                report.refuse(&page.unreadable);
+                self.report.refuse(&page.unreadable);
                 end?;
                 if wanted.len() == before {
                     missing.extend(wanted);
@@ -45,37 +39,36 @@ impl Mirror {
             return Ok(());
         };
         Err(MirrorError::Withheld {
-            url: link.url().to_owned(),
+            url: self.link.url.clone(),
             count: missing.len(),
             example: example.to_string(),
         })
     }
 
-    pub(super) async fn store(
-        &self,
-        (link, target): (&Link, &Target),
-        events: &[&UnverifiedEvent],
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
+    pub(super) async fn store(&mut self, events: &[&UnverifiedEvent]) -> Result<()> {
         if events.is_empty() {
             return Ok(());
         }
         let lines: Vec<&str> = events.iter().map(|event| event.json()).collect();
         let lines = Bytes::from(lines.join("\n"));
-        let imported = self.importer.import(target, &lines, link.giver()).await?;
-        report.received += events.len() as u64;
-        report.stored += imported.stored;
-        report.held += imported.held;
-        report.refused += imported.refused;
+        let imported = self
+            .mirror
+            .importer
+            .import(self.target, &lines, self.link.giver())
+            .await?;
+        self.report.received += events.len() as u64;
+        self.report.stored += imported.stored;
+        self.report.held += imported.held;
+        self.report.refused += imported.refused;
         let event_at = |at: &u64| usize::try_from(*at).ok().and_then(|at| events.get(at));
         for event in imported.deleted.iter().filter_map(event_at) {
             // The importer verifies an event before it checks for deletion.
             let address = (*event).clone().trust_stored().address();
-            report.deleted.extend(address.map(|it| it.to_string()));
+            self.report.deleted.extend(address.map(|it| it.to_string()));
         }
         for (at, why) in &imported.reasons {
             if let Some(event) = event_at(at) {
-                report.reason(event.claimed_id(), why);
+                self.report.reason(event.claimed_id(), why);
             }
         }
         Ok(())

@@ -2,10 +2,10 @@
 
 use std::convert::Infallible;
 
-use osier_nostr::{Filter, RelayMessage, SubscriptionId, UnverifiedEvent};
+use osier_nostr::{RelayMessage, SubscriptionId, UnverifiedEvent};
 use tokio::time::Instant;
 
-use super::{Link, Mirror, MirrorError, Mirrored, Order, Target, reason_text, request::Page};
+use super::{Mirror, Mirrored, Order, Result, Target, Transfer, reason_text, request::Page};
 use crate::limit;
 
 const ACTION: &str = "to send live events";
@@ -18,67 +18,62 @@ impl Mirror {
         target: &Target,
         order: &Order,
         on_synced: impl FnOnce(&Mirrored) + Send,
-    ) -> Result<Infallible, MirrorError> {
-        let key = order.key.clone();
-        let mut link = Link::open(&order.url, key, order.patience, self.clock).await?;
-        link.authenticate_early().await?;
+    ) -> Result<Infallible> {
+        let mut transfer = Transfer::connect(self, target, order).await?;
         // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
         // one stored event and discard it.
         let filter = order.filter.clone().with_limit(Some(1));
-        let (id, _) = link
+        let (id, _) = transfer
+            .link
             .subscribe(ACTION, &filter, &mut Page::default())
             .await?;
-        let mut live = Box::pin(self.live(&mut link, target, (&id, &order.filter)));
+        let mut live = Box::pin(transfer.store_live(&id));
         tokio::select! {
             ended = &mut live => return ended,
             report = Box::pin(self.run(target, order)) => on_synced(&report?),
         }
         live.await
     }
+}
 
-    async fn live(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        wanted: (&SubscriptionId, &Filter),
-    ) -> Result<Infallible, MirrorError> {
-        let mut report = Mirrored::default();
+impl Transfer<'_> {
+    async fn store_live(&mut self, id: &SubscriptionId) -> Result<Infallible> {
         loop {
             let mut events = Vec::new();
-            let result = next_batch(link, wanted, &mut events).await;
-            let events: Vec<&UnverifiedEvent> = events.iter().collect();
-            self.store((link, target), &events, &mut report).await?;
+            let result = self.next_batch(id, &mut events).await;
+            self.store(&events.iter().collect::<Vec<_>>()).await?;
             result?;
         }
     }
-}
 
-/// Waits for an event, then briefly for more. `events` is valid even after an error.
-async fn next_batch(
-    link: &mut Link,
-    (own, filter): (&SubscriptionId, &Filter),
-    events: &mut Vec<UnverifiedEvent>,
-) -> Result<(), MirrorError> {
-    let mut until: Option<Instant> = None;
-    while events.len() < limit::MIRROR_IDS {
-        let patience = match until {
-            None => link.patience(),
-            Some(until) => until.saturating_duration_since(Instant::now()),
-        };
-        match link.next(ACTION, patience).await? {
-            Some(RelayMessage::Event { id, event }) if id == *own => {
-                if event.claims_to_match(filter) {
-                    events.push(event);
-                    until.get_or_insert_with(|| Instant::now() + limit::MIRROR_BATCH_DELAY);
+    /// Waits for an event, then briefly for more. `events` is valid even after an error.
+    async fn next_batch(
+        &mut self,
+        own: &SubscriptionId,
+        events: &mut Vec<UnverifiedEvent>,
+    ) -> Result<()> {
+        let link = &mut self.link;
+        let mut until: Option<Instant> = None;
+        while events.len() < limit::MIRROR_IDS {
+            let patience = match until {
+                None => link.patience,
+                Some(until) => until.saturating_duration_since(Instant::now()),
+            };
+            match link.next(ACTION, patience).await? {
+                Some(RelayMessage::Event { id, event }) if id == *own => {
+                    if event.claims_to_match(&self.order.filter) {
+                        events.push(event);
+                        until.get_or_insert_with(|| Instant::now() + limit::MIRROR_BATCH_DELAY);
+                    }
                 }
+                Some(RelayMessage::Closed { id, reason }) if id == *own => {
+                    return Err(link.refused(ACTION, &reason_text(&reason)));
+                }
+                Some(_) => {}
+                None if until.is_some() => return Ok(()),
+                None => link.ping(ACTION).await?,
             }
-            Some(RelayMessage::Closed { id, reason }) if id == *own => {
-                return Err(link.refused(ACTION, &reason_text(&reason)));
-            }
-            Some(_) => {}
-            None if until.is_some() => return Ok(()),
-            None => link.ping(ACTION).await?,
         }
+        Ok(())
     }
-    Ok(())
 }

@@ -19,17 +19,17 @@ use tokio_tungstenite::{
     tungstenite::{Error, Message, protocol::WebSocketConfig},
 };
 
-use super::{MirrorError, reason_text};
+use super::{MirrorError, Result, reason_text};
 use crate::{clock::Clock, import::Giver, limit};
 
 const AUTH_ACTION: &str = "to accept our key";
 
 pub(super) struct Link {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
-    url: String,
+    pub(super) url: String,
     key: Option<EventKey>,
     own: BTreeSet<PublicKey>,
-    challenge: Option<Box<str>>,
+    pub(super) challenge: Option<Box<str>>,
     /// Whether the relay has accepted our answer to the challenge.
     authenticated: bool,
     /// `OK` messages that arrived during authentication.
@@ -38,7 +38,7 @@ pub(super) struct Link {
     unreadable: Vec<(Option<EventId>, String)>,
     /// Pings since the last received frame.
     pings: u32,
-    patience: Duration,
+    pub(super) patience: Duration,
     clock: Clock,
     requests: u64,
 }
@@ -49,7 +49,7 @@ impl Link {
         key: Option<EventKey>,
         patience: Duration,
         clock: Clock,
-    ) -> Result<Self, MirrorError> {
+    ) -> Result<Self> {
         if RelayUrl::parse(url).is_none() {
             return Err(MirrorError::Url(url.chars().take(200).collect()));
         }
@@ -70,7 +70,7 @@ impl Link {
         let (socket, _) = connected
             .map_err(|_| failed("no answer in time; is the address right?".to_owned()))?
             .map_err(|error| failed(error.to_string()))?;
-        Ok(Self {
+        let mut link = Self {
             socket,
             url: url.to_owned(),
             own: key.iter().map(EventKey::pubkey).collect(),
@@ -83,11 +83,9 @@ impl Link {
             patience: patience.clamp(limit::MIRROR_TICK, limit::MIRROR_TIMEOUT_MAX),
             clock,
             requests: 0,
-        })
-    }
-
-    pub(super) fn url(&self) -> &str {
-        &self.url
+        };
+        link.authenticate_early().await?;
+        Ok(link)
     }
 
     pub(super) fn giver(&self) -> Giver<'_> {
@@ -95,7 +93,7 @@ impl Link {
     }
 
     /// Authenticates up front if possible. Otherwise the relay may silently omit private events.
-    pub(super) async fn authenticate_early(&mut self) -> Result<(), MirrorError> {
+    async fn authenticate_early(&mut self) -> Result<()> {
         if self.key.is_none() {
             return Ok(());
         }
@@ -107,16 +105,8 @@ impl Link {
         }
     }
 
-    pub(super) fn patience(&self) -> Duration {
-        self.patience
-    }
-
     pub(super) fn now(&self) -> osier::Instant {
         self.clock.now().instant
-    }
-
-    pub(super) fn challenge(&self) -> Option<&str> {
-        self.challenge.as_deref()
     }
 
     /// The challenge, if we have a key to answer it with.
@@ -133,11 +123,11 @@ impl Link {
         &mut self,
         action: &'static str,
         message: &ClientMessage,
-    ) -> Result<(), MirrorError> {
+    ) -> Result<()> {
         self.write(action, Message::text(message.to_json())).await
     }
 
-    async fn write(&mut self, action: &'static str, message: Message) -> Result<(), MirrorError> {
+    async fn write(&mut self, action: &'static str, message: Message) -> Result<()> {
         match timeout(self.patience, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(self.lost(action, &error.to_string())),
@@ -150,7 +140,7 @@ impl Link {
         &mut self,
         action: &'static str,
         within: Duration,
-    ) -> Result<Option<RelayMessage>, MirrorError> {
+    ) -> Result<Option<RelayMessage>> {
         match self.deferred.pop_front() {
             Some(message) => Ok(Some(message)),
             None => self.receive(action, Instant::now() + within).await,
@@ -161,7 +151,7 @@ impl Link {
         &mut self,
         action: &'static str,
         until: Instant,
-    ) -> Result<Option<RelayMessage>, MirrorError> {
+    ) -> Result<Option<RelayMessage>> {
         // `timeout_at` alone never fires while messages keep arriving.
         while Instant::now() < until {
             let message = match timeout_at(until, self.socket.next()).await {
@@ -216,11 +206,7 @@ impl Link {
     }
 
     /// Sleeps while answering pings and discarding other messages.
-    pub(super) async fn sleep(
-        &mut self,
-        action: &'static str,
-        time: Duration,
-    ) -> Result<(), MirrorError> {
+    pub(super) async fn sleep(&mut self, action: &'static str, time: Duration) -> Result<()> {
         let until = Instant::now() + time;
         while self.receive(action, until).await?.is_some() {}
         Ok(())
@@ -232,7 +218,7 @@ impl Link {
         &mut self,
         action: &'static str,
         challenge: &str,
-    ) -> Result<(), MirrorError> {
+    ) -> Result<()> {
         let Some(key) = &self.key else {
             return Err(self.refused(action, "it wants to know who asks; set OSIER_NOSTR_KEY"));
         };
@@ -256,7 +242,7 @@ impl Link {
         Ok(())
     }
 
-    async fn await_auth_ok(&mut self, own: EventId) -> Result<(), MirrorError> {
+    async fn await_auth_ok(&mut self, own: EventId) -> Result<()> {
         let until = Instant::now() + self.patience;
         while let Some(message) = self.receive(AUTH_ACTION, until).await? {
             match &message {
@@ -281,7 +267,7 @@ impl Link {
     }
 
     /// Fails if too many earlier pings are unanswered.
-    pub(super) async fn ping(&mut self, action: &'static str) -> Result<(), MirrorError> {
+    pub(super) async fn ping(&mut self, action: &'static str) -> Result<()> {
         if self.pings == limit::MIRROR_PINGS {
             return Err(self.silent_for(self.patience * (self.pings + 1), action, ""));
         }

@@ -3,7 +3,7 @@
 use osier_nostr::{Filter, UnverifiedEvent};
 
 use super::{
-    Extent, Link, Mirror, MirrorError, Mirrored, Target,
+    Extent, Link, MirrorError, Result, Transfer,
     checkpoint::Checkpoint,
     pager::{Next, Pager},
     request::Page,
@@ -11,42 +11,29 @@ use super::{
 
 const ACTION: &str = "to send stored events";
 
-impl Mirror {
+impl Transfer<'_> {
     /// Reads the time ranges not yet covered, saving progress after each page.
-    pub(super) async fn pull_pages(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        (filter, checkpoint): (&Filter, &Checkpoint),
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
-        report.resumed = checkpoint.is_resumed();
-        let mut pager = Pager::new(filter, checkpoint.settled());
+    pub(super) async fn pull_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
+        self.report.resumed = checkpoint.is_resumed();
+        let mut pager = Pager::new(&self.order.filter, checkpoint.settled());
         for gap in checkpoint.gaps() {
             if !pager.begin(gap) {
                 break;
             }
-            self.pull_range(link, target, (&mut pager, checkpoint), report)
-                .await?;
+            self.pull_range(&mut pager, checkpoint).await?;
         }
-        report.extent = pager.incomplete().map_or(Extent::Everything, Extent::Part);
+        self.report.extent = pager.incomplete().map_or(Extent::Everything, Extent::Part);
         Ok(())
     }
 
-    async fn pull_range(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        (pager, checkpoint): (&mut Pager, &Checkpoint),
-        report: &mut Mirrored,
-    ) -> Result<(), MirrorError> {
+    async fn pull_range(&mut self, pager: &mut Pager, checkpoint: &Checkpoint) -> Result<()> {
         loop {
             let mut page = Page::default();
-            let end = link.read(ACTION, &pager.filter(), &mut page).await;
+            let end = self.link.read(ACTION, &pager.filter(), &mut page).await;
             let fresh = |event: &&UnverifiedEvent| !pager.is_repeat(event);
             let fresh: Vec<_> = page.events.iter().filter(fresh).collect();
-            self.store((link, target), &fresh, report).await?;
-            report.refuse(&page.unreadable);
+            self.store(&fresh).await?;
+            self.report.refuse(&page.unreadable);
             let end = end?;
             if page.events.is_empty() && !page.unreadable.is_empty() {
                 // Without a timestamp there is no `until` for the next page.
@@ -55,7 +42,7 @@ impl Mirror {
             }
             let (mut next, mut drained) = pager.read(&page.events, end);
             if let Next::Probe(events) = next {
-                (next, drained) = pager.probed(probe(link, events).await?);
+                (next, drained) = pager.probed(probe(&mut self.link, events).await?);
             }
             if let Some(span) = drained {
                 checkpoint.cover(span)?;
@@ -68,7 +55,7 @@ impl Mirror {
 }
 
 /// Probes the relay's page cap by asking for any `events + 1` events. A refusal counts as zero.
-async fn probe(link: &mut Link, events: u64) -> Result<u64, MirrorError> {
+async fn probe(link: &mut Link, events: u64) -> Result<u64> {
     let filter = Filter::default().with_limit(Some(events + 1));
     let mut page = Page::default();
     match link.read(ACTION, &filter, &mut page).await {

@@ -4,7 +4,7 @@ use osier_nostr::{
     Asking, ClientMessage, Ending, EventId, Filter, Step, SubscriptionId, UnverifiedEvent,
 };
 
-use super::{Link, MirrorError, reason_text};
+use super::{Link, MirrorError, Result, reason_text};
 use crate::limit;
 
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ impl Link {
         action: &'static str,
         filter: &Filter,
         page: &mut Page,
-    ) -> Result<PageEnd, MirrorError> {
+    ) -> Result<PageEnd> {
         let (id, end) = self.subscribe(action, filter, page).await?;
         self.send(action, &ClientMessage::Close { id }).await?;
         Ok(end)
@@ -42,7 +42,7 @@ impl Link {
         action: &'static str,
         filter: &Filter,
         page: &mut Page,
-    ) -> Result<(SubscriptionId, PageEnd), MirrorError> {
+    ) -> Result<(SubscriptionId, PageEnd)> {
         let id = self.next_id();
         let (now, patience) = (self.now(), self.request_timeout());
         let (mut asking, request) = Asking::read(id.clone(), filter.clone(), patience, now);
@@ -56,7 +56,7 @@ impl Link {
         action: &'static str,
         (asking, request): (&mut Asking, &ClientMessage),
         page: &mut Page,
-    ) -> Result<PageEnd, MirrorError> {
+    ) -> Result<PageEnd> {
         self.begin(action, asking, request).await?;
         let mut bytes = 0;
         loop {
@@ -89,7 +89,7 @@ impl Link {
     }
 
     pub(super) fn request_timeout(&self) -> osier::Duration {
-        let millis = u64::try_from(self.patience().as_millis()).unwrap_or(u64::MAX);
+        let millis = u64::try_from(self.patience.as_millis()).unwrap_or(u64::MAX);
         osier::Duration::from_millis(millis)
     }
 
@@ -98,8 +98,8 @@ impl Link {
         action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
-    ) -> Result<(), MirrorError> {
-        if let Some(challenge) = self.challenge() {
+    ) -> Result<()> {
+        if let Some(challenge) = &self.challenge {
             asking.challenged(challenge);
         }
         self.send(action, request).await
@@ -111,7 +111,7 @@ impl Link {
         action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
-    ) -> Result<Step, MirrorError> {
+    ) -> Result<Step> {
         let message = self.next(action, limit::MIRROR_TICK).await?;
         let now = self.now();
         match message.map_or(Step::None, |message| asking.handle(now, message)) {
