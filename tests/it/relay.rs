@@ -13,8 +13,7 @@ use crate::support::{
     node::Node,
 };
 
-/// The whole way: published, durable, read, counted, live. A node alone says `finish` from the
-/// start: nobody could know more.
+/// A node without peers sends `finish` from the start.
 #[test]
 fn an_event_is_published_read_counted_and_seen_live() {
     let node = Node::start();
@@ -51,7 +50,6 @@ fn an_event_is_published_read_counted_and_seen_live() {
     assert_eq!(reader.count(&[json!({ "kinds": [1, 7] })])["count"], 4);
 }
 
-/// Answers are pages, newest first; what is behind a page is said, and nothing else.
 #[test]
 fn pages_say_whether_there_is_more() {
     let node = Node::start();
@@ -95,7 +93,7 @@ fn pages_say_whether_there_is_more() {
     assert_eq!(client.req("or", &filters).ids, all[..2]);
 }
 
-/// case NR-15: what an earlier request of the same name still had to say is not said.
+/// case NR-15: a replaced subscription sends nothing more.
 #[test]
 fn case_nr_15_a_subscription_is_replaced_and_asked_for_again() {
     let node = Node::start();
@@ -109,7 +107,7 @@ fn case_nr_15_a_subscription_is_replaced_and_asked_for_again() {
     client.ask("REQ", "s", &[json!({ "kinds": [1] })]);
     client.ask("REQ", "s", &[json!({ "kinds": [7] })]);
     let mut own = Vec::new();
-    // Frames of the first may be on their way before the second is read; none after its own.
+    // Frames of the first request may still be in flight, but none follow those of the second.
     let second = |own: &[Value]| own.iter().position(|it| it[2]["kind"] == 7);
     while own.last().is_none_or(|it: &Value| it[0] != "EOSE") || second(&own).is_none() {
         own.push(client.expect_any("s"));
@@ -193,8 +191,8 @@ fn case_nr_26_messages_are_for_those_involved() {
     );
 }
 
-/// Protected events come from their author (NIP-70); ephemeral ones are for those who listen
-/// (case NR-13); what has expired is refused (case NR-12).
+/// Protected events need their author (NIP-70), ephemeral ones need a subscriber (case NR-13), and
+/// expired ones are refused (case NR-12).
 #[test]
 fn what_may_be_published() {
     let node = Node::start();
@@ -234,7 +232,7 @@ fn what_may_be_published() {
     assert!(!taken && reason.starts_with("invalid: "), "{reason}");
 }
 
-/// What has expired is on no path from its second on (case NR-12).
+/// No read path returns an expired event (case NR-12).
 #[test]
 fn case_nr_12_an_expired_event_is_gone_everywhere() {
     let node = Node::start();
@@ -293,13 +291,13 @@ fn case_nr_10_deletions_and_versions() {
     if other.id() < one.id() {
         std::mem::swap(&mut one, &mut other);
     }
-    // Of one second the lowest id wins, though it comes last.
+    // Within a second the lowest id wins, even if it arrives last.
     client.publish_all([&other, &one]);
     assert_eq!(client.req("p", &[json!({ "kinds": [0] })]).ids, ids([&one]));
     assert!(client.publish(&other).1.starts_with("blocked: "));
 }
 
-/// Counts are of the union and of no page (case CT-01), with a sketch where there is a tag.
+/// Counts cover the union of the filters, beyond any page (case CT-01). Tag filters get a sketch.
 #[test]
 fn case_ct_01_counts() {
     let node = Node::start();
@@ -328,7 +326,7 @@ fn case_ct_01_counts() {
     assert_eq!(answer["hll"].as_str().map(str::len), Some(512));
 }
 
-/// One comparison; what the client alone has, and what the relay alone has.
+/// Runs negentropy. Returns the ids only the client has, and those only the relay has.
 fn compare(client: &mut Client, filter: &Value, own: &[&Event]) -> (Vec<String>, Vec<String>) {
     let frames = FrameLimit::new(60_000).expect("a limit");
     let found = compare::compare(client, filter, own, frames);
@@ -340,7 +338,7 @@ fn sorted(mut ids: Vec<String>) -> Vec<String> {
     ids
 }
 
-/// NIP-77: both ends find exactly what the other lacks, of what may be seen and fetched.
+/// NIP-77 finds the exact difference among visible events.
 #[test]
 fn sets_are_compared() {
     let node = Node::start();
@@ -370,7 +368,6 @@ fn sets_are_compared() {
     assert!(end[2].as_str().unwrap().starts_with("closed: "), "{end}");
 }
 
-/// A client that publishes without waiting gets an answer to each, in any order, and each is true.
 #[test]
 fn a_pipeline_of_events_is_answered_one_by_one() {
     let node = Node::start();
@@ -378,7 +375,7 @@ fn a_pipeline_of_events_is_answered_one_by_one() {
     let events: Vec<Event> = (0..1_500)
         .map(|n| testing::note(u8::try_from(n % 7).unwrap(), n, "pipelined"))
         .collect();
-    // In pieces that the sockets' buffers hold: this client reads only between them.
+    // Chunks must fit the socket buffers, because this client reads only between them.
     for piece in events.chunks(500) {
         for event in piece {
             client.text(&format!("[\"EVENT\",{}]", event.json()));
@@ -394,7 +391,7 @@ fn a_pipeline_of_events_is_answered_one_by_one() {
     assert_eq!(page.hints, json!(["more"]));
 }
 
-/// case NR-30: who reads late misses nothing: 3,000 events wait, or the subscription says it ends.
+/// case NR-30: a slow reader gets all 3,000 events, or its subscription is closed.
 #[test]
 fn case_nr_30_a_late_reader_misses_nothing() {
     let node = Node::start();
@@ -418,7 +415,6 @@ fn case_nr_30_a_late_reader_misses_nothing() {
             assert_eq!(writer.expect("OK", &event.id().to_string())[2], true);
         }
     }
-    // Only now it reads.
     let mut seen: Vec<String> = (0..events.len())
         .map(|_| {
             late.expect("EVENT", "s")[2]["id"]
@@ -431,9 +427,8 @@ fn case_nr_30_a_late_reader_misses_nothing() {
     assert_eq!(seen, sorted(ids(&events)));
 }
 
-/// Whoever publishes and goes without waiting for an answer has published all the same.
 #[test]
-fn what_is_sent_before_the_end_is_stored() {
+fn events_sent_before_disconnecting_are_stored() {
     let node = Node::start();
     let mut reader = Client::connect(&node);
     reader.req("live", &[json!({ "kinds": [1] })]);

@@ -14,7 +14,7 @@ use crate::support::{
     ok,
 };
 
-/// One event, three ways to write it: one id, served as it was signed. What is no text is refused.
+/// Three spellings share one id and are served as signed. Invalid text is refused.
 #[test]
 fn case_nr_19_one_event_has_one_id_however_it_is_escaped() {
     let node = Node::start();
@@ -68,7 +68,7 @@ fn case_nr_23_relay_urls_are_compared_in_one_form() {
     }
 }
 
-/// Bytes that are no frame end their own session, and nothing else.
+/// A malformed frame ends only its own session.
 #[test]
 fn case_ng_07_malformed_and_foreign_frames_harm_nobody_else() {
     let node = Node::start();
@@ -139,7 +139,7 @@ fn case_ng_10_a_large_set_against_a_small_one_ends() {
     );
 }
 
-/// A sketch that is counted over the socket: each register is leading zeros and one more.
+/// Each register holds the number of leading zeros plus one.
 #[test]
 fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     let node = Node::start();
@@ -163,7 +163,6 @@ fn case_ct_03_a_register_holds_leading_zeros_and_one() {
     assert_eq!(answer, json!({ "count": 60, "hll": right }));
 }
 
-/// Neither a number nor a notice for who may not count.
 #[test]
 fn case_ct_06_a_refused_count_gives_no_number() {
     let node = Node::start();
@@ -208,7 +207,6 @@ fn case_ct_07_finish_is_said_only_of_what_was_drained() {
     }
 }
 
-/// Numbers that fit into no field of an event are refused, and wrap into none.
 #[test]
 fn case_nr_21_integers_out_of_range_do_not_wrap() {
     let node = Node::start();

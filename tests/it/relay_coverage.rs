@@ -1,4 +1,4 @@
-//! What was read of a relay to its end is not read again.
+//! Fully read time ranges of a relay are not read again.
 
 use std::{
     net::SocketAddr,
@@ -88,8 +88,8 @@ fn page<'a>(events: &'a [Event], filter: &Value) -> Vec<&'a Event> {
     found
 }
 
-/// NOS-72: a pull that breaks goes on where it was; one after it asks for what is not covered only,
-/// also with fewer kinds; `--again` asks for everything.
+/// NOS-72: an interrupted pull resumes. Later pulls request only uncovered ranges, even with fewer
+/// kinds, and `--again` requests everything.
 #[test]
 fn a_pull_goes_on_and_asks_for_nothing_twice() {
     let start = now() - 10_000;
@@ -120,7 +120,7 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
         "{received} of 400 after 150"
     );
     let after = relay.asked();
-    // The last hour is asked for again; below it nothing that has come.
+    // Only recent history is requested twice.
     let lowest = |filters: &[Value]| filters.iter().filter_map(|it| it["until"].as_u64()).min();
     let went_on = after.iter().filter(|it| it["since"].is_null());
     let highest = went_on.filter_map(|it| it["until"].as_u64()).max();
@@ -146,10 +146,9 @@ fn a_pull_goes_on_and_asks_for_nothing_twice() {
     assert_eq!(whole["resumed"], false);
 }
 
-/// NOS-72: a second with more events than this relay gives at once, however few that are, is told,
-/// and is asked for again.
+/// NOS-72: a second with more events than the relay's page is reported and requested again.
 #[test]
-fn a_second_that_was_cut_is_not_taken_for_read() {
+fn a_truncated_second_stays_uncovered() {
     let start = now() - 10_000;
     let older = (0..20).map(|n| testing::note(1, start - 1 - n, "older"));
     let dense = (0..80).map(|n| testing::note(1, start, &n.to_string()));
@@ -166,7 +165,7 @@ fn a_second_that_was_cut_is_not_taken_for_read() {
     assert_eq!(client.count(&[json!({ "kinds": [1] })])["count"], 70);
 }
 
-/// NOS-72: two kinds that were read apart are read together; a third is not covered by them.
+/// NOS-72: the coverage of two kinds combines, and does not extend to a third.
 #[test]
 fn kinds_are_covered_apart() {
     let start = now() - 10_000;
@@ -193,8 +192,8 @@ fn kinds_are_covered_apart() {
     );
 }
 
-/// NOS-72: a relay that takes no more for now gets the rest later; a deletion by address reaches a
-/// relay that still has what it deletes.
+/// NOS-72: rate-limited events are retried, and a deletion by address reaches a relay that still
+/// has its target.
 #[test]
 fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
     let times = Arc::new(AtomicUsize::new(0));
@@ -238,9 +237,9 @@ fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
     );
 }
 
-/// NOS-72: a relay that talks of something else all the time and never answers is given up.
+/// NOS-72: unrelated messages do not extend the timeout.
 #[test]
-fn chatter_does_not_put_the_end_off() {
+fn chatter_does_not_extend_the_timeout() {
     let chatty = fake(|socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => say(socket, &json!(["NEG-ERR", message[1], "blocked: no"])),
         Some("REQ") => {

@@ -15,7 +15,7 @@ use crate::support::{
     ok,
 };
 
-/// Why pieces of a topic's entries are gone, in order; null for those that are there.
+/// The drop reason of each item in a topic, or null if it is present.
 fn gone(node: &Node) -> Vec<Value> {
     let page = node.get("/v1/topics/lobby/entries?limit=100");
     let page: Value = serde_json::from_str(&page).expect("JSON");
@@ -32,8 +32,8 @@ fn until_gone(node: &Node, reasons: &[Value]) {
     }
 }
 
-/// NOS-27, STO-7: texts go with the next purge, some ten seconds at most; a node that joins gets
-/// hashes and reasons, shows the same, and takes nothing back.
+/// NOS-27, STO-7: the next purge removes the bodies. A joining node gets hashes and reasons, serves
+/// the same events and refuses the deleted ones.
 #[test]
 fn deleted_events_leave_every_disk() {
     let first = Node::start();

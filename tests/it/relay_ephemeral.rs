@@ -21,8 +21,7 @@ fn joined(ticket: &str) -> Node {
     Node::start_in(folder)
 }
 
-/// Waits until what is published at a node is told to another: until then there is nobody to take
-/// an event of a kind that has no subscriber.
+/// Waits until a node has a gossip neighbour. Until then it refuses events without a subscriber.
 fn until_neighbours(client: &mut Client) {
     let limit = Instant::now() + PATIENCE;
     for n in 0.. {
@@ -37,8 +36,8 @@ fn until_neighbours(client: &mut Client) {
     }
 }
 
-/// NOS-32, GOS-10: an ephemeral event accepted at one node reaches a live subscriber at another,
-/// once, and is in nobody's history; who may not see a gated one does not.
+/// NOS-32, GOS-10: an ephemeral event reaches another node's subscriber once, is not stored, and
+/// respects gating.
 #[test]
 fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     let first = Node::start();
@@ -65,10 +64,10 @@ fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     let id = typing.id().to_string();
     assert_eq!(at_second.expect("EVENT", "live")[2]["id"], json!(id));
     assert_eq!(at_first.expect("EVENT", "live")[2]["id"], json!(id));
-    // Back from the other node it is the same event, handed out once.
+    // The same event from the other node is a duplicate.
     let (again, reason) = at_second.publish(&typing);
     assert!(again && reason.starts_with("duplicate: "), "{reason}");
-    // What was tried when nobody was there goes through now.
+    // An event that reached nobody can be retried.
     assert_eq!(at_second.publish(&alone), (true, String::new()));
     let id = alone.id().to_string();
     assert_eq!(at_first.expect("EVENT", "live")[2]["id"], json!(id));
@@ -81,7 +80,7 @@ fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     let id = large.id().to_string();
     assert_eq!(at_first.expect("EVENT", "live")[2]["id"], json!(id));
 
-    // Gated: only whom it concerns, at the other node too.
+    // Gating applies at the other node too.
     let to = testing::pubkey(7).to_string();
     let wrap = testing::event(1, 4, 21_059, &[&["p", &to]], "sealed");
     let mut involved = Client::connect(&second);
@@ -100,7 +99,6 @@ fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     }
 }
 
-/// A key that publishes too many is told so, and what hides stored events hides these.
 #[test]
 fn an_ephemeral_event_is_held_to_rate_and_visibility() {
     let node = Node::start();

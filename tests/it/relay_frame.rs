@@ -1,4 +1,4 @@
-//! Frames that are not what they should be, and what comes before a WebSocket.
+//! Malformed frames, and HTTP before the upgrade.
 
 use std::{
     io::{Read, Write},
@@ -81,8 +81,7 @@ fn a_message_over_the_limit_closes_the_connection() {
     assert_eq!(u16::from(client.closed().expect("a reason").code), 1009);
 }
 
-/// cases NR-02, NR-03, NR-21, NR-22: what is not understood is refused with its id, and what is
-/// understood is not widened.
+/// cases NR-02, NR-03, NR-21, NR-22: refusals carry the id, and no filter is silently widened.
 #[test]
 fn case_nr_22_refusals_carry_the_id() {
     let node = Node::start();
@@ -141,7 +140,7 @@ pub(crate) fn http(node: &Node, request: &str) -> (u16, String, String) {
     (status, head.to_lowercase(), body.to_owned())
 }
 
-/// case NR-27: readable from any page; what it says is what is enforced.
+/// case NR-27: the document allows any origin and advertises the enforced limits.
 #[test]
 fn case_nr_27_the_document_is_true() {
     let settings = [

@@ -36,7 +36,7 @@ fn count(client: &mut Client) -> Value {
     client.count(&[json!({ "kinds": [1] })])["count"].clone()
 }
 
-/// Events go both ways by comparison; what both have is not moved, and a second run moves nothing.
+/// Negentropy transfers only the difference, in both directions.
 #[test]
 fn two_relays_are_brought_together() {
     let (here, there) = (Node::start(), Node::start());
@@ -107,7 +107,6 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
     );
 }
 
-/// Without negentropy there are pages, and they say why.
 #[test]
 fn a_relay_without_negentropy_is_read_by_pages() {
     let settings = [
@@ -134,7 +133,6 @@ fn a_relay_without_negentropy_is_read_by_pages() {
     assert_eq!(count(&mut Client::connect(&here)), 333);
 }
 
-/// Live events of a relay come in while it is mirrored, and again after it was away.
 #[test]
 fn a_relay_is_mirrored_live() {
     let there = Node::start();
@@ -187,7 +185,7 @@ fn case_ct_05_counts_of_mirrors_are_not_added() {
     );
 }
 
-/// A relay of ours that answers each message as it is told.
+/// A mock relay that passes each message to `answer`.
 pub(crate) fn fake(
     answer: impl Fn(&mut WebSocket<TcpStream>, &Value) + Send + Sync + 'static,
 ) -> SocketAddr {
@@ -273,7 +271,7 @@ fn case_ng_01_refusals_are_never_success() {
     // Offered and not served.
     let liar = fake(|socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => {
-            // One list of one id, in the version that is spoken.
+            // A negentropy frame that lists one id.
             let frame = format!("6100000201{}", "cd".repeat(32));
             say(socket, &json!(["NEG-MSG", message[1], frame]));
         }
@@ -292,7 +290,7 @@ fn case_ng_01_refusals_are_never_success() {
     assert!(said.contains("wss://"), "{said}");
 }
 
-/// A relay that says nothing is an error in bounded time, and its last notice is told.
+/// A silent relay times out, and the error quotes its last notice.
 #[test]
 fn silence_ends_with_its_cause() {
     let folder = Folder::new();
@@ -312,8 +310,7 @@ fn silence_ends_with_its_cause() {
     assert!(begun.elapsed() < PATIENCE);
 }
 
-/// case CT-09: whatever stands third in an `EOSE`, the connection is read on, and only `finish` is
-/// taken for the end: otherwise another page is asked for.
+/// case CT-09: any third element of `EOSE` is tolerated, and only `finish` ends paging.
 #[test]
 fn case_ct_09_hints_of_any_shape_are_read() {
     let here = Node::start();

@@ -1,4 +1,4 @@
-//! Relays of others that are slow, dead or strange, as the node that mirrors them sees them.
+//! Mirroring relays that are slow, dead or misbehaving.
 
 use std::{
     io::{BufRead, BufReader},
@@ -32,12 +32,11 @@ fn value(event: &Event) -> Value {
     serde_json::from_str(event.json()).expect("an event")
 }
 
-/// What a relay without NIP-77 says.
 fn no_negentropy(socket: &mut WebSocket<TcpStream>, message: &Value) {
     say(socket, &json!(["NEG-ERR", message[1], "blocked: no"]));
 }
 
-/// A relay for members that takes its time to check who somebody is, and answers `verdict`.
+/// A members-only relay that answers `AUTH` slowly, with `verdict`.
 fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
     let (note, is_member) = (value(note), AtomicBool::new(false));
     let walled = json!("auth-required: members only");
@@ -52,7 +51,7 @@ fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
             say(socket, &json!(["CLOSED", message[1], walled]));
         }
         Some("AUTH") => {
-            // What comes while it checks is judged as from a stranger.
+            // Requests during the check are treated as anonymous.
             let while_checking = Some(Duration::from_millis(300));
             let stream = socket.get_ref().try_clone().expect("a TCP socket");
             stream.set_read_timeout(while_checking).expect("it is open");
@@ -69,8 +68,7 @@ fn members_only(note: &Event, verdict: &'static str) -> SocketAddr {
     })
 }
 
-/// NOS-72: the request is sent again only when the relay has accepted who we are; if it does not,
-/// its reason is told.
+/// NOS-72: a request is resent only after `AUTH` is accepted. A rejection is reported.
 #[test]
 fn a_relay_has_time_to_look_at_our_key() {
     let here = Node::start();
@@ -94,8 +92,7 @@ fn a_relay_has_time_to_look_at_our_key() {
     assert!(said.contains("restricted: you have left"), "{said}");
 }
 
-/// NOS-72: a relay that is followed and is not there any more, without a word, is not followed for
-/// ever.
+/// NOS-72: a followed relay that stops answering pings times out.
 #[test]
 fn a_dead_relay_is_not_followed() {
     let here = Node::start();
@@ -144,13 +141,12 @@ fn a_mirror_outlives_its_node() {
     mirror.wait().expect("a killed child ends");
 }
 
-/// Live events come in while what is stored is still read, however long that takes.
 #[test]
 fn live_events_do_not_wait_for_stored_ones() {
     let late = testing::note(4, 1_000, "late");
     let sent = value(&late);
     let relay = fake(move |socket, message| {
-        // It never says a word on what it has stored.
+        // Requests for stored events are never answered.
         if message[2]["limit"] == 1 {
             say(socket, &json!(["EOSE", message[1]]));
             thread::sleep(Duration::from_secs(1));
@@ -173,8 +169,7 @@ fn live_events_do_not_wait_for_stored_ones() {
     );
 }
 
-/// NOS-72: events that were not asked for do not come in; one that cannot be read here is told, and
-/// does not make the relay one that withholds.
+/// NOS-72: unrequested events are dropped. A malformed one is reported as refused, not withheld.
 #[test]
 fn strange_events_are_no_answer() {
     let here = Node::start();
@@ -202,7 +197,7 @@ fn strange_events_are_no_answer() {
     let id = "cd".repeat(32);
     let relay = fake(move |socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => {
-            // One list of one id, in the version that is spoken.
+            // A negentropy frame that lists one id.
             let frame = format!("6100000201{id}");
             say(socket, &json!(["NEG-MSG", message[1], frame]));
         }
@@ -229,10 +224,10 @@ fn sent_with_kind(kind: u64) -> Value {
     event
 }
 
-/// What is only for us is left out without a word by a relay that does not know us, so it is told
-/// who we are before it is asked (`NOS-72`).
+/// Relays silently omit private messages for anonymous clients, so we authenticate first
+/// (`NOS-72`).
 #[test]
-fn letters_to_our_key_are_pulled_and_counted() {
+fn private_messages_to_our_key_are_pulled_and_counted() {
     let (here, there) = (Node::start(), Node::start());
     let own = testing::pubkey(7).to_string();
     let letter = testing::event(1, 5, 4, &[&["p", &own]], "for seven");

@@ -11,10 +11,9 @@ use crate::{
     },
 };
 
-/// NOS-47: what is over a bound is told so, others are not held back, and the bounds are
-/// in the document.
+/// NOS-47: quotas are advertised in NIP-11 and affect only the client that exceeds them.
 #[test]
-fn who_does_too_much_in_a_minute_is_told() {
+fn clients_over_quota_are_rate_limited() {
     let settings = [
         ("OSIER_RELAY_EVENTS_PER_MINUTE_PER_KEY", "5"),
         ("OSIER_RELAY_REQUESTS_PER_MINUTE", "4"),

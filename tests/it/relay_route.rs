@@ -85,7 +85,7 @@ fn routes_spread_events_over_topics() {
     );
 }
 
-/// NOS-32: what comes from another relay goes where published events go, unless a topic is named.
+/// NOS-32: mirrored events follow the routes unless a topic is named.
 #[test]
 fn routes_hold_for_mirrored_events() {
     let there = Node::start();
@@ -114,8 +114,8 @@ fn routes_hold_for_mirrored_events() {
     }
 }
 
-/// Nobody has to choose a topic for Nostr events to run a node; where there are several, none is
-/// taken for it, least of all the one that holds the list of a space.
+/// A node starts without a topic for Nostr events. It never guesses among several, and never picks
+/// a space's own topic.
 #[test]
 fn a_node_runs_whatever_its_topics_are_called() {
     let folder = Folder::new();

@@ -1,4 +1,4 @@
-//! Two nodes are one relay: what one takes the other serves, and says when it has all of it.
+//! Two nodes act as one relay.
 
 use std::{
     thread,
@@ -23,7 +23,7 @@ fn joined(ticket: &str) -> Node {
     Node::start_in(folder)
 }
 
-/// The state that a relay's document gives of its only topic, once it is as wanted.
+/// Waits until NIP-11 shows the wanted state for the relay's only topic.
 fn until_state(node: &Node, wanted: &str) {
     node.until_status("lobby", |status| {
         wanted != "complete" || status["synced"]["coverage"] == "complete"
@@ -72,7 +72,7 @@ fn two_nodes_are_one_relay() {
         back.id().to_string()
     );
 
-    // What both know is one event, whoever publishes it again.
+    // Republishing is a duplicate at either node.
     let (again, reason) = at_first.publish(&back);
     assert!(again && reason.starts_with("duplicate: "), "{reason}");
     assert_eq!(at_first.count(&kinds)["count"], 302);
@@ -108,7 +108,7 @@ fn finish_waits_for_sync() {
         (0, Value::Null),
         "it has read all that it has"
     );
-    // Its own events are taken and served all the same.
+    // It still accepts and serves events.
     let own = testing::note(3, 9_000, "meanwhile");
     at_second.publish_all([&own]);
     assert_eq!(at_second.req("s", &kinds).hints, Value::Null);
@@ -120,7 +120,7 @@ fn finish_waits_for_sync() {
     assert_eq!(synced.hints, json!(["finish"]));
 }
 
-/// What got `OK true` is there after a kill, at any moment; the index agrees with the log.
+/// Acknowledged events survive a kill at any moment, and the index matches the log.
 #[test]
 fn no_event_with_ok_is_lost_by_a_kill() {
     let mut folder = Folder::new();
@@ -157,7 +157,7 @@ fn no_event_with_ok_is_lost_by_a_kill() {
     assert!(report.contains("every table agrees"), "{report}");
 }
 
-/// A file of events is taken in verified, served, not taken twice, and written back as it was.
+/// Import verifies and deduplicates events, and export returns them unchanged.
 #[test]
 fn events_are_imported_exported_and_checked() {
     let node = Node::start();
@@ -214,10 +214,9 @@ fn events_are_imported_exported_and_checked() {
     assert_eq!(client.count(&[json!({ "kinds": [1] })])["count"], 300);
 }
 
-/// A topic is joined again to take another role in it: live subscriptions go on, and nothing comes
-/// twice.
+/// Rejoining in another role neither ends live subscriptions nor repeats events.
 #[test]
-fn a_topic_that_is_joined_again_is_not_told_again() {
+fn rejoining_a_topic_repeats_no_live_events() {
     let first = Node::start();
     let mut at_first = Client::connect(&first);
     at_first.publish_all(&notes(1, 0..20));

@@ -1,5 +1,5 @@
-//! What mikedilger's relay-tester asks of a relay, one test a behaviour, in its names: all that it
-//! requires, and of the rest what we do on purpose otherwise.
+//! The checks of mikedilger's relay-tester, under its names: all required ones, and the optional
+//! ones from which we deliberately differ.
 
 mod auth;
 mod delete;

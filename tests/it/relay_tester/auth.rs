@@ -1,11 +1,11 @@
-//! NIP-42: the challenge comes with the connection, and what answers it is looked at.
+//! NIP-42: the challenge and the validation of its answer.
 
 use osier_nostr::{Event, testing};
 
 use super::relay;
 use crate::support::client::{Client, now};
 
-/// Offers an event as the proof of who a client is; whether it is accepted, and why not.
+/// Sends `AUTH` and returns the verdict and reason.
 fn prove(client: &mut Client, event: &Event) -> (bool, String) {
     client.text(&format!("[\"AUTH\",{}]", event.json()));
     let ok = client.expect("OK", &event.id().to_string());

@@ -1,4 +1,4 @@
-//! Of an address the newest is shown, whatever comes first.
+//! The newest version of an address wins, in any arrival order.
 
 use osier_nostr::Event;
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ fn versions(kind: u16) -> (Event, Event) {
     )
 }
 
-/// The newer takes the place of the older, which is not taken again, and is on no path.
+/// The older version disappears from all read paths and cannot be republished.
 fn replaces(kind: u16) {
     let (_node, mut client) = relay();
     let (older, newer) = versions(kind);
@@ -74,7 +74,6 @@ fn addressable_events_rejected_if_a_newer_one_exists() {
     rejects_older(30_000);
 }
 
-/// Both kinds are found by who wrote them and what they are.
 #[test]
 fn finds_replaceable_and_addressable_events() {
     let (_node, mut client) = relay();

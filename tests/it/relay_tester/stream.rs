@@ -13,7 +13,7 @@ fn supports_eose() {
     assert!(client.req("s", &[nothing]).ids.is_empty());
 }
 
-/// No relay closes those that can get nothing more and still says `EOSE`; neither do we.
+/// Even a subscription that can match nothing more stays open.
 #[test]
 fn keeps_open_subscriptions_after_eose() {
     let (_node, mut client) = relay();
@@ -48,7 +48,7 @@ fn ephemeral_subscriptions_work() {
     assert_eq!(client.expect("EVENT", "s")[2]["id"], event.id().to_string());
 }
 
-/// It asks whether a relay does; we do not. Nobody listens, and that is said.
+/// Optional in relay-tester. Without a subscriber the event is refused.
 #[test]
 fn ephemeral_events_are_not_persisted() {
     let (_node, mut client) = relay();

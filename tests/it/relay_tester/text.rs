@@ -15,7 +15,7 @@ fn with_content(event: &Event, raw: &str) -> String {
     format!("{before}\"content\":\"{raw}\",\"sig\"{after}")
 }
 
-/// Whatever was refused cost nothing but itself.
+/// Checks that the connection still works after a refusal.
 fn still_works(client: &mut Client) {
     let note = testing::note(1, now(), "still here");
     client.publish_all([&note]);
@@ -71,8 +71,8 @@ fn accepts_utf8_non_characters() {
     assert!(is_there(&mut client, &note));
 }
 
-/// It would have them kept as they are, which makes one event of two texts two ids. We take the
-/// text that they stand for, and its id is that of the canonical text.
+/// relay-tester expects them verbatim, which would give one event two ids. We decode them and hash
+/// the canonical text.
 #[test]
 fn unlisted_escapes_stand_for_their_characters() {
     let (_node, mut client) = relay();
