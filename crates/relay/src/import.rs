@@ -1,7 +1,6 @@
-//! Events that come from elsewhere than a client, such as a file of JSON lines: they are verified
-//! and judged like any other, and written by the node.
+//! Verifies and stores events from files and other relays.
 
-use std::{collections::BTreeSet, sync::Mutex, thread};
+use std::{collections::BTreeSet, panic::resume_unwind, thread};
 
 use bytes::Bytes;
 use osier::Kind;
@@ -12,11 +11,10 @@ use osier_nostr::{
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{
-    clock::Clock, error::RelayError, ingest::no_topic, judge::Judge, limit, relay::cores,
-    target::Target,
+    admission::BatchAdmission, clock::Clock, error::RelayError, ingest::no_topic, limit,
+    relay::cores, target::Target,
 };
 
-/// Takes events in.
 #[derive(Debug, Clone)]
 pub struct Importer {
     index: EventIndex,
@@ -24,17 +22,15 @@ pub struct Importer {
     secp: Secp256k1<VerifyOnly>,
 }
 
-/// Who gives the events, for those that only their author may publish (`NOS-32`).
+/// The source of the events. It decides whether protected events are accepted (`NOS-32`).
 #[derive(Debug, Clone, Copy)]
 pub enum Giver<'k> {
-    /// Whoever runs this node.
     Operator,
-    /// A relay that knows this node by these keys.
+    /// A relay to which this node authenticates with these keys.
     Relay(&'k BTreeSet<PublicKey>),
 }
 
 impl Giver<'_> {
-    /// Why the event is not taken from it, if it is not.
     fn refusal(self, event: &Event) -> Option<Reason> {
         match self {
             Self::Operator => None,
@@ -43,28 +39,26 @@ impl Giver<'_> {
     }
 }
 
-/// What became of lines.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Imported {
-    /// Events that are stored now and were not before.
+    /// Newly stored events.
     pub stored: u64,
-    /// Events that were held already.
+    /// Duplicates.
     pub held: u64,
-    /// Lines that were refused.
     pub refused: u64,
-    /// The first [`limit::IMPORT_REASONS_MAX`] of them: their places from 0, and why.
+    /// Zero-based line and reason of the first [`limit::IMPORT_REASONS_MAX`] refusals.
     pub reasons: Vec<(u64, String)>,
-    /// Places of the refused lines that are events which are deleted here.
+    /// Lines refused because their event is deleted here.
     pub deleted: Vec<u64>,
 }
 
-/// Whether a line is a Nostr event, as far as its form tells.
+/// Whether a line parses as a Nostr event. The signature is not checked.
 pub fn is_event(line: &str) -> bool {
     UnverifiedEvent::parse(line).is_ok()
 }
 
-/// A line with its place.
-type Placed<T> = (u64, T);
+/// A value with its zero-based line number.
+type Numbered<T> = (u64, T);
 
 impl Importer {
     pub(crate) fn new(index: EventIndex, clock: Clock) -> Self {
@@ -75,13 +69,8 @@ impl Importer {
         }
     }
 
-    /// Writes the events of these lines where they belong, those that are not held yet and that
-    /// nothing hides. All of it is durable when this returns. Empty lines are passed over. Needs a
-    /// multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the index cannot be read, or the node did not take them; the lines of earlier batches
-    /// stay, and sending all again is harmless.
+    /// Durably stores the new, visible events among these JSON lines. Needs a multi-threaded
+    /// runtime. After an error, earlier batches stay and a retry is harmless.
     pub async fn import(
         &self,
         target: &Target,
@@ -89,10 +78,11 @@ impl Importer {
         giver: Giver<'_>,
     ) -> Result<Imported, RelayError> {
         let mut imported = Imported::default();
-        let all: Vec<Placed<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
+        let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
-            let fresh =
-                tokio::task::block_in_place(|| self.judge(batch, (target, giver), &mut imported))?;
+            let fresh = tokio::task::block_in_place(|| {
+                self.admit_batch(batch, (target, giver), &mut imported)
+            })?;
             for event in &fresh {
                 self.index.db().vouch(event);
             }
@@ -108,15 +98,13 @@ impl Importer {
         Ok(imported)
     }
 
-    /// The events of a batch that are new.
-    fn judge(
+    fn admit_batch(
         &self,
-        batch: &[Placed<&[u8]>],
+        batch: &[Numbered<&[u8]>],
         (target, giver): (&Target, Giver<'_>),
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
-        let judge = Judge::begin(&self.index, self.clock.now().wall);
-        let mut judge = judge.map_err(RelayError::Index)?;
+        let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
         let mut fresh = Vec::new();
         for (at, outcome) in self.verify(batch) {
             let event = match outcome {
@@ -126,12 +114,12 @@ impl Importer {
                     continue;
                 }
             };
-            let homeless = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = homeless.or_else(|| giver.refusal(&event)) {
+            let unrouted = target.of(&event).is_none().then(no_topic);
+            if let Some(reason) = unrouted.or_else(|| giver.refusal(&event)) {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }
-            match judge.admit(&event).map_err(RelayError::Index)? {
+            match admission.admit(&event)? {
                 Admission::New => fresh.push(event),
                 Admission::Held => imported.held += 1,
                 Admission::Hidden(hidden) => {
@@ -145,30 +133,25 @@ impl Importer {
         Ok(fresh)
     }
 
-    /// Checks the lines of a batch on all cores; in order.
-    fn verify(&self, batch: &[Placed<&[u8]>]) -> Vec<Placed<Result<Event, String>>> {
+    /// Verifies non-empty lines on all cores, preserving their order.
+    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Numbered<Result<Event, String>>> {
         let share = batch.len().div_ceil(cores()).max(1);
-        let done = Mutex::new(Vec::with_capacity(batch.len()));
+        let verify_part = |part: &[Numbered<&[u8]>]| -> Vec<_> {
+            part.iter()
+                .filter(|(_, line)| !line.trim_ascii().is_empty())
+                .map(|(at, line)| (*at, self.verify_one(line)))
+                .collect()
+        };
         thread::scope(|scope| {
-            for part in batch.chunks(share) {
-                let done = &done;
-                scope.spawn(move || {
-                    let events: Vec<_> = part
-                        .iter()
-                        .filter(|(_, line)| !line.trim_ascii().is_empty())
-                        .map(|(at, line)| (*at, self.verify_one(line)))
-                        .collect();
-                    done.lock()
-                        .unwrap_or_else(std::sync::PoisonError::into_inner)
-                        .extend(events);
-                });
-            }
-        });
-        let mut done = done
-            .into_inner()
-            .unwrap_or_else(std::sync::PoisonError::into_inner);
-        done.sort_unstable_by_key(|(at, _)| *at);
-        done
+            let threads: Vec<_> = batch
+                .chunks(share)
+                .map(|part| scope.spawn(|| verify_part(part)))
+                .collect();
+            threads
+                .into_iter()
+                .flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
+                .collect()
+        })
     }
 
     fn verify_one(&self, line: &[u8]) -> Result<Event, String> {

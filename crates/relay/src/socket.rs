@@ -1,4 +1,4 @@
-//! One WebSocket: frames out in order as the client takes them, frames in as they come.
+//! A WebSocket with an output queue.
 
 use std::{
     collections::VecDeque,
@@ -13,38 +13,80 @@ use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
         Error, Message, Utf8Bytes,
+        error::{CapacityError, ProtocolError},
         protocol::{CloseFrame, Role, WebSocketConfig, frame::coding::CloseCode},
     },
 };
 
 use crate::{limit, write_coalescer::WriteCoalescer};
 
-/// A WebSocket, with what waits to be written to it.
 pub(crate) struct Socket {
     stream: WebSocketStream<WriteCoalescer<TcpStream>>,
-    waiting: VecDeque<Frame>,
-    waiting_bytes: usize,
+    queue: VecDeque<Frame>,
+    queued_bytes: usize,
     ping: bool,
     unflushed: bool,
 }
 
-/// What came of trying to write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wrote {
-    /// Whether frames have gone on their way.
+pub(crate) struct WriteProgress {
     pub(crate) some: bool,
-    /// Whether everything is written.
     pub(crate) all: bool,
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr)]
+#[cfg_attr(test, derive(strum::VariantNames))]
+pub(crate) enum CloseReason {
+    #[strum(to_string = "the relay is shutting down")]
+    Shutdown,
+    #[strum(to_string = "idle timeout: pings went unanswered")]
+    Idle,
+    #[strum(to_string = "write timeout: you are not reading the answers")]
+    Stalled,
+    #[strum(to_string = "too many live events wait for you; connect and subscribe again")]
+    Overflow,
+    #[strum(to_string = "a message is longer than max_message_length of NIP-11")]
+    TooLong,
+    #[strum(to_string = "a text message is not UTF-8")]
+    NotUtf8,
+    #[strum(to_string = "a frame breaks the WebSocket protocol")]
+    Protocol,
+}
+
+impl CloseReason {
+    /// `None` if the client is already gone.
+    pub(crate) fn of_read_error(error: &Error) -> Option<Self> {
+        match error {
+            Error::Capacity(CapacityError::MessageTooLong { .. }) => Some(Self::TooLong),
+            Error::Utf8(_) => Some(Self::NotUtf8),
+            Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
+            Error::Protocol(_) => Some(Self::Protocol),
+            _ => None,
+        }
+    }
+
+    fn frame(self) -> CloseFrame {
+        let code = match self {
+            Self::Shutdown => CloseCode::Away,
+            Self::Idle | Self::Stalled => CloseCode::Policy,
+            Self::Overflow => CloseCode::Again,
+            Self::TooLong => CloseCode::Size,
+            Self::NotUtf8 => CloseCode::Invalid,
+            Self::Protocol => CloseCode::Protocol,
+        };
+        let reason = Utf8Bytes::from_static(self.into());
+        CloseFrame { code, reason }
+    }
+}
+
 impl Socket {
-    /// A socket after its handshake; `read` has been read already.
+    /// `read` holds the bytes received after the handshake.
     pub(crate) async fn new(stream: TcpStream, read: Vec<u8>) -> Self {
         let config = WebSocketConfig::default()
             .read_buffer_size(limit::READ_BYTES)
-            // Gathering is done below, where the buffer can be given back.
+            // `WriteCoalescer` buffers instead, because it frees its buffer when idle.
             .write_buffer_size(0)
-            // Answers to pings gather there while the client does not read.
+            // Pongs accumulate there while the client does not read.
             .max_write_buffer_size(2 * nostr_limit::MESSAGE_BYTES_MAX)
             .max_message_size(Some(nostr_limit::MESSAGE_BYTES_MAX))
             .max_frame_size(Some(nostr_limit::MESSAGE_BYTES_MAX));
@@ -53,112 +95,80 @@ impl Socket {
             WebSocketStream::from_partially_read(stream, read, Role::Server, Some(config)).await;
         Self {
             stream,
-            waiting: VecDeque::new(),
-            waiting_bytes: 0,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
             ping: false,
             unflushed: false,
         }
     }
 
-    /// Puts a frame behind the others.
     pub(crate) fn push(&mut self, frame: Frame) {
-        self.waiting_bytes += frame.bytes();
-        self.waiting.push_back(frame);
+        self.queued_bytes += frame.bytes();
+        self.queue.push_back(frame);
     }
 
-    /// Asks for a sign of life, before other frames.
+    /// Queues a ping ahead of other frames.
     pub(crate) fn ping(&mut self) {
         self.ping = true;
     }
 
-    /// Bytes of frames that wait.
-    pub(crate) fn waiting_bytes(&self) -> usize {
-        self.waiting_bytes
+    pub(crate) fn queued_bytes(&self) -> usize {
+        self.queued_bytes
     }
 
-    /// Writes as much as the client takes. Wakes when it takes more.
-    ///
-    /// # Errors
-    /// The connection is over.
-    pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<Wrote, Error> {
+    /// Writes until the queue is empty or the socket would block.
+    pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<WriteProgress, Error> {
         let mut some = false;
-        while let Some(ready) = self.ready(cx) {
-            ready?;
+        while (self.ping || !self.queue.is_empty()) && self.stream.poll_ready_unpin(cx)?.is_ready()
+        {
             let Some(message) = self.next() else { break };
             Pin::new(&mut self.stream).start_send(message)?;
             self.unflushed = true;
             some = true;
         }
-        if self.unflushed
-            && let Poll::Ready(flushed) = Pin::new(&mut self.stream).poll_flush(cx)
-        {
-            flushed?;
+        if self.unflushed && self.stream.poll_flush_unpin(cx)?.is_ready() {
             self.unflushed = false;
         }
-        let all = !self.unflushed && self.waiting.is_empty();
-        Ok(Wrote { some, all })
-    }
-
-    /// Whether a frame can be taken; none if not now, or if there is none.
-    fn ready(&mut self, cx: &mut Context<'_>) -> Option<Result<(), Error>> {
-        if !self.ping && self.waiting.is_empty() {
-            return None;
-        }
-        match Pin::new(&mut self.stream).poll_ready(cx) {
-            Poll::Ready(ready) => Some(ready),
-            Poll::Pending => None,
-        }
+        let all = !self.unflushed && self.queue.is_empty();
+        Ok(WriteProgress { some, all })
     }
 
     fn next(&mut self) -> Option<Message> {
         if std::mem::take(&mut self.ping) {
             return Some(Message::Ping(bytes::Bytes::new()));
         }
-        let frame = self.waiting.pop_front()?;
-        self.waiting_bytes -= frame.bytes();
-        if self.waiting.is_empty() {
-            self.waiting = VecDeque::new();
+        let frame = self.queue.pop_front()?;
+        self.queued_bytes -= frame.bytes();
+        if self.queue.is_empty() {
+            self.queue = VecDeque::new();
         }
         Some(message(frame))
     }
 
-    /// The next message of the client; none at the end.
     pub(crate) fn read(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
         let read = Pin::new(&mut self.stream).poll_next(cx);
-        // Its answer waits like any other frame: who takes none has stalled.
+        // The pong is output like any other, so it counts towards the stall timeout.
         self.unflushed |= matches!(read, Poll::Ready(Some(Ok(Message::Ping(_)))));
         read
     }
 
-    /// Ends a connection that the client has closed: the library's answer to its close frame still
-    /// waits to be written (`NOS-40`).
-    pub(crate) async fn end(mut self) {
-        let farewell = async {
-            // That the connection is closed is what it says when the answer is written.
-            let _ = self.stream.flush().await;
-            hang_up(self.stream.get_mut()).await
+    /// Sends a close frame or, without a reason, the reply to the client's (`NOS-40`).
+    pub(crate) async fn close(mut self, reason: Option<CloseReason>) {
+        let closing = async {
+            match reason.map(CloseReason::frame) {
+                Some(frame) => self.stream.send(Message::Close(Some(frame))).await.ok()?,
+                // Fails with "connection closed" once the reply is written.
+                None => drop(self.stream.flush().await),
+            }
+            linger(self.stream.get_mut()).await
         };
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
-    }
-
-    /// Says why, and closes. What the client still sends is read and dropped for a moment: closing
-    /// over unread bytes would reset the connection, and the reason would be lost.
-    pub(crate) async fn close(mut self, code: u16, sentence: &'static str) {
-        let frame = CloseFrame {
-            code: CloseCode::from(code),
-            reason: Utf8Bytes::from_static(sentence),
-        };
-        let farewell = async {
-            self.stream.send(Message::Close(Some(frame))).await.ok()?;
-            hang_up(self.stream.get_mut()).await
-        };
-        // A client that does not read its reason has had its time.
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, farewell).await;
+        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
     }
 }
 
-/// Writes what waits, ends our side, and reads on until the client has ended its own.
-async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
+/// Flushes, shuts down our side and drains the input. Closing with unread input would reset the
+/// connection and destroy the close frame.
+async fn linger(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     use tokio::io::AsyncWriteExt;
     socket.shutdown().await.ok()?;
     let mut left = limit::CLOSE_BYTES_MAX;
@@ -173,10 +183,21 @@ async fn hang_up(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
     Some(())
 }
 
-/// A frame as the library takes it.
 fn message(frame: Frame) -> Message {
     match frame {
         Frame::Text(text) | Frame::Answer { text, .. } => Message::Text(text.into()),
         Frame::Event { .. } => Message::Text(frame.to_text().into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strum::VariantNames;
+
+    use super::*;
+
+    #[test]
+    fn close_reasons_fit_a_close_frame() {
+        assert!(CloseReason::VARIANTS.iter().all(|text| text.len() <= 123));
     }
 }
