@@ -1,4 +1,4 @@
-//! The only clock: everything that decides is handed the time from here.
+//! The source of time for the engine and the sessions.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -12,14 +12,12 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// A clock whose instants count from this call.
     pub(crate) fn start() -> Self {
         Self {
             start: std::time::Instant::now(),
         }
     }
 
-    /// Both readings.
     pub(crate) fn now(&self) -> Now {
         Now {
             at: self.at(),
@@ -27,13 +25,13 @@ impl Clock {
         }
     }
 
-    /// Time since the node's start; stands still at the end of 64-bit nanoseconds, 584 years on.
+    /// Time since the node started. Saturates after 584 years.
     pub(crate) fn at(&self) -> Instant {
         let ns = self.start.elapsed().as_nanos();
         Instant::from_nanos(u64::try_from(ns).unwrap_or(u64::MAX))
     }
 
-    /// When to wake so that [`Clock::at`] has reached `at`. One without end is a year away.
+    /// Converts a deadline for tokio, capped at a year from now to avoid overflow.
     pub(crate) fn wake_at(&self, at: Instant) -> tokio::time::Instant {
         const YEAR: std::time::Duration = std::time::Duration::from_hours(365 * 24);
         let offset = std::time::Duration::from_nanos(at.as_nanos());
@@ -42,7 +40,7 @@ impl Clock {
     }
 }
 
-/// A wall clock before 1970 is stamped 0: a wrong clock is a wrong hint, never a panic.
+/// Clamps times before 1970 to zero. Timestamps are only hints, so a bad clock must not panic.
 fn wall(now: SystemTime) -> Timestamp {
     let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_millis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))

@@ -1,8 +1,8 @@
-//! The disk thread: owns every write, and merges what waits into one store transaction. What else
-//! there is to do for a long time is done in steps, one after each merge, and while nothing waits.
+//! The disk thread merges queued commits into store transactions. Long maintenance jobs run in
+//! steps, one after each transaction and continuously while idle.
 //!
-//! The driver never waits for it. Its queue may grow by what one arrival asks for beyond the
-//! bound; while it is over, the driver takes nothing more from peers.
+//! The driver never blocks on this thread. The queue's limit is soft: while it is exceeded, the
+//! driver stops reading from peers.
 
 use std::{
     collections::VecDeque,
@@ -26,34 +26,28 @@ use crate::{
     metric::SharedCounters,
 };
 
-/// What one commit did, by topic.
 type Outcome = Result<Vec<TopicReport>, DiskError>;
 
-/// Puts rows on disk: the store, or a test's stand-in.
+/// The disk thread's view of the store, which tests replace.
 pub(crate) trait Rows: Send + 'static {
-    /// All rows of all commits in one transaction, in order; what it did for each, by topic.
-    ///
-    /// # Errors
-    /// Nothing was kept.
+    /// Writes all commits atomically, in order, and returns the reports of each.
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError>;
 
-    /// A topic in which the last writes and steps of tidying have changed who has forked; told
-    /// before the answers, so that who hears of a fork finds it in the topic's state.
+    /// Takes the next topic whose set of forked authors has changed.
     fn changed_forks(&mut self) -> Option<(TopicId, Forks)> {
         None
     }
 
-    /// Whether there is anything to tidy.
     fn is_untidy(&self) -> bool;
 
-    /// One step of tidying, for which commits have to wait; a ring that it has changed.
+    /// Runs one maintenance step. Returns a report if it pruned a ring.
     fn tidy(&mut self) -> Option<RingReport>;
 
-    /// Why nothing can be written or read any more; none while it can.
+    /// The cause of a permanent failure, if there has been one.
     fn failure(&self) -> Option<String>;
 }
 
-/// The thread; gives why it ended before it was told to.
+/// Resolves to the cause if the disk failed.
 pub(crate) type DiskThread = JoinHandle<Option<String>>;
 
 /// The driver's end of the disk thread.
@@ -79,7 +73,7 @@ struct State {
 }
 
 impl Disk {
-    /// Starts the thread; answers go to `answers`, which ends when the thread does.
+    /// Starts the thread. The `events` channel closes when it exits.
     pub(crate) fn start(
         rows: impl Rows,
         answers: mpsc::Sender<DriverEvent>,
@@ -100,7 +94,6 @@ impl Disk {
         })
     }
 
-    /// Puts a commit behind those that wait.
     pub(crate) fn push(&mut self, commit: Commit) {
         self.pushed += 1;
         let mut state = self.queue.lock();
@@ -111,34 +104,31 @@ impl Disk {
         self.queue.changed.notify_one();
     }
 
-    /// Takes note of an answer.
     pub(crate) fn answered(&mut self) {
         assert!(self.in_flight() > 0, "every answer is to a commit");
         self.answered += 1;
     }
 
-    /// Commits without an answer so far.
     pub(crate) fn in_flight(&self) -> u64 {
         self.pushed - self.answered
     }
 
-    /// How many commits there have been.
     pub(crate) fn pushed(&self) -> u64 {
         self.pushed
     }
 
-    /// Whether the first so many are answered. Answers keep the order.
+    /// Whether the first `commits` commits have finished. They finish in order.
     pub(crate) fn has_answered(&self, commits: u64) -> bool {
         self.answered >= commits
     }
 
-    /// Whether so much waits that nothing more should be taken from peers.
+    /// Whether the driver should stop reading from peers.
     pub(crate) fn is_behind(&self) -> bool {
         let state = self.queue.lock();
         state.commits.len() >= COMMITS_WAITING_MAX || state.bytes >= COMMIT_BYTES_WAITING_MAX
     }
 
-    /// Lets the thread end once it has written what waits, and gives it to be joined.
+    /// Lets the thread exit once the queue is empty.
     pub(crate) fn close(&mut self) -> Option<DiskThread> {
         self.queue.lock().closed = true;
         self.queue.changed.notify_one();
@@ -157,8 +147,8 @@ impl Queue {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits for commits, at most for so long, and takes as many as go into one transaction, which
-    /// may be none; nothing at the end.
+    /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
+    /// once the queue is closed and drained.
     fn take(&self, at_most: Duration) -> Option<Vec<Commit>> {
         let idle = |state: &mut State| state.commits.is_empty() && !state.closed;
         let waited = self.changed.wait_timeout_while(self.lock(), at_most, idle);
@@ -187,14 +177,13 @@ impl State {
     }
 }
 
-/// Rough size of a commit, and never zero, so that many small ones count too.
+/// Approximate size. The fixed overhead makes empty commits count too.
 fn bytes(commit: &Commit) -> usize {
     let entries: usize = commit.entries.iter().map(|entry| entry.size()).sum();
     entries + 64
 }
 
-/// Writes what comes until the queue is closed, or until the disk has failed: then it gives the
-/// reason, and who still waits learns it by the end of the answers.
+/// Runs until the queue closes or the disk fails, and returns the cause of a failure.
 fn run(
     mut rows: impl Rows,
     queue: &Queue,
@@ -202,7 +191,7 @@ fn run(
     counters: &SharedCounters,
 ) -> Option<String> {
     let mut refused = LogThrottle::default();
-    // A driver that is gone wants no answer; what waits is written all the same.
+    // Queued commits are still written after the driver has exited.
     let tell = |arrival| drop(answers.blocking_send(arrival));
     loop {
         let idle = if rows.is_untidy() {
@@ -214,8 +203,9 @@ fn run(
         counters.disk_commits.add(commits.len() as u64);
         let outcomes = write(&mut rows, &commits, counters);
         assert_eq!(outcomes.len(), commits.len(), "every commit has an outcome");
-        // A write that works shows that the disk does, and nothing else is done with it.
+        // A successful write makes the failure check redundant, unless maintenance follows.
         let works = !commits.is_empty() && outcomes.iter().all(Result::is_ok) && !rows.is_untidy();
+        // Forks go first, so they are in the topic's state by the time their event is emitted.
         while let Some((topic, forks)) = rows.changed_forks() {
             tell(DriverEvent::Forks { topic, forks });
         }
@@ -241,7 +231,7 @@ fn run(
     }
 }
 
-/// Writes a merge; if it fails, each commit by itself, so that one does not take others with it.
+/// If the merged transaction fails, retries each commit alone to isolate the bad one.
 fn write(rows: &mut impl Rows, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
     if commits.is_empty() {
         return Vec::new();
@@ -283,7 +273,7 @@ mod tests {
         }
     }
 
-    /// Stands still until told, then notes the batches of each transaction; refuses batch 13.
+    /// Blocks until released, then records each transaction's batches. Rejects batch 13.
     struct Slow {
         go: sync::Receiver<()>,
         seen: sync::SyncSender<Vec<u64>>,
@@ -313,7 +303,7 @@ mod tests {
         }
     }
 
-    /// Has a few steps to tidy; tells when the first one has begun, and ends it when told.
+    /// Needs a few maintenance steps, and blocks in the first until released.
     struct Untidy {
         steps: u64,
         begun: sync::SyncSender<()>,
@@ -348,7 +338,7 @@ mod tests {
         }
     }
 
-    /// The disk of a node that only serves: a read has failed.
+    /// A read has failed on a node that never writes.
     struct Unreadable;
 
     impl Rows for Unreadable {
@@ -369,7 +359,7 @@ mod tests {
         }
     }
 
-    /// Fails for good at the first write.
+    /// Fails permanently at the first write.
     struct Broken;
 
     impl Rows for Broken {
@@ -390,7 +380,6 @@ mod tests {
         }
     }
 
-    /// Nobody may wait for a thread that writes no more.
     #[test]
     fn a_disk_that_has_failed_ends_the_answers_and_says_why() {
         let (answers, mut answered) = mpsc::channel(16);
@@ -413,7 +402,6 @@ mod tests {
         assert_eq!(cause.as_deref(), Some("unreadable"));
     }
 
-    /// A long prune holds up nobody's entries: what waits is written after each step.
     #[test]
     fn what_waits_is_answered_before_the_next_step_of_tidying() {
         let (begun, has_begun) = sync::sync_channel(1);

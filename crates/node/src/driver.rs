@@ -1,8 +1,7 @@
-//! The driver: one select, one engine, one closed enum of what can arrive.
+//! The event loop that feeds the engine and executes its outputs.
 //!
-//! It carries out what the engine asks and never waits for anything but arrivals: writes go to the
-//! disk thread, sessions and swarms have tasks of their own. Local work is answered before new
-//! work is taken from peers.
+//! It awaits only its queues: writes go to the disk thread, and sessions and gossip run in their
+//! own tasks.
 
 mod command;
 
@@ -38,22 +37,18 @@ use crate::{
     watch::Watchers,
 };
 
-/// What arrives, by where it comes from: so that the disk and the handle go before peers.
+/// One queue per source, so that local work takes priority over peers.
 #[derive(Debug)]
 pub(crate) struct DriverQueues {
-    /// From the disk thread.
     pub(crate) disk: mpsc::Receiver<DriverEvent>,
-    /// From handles.
     pub(crate) commands: mpsc::Receiver<Command>,
     /// From sessions and connections.
     pub(crate) network: mpsc::Receiver<DriverEvent>,
-    /// From swarms.
     pub(crate) gossip: mpsc::Receiver<DriverEvent>,
-    /// From watchers that were too slow.
+    /// Signalled when a lagging watcher has room again.
     pub(crate) watchers: Arc<Notify>,
 }
 
-/// The engine and everything that it drives.
 #[derive(Debug)]
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
@@ -68,12 +63,12 @@ pub(crate) struct Driver {
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
     pub(crate) replies: BTreeMap<CommandId, Answer<Reply>>,
     pub(crate) last_command: u64,
-    /// Who waits for a topic to be closed, and the number of commits that it has to wait for.
+    /// Pending `Close` commands, each with the number of commits that must finish first.
     pub(crate) closing: VecDeque<(u64, Answer<()>)>,
 }
 
 impl Driver {
-    /// Runs until told to stop, or until nobody is left to work for or with; gives whom to tell.
+    /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
     pub(crate) async fn run(&mut self, arrivals: &mut DriverQueues) -> Option<oneshot::Sender<()>> {
         loop {
             match self.next(arrivals).await {
@@ -85,7 +80,6 @@ impl Driver {
         }
     }
 
-    /// What the disk and open sessions still say; commands are taken no more.
     pub(crate) async fn next_of_peers(&self, arrivals: &mut DriverQueues) -> DriverEvent {
         tokio::select! {
             biased;
@@ -112,7 +106,6 @@ impl Driver {
         }
     }
 
-    /// Hands an arrival to the engine and carries out what it asks.
     pub(crate) fn take(&mut self, arrival: DriverEvent) {
         let now = self.clock.now();
         match arrival {
@@ -146,8 +139,8 @@ impl Driver {
         }
     }
 
-    /// A topic is closed when what it had on its way to disk is there: it may be opened again, or
-    /// removed, on what the disk says then.
+    /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
+    /// topic, and relies on the store being current.
     pub(crate) fn answer_closed(&mut self) {
         let disk = &self.disk;
         while let Some((_, answer)) = self
@@ -265,15 +258,15 @@ impl Driver {
         if decide.is_some_and(|decide| decide.send(decision).is_ok()) {
             self.sessions.insert(key, orders);
         } else {
-            // The stream's task is gone, which else would tell of the end.
+            // The stream's task has exited and cannot report the end itself.
             let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
             let now = self.clock.now();
             self.engine.handle(now, Input::Session { key, event });
         }
     }
 
-    /// Tells a session. One that does not take its orders is not what the engine thinks it is:
-    /// without orders to come it is cut off.
+    /// A full queue means the session is out of step with the engine. Dropping the sender cancels
+    /// it.
     fn order(&mut self, key: SessionKey, order: SessionCommand) {
         let Some(orders) = self.sessions.get(&key) else {
             return;
@@ -283,7 +276,6 @@ impl Driver {
         }
     }
 
-    /// Ends every session as restarting.
     pub(crate) fn cancel_sessions(&mut self) {
         let keys: Vec<SessionKey> = self.sessions.keys().copied().collect();
         for key in keys {
@@ -292,8 +284,6 @@ impl Driver {
     }
 }
 
-/// Whether the engine may sign thousands of entries for it: own writes that come, or that waited
-/// for the disk. Other tasks go on meanwhile.
 fn signs(arrival: &DriverEvent) -> bool {
     matches!(
         arrival,

@@ -1,4 +1,4 @@
-//! Everything that can reach the driver, in one closed enum.
+//! Messages to the driver.
 
 use bytes::Bytes;
 use osier_core::{Forks, NodeId, Role, TopicId};

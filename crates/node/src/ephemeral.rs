@@ -1,4 +1,4 @@
-//! Those who listen for what is of the moment (`GOS-10`): a bounded ring a topic, and no promise.
+//! Best-effort delivery of ephemeral items to local listeners (`GOS-10`).
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,15 @@ use tokio::sync::broadcast::{Receiver, Sender, channel, error::RecvError};
 
 use crate::{limit::EPHEMERAL_WAITING_MAX, metric::SharedCounters};
 
-/// All listeners of a node.
 #[derive(Debug)]
 pub(crate) struct Listeners {
     topics: BTreeMap<TopicId, Sender<(Kind, Bytes)>>,
     counters: SharedCounters,
 }
 
-/// Ephemeral items of other nodes of a topic, as they come. Ends when the topic is closed.
+/// Ephemeral items from a topic's other nodes. Ends when the topic is closed.
 ///
-/// Bounded: a listener that is too slow goes on with later ones, and what it missed is counted.
+/// A slow listener skips the oldest items, which the `ephemeral_missed` metric counts.
 #[derive(Debug)]
 pub struct EphemeralStream {
     items: Receiver<(Kind, Bytes)>,
@@ -25,8 +24,8 @@ pub struct EphemeralStream {
 }
 
 impl EphemeralStream {
-    /// The next item: what it is, and its bytes as some node of the topic has sent them. None when
-    /// the topic is closed or the node has stopped. Cancel-safe.
+    /// The next item's kind and unvalidated bytes, or `None` once the topic is closed or the node
+    /// has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<(Kind, Bytes)> {
         loop {
             match self.items.recv().await {
@@ -39,7 +38,6 @@ impl EphemeralStream {
 }
 
 impl Listeners {
-    /// Nobody yet.
     pub(crate) fn new(counters: SharedCounters) -> Self {
         Self {
             topics: BTreeMap::new(),
@@ -47,7 +45,6 @@ impl Listeners {
         }
     }
 
-    /// A new listener.
     pub(crate) fn add(&mut self, topic: TopicId) -> EphemeralStream {
         let sender = self.topics.entry(topic);
         let sender = sender.or_insert_with(|| channel(EPHEMERAL_WAITING_MAX).0);
@@ -57,19 +54,17 @@ impl Listeners {
         }
     }
 
-    /// Hands an item to everyone who listens.
     pub(crate) fn tell(&mut self, topic: TopicId, kind: Kind, item: Bytes) {
         self.counters.ephemeral_heard.one();
         let Some(sender) = self.topics.get(&topic) else {
             return;
         };
         if sender.send((kind, item)).is_err() {
-            // The last one has gone.
             self.topics.remove(&topic);
         }
     }
 
-    /// The topic is closed: its listeners' streams end.
+    /// Ends the topic's streams.
     pub(crate) fn remove(&mut self, topic: TopicId) {
         self.topics.remove(&topic);
     }

@@ -1,11 +1,12 @@
-//! What can go wrong in driving a node: what failed, why, and what to do.
+//! Errors from starting or calling a node.
 
 use std::net::SocketAddr;
 
 use osier_core::TopicId;
 use osier_engine::CommandError;
 
-/// A call on a node that did not do what it was asked.
+/// Why a call on a node failed. Causes are text so that the error is `Clone` and `Eq`: every caller
+/// of a failed node gets a copy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NodeError {
     /// The socket could not be bound.
@@ -15,21 +16,17 @@ pub enum NodeError {
     )]
     Bind {
         listen: SocketAddr,
-        /// The system's words.
         cause: String,
     },
-    /// A configured address cannot be read.
+    /// A configured address is invalid.
     #[error("{text:?} is not an address: write ip:port, as 192.0.2.7:4400, or a relay's https URL")]
     Address {
-        /// As configured.
         text: String,
     },
-    /// A configured relay cannot be read.
+    /// A configured relay URL is invalid.
     #[error("{text:?} is not the URL of a relay ({cause}); write it as https://relay.example/")]
     Relay {
-        /// As configured.
         text: String,
-        /// What is wrong with it.
         cause: String,
     },
     /// Multicast DNS could not be started.
@@ -41,9 +38,7 @@ pub enum NodeError {
     /// The store could not be read or written.
     #[error("the store failed while {doing}: {cause}")]
     Store {
-        /// What was being done.
         doing: &'static str,
-        /// The store's own words.
         cause: String,
     },
     /// The thread that writes to disk could not be started.
@@ -52,16 +47,16 @@ pub enum NodeError {
     /// The operating system has no randomness.
     #[error("the operating system gives no random bytes: {0}; try again once it has started up")]
     Randomness(String),
-    /// The command was understood and refused.
+    /// The engine rejected the command.
     #[error(transparent)]
     Command(#[from] CommandError),
     /// The topic has too many watchers.
     #[error("topic {0} has too many watchers; close some and try again")]
     TooManyWatchers(TopicId),
-    /// The node has been shut down, or stopped.
+    /// The node has been shut down.
     #[error("the node has stopped; start it again")]
     Stopped,
-    /// The node has stopped by a fault of its own.
+    /// The driver or the disk thread panicked.
     #[error("the node has failed and stopped; start it again, and report it with its log")]
     Failed,
 }

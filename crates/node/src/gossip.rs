@@ -1,11 +1,10 @@
-//! Gossip: hints between the nodes of a topic.
+//! The network layer for iroh-gossip's sans-I/O protocol, which `overlay` wraps.
 //!
-//! The protocol is iroh-gossip's, which is a state machine without I/O (`overlay`). Its network layer
-//! is not used: one message of the largest size makes it mute towards a neighbour, one neighbour
-//! that does not read stops every topic, and it dials whatever address a member names.
+//! iroh-gossip's own network layer is unsuitable: a maximum-size message stops it from sending to a
+//! neighbour, one stalled neighbour blocks every topic, and it dials any address a member names.
 //!
-//! One lock guards all state, and nobody waits while holding it. Each connection has a task that
-//! reads and writes; a peer that does not read loses messages, and then its connection.
+//! One lock guards all state and is never held across an await. Each connection has its own task. A
+//! peer that stops reading loses messages, then its connection.
 
 mod links;
 mod location;
@@ -45,7 +44,7 @@ use crate::{
     net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
 };
 
-/// All swarms of a node; clones are the same ones.
+/// A shared handle to the swarms of all topics.
 #[derive(Debug, Clone)]
 pub(crate) struct Swarms {
     inner: Arc<Inner>,
@@ -58,16 +57,15 @@ struct Inner {
     news: mpsc::Sender<DriverEvent>,
     counters: SharedCounters,
     state: Mutex<State>,
-    /// The state has something for the driver, or another deadline.
     has_news: Notify,
     has_deadline: Notify,
-    /// Time without a message after which a connection that nothing needs is closed.
+    /// Idle time after which an unneeded connection is closed.
     spare_after: Duration,
     connections: TaskTracker,
     tasks: TaskTracker,
-    /// Nothing is begun any more.
+    /// Stops new dials and connections.
     closing: CancellationToken,
-    /// Nothing is waited for any more.
+    /// Aborts the connections that are still flushing.
     closed: CancellationToken,
 }
 
@@ -79,7 +77,6 @@ struct State {
 }
 
 impl Swarms {
-    /// No topics yet.
     pub(crate) fn start(
         endpoint: &Endpoint,
         book: PeerBook,
@@ -125,7 +122,7 @@ impl Swarms {
         Self { inner }
     }
 
-    /// Joins a topic's swarm, or joins it through more nodes.
+    /// Joins a topic's swarm. If already joined, adds the bootstrap peers.
     pub(crate) fn join(
         &self,
         topic: TopicId,
@@ -138,20 +135,17 @@ impl Swarms {
             .act(|state, now| state.overlay.join(topic, swarm, peers, now));
     }
 
-    /// Joins a topic's swarm through more nodes.
     pub(crate) fn join_peers(&self, topic: TopicId, peers: Vec<(NodeId, Vec<String>)>) {
         let peers = self.endpoints(peers);
         self.inner
             .act(|state, now| state.overlay.join_peers(topic, peers, now));
     }
 
-    /// Leaves a topic's swarm.
     pub(crate) fn leave(&self, topic: TopicId) {
         self.inner.act(|state, now| state.overlay.leave(topic, now));
     }
 
-    /// Sends to a topic's swarm. What is over the payload room could not be read by others
-    /// (`IR-01`).
+    /// Drops oversize payloads, which receivers would reject (`IR-01`).
     pub(crate) fn broadcast(&self, topic: TopicId, bytes: Bytes) {
         if bytes.len() > MESSAGE_BYTES_MAX - GOSSIP_HEADER_BYTES {
             self.inner.counters.gossip_oversize.one();
@@ -165,7 +159,7 @@ impl Swarms {
         });
     }
 
-    /// Takes a connection that a peer has opened; `place` is held for as long as it is open.
+    /// Serves an inbound connection, holding `permit` until it closes.
     pub(crate) fn accept(&self, connection: Connection, place: impl Send + 'static) {
         let inner = Arc::clone(&self.inner);
         let probation = Probation::begin(&connection);
@@ -175,7 +169,7 @@ impl Swarms {
         });
     }
 
-    /// Nodes by iroh's ids, each once; where they are is noted.
+    /// Records the nodes' addresses and returns their distinct ids, without our own.
     fn endpoints(&self, nodes: Vec<(NodeId, Vec<String>)>) -> Vec<EndpointId> {
         let mut ids = Vec::new();
         for (node, addresses) in nodes {
@@ -206,7 +200,7 @@ impl Inner {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the state, and does what follows from it.
+    /// Applies a change and executes the overlay's resulting outputs.
     fn act<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
         let mut state = self.lock();
         let deadline = state.overlay.deadline();
@@ -248,7 +242,7 @@ impl Inner {
         self.book.note_gossiped(peer, addresses, is_local);
     }
 
-    /// Hands news to the driver, which may be slow.
+    /// Pulls inputs only as fast as the driver takes them, so the overlay can coalesce the rest.
     async fn tell(&self) {
         loop {
             let news = self.lock().overlay.news();
@@ -278,7 +272,7 @@ impl Inner {
         }
     }
 
-    /// Tells members where this node is, whenever that changes.
+    /// Advertises our addresses whenever they change.
     async fn locate(self: &Arc<Self>) {
         let mut own = self.endpoint.watch_addr();
         loop {
@@ -310,7 +304,7 @@ impl Inner {
         });
     }
 
-    /// Reads from a connection and writes to it until it is closed, by either end.
+    /// Serves a connection until either side closes it.
     async fn run(self: &Arc<Self>, connection: Connection, probation: &Probation, incoming: bool) {
         let (peer, id) = (connection.remote_id(), connection.stable_id());
         let (queue, frames) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
@@ -341,7 +335,6 @@ impl Inner {
         });
     }
 
-    /// Reads every stream until the connection is closed.
     async fn read(self: &Arc<Self>, connection: &Connection, probation: &Probation) {
         let mut streams = FuturesUnordered::new();
         loop {
@@ -365,10 +358,10 @@ impl Inner {
         mut incoming: Incoming,
         probation: &Probation,
     ) {
-        // A swarm's id follows from the secret of its topic: who names it has the ticket.
+        // The swarm id derives from the topic's secret, so knowing it proves membership.
         let topic = self.lock().overlay.topic(&incoming.swarm);
         if let Some(news) = topic.and_then(|topic| reached(topic, connection)) {
-            // Reading must not wait for a busy driver; a session tells the address, too.
+            // Don't block on a busy driver. Sessions report the address too.
             let _ = self.news.try_send(news);
         }
         while self.lock().overlay.topic(&incoming.swarm).is_some() {
@@ -382,9 +375,8 @@ impl Inner {
         incoming.stop();
     }
 
-    /// Done when nothing has passed over a connection for so long that it is of no use: swarms let
-    /// peers go all the time, and each open connection costs 110 KB. Of two with one peer, each end
-    /// may write to another; only one end closes one, or they might close both.
+    /// Resolves when the connection is idle and unneeded. Swarms drop peers constantly, and each
+    /// open connection costs 110 KB.
     async fn unused(&self, connection: &Connection) {
         let (peer, id) = (connection.remote_id(), connection.stable_id());
         let mut passed = 0;
@@ -400,6 +392,8 @@ impl Inner {
             let is_spare = {
                 let state = self.lock();
                 let is_replaced = !state.links.is_newest(&peer, id);
+                // With duplicate connections, the two sides may write to different ones. Only the
+                // lower id closes its spare, or both could be closed.
                 !state.overlay.is_neighbor(&peer) || is_replaced && self.endpoint.id() < peer
             };
             if is_spare || since.elapsed() >= GOSSIP_UNUSED_AFTER {
@@ -409,7 +403,6 @@ impl Inner {
     }
 }
 
-/// Waits for a point in time, or for ever when there is none.
 async fn until(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,

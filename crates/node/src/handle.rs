@@ -1,4 +1,4 @@
-//! What callers hold of a running node.
+//! The handle to a running node.
 
 use std::{
     net::SocketAddr,
@@ -23,10 +23,10 @@ use crate::{
     watch::EventStream,
 };
 
-/// A running node. Clones are the same node; it stops when the last one is dropped, and says
-/// goodbye only when [`Node::shutdown`] is called.
+/// A shared handle to a running node, which stops when the last clone is dropped. Call
+/// [`Node::shutdown`] to wait for a clean stop.
 ///
-/// Every call is cancel-safe: a write whose caller has gone is carried out all the same.
+/// Every call is cancel-safe: a queued write completes even if its caller is gone.
 #[derive(Debug, Clone)]
 pub struct Node {
     inner: Arc<Inner>,
@@ -42,7 +42,7 @@ pub(crate) struct Inner {
     pub(crate) held: Mutex<Option<Held>>,
 }
 
-/// What is open for as long as somebody holds it.
+/// Resources that `shutdown` must release even while clones of the handle exist.
 #[derive(Debug)]
 pub(crate) struct Held {
     pub(crate) own: OwnAddresses,
@@ -50,11 +50,8 @@ pub(crate) struct Held {
 }
 
 impl Node {
-    /// Starts a node over a store: binds its socket and takes part in every topic that the store
-    /// knows. Needs a multi-threaded tokio runtime to verify and read the disk beside other work.
-    ///
-    /// # Errors
-    /// If the socket cannot be bound, or the store cannot be read.
+    /// Binds the socket and opens every topic in the store. Use a multi-threaded runtime, or
+    /// signature checks and disk reads will block other tasks.
     pub async fn start(config: NodeConfig, store: Store) -> Result<Self, NodeError> {
         let (inner, open_door) = start::start(config, store).await?;
         let node = Self {
@@ -63,78 +60,55 @@ impl Node {
         for setup in node.with_store(topic::load_all).await? {
             node.open_setup(setup).await?;
         }
-        // The driver may have ended meanwhile; then nobody is let in.
         let _ = open_door.send(());
         Ok(node)
     }
 
-    /// The node's public key.
     pub fn id(&self) -> NodeId {
         self.inner.id
     }
 
-    /// Where the node can be reached, as `ip:port` or as the URL of an iroh relay, those first that
-    /// reach farthest; nowhere after a shutdown.
+    /// The node's `ip:port` addresses and relay URLs, best first. Empty after shutdown.
     pub fn addresses(&self) -> Vec<String> {
         let held = self.held();
         let texts = held.as_ref().map(|held| held.own.texts());
         texts.unwrap_or_default()
     }
 
-    /// The address that it listens on, whose IP may be unspecified; none after a shutdown.
+    /// The bound address, whose IP may be unspecified. `None` after shutdown.
     pub fn listens_on(&self) -> Option<SocketAddr> {
         self.held().as_ref().and_then(|held| held.own.socket())
     }
 
-    /// The node's store. Whoever keeps a clone keeps the file open after [`Node::shutdown`].
-    ///
-    /// # Errors
-    /// After a shutdown.
+    /// A clone of the store keeps its file open after [`Node::shutdown`].
     pub fn store(&self) -> Result<Store, NodeError> {
         let held = self.held();
         let store = held.as_ref().map(|held| held.store.clone());
         store.ok_or(NodeError::Stopped)
     }
 
-    /// What the node has counted since it started.
     pub fn metrics(&self) -> NodeMetrics {
         self.inner.counters.read()
     }
 
-    /// Keeps a topic's record in the store, so that the next start takes part too, and takes part
-    /// in it. See [`crate::topic_record`]. One that is open already goes on as it is.
-    ///
-    /// # Errors
-    /// If the record cannot be read, the store cannot be written, or the node has stopped.
+    /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
     pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
         let setup = self.with_store(move |store, me| topic::keep(store, me, &record));
         self.open_setup(setup.await?).await
     }
 
-    /// Takes part in a topic until the node stops, without a record of it.
-    ///
-    /// # Errors
-    /// If the node has stopped.
     pub async fn open_setup(&self, setup: TopicSetup) -> Result<(), NodeError> {
         let setup = Box::new(setup);
         self.ask(|answer| Command::Open { setup, answer }).await
     }
 
-    /// Stops taking part in a topic until the next start. Its history and its record stay in the
-    /// store; its watchers' streams end.
-    ///
-    /// # Errors
-    /// If the node has stopped.
+    /// Closes a topic until the next start and ends its streams. Its data stays in the store.
     pub async fn close(&self, topic: TopicId) -> Result<(), NodeError> {
         self.ask(|answer| Command::Close { topic, answer }).await
     }
 
-    /// Writes entries under the node's key, one for each list of items, and gives their hashes
-    /// once they are durable.
-    ///
-    /// # Errors
-    /// If the topic is not open, an entry breaks a bound, too many writes wait, or the disk did
-    /// not take them: nothing of the failed ones is kept.
+    /// Signs one entry per list of items, and returns their hashes once they are durable. Entries
+    /// that fail are not stored.
     pub async fn publish(
         &self,
         topic: TopicId,
@@ -153,11 +127,8 @@ impl Node {
         }
     }
 
-    /// Passes an ephemeral item on to the nodes of a topic that listen now, and says how far it
-    /// got. Nothing is stored and nothing is promised.
-    ///
-    /// # Errors
-    /// If the topic is not open, or the node has stopped.
+    /// Sends an ephemeral item to the topic's current listeners, best effort and without storing
+    /// it.
     pub async fn pass_on(
         &self,
         topic: TopicId,
@@ -181,19 +152,12 @@ impl Node {
         }
     }
 
-    /// Listens for ephemeral items of other nodes. They are as some node of the topic has sent
-    /// them: whoever listens judges them.
-    ///
-    /// # Errors
-    /// If the topic is not open, or the node has stopped.
+    /// Subscribes to other nodes' ephemeral items. The caller must validate them.
     pub async fn ephemeral(&self, topic: TopicId) -> Result<EphemeralStream, NodeError> {
         self.ask(|answer| Command::Listen { topic, answer }).await
     }
 
-    /// Puts a node on this node's own trust list, or with none takes it off. Durable on return.
-    ///
-    /// # Errors
-    /// If the topic is not open, the list is full, or the disk did not take it.
+    /// Updates the local trust list; `None` distrusts the node. Durable on return.
     pub async fn trust(
         &self,
         topic: TopicId,
@@ -209,31 +173,21 @@ impl Node {
         self.ask(trust).await.map(|_| ())
     }
 
-    /// Declares that what this node holds of a topic is all there is: whoever held more is gone for
-    /// good. Durable on return.
-    ///
-    /// # Errors
-    /// If the topic is not open, this node keeps only the newest part of it, or the disk did not take
-    /// it.
+    /// Declares the local history complete, for when every node that held more is permanently gone.
+    /// Fails if this node keeps only recent history. Durable on return.
     pub async fn declare_complete(&self, topic: TopicId) -> Result<(), NodeError> {
         let declare = |answer| Command::DeclareComplete { topic, answer };
         self.ask(declare).await.map(|_| ())
     }
 
-    /// Entries of a topic may be lost, as a check of the store has found: this node does not say any
-    /// more that it has everything, until another archive has shown it.
-    ///
-    /// # Errors
-    /// If the node has stopped.
+    /// Reports that a store check found possible data loss. The node stops claiming the full
+    /// history until another archive confirms it.
     pub async fn loss_found(&self, topic: TopicId) -> Result<(), NodeError> {
         self.ask(|answer| Command::LossFound { topic, answer })
             .await
     }
 
-    /// Chooses when a topic's history counts as complete, now and after the next start.
-    ///
-    /// # Errors
-    /// If the topic is not open, or the store cannot be written.
+    /// Applies and saves a topic's completion rule.
     pub async fn set_rule(&self, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
         let set = |answer| Command::SetRule {
             topic,
@@ -245,31 +199,24 @@ impl Node {
             .await
     }
 
-    /// Where a topic stands; none when the node does not take part in it, or has stopped.
+    /// Returns `None` if the topic is not open or the node has stopped.
     pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
         let state = self.ask(|answer| Command::State { topic, answer }).await;
         state.ok().flatten().map(|state| *state)
     }
 
-    /// The topics that are open, sorted.
-    ///
-    /// # Errors
-    /// If the node has stopped.
+    /// The open topics, sorted.
     pub async fn topics(&self) -> Result<Vec<TopicId>, NodeError> {
         self.ask(|answer| Command::Topics { answer }).await
     }
 
-    /// Follows a topic. The first item is its present state.
-    ///
-    /// # Errors
-    /// If the topic is not open, or has too many watchers.
+    /// Subscribes to a topic's events, starting with its current state.
     pub async fn events(&self, topic: TopicId) -> Result<EventStream, NodeError> {
         self.ask(|answer| Command::Watch { topic, answer }).await
     }
 
-    /// Stops the node: sessions are told, what was handed to the disk is written and answered, the
-    /// socket and the store are closed. On return the same store and port can be opened again.
-    /// Harmless when done twice; takes some seconds at most when peers do not answer.
+    /// Ends sessions, finishes pending writes, and closes the socket and the store, which can then
+    /// be reopened. Idempotent. Unresponsive peers delay it by a few seconds at most.
     pub async fn shutdown(&self) {
         let (answer, stopped) = oneshot::channel();
         let stop = Command::Stop { answer };
@@ -281,16 +228,13 @@ impl Node {
         *self.held() = None;
     }
 
-    /// Waits until the node has stopped, and says why if it has stopped by itself: its disk has
-    /// failed, or it has. None after a shutdown. Who keeps a node for long should wait for this,
-    /// too: a node that has stopped does nothing more, and must be started again with its store
-    /// opened anew.
+    /// Waits for the node to stop, and returns the error if it failed. Long-running callers should
+    /// watch this: a failed node must be restarted with a reopened store.
     pub async fn ended(&self) -> Option<NodeError> {
         self.inner.commands.closed().await;
         self.inner.why.get().cloned()
     }
 
-    /// The error of a call that came too late.
     fn stopped(&self) -> NodeError {
         let why = self.inner.why.get().cloned();
         why.unwrap_or(NodeError::Stopped)
@@ -310,7 +254,6 @@ impl Node {
         answered.await.map_err(|_| self.stopped())?
     }
 
-    /// Runs what reads or writes the store beside other work.
     async fn with_store<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Store, NodeId) -> Result<T, NodeError> + Send + 'static,
@@ -321,7 +264,6 @@ impl Node {
     }
 }
 
-/// The error of a topic that is not open.
 pub(crate) fn unknown(topic: TopicId) -> NodeError {
     CommandError::UnknownTopic(topic).into()
 }

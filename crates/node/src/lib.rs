@@ -1,7 +1,7 @@
 //! Drives the engine over iroh, iroh-gossip and the disk.
 //!
-//! Nothing is decided here: the engine says what to do, and this crate does it and reports what
-//! came of it. It holds the only clock and the only randomness of the operating system.
+//! The engine makes the decisions. This crate executes them, reports the results, and supplies time
+//! and randomness.
 //!
 //! | module | what it holds |
 //! | --- | --- |

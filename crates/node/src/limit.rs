@@ -1,183 +1,164 @@
-//! Every bound of the driver: unit, reason, and what happens when it is reached.
+//! The node's limits and timeouts, and what happens when each is reached.
 
 use std::time::Duration;
 
-/// Commands that wait for the driver. At it the caller waits.
+/// Commands queued for the driver. When full, callers wait.
 pub(crate) const COMMANDS_WAITING_MAX: usize = 256;
 
-/// What sessions and connections have told the driver and it has not taken yet. At it a session
-/// stops reading its stream, so the peer waits.
+/// Network events queued for the driver. When full, sessions stop reading their streams.
 pub(crate) const ARRIVALS_WAITING_MAX: usize = 1024;
 
-/// Gossip messages that the driver has not taken yet, all topics together; twice as many wait in
-/// all. At it further ones are dropped, and their topics reported as lagged, never silently.
+/// Gossip messages queued in the overlay, and again in the driver's channel, across all topics.
+/// Further messages are dropped and their topics reported as lagged.
 pub(crate) const GOSSIP_WAITING_MAX: usize = 1024;
 
-/// Answers of the disk that the driver has not taken yet. At it the disk thread waits; the driver
-/// never waits for the disk, so this cannot lock.
+/// Disk results queued for the driver. When full, the disk thread waits. The driver never blocks on
+/// the disk, so this cannot deadlock.
 pub(crate) const DISK_ANSWERS_WAITING_MAX: usize = 256;
 
-/// Commits that wait for the disk. At it the driver takes nothing more from sessions and gossip
-/// until the disk has caught up; what one arrival still asks for is let in.
+/// Soft limit on queued commits. At the limit, the driver stops reading sessions and gossip.
 pub(crate) const COMMITS_WAITING_MAX: usize = 1024;
 
-/// Bytes of entries that wait for the disk. At it: as for [`COMMITS_WAITING_MAX`].
+/// Like [`COMMITS_WAITING_MAX`], in bytes of entries.
 pub(crate) const COMMIT_BYTES_WAITING_MAX: usize = 64 * 1024 * 1024;
 
-/// Entries merged into one store transaction. More wait for the next; a lone larger commit is
-/// taken whole.
+/// Entries merged into one transaction. A single larger commit is not split.
 pub(crate) const MERGE_ENTRIES_MAX: usize = 16_384;
 
-/// Bytes merged into one store transaction. As for [`MERGE_ENTRIES_MAX`].
+/// Like [`MERGE_ENTRIES_MAX`], in bytes.
 pub(crate) const MERGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Time after which an idle disk thread looks whether a read has failed: a node that only serves
-/// writes nothing by which it would notice.
+/// How often an idle disk thread checks for failed reads, since the node may never write.
 pub(crate) const DISK_LOOKED_AT_EVERY: Duration = Duration::from_secs(5);
 
-/// New entries of a ring after which it is pruned, in entries: often enough that it stays near its
-/// size, seldom enough that pruning costs little.
+/// New entries between prunes of a ring. Trades overshoot against the cost of pruning.
 pub(crate) const PRUNE_EVERY_ENTRIES: usize = 1024;
 
-/// Orders of the driver that a session has not taken yet: one for each batch in flight, and a
-/// cancellation. At it the session does not do as told and is ended.
+/// Room for one command per batch in flight and a cancellation. Overflow ends the session.
 pub(crate) const SESSION_ORDERS_MAX: usize = osier_proto::limit::INGEST_BATCHES_IN_FLIGHT_MAX * 2;
 
-/// Events that wait for one watcher. At it further ones are counted, and once it has caught up it
-/// is told `Lagged` and the present state.
+/// Events queued per watcher. The excess is replaced by `Lagged` and the current state.
 pub const WATCHER_EVENTS_MAX: usize = 256;
 
-/// Watchers of one topic. At it a new one is refused.
+/// Further watchers are refused.
 pub(crate) const WATCHERS_PER_TOPIC_MAX: usize = 1024;
 
-/// Ephemeral items that wait for one listener of a topic. At it the oldest are dropped and counted,
-/// and the listener goes on with the others: nothing is promised of them.
+/// Ephemeral items queued per listener. When full, the oldest are dropped and counted.
 pub(crate) const EPHEMERAL_WAITING_MAX: usize = 1024;
 
-/// Connections accepted from one IP address (of IPv6, one network of 64 bits): many nodes may share
-/// one behind a router, or on one machine. Over it: refused before the handshake.
+/// Inbound connections per IPv4 address or IPv6 /64, which many nodes may share behind a NAT.
+/// Further ones are refused before the handshake.
 pub(crate) const CONNECTIONS_PER_ADDRESS_MAX: usize = 256;
 
-/// Connections accepted in all. Over it: refused before the handshake.
+/// Total inbound connections. Further ones are refused before the handshake.
 pub(crate) const CONNECTIONS_ACCEPTED_MAX: usize = 4096;
 
-/// Connections accepted through relays, which tell no address. Over it: refused before the handshake.
+/// Inbound connections through relays, which hide the address. Further ones are refused.
 pub(crate) const CONNECTIONS_RELAYED_MAX: usize = CONNECTIONS_ACCEPTED_MAX / 2;
 
-/// The part of these bounds, one in so many, that is given to addresses which may be forged. Over it
-/// a peer has to show that it receives what is sent to its address, which costs it a round trip.
+/// Unvalidated source addresses may use 1/n of each connection limit. Beyond that, peers get a QUIC
+/// retry, which costs a round trip.
 pub(crate) const UNVERIFIED_SHARE: usize = 4;
 
-/// Session connections kept to one peer: the newest, and older ones whose sessions still run.
-/// Over it the oldest is closed.
+/// Sync connections per peer, since older ones may still carry sessions. Evicts the oldest.
 pub(crate) const CONNECTIONS_PER_PEER_MAX: usize = 4;
 
-/// Streams that peers have opened and not said hello on, or that wait for the engine's word, in
-/// all. Over it: the stream is reset as overloaded.
+/// Inbound streams awaiting their hello or the engine's decision. Further ones are reset.
 pub(crate) const ASKS_WAITING_MAX: usize = 1024;
 
-/// Sessions that one peer may have open on one connection: a stream each.
-/// Over it the peer waits for one to end.
+/// Concurrent sessions per connection. At the limit, the peer waits.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
 
-/// Gossip opens a stream for each topic that two nodes share. Over it messages of further topics
-/// wait, and the peer closes the connection after [`GOSSIP_WRITE_WITHIN`].
+/// Gossip uses one stream per shared topic. At the limit the peer blocks, and closes the connection
+/// after [`GOSSIP_WRITE_WITHIN`].
 pub(crate) const GOSSIP_STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 
-/// Unread bytes that one connection may hold, in bytes: six streams at full window.
-/// At it the peer waits.
+/// QUIC receive window per connection: six full stream windows.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 
-/// Streams that a peer may have open on a connection that it has opened, before it has proven that it
-/// shares a topic with this node. At it the peer waits.
+/// Concurrent streams until an inbound peer proves that it shares a topic. Further ones wait.
 pub(crate) const UNPROVEN_STREAMS_MAX: u32 = 8;
 
-/// Unread bytes that such a connection may hold, in bytes: more than the hellos of all its streams.
-/// At it the peer waits.
+/// Receive window until that proof: enough for a hello on every stream.
 pub(crate) const UNPROVEN_WINDOW_BYTES: u32 = 64 * 1024;
 
-/// Packets of some 1,200 bytes that a session takes from its stream at once: each turn of its
-/// machine costs more than a packet does. Well under one stream window.
+/// Packets (about 1,200 bytes each) per read, which amortises the cost of a session turn. Well
+/// below one stream window.
 pub(crate) const READ_PACKETS: usize = 128;
 
-/// Bytes that a session holds for a peer that does not read them. At it the session stops reading,
-/// so that a peer that asks without reading costs no more. With less, two honest sides could wait
-/// for each other.
+/// Unsent bytes at which a session stops reading, to bound the cost of a peer that never reads. A
+/// lower limit could deadlock two honest peers.
 pub(crate) const OUTBOX_BYTES_MAX: usize = osier_proto::limit::OUTBOX_BYTES_MIN;
 
-/// Peers whose addresses are remembered. At it the one unheard of for longest is forgotten.
+/// Peers in the address book. Evicts the least recently updated.
 pub(crate) const PEERS_REMEMBERED_MAX: usize = 4096;
 
-/// Addresses remembered of one peer that it was seen at. At it the oldest is forgotten.
+/// Observed addresses per peer. Evicts the oldest.
 pub(crate) const ADDRESSES_SEEN_MAX: usize = 8;
 
-/// Addresses remembered of one peer that tickets or settings name: an old ticket of one topic
-/// leaves room for a new one of another. At it the one named longest ago is forgotten.
+/// Addresses per peer from tickets and settings: room for a stale ticket and a fresh one. Evicts
+/// the oldest.
 pub(crate) const ADDRESSES_NAMED_MAX: usize = 2 * osier_core::limit::TICKET_ADDRESSES_MAX;
 
-/// Addresses remembered of one peer that a member of a topic names, and told of this node to the
-/// members: eight nodes with so many each fit one gossip message. Over it the others are left out.
+/// Addresses per node, sent or accepted by gossip, so that eight nodes fit one message. The rest
+/// are omitted.
 pub(crate) const ADDRESSES_GOSSIPED_MAX: usize = 16;
 
-/// Gossip messages that wait for one neighbour to read. At it further ones are dropped and counted;
-/// the neighbour learns of what they held by watermark.
+/// Frames queued per neighbour. Further ones are dropped and counted, and the neighbour detects the
+/// loss from watermarks.
 pub(crate) const GOSSIP_FRAMES_WAITING_MAX: usize = 1024;
 
-/// How many of them are kept for what holds the swarm together, such as joins and goodbyes.
+/// The part of that queue reserved for membership messages.
 pub(crate) const GOSSIP_FRAMES_RESERVED: usize = 64;
 
-/// Nodes remembered to join one topic's swarm through. At it the oldest is forgotten.
+/// Bootstrap candidates per swarm. Evicts the oldest.
 pub(crate) const SWARM_PEERS_MAX: usize = 64;
 
-/// Bytes of every gossip message that are not payload.
+/// Overhead of a gossip message.
 pub(crate) const GOSSIP_HEADER_BYTES: usize = 39;
 
-/// Time for a connection's handshake, and for a peer's hello on a stream that it has opened.
+/// Timeout for an inbound handshake, and for the hello on an inbound stream.
 pub(crate) const HELLO_WITHIN: Duration = Duration::from_secs(5);
 
-/// Time for a peer to prove that it shares a topic with this node, on a connection that it has
-/// opened: by a session that is granted, or by a swarm's id. Then the connection is closed.
+/// An inbound connection is closed unless the peer proves within this time that it shares a topic,
+/// through a granted session or a swarm id.
 pub(crate) const PROOF_WITHIN: Duration = Duration::from_secs(10);
 
-/// Time for a dial: QUIC by itself would go on for the idle timeout.
+/// Without this, QUIC keeps dialling until the idle timeout.
 pub(crate) const DIAL_WITHIN: Duration = Duration::from_secs(5);
 
-/// Time for a session's last bytes to be taken by the peer.
+/// Timeout for delivering a session's last bytes.
 pub(crate) const FLUSH_WITHIN: Duration = Duration::from_secs(5);
 
-/// Silence after which a connection is dead; iroh's 30 s shows a vanished peer too late.
+/// QUIC idle timeout. iroh's default of 30 s detects a vanished peer too late.
 pub(crate) const CONNECTION_IDLE: Duration = Duration::from_secs(10);
 
-/// A connection with nothing to say is kept alive this often.
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
-/// Time for a connection that a newer one has replaced to show that its other end still lives.
+/// A superseded connection is closed unless it answers a probe within this time.
 pub(crate) const PROBE_WITHIN: Duration = Duration::from_secs(1);
 
-/// Time for a neighbour to take one gossip message. Then its connection is closed.
+/// A neighbour that blocks one write for this long is disconnected.
 pub(crate) const GOSSIP_WRITE_WITHIN: Duration = Duration::from_secs(5);
 
-/// Time without a message in either direction after which a gossip connection is closed: five times
-/// the longest silence of neighbours in an idle topic.
+/// Idle timeout for gossip connections: five times the longest silence in an idle topic.
 pub(crate) const GOSSIP_UNUSED_AFTER: Duration = Duration::from_mins(20);
 
-/// The same for a connection with a peer that is no neighbour in any topic, or that has another one.
+/// Idle timeout for duplicate gossip connections and those to non-neighbours.
 pub(crate) const GOSSIP_SPARE_AFTER: Duration = Duration::from_secs(30);
 
-/// Nodes that a topic without neighbours dials at once. The others have their turn after a wait.
+/// Peers dialled per rejoin attempt. Later attempts try the others.
 pub(crate) const SWARM_DIALS_MAX: usize = 16;
 
-/// First wait before a topic without neighbours joins again; doubles up to [`REJOIN_WAIT_MAX`].
+/// Initial rejoin delay for a topic without neighbours. Doubles up to [`REJOIN_WAIT_MAX`].
 pub(crate) const REJOIN_WAIT_MIN: Duration = Duration::from_secs(1);
 
-/// Longest wait before a topic without neighbours joins again.
 pub(crate) const REJOIN_WAIT_MAX: Duration = Duration::from_secs(16);
 
-/// Joins of a neighbour that has opened another connection and is not heard, at first after
-/// [`REJOIN_WAIT_MIN`] and then after twice the time each: the last after 7 s.
+/// Joins sent to a silent neighbour that reconnected: after 0, 1, 3 and 7 s.
 pub(crate) const REJOINS_MAX: u32 = 4;
 
-/// Time for sessions to say goodbye at shutdown, and again for gossip and connections.
+/// Timeout for each stage of shutdown: sessions, gossip, connections.
 pub(crate) const GOODBYE_WITHIN: Duration = Duration::from_secs(2);
 
 const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());

@@ -1,11 +1,9 @@
-//! Lines of the log that would come by the thousand: told now and then, with how many there were.
+//! Rate limiting for repetitive log lines.
 
 use std::time::{Duration, Instant};
 
-/// Shortest time between two lines of the log.
 const TOLD_EVERY: Duration = Duration::from_secs(10);
 
-/// What has happened and was not told of.
 #[derive(Debug, Default)]
 pub(crate) struct LogThrottle {
     untold: u64,
@@ -13,7 +11,7 @@ pub(crate) struct LogThrottle {
 }
 
 impl LogThrottle {
-    /// Counts one; how many there are to tell of, if it is time.
+    /// Counts an occurrence. If it is time to log, returns the count since the last line.
     pub(crate) fn one(&mut self, now: Instant) -> Option<u64> {
         self.untold += 1;
         let soon = |told: Instant| now.saturating_duration_since(told) < TOLD_EVERY;

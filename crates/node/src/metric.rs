@@ -1,11 +1,10 @@
-//! What the driver counts. Every number only grows, and counts from the node's start.
+//! Monotonic counters since the node started. Their doc comments are the metrics' help texts.
 
 use std::sync::{
     Arc,
     atomic::{AtomicU64, Ordering},
 };
 
-/// One growing number.
 #[derive(Debug, Default)]
 pub(crate) struct Counter(AtomicU64);
 
@@ -23,14 +22,14 @@ impl Counter {
     }
 }
 
-/// A counter, for whoever shows all of them.
+/// A counter's name, description and value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Figure {
-    /// Its name, as the field of [`NodeMetrics`].
+    /// The name of its field in [`NodeMetrics`].
     pub name: &'static str,
     /// What is counted.
     pub help: &'static str,
-    /// How many so far.
+    /// The count since the node started.
     pub value: u64,
 }
 
@@ -49,7 +48,6 @@ macro_rules! metrics {
         }
 
         impl Counters {
-            /// Reads every counter.
             pub(crate) fn read(&self) -> NodeMetrics {
                 NodeMetrics { $($name: self.$name.get(),)* }
             }
@@ -73,9 +71,9 @@ metrics! {
     sessions_opened,
     /// Sessions granted as provider.
     sessions_granted,
-    /// Asks refused by the engine.
+    /// Session requests refused by the engine.
     sessions_refused,
-    /// Sessions whose task failed by a fault of ours.
+    /// Sessions whose task panicked.
     sessions_crashed,
     /// Bytes read from session streams.
     session_received_bytes,
@@ -89,44 +87,42 @@ metrics! {
     dials_failed,
     /// Connections accepted, gossip included.
     connections_accepted,
-    /// Connections refused before the handshake: too many from one address, or in all.
+    /// Connections refused before the handshake because of a connection limit.
     connections_refused,
-    /// Session connections closed because the peer that opened them did not prove in time that it
-    /// shares a topic with this node.
+    /// Inbound sync connections closed because the peer did not prove a shared topic in time.
     connections_unproven,
-    /// Connections closed because a newer one of the same peer showed them dead.
+    /// Dead connections replaced by a newer one from the same peer.
     connections_replaced,
     /// Store transactions.
     disk_transactions,
-    /// Commits put into them.
+    /// Commits merged into store transactions.
     disk_commits,
     /// Entries handed to the store, new or not.
     disk_entries,
-    /// Commits that the store did not take.
+    /// Commits that failed.
     disk_failures,
     /// Gossip messages received.
     gossip_received,
     /// Gossip messages sent.
     gossip_sent,
-    /// Gossip messages not sent to a neighbour because too many waited for it.
+    /// Gossip messages dropped because a neighbour's queue was full.
     gossip_dropped,
-    /// Gossip messages not sent because they were over the payload room: the engine's fault.
+    /// Gossip messages dropped as too large, which indicates a bug.
     gossip_oversize,
     /// Times that gossip messages were lost on their way to the engine.
     gossip_lagged,
-    /// Times that the gossip protocol failed and began again.
+    /// Restarts of the gossip protocol after a panic.
     gossip_restarts,
     /// Events that watchers were too slow for.
     watcher_events_missed,
     /// Ephemeral items handed to the swarms.
     ephemeral_sent,
-    /// Ephemeral items of other nodes that were handed to who listens.
+    /// Ephemeral items received from other nodes.
     ephemeral_heard,
     /// Ephemeral items that listeners were too slow for.
     ephemeral_missed,
 }
 
-/// Shared by every task.
 pub(crate) type SharedCounters = Arc<Counters>;
 
 #[cfg(test)]

@@ -21,13 +21,13 @@ pub(crate) use own::OwnAddresses;
 pub(crate) use session::{SessionCommand, blocking};
 pub(crate) use transport::{GOSSIP_ALPN, Probation, Protocol, connect, reached};
 
-/// The protocol of sessions (`SES-1`).
+/// `SES-1`.
 pub(crate) const SYNC_ALPN: &[u8] = b"osier/sync/1";
 
-/// Label of the bytes exported from a connection's key exchange, to which proofs are bound.
+/// TLS exporter label for the channel binding.
 const BINDING_LABEL: &[u8] = b"osier sync v1";
 
-/// What both ends of a connection know and nobody else does.
+/// The channel binding: a secret of this connection, which stops proofs from being replayed.
 fn binding(connection: &iroh::endpoint::Connection) -> Result<[u8; 32], String> {
     let mut binding = [0; 32];
     connection
@@ -36,12 +36,11 @@ fn binding(connection: &iroh::endpoint::Connection) -> Result<[u8; 32], String> 
     Ok(binding)
 }
 
-/// A node's id as iroh's; none if it is no point of the curve, so nobody can have it.
+/// Returns `None` if the id is not a valid public key.
 pub(crate) fn endpoint_id(node: osier_core::NodeId) -> Option<iroh::EndpointId> {
     iroh::EndpointId::from_bytes(node.as_bytes()).ok()
 }
 
-/// Iroh's id as ours.
 pub(crate) fn node_id(endpoint: iroh::EndpointId) -> osier_core::NodeId {
     osier_core::NodeId::from_bytes(*endpoint.as_bytes())
 }

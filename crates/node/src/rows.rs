@@ -1,4 +1,4 @@
-//! Commits as rows of the store, and what came of each; what the store has to tidy besides.
+//! Translates engine commits into store batches, and runs store maintenance.
 
 mod merge;
 
@@ -13,20 +13,19 @@ use osier_store::{
 use self::merge::{Merge, new_entries};
 use crate::{clock::Clock, disk::Rows, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
-/// The store as the disk thread sees it.
 #[derive(Debug)]
 pub(crate) struct StoreRows {
     store: Store,
     clock: Clock,
     /// New entries of each topic since it was last pruned.
     unpruned: BTreeMap<TopicId, usize>,
-    /// Rings that hold more than they keep after one step, with what is unheard in them.
+    /// Rings that need more prune steps, each with the unreplicated entries to spare.
     pruning: BTreeMap<TopicId, Option<Unreplicated>>,
-    /// Whether a removal of a topic may have been cut off by the end of the last run.
+    /// The previous run may have exited in the middle of removing a topic.
     has_leftovers: bool,
-    /// Whether an older release may have left forks that are not listed.
+    /// An older release may have stored forks without listing them.
     has_unlisted: bool,
-    /// Topics in which other authors have forked than was told.
+    /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
 }
 
@@ -44,7 +43,7 @@ impl Rows for StoreRows {
                 self.forked.insert(*topic);
             }
         }
-        // From here on nothing may fail: what is durable is told as durable.
+        // The batch is durable, so nothing below may return an error.
         let mut merge = Merge::new(committed);
         let reports = commits.iter().map(|commit| self.report(commit, &mut merge));
         Ok(reports.collect())
@@ -91,7 +90,7 @@ impl Rows for StoreRows {
 }
 
 impl StoreRows {
-    /// Writes to this store; the clock is for rings that keep history by age.
+    /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {
             store,
@@ -132,7 +131,7 @@ impl StoreRows {
         }]
     }
 
-    /// Rings lose what they do not keep, now and then. What one step leaves is tidied.
+    /// Periodically runs one prune step on a ring, and leaves the rest to maintenance.
     fn prune(&mut self, commit: &Commit, committed: &mut CommittedTopic) -> Result<(), StoreError> {
         let topic = commit.topic;
         let unreplicated = commit
@@ -161,7 +160,6 @@ impl StoreRows {
         Ok(())
     }
 
-    /// One more step.
     fn prune_on(
         &mut self,
         topic: TopicId,
@@ -304,7 +302,7 @@ mod tests {
         assert_eq!(told, 1);
     }
 
-    /// A topic that is joined anew as a ring may have a long history to drop.
+    /// A topic rejoined as a ring may have a long history to drop.
     #[test]
     fn a_long_prune_goes_on_after_the_commit() {
         let (mut rows, store) = rows();
@@ -321,7 +319,7 @@ mod tests {
         let outcomes = rows.write(&[commit(1, history)]).unwrap();
         let after_one = outcomes[0][0].summary.set.count();
         assert!(after_one > 10 && after_one < entries, "{after_one} entries");
-        // What comes meanwhile finds the prune under way.
+        // This commit arrives while the prune is in progress.
         let outcomes = rows.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
         assert_eq!(outcomes[0][0].summary.set.count(), after_one + 1);
         let mut last = None;

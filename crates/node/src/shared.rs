@@ -1,4 +1,4 @@
-//! What every network task of a node needs.
+//! State shared by connection and session tasks.
 
 use std::sync::{
     Arc,
@@ -15,31 +15,27 @@ use crate::{
     clock::Clock, driver_event::DriverEvent, limit::ASKS_WAITING_MAX, metric::SharedCounters,
 };
 
-/// Shared by the tasks of connections and sessions.
 pub(crate) struct Shared {
-    /// The node's key.
     pub(crate) me: NodeSecret,
     /// Snapshots for sessions.
     pub(crate) source: Arc<dyn Source>,
     /// Seals the node's resume tokens.
     pub(crate) seal: TokenSeal,
     pub(crate) clock: Clock,
-    /// What is counted.
     pub(crate) counters: SharedCounters,
     pub(crate) arrivals: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
-    /// Every task of a connection, so that a shutdown can wait for them.
+    /// Connection tasks, tracked so that shutdown can wait for them.
     pub(crate) tasks: TaskTracker,
-    /// Every task of a session or of a stream that asks for one.
+    /// Session tasks, including streams that await a grant.
     pub(crate) sessions: TaskTracker,
-    /// The node is stopping: no stream is taken any more.
+    /// Cancelled at shutdown to stop accepting streams.
     pub(crate) closing: CancellationToken,
     next_ask: AtomicU64,
 }
 
 impl Shared {
-    /// What the tasks of a node start from.
     pub(crate) fn new(
         me: NodeSecret,
         source: Arc<dyn Source>,
@@ -62,7 +58,6 @@ impl Shared {
         }
     }
 
-    /// A number for the next ask.
     pub(crate) fn next_ask(&self) -> AskId {
         AskId(self.next_ask.fetch_add(1, Ordering::Relaxed))
     }

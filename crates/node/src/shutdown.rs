@@ -1,8 +1,6 @@
-//! How a node ends: goodbyes within a time limit, then everything that was handed to the disk is
-//! written and answered, then nothing is left open (`IR-10`).
+//! Shutdown: notify peers, finish pending writes, then release the socket and store (`IR-10`).
 //!
-//! A node whose disk or driver has failed ends too, and says why: nobody should wait for one that
-//! does nothing.
+//! A disk or driver failure also shuts the node down, so that callers get an error and don't hang.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -24,11 +22,10 @@ use crate::{
     limit::GOODBYE_WITHIN,
 };
 
-/// Why a node has ended by itself; nothing while it runs, or when it was told to end.
+/// Set only if the node stopped because of a failure.
 pub(crate) type Why = Arc<OnceLock<NodeError>>;
 
-/// Runs the driver until it is told to stop, every handle is gone or it cannot go on, then ends the
-/// node.
+/// Runs the driver, then shuts the node down.
 pub(crate) async fn run_to_end(
     mut driver: Driver,
     mut arrivals: DriverQueues,
@@ -41,7 +38,7 @@ pub(crate) async fn run_to_end(
     if ran.is_ok() {
         say_goodbye(&mut driver, &mut arrivals).await;
     } else {
-        // Its engine may be half way through a change: it is asked nothing more.
+        // The engine may be inconsistent after a panic, so it gets no more input.
         tracing::error!("the driver failed: this is a bug");
         let _ = why.set(NodeError::Failed);
     }
@@ -51,27 +48,25 @@ pub(crate) async fn run_to_end(
     }
 }
 
-/// Ends sessions and connections, and waits for what is on its way to disk.
 async fn say_goodbye(driver: &mut Driver, arrivals: &mut DriverQueues) {
     end_sessions(driver, arrivals).await;
     driver.connections.close_all(CloseCode::Cancelled);
     drain_disk(driver, arrivals).await;
 }
 
-/// Closes everything that the node has opened. On return nothing of it holds the socket, which iroh
-/// closes with the last clone of its endpoint, or the store.
+/// Releases the store and the socket. iroh closes the socket with the endpoint's last clone.
 async fn close(
     mut driver: Driver,
     mut arrivals: DriverQueues,
     acceptor: JoinHandle<()>,
     why: &OnceLock<NodeError>,
 ) {
-    // Nobody takes answers any more; the thread must not wait for that.
+    // Unblock the disk thread if it is waiting to send a result.
     arrivals.disk.close();
     let thread = driver.disk.close();
     driver.swarms.close().await;
     let connections = driver.connections.clone();
-    // iroh waits until every peer has confirmed the end.
+    // iroh waits for every peer to acknowledge the close.
     let _ = timeout(GOODBYE_WITHIN, connections.endpoint().close()).await;
     let tasks = &connections.net().tasks;
     tasks.close();
@@ -82,11 +77,11 @@ async fn close(
     }
     let _ = acceptor.await;
     drop((driver, connections));
-    // Last: another caller takes the end of commands for the end of all this.
+    // Must be last: handles treat the closed command channel as the end of shutdown.
     drop(arrivals);
 }
 
-/// Waits until everything is written; why the disk thread has ended by itself, if it has.
+/// Waits for the disk thread and returns its failure, if any.
 async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
     let thread = thread?;
     match spawn_blocking(move || thread.join()).await {
@@ -98,9 +93,9 @@ async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
     }
 }
 
-/// Tells every session's peer, and takes what sessions still say.
+/// Cancels all sessions and processes their remaining events.
 async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
-    // First: what ends from here on is nobody's fault, and nothing new is begun.
+    // Stop the engine first, so that it neither blames peers nor opens new sessions.
     driver.input(Input::Stop);
     let net = driver.connections.net().clone();
     net.closing.cancel();
@@ -117,7 +112,7 @@ async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
     }
 }
 
-/// Waits until nothing is on its way to disk, so that every write is answered.
+/// Waits for pending commits, so that every write gets its reply.
 async fn drain_disk(driver: &mut Driver, arrivals: &mut DriverQueues) {
     while driver.disk.in_flight() > 0 {
         match arrivals.disk.recv().await {

@@ -1,4 +1,4 @@
-//! How a node begins: socket, disk thread, gossip, driver.
+//! Startup: wires the socket, disk thread and gossip to the driver.
 
 use std::{
     collections::BTreeMap,
@@ -30,9 +30,8 @@ use crate::{
     watch::Watchers,
 };
 
-/// Starts everything; the driver runs until the handle's commands end or one says stop. Connections
-/// of peers are taken from when the second value is told that the topics are open: who asks for one
-/// before would hear that it is not known here.
+/// Inbound connections wait until the returned sender fires. Open the topics first, or early peers
+/// would be told that they are unknown.
 pub(crate) async fn start(
     config: NodeConfig,
     store: Store,

@@ -1,4 +1,4 @@
-//! How a topic begins: from its record, and from O(1) readings of the store.
+//! Stored topic records, and loading a topic's initial state without scanning its log.
 
 use osier_core::{NodeId, Role, Ticket, TopicId};
 use osier_engine::{AccessList, Rank, Rule, TopicSetup};
@@ -7,17 +7,16 @@ use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord, TrustRo
 
 use crate::{clock::Clock, error::NodeError};
 
-/// The rank of a row that says "distrusted"; true ranks are below 65,536.
+/// Sentinel rank for a distrusted node. Real ranks fit in a `u16`.
 const DISTRUSTED: u32 = u32::MAX;
 
-/// Starts the settings of a topic's record: their version.
+/// Version prefix of a record's settings.
 const SETTINGS: &str = "1 ";
 
-/// Ends the settings of a space's control topic.
+/// Suffix that marks a space's control topic.
 const SPACE: &str = " space";
 
-/// The record of a topic, as [`crate::Node::open`] takes it: ticket and completion rule in their
-/// text forms.
+/// Builds the record for [`crate::Node::open`]. Ticket and rule are stored as text.
 pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rule) -> TopicRecord {
     TopicRecord {
         ticket: ticket.to_string().into_bytes(),
@@ -27,25 +26,17 @@ pub fn topic_record(ticket: &Ticket, role: Role, retention: Retention, rule: Rul
     }
 }
 
-/// Marks a topic as the control topic of a space that this node takes part in: it follows the
-/// owner's manifest. Whoever owns a topic cannot make others join more than they asked for.
-///
-/// # Errors
-/// If the record was not made by [`topic_record`].
+/// Marks a space's control topic, so that the node follows its manifest. The mark is local: the
+/// owner of a plain topic cannot make members join others.
 pub fn mark_space(record: &mut TopicRecord) -> Result<(), NodeError> {
     record.policy = settings(topic_rule(record)?, true);
     Ok(())
 }
 
-/// Whether a record is marked so.
 pub fn is_space(record: &TopicRecord) -> bool {
     read_settings(record).is_some_and(|(_, space)| space)
 }
 
-/// When the history of a topic that the store knows counts as complete.
-///
-/// # Errors
-/// If the record is of a newer osier, or was not made by [`topic_record`].
 pub fn topic_rule(record: &TopicRecord) -> Result<Rule, NodeError> {
     let settings = read_settings(record);
     settings
@@ -53,10 +44,7 @@ pub fn topic_rule(record: &TopicRecord) -> Result<Rule, NodeError> {
         .ok_or_else(|| damaged("its settings are of a newer osier"))
 }
 
-/// The ticket of a topic that the store knows, with its secret: whoever reads it can join.
-///
-/// # Errors
-/// If the record was not made by [`topic_record`].
+/// The ticket includes the topic's secret: anyone who reads it can join.
 pub fn topic_ticket(record: &TopicRecord) -> Result<Ticket, NodeError> {
     let text = std::str::from_utf8(&record.ticket).map_err(|_| damaged("its ticket is no text"))?;
     text.parse().map_err(damaged)
@@ -67,7 +55,7 @@ fn settings(rule: Rule, space: bool) -> Vec<u8> {
     format!("{SETTINGS}{rule}{space}").into_bytes()
 }
 
-/// The rule, and whether the topic is a space's.
+/// Returns the rule, and whether the topic controls a space.
 fn read_settings(record: &TopicRecord) -> Option<(Rule, bool)> {
     let text = std::str::from_utf8(&record.policy).ok()?;
     let text = text.strip_prefix(SETTINGS)?;
@@ -82,18 +70,13 @@ fn damaged(cause: impl std::fmt::Display) -> NodeError {
     }
 }
 
-/// Every topic that the store knows.
 pub(crate) fn load_all(store: &Store, me: NodeId) -> Result<Vec<TopicSetup>, NodeError> {
     let topics = store.topics().map_err(failed("listing topics"))?;
     let records = topics.into_iter().map(|(_, record)| record);
     records.map(|record| load(store, me, &record)).collect()
 }
 
-/// Keeps the record of a topic that is made here and now: this node has all of its history. It takes
-/// part from [`crate::Node::open`] on.
-///
-/// # Errors
-/// If the record was not made by [`topic_record`], or the store cannot be written.
+/// Saves a brand-new topic, whose history is therefore complete. [`crate::Node::open`] opens it.
 pub fn create_topic(store: &Store, record: &TopicRecord) -> Result<(), NodeError> {
     let now = Clock::start().now().wall;
     let topic = topic_ticket(record)?.topic();
@@ -101,7 +84,7 @@ pub fn create_topic(store: &Store, record: &TopicRecord) -> Result<(), NodeError
     created.map_err(failed("making a topic"))
 }
 
-/// Keeps a topic's record and reads what it starts from.
+/// Saves a topic's record and loads its initial state.
 pub(crate) fn keep(
     store: &Store,
     me: NodeId,
@@ -115,11 +98,7 @@ pub(crate) fn keep(
     load(store, me, record)
 }
 
-/// Keeps a topic's rule for the next start, and all else of its record as it is. A running node is
-/// told by [`crate::Node::set_rule`].
-///
-/// # Errors
-/// If the store cannot be read or written.
+/// Saves a topic's rule for the next start. On a running node, use [`crate::Node::set_rule`].
 pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
     let known = store.topic(topic).map_err(failed("reading a topic"))?;
     let Some(mut record) = known else {
@@ -131,7 +110,6 @@ pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeEr
         .map_err(failed("keeping a topic's rule"))
 }
 
-/// What a topic starts from.
 fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
     let topic = ticket.topic();
@@ -143,7 +121,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;
     let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
-    // ENT-40: the node's chain goes on from what was cut off, too.
+    // ENT-40: our chain continues after revoked entries too, or it would fork.
     let cut_off = store
         .cut_off_tip(topic, me)
         .map_err(failed("reading what was cut off"))?;
@@ -166,13 +144,13 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     })
 }
 
-/// A row of this node's own trust list: a node's standing, none if it is distrusted.
+/// Decodes a row of the local trust list. `None` means distrusted.
 pub fn trust_entry(row: TrustRow) -> (NodeId, Option<(Rank, Role)>) {
     let rank = u16::try_from(row.rank).ok();
     (row.node, rank.map(|rank| (Rank::new(rank), row.role)))
 }
 
-/// The row of a change of the trust list; none stands for distrust, which is kept too.
+/// The inverse of [`trust_entry`].
 pub(crate) fn trust_row(node: NodeId, entry: Option<(Rank, Role)>) -> TrustRow {
     match entry {
         Some((rank, role)) => TrustRow {

@@ -1,4 +1,4 @@
-//! Those who follow a topic: each has a bounded queue, and is told when it was too slow.
+//! Delivers topic events to watchers through bounded queues.
 
 use std::{
     collections::BTreeMap,
@@ -23,7 +23,6 @@ use crate::{
     metric::SharedCounters,
 };
 
-/// All watchers of a node.
 #[derive(Debug)]
 pub(crate) struct Watchers {
     topics: BTreeMap<TopicId, Vec<Watcher>>,
@@ -31,11 +30,11 @@ pub(crate) struct Watchers {
     ready: Arc<Notify>,
 }
 
-/// What a watcher sees of a topic, as [`SyncEvent`]s in order, each with the place in the log up to
-/// which entries precede it. Starts with the present state; ends when the topic is closed.
+/// A topic's [`SyncEvent`]s in order, each with the log position that it follows. Starts with the
+/// current state and ends when the topic is closed.
 ///
-/// Bounded: a watcher that falls behind is told `Lagged` with the number of events left out, then
-/// the present state. Entries are never left out, for they are read from the log.
+/// A slow reader gets `Lagged` with the number of skipped events, then the current state. Entries
+/// are never skipped, because they are read from the log.
 #[derive(Debug)]
 pub struct EventStream {
     events: mpsc::Receiver<Told>,
@@ -44,7 +43,7 @@ pub struct EventStream {
 }
 
 impl EventStream {
-    /// The next event; none when the topic is closed or the node has stopped. Cancel-safe.
+    /// The next event, or `None` once the topic is closed or the node has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<(Lsn, SyncEvent)> {
         std::future::poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
@@ -63,15 +62,15 @@ impl Stream for EventStream {
     }
 }
 
-/// Events that may still wait for a watcher which counts as having caught up.
+/// Queue length at which a lagging watcher resumes.
 const CAUGHT_UP: usize = WATCHER_EVENTS_MAX / 2;
 
 #[derive(Debug)]
 struct Watcher {
     queue: mpsc::Sender<Told>,
-    /// Events left out since the queue was last known to have room.
+    /// Events skipped since the queue overflowed.
     missed: u64,
-    /// Whether any were, for the reader.
+    /// Mirrors `missed > 0` for the reader.
     behind: Arc<AtomicBool>,
 }
 
@@ -82,7 +81,6 @@ impl Watcher {
 }
 
 impl Watchers {
-    /// Nobody yet.
     pub(crate) fn new(counters: SharedCounters) -> Self {
         Self {
             topics: BTreeMap::new(),
@@ -91,12 +89,11 @@ impl Watchers {
         }
     }
 
-    /// Wakes when a watcher that was too slow has caught up.
+    /// Notified when a lagging watcher has room again.
     pub(crate) fn ready(&self) -> Arc<Notify> {
         Arc::clone(&self.ready)
     }
 
-    /// A new watcher, whose first item is the present state.
     pub(crate) fn add(
         &mut self,
         topic: TopicId,
@@ -123,18 +120,17 @@ impl Watchers {
         })
     }
 
-    /// Tells everyone who follows the topic.
     pub(crate) fn tell(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
         let Some(watchers) = self.topics.get_mut(&topic) else {
             return;
         };
         for watcher in watchers.iter_mut() {
-            // Once something was left out, the rest is summed up by the state that follows.
+            // After one skipped event, skip all until `catch_up` sends a fresh state.
             if watcher.missed > 0 || watcher.queue.try_send((upto, event.clone())).is_err() {
                 watcher.missed += 1;
                 watcher.behind.store(true, Ordering::SeqCst);
                 if watcher.has_caught_up() {
-                    // It emptied its queue before it could see that it is behind.
+                    // The reader may have drained its queue before it could see the flag.
                     self.ready.notify_one();
                 }
                 self.counters.watcher_events_missed.one();
@@ -143,7 +139,7 @@ impl Watchers {
         watchers.retain(|watcher| !watcher.queue.is_closed());
     }
 
-    /// Gives those who were too slow and have caught up a word on it, and the present state.
+    /// Sends `Lagged` and the current state to lagging watchers that have room again.
     pub(crate) fn catch_up(&mut self, state: impl Fn(TopicId) -> Option<TopicState>) {
         for (topic, watchers) in &mut self.topics {
             for watcher in watchers.iter_mut().filter(|watcher| watcher.missed > 0) {
@@ -167,7 +163,7 @@ impl Watchers {
         }
     }
 
-    /// The topic is closed: its watchers' streams end.
+    /// Ends the topic's streams.
     pub(crate) fn remove(&mut self, topic: TopicId) {
         self.topics.remove(&topic);
     }

@@ -1,4 +1,4 @@
-//! The connections that gossip runs over, and what waits to be sent over them.
+//! Gossip connections and their send queues, by peer.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,13 @@ use tokio::sync::mpsc;
 use super::wire::Frame;
 use crate::limit::{GOSSIP_FRAMES_RESERVED, GOSSIP_FRAMES_WAITING_MAX};
 
-/// The sending side of a connection. Without it the connection is closed once all is sent.
+/// A connection's send queue. Dropping it flushes and closes the connection.
 #[derive(Debug)]
 pub(super) struct Link {
-    /// Tells the connections of one peer apart.
     pub(super) id: usize,
-    /// Frames that are not written yet.
     pub(super) queue: mpsc::Sender<Frame>,
 }
 
-/// All connections of gossip.
 #[derive(Debug, Default)]
 pub(super) struct Links {
     peers: BTreeMap<EndpointId, Peer>,
@@ -27,27 +24,25 @@ pub(super) struct Links {
 struct Peer {
     /// Oldest first; the newest is written to (`IR-03`).
     links: Vec<Link>,
-    /// What is sent once there is a connection.
+    /// Frames queued until a connection opens.
     waiting: Vec<Frame>,
     is_dialed: bool,
-    /// Whether the protocol wants to know when the peer is gone.
+    /// Whether to notify the protocol when the peer disconnects.
     is_needed: bool,
 }
 
-/// What became of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sent {
-    /// It waits for its turn.
     Queued,
-    /// It waits for a connection, which the caller has to open.
+    /// Queued, and the caller must dial the peer.
     Dial,
-    /// Too much waits already.
+    /// The queue is full.
     Dropped,
 }
 
 impl Links {
-    /// Puts a frame behind those that wait for a peer. Broadcasts leave some room to what holds the
-    /// swarm together: without it the two ends would disagree about being neighbours.
+    /// Queues a frame. Part of the queue is reserved for membership messages, because losing one
+    /// leaves the two sides disagreeing on whether they are neighbours.
     pub(super) fn send(&mut self, to: EndpointId, frame: Frame) -> Sent {
         let peer = self.peers.entry(to).or_default();
         peer.is_needed = true;
@@ -75,35 +70,32 @@ impl Links {
         }
     }
 
-    /// There is a new connection with a peer.
     pub(super) fn opened(&mut self, with: EndpointId, link: Link) {
         let peer = self.peers.entry(with).or_default();
         peer.is_needed = true;
         for frame in peer.waiting.drain(..) {
-            // As much waits at most as the queue has room for.
+            // Both queues have the same limit, so this fits.
             let _ = link.queue.try_send(frame);
         }
         peer.links.push(link);
     }
 
-    /// A dial has come to its end; whether the protocol is to hear that the peer is gone.
+    /// Records the end of a dial. Returns whether to report the peer as disconnected.
     pub(super) fn dialed(&mut self, peer: EndpointId) -> bool {
         self.update(peer, |peer| peer.is_dialed = false)
     }
 
-    /// A connection is closed; whether the protocol is to hear that the peer is gone.
+    /// Removes a connection. Returns whether to report the peer as disconnected.
     pub(super) fn closed(&mut self, peer: EndpointId, id: usize) -> bool {
         self.update(peer, |peer| peer.links.retain(|link| link.id != id))
     }
 
-    /// The protocol needs no connection with a peer for now.
     pub(super) fn release(&mut self, peer: EndpointId) {
         if let Some(peer) = self.peers.get_mut(&peer) {
             peer.is_needed = false;
         }
     }
 
-    /// Whether a connection is the one that is written to.
     pub(super) fn is_newest(&self, peer: &EndpointId, id: usize) -> bool {
         let newest = self.peers.get(peer).and_then(|peer| peer.links.last());
         newest.is_some_and(|link| link.id == id)
@@ -115,7 +107,7 @@ impl Links {
         peer.is_some_and(|peer| !peer.links.is_empty())
     }
 
-    /// Lets go of all connections: each is closed once all is sent.
+    /// Flushes and closes all connections.
     pub(super) fn clear(&mut self) {
         self.peers.clear();
     }

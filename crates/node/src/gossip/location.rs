@@ -1,4 +1,4 @@
-//! Where nodes are, as members of a swarm tell each other: iroh-gossip's form.
+//! Peer addresses in iroh-gossip's `PeerData` encoding.
 
 use std::{
     collections::BTreeSet,
@@ -10,11 +10,10 @@ use iroh_gossip::proto::PeerData;
 
 use crate::limit::ADDRESSES_GOSSIPED_MAX;
 
-/// A relay, and addresses.
 type Location = (Option<RelayUrl>, BTreeSet<SocketAddr>);
 
-/// What this node tells of itself. A machine can have a hundred addresses, and messages that name
-/// several nodes would grow too large to be sent: those that reach farthest are told.
+/// Encodes our addresses, preferring public ones. A machine can have a hundred, and messages that
+/// list several nodes must still fit a frame.
 pub(super) fn encode(own: &EndpointAddr) -> PeerData {
     let mut addresses: Vec<SocketAddr> = own.ip_addrs().copied().collect();
     addresses.sort_by_key(|address| !reaches_far(address.ip()));
@@ -26,7 +25,7 @@ pub(super) fn encode(own: &EndpointAddr) -> PeerData {
     PeerData::new(postcard::to_stdvec(&location).unwrap_or_default())
 }
 
-/// What a member tells of a peer; nothing if it cannot be read.
+/// Malformed data yields no addresses.
 pub(super) fn decode(told: &PeerData) -> Vec<TransportAddr> {
     let location = postcard::from_bytes::<Location>(told.as_bytes());
     let (relay, addresses) = location.unwrap_or_default();

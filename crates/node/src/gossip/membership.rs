@@ -1,5 +1,4 @@
-//! This node's part in one topic's swarm: whom it knows, who its neighbours are, and when it tries
-//! again to find some.
+//! One swarm's known peers, current neighbours and rejoin backoff.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -13,39 +12,33 @@ use tokio::time::Instant;
 use super::rejoin::RejoinQueue;
 use crate::limit::{REJOIN_WAIT_MAX, REJOIN_WAIT_MIN, SWARM_DIALS_MAX, SWARM_PEERS_MAX};
 
-/// One topic's swarm as this node sees it.
 #[derive(Debug)]
 pub(super) struct Membership {
     pub(super) topic: TopicId,
-    /// Nodes to join through, oldest news first.
+    /// Bootstrap candidates, most recent last.
     known: VecDeque<EndpointId>,
-    /// How many of them have had their turn to be joined.
+    /// Round-robin cursor, counted from the end of `known`.
     tried: usize,
     neighbors: BTreeSet<EndpointId>,
-    /// The neighbours that the driver knows of.
+    /// The neighbours as last reported to the driver.
     told: BTreeSet<EndpointId>,
-    /// Messages were lost that the driver does not know of.
+    /// A message loss has yet to be reported.
     has_lost: bool,
     rejoins: RejoinQueue,
-    /// When a node without neighbours joins again, and how long it waits after that. A point in
-    /// time: what happens meanwhile, such as own writes, must not put it off.
+    /// When to rejoin if there are no neighbours. Absolute, so that activity cannot postpone it.
     retry: Instant,
     wait: Duration,
     /// The earliest timer that is set for this topic.
     pub(super) timer: Option<Instant>,
 }
 
-/// Something that the driver does not know yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
-    /// A neighbour has come or gone.
     Neighbor { peer: EndpointId, up: bool },
-    /// Messages were lost.
     Lost,
 }
 
 impl Membership {
-    /// Alone, and to join at once.
     pub(super) fn new(topic: TopicId, now: Instant) -> Self {
         Self {
             topic,
@@ -61,7 +54,7 @@ impl Membership {
         }
     }
 
-    /// Remembers nodes to join through; the last ones are tried first.
+    /// Adds bootstrap candidates. The last is tried first.
     pub(super) fn remember(&mut self, peers: impl IntoIterator<Item = EndpointId>) {
         for peer in peers {
             self.known.retain(|other| *other != peer);
@@ -80,7 +73,7 @@ impl Membership {
         self.remember([peer]);
         self.neighbors.insert(peer);
         self.rejoins.settle(peer);
-        // It was gone for a moment, and what it sent meanwhile is lost.
+        // The driver never saw it go down, but messages from that interval are lost.
         self.has_lost |= self.told.contains(&peer);
     }
 
@@ -91,7 +84,7 @@ impl Membership {
         self.retry = now + self.wait;
     }
 
-    /// The protocol has begun again: nobody is a neighbour, and messages may be lost.
+    /// Call after a protocol restart, which loses all neighbours and possibly messages.
     pub(super) fn reset(&mut self, now: Instant) {
         self.neighbors.clear();
         self.rejoins.clear();
@@ -100,13 +93,13 @@ impl Membership {
         self.retry = now;
     }
 
-    /// A message came straight from this peer.
+    /// Records a message delivered directly by `peer`.
     pub(super) fn heard(&mut self, peer: EndpointId) {
         self.rejoins.heard(peer);
     }
 
-    /// A peer has opened a connection. It does so only when it holds no live one, so a neighbour
-    /// may not know that it is one.
+    /// Peers dial only when they have no live connection, so a neighbour that dials may have
+    /// restarted.
     pub(super) fn connected(&mut self, peer: EndpointId, now: Instant) {
         if self.neighbors.contains(&peer) {
             self.rejoins.note(peer, now);
@@ -117,14 +110,12 @@ impl Membership {
         self.has_lost = true;
     }
 
-    /// When somebody is to be joined next.
     pub(super) fn next(&self) -> Option<Instant> {
         let is_alone = self.neighbors.is_empty() && !self.known.is_empty();
         let retry = is_alone.then_some(self.retry);
         retry.into_iter().chain(self.rejoins.next()).min()
     }
 
-    /// Whom to join now.
     pub(super) fn due(&mut self, now: Instant) -> Vec<EndpointId> {
         let mut due = self.rejoins.due(now);
         if self.neighbors.is_empty() && !self.known.is_empty() && self.retry <= now {
@@ -135,7 +126,6 @@ impl Membership {
         due
     }
 
-    /// The next peers in turn, latest news first.
     fn next_to_try(&mut self) -> Vec<EndpointId> {
         if self.tried >= self.known.len() {
             self.tried = 0;
@@ -146,8 +136,7 @@ impl Membership {
         next
     }
 
-    /// The next thing to tell the driver. Who has come and gone before it was told is left out, so
-    /// a slow driver costs no memory.
+    /// The next unreported change. Diffing instead of queueing bounds memory if the driver is slow.
     pub(super) fn change(&mut self) -> Option<Change> {
         if let Some(peer) = self.told.difference(&self.neighbors).next().copied() {
             self.told.remove(&peer);

@@ -1,4 +1,4 @@
-//! All swarms of a node, without I/O: iroh-gossip's protocol, and what it leaves to its user.
+//! Sans-I/O state of all swarms: iroh-gossip's protocol plus timers, rejoining and backpressure.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -31,30 +31,27 @@ const _: () = assert!(
     osier_engine::limit::GOSSIP_PAYLOAD_BYTES_MAX <= MESSAGE_BYTES_MAX - GOSSIP_HEADER_BYTES
 );
 
-/// What connections are asked for.
 #[derive(Debug)]
 pub(super) enum Output {
     /// Send a message; the peer is dialled if there is no connection.
     Send(EndpointId, Message<EndpointId>),
     /// No swarm needs a connection with this peer any more.
     Release(EndpointId),
-    /// A member says where a peer is.
+    /// A member advertised a peer's addresses.
     Located(EndpointId, PeerData),
 }
 
-/// What is due at a time.
 #[derive(Debug)]
 enum Timer {
     Protocol(proto::Timer<EndpointId>),
     Membership(SwarmId),
 }
 
-/// The state of all swarms.
 #[derive(Debug)]
 pub(super) struct Overlay {
     protocol: State<EndpointId, ChaCha12Rng>,
     random: ChaCha12Rng,
-    /// Where this node is, for members.
+    /// Our advertised addresses, kept for a restart.
     located: PeerData,
     timers: TimerMap<Timer>,
     swarms: BTreeMap<SwarmId, Membership>,
@@ -62,13 +59,12 @@ pub(super) struct Overlay {
     outputs: VecDeque<Output>,
     /// For the driver, oldest first.
     messages: VecDeque<(TopicId, Bytes)>,
-    /// Swarms of which the driver may not know everything.
+    /// Swarms that may have unreported changes.
     changed: BTreeSet<SwarmId>,
     counters: SharedCounters,
 }
 
 impl Overlay {
-    /// No swarms yet.
     pub(super) fn new(me: EndpointId, seed: [u8; 32], counters: SharedCounters) -> Self {
         let mut random = ChaCha12Rng::from_seed(seed);
         Self {
@@ -85,7 +81,6 @@ impl Overlay {
         }
     }
 
-    /// Joins a topic's swarm, or joins it through more nodes.
     pub(super) fn join(
         &mut self,
         topic: TopicId,
@@ -104,7 +99,6 @@ impl Overlay {
         self.look_after(swarm, now);
     }
 
-    /// Joins a topic's swarm through more nodes.
     pub(super) fn join_peers(&mut self, topic: TopicId, peers: Vec<EndpointId>, now: Instant) {
         let Some(swarm) = self.topics.get(&topic).copied() else {
             return;
@@ -116,7 +110,6 @@ impl Overlay {
         self.set_timer(swarm);
     }
 
-    /// Says goodbye to a topic's swarm.
     pub(super) fn leave(&mut self, topic: TopicId, now: Instant) {
         if let Some(swarm) = self.topics.remove(&topic) {
             self.command(swarm, Command::Quit, now);
@@ -125,14 +118,13 @@ impl Overlay {
         }
     }
 
-    /// Says goodbye to every swarm.
     pub(super) fn leave_all(&mut self, now: Instant) {
         while let Some((topic, _)) = self.topics.first_key_value() {
             self.leave(*topic, now);
         }
     }
 
-    /// Sends to a topic's swarm; whether there is one.
+    /// Returns `false` if the topic's swarm has not been joined.
     pub(super) fn broadcast(&mut self, topic: TopicId, bytes: Bytes, now: Instant) -> bool {
         let swarm = self.topics.get(&topic).copied();
         if let Some(swarm) = swarm {
@@ -141,7 +133,6 @@ impl Overlay {
         swarm.is_some()
     }
 
-    /// The topic of a swarm that this node takes part in.
     pub(super) fn topic(&self, swarm: &SwarmId) -> Option<TopicId> {
         self.swarms.get(swarm).map(|membership| membership.topic)
     }
@@ -152,7 +143,6 @@ impl Overlay {
         swarms.any(|membership| membership.is_neighbor(peer))
     }
 
-    /// A message has come.
     pub(super) fn received(
         &mut self,
         from: EndpointId,
@@ -178,7 +168,6 @@ impl Overlay {
         self.handle(InEvent::PeerDisconnected(peer), now);
     }
 
-    /// Tells members from now on that this node is there.
     pub(super) fn located(&mut self, at: PeerData, now: Instant) {
         self.located = at.clone();
         self.handle(InEvent::UpdatePeerData(at), now);
@@ -189,7 +178,6 @@ impl Overlay {
         self.timers.first().copied()
     }
 
-    /// Does what is due.
     pub(super) fn tick(&mut self, now: Instant) {
         while let Some((at, timer)) = self.timers.pop_before(now) {
             match timer {
@@ -205,12 +193,11 @@ impl Overlay {
         }
     }
 
-    /// The next thing that connections are asked for.
     pub(super) fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// The next news for the driver.
+    /// The next input for the engine. Membership changes go before messages.
     pub(super) fn news(&mut self) -> Option<(TopicId, SwarmNews)> {
         while let Some(swarm) = self.changed.first().copied() {
             let membership = self.swarms.get_mut(&swarm);
@@ -237,7 +224,6 @@ impl Overlay {
         }
     }
 
-    /// Joins whom the swarm is to be joined through now.
     fn look_after(&mut self, swarm: SwarmId, now: Instant) {
         let membership = self.swarms.get_mut(&swarm);
         let due = membership.map(|membership| membership.due(now));
@@ -264,7 +250,7 @@ impl Overlay {
         self.handle(InEvent::Command(swarm, command), now);
     }
 
-    /// Lets the protocol act. It takes bytes of peers, and a fault in it must not end the node.
+    /// Runs the protocol. Peer input can make it panic, which must not stop the node.
     fn handle(&mut self, event: InEvent<EndpointId>, now: Instant) {
         let act = || -> Vec<_> { self.protocol.handle(event, now, None).collect() };
         let Ok(events) = catch_unwind(AssertUnwindSafe(act)) else {
@@ -306,7 +292,7 @@ impl Overlay {
         self.set_timer(swarm);
     }
 
-    /// Begins again in every swarm, with a protocol that holds nothing of before.
+    /// Replaces the protocol state and rejoins every swarm.
     fn restart(&mut self, now: Instant) {
         self.counters.gossip_restarts.one();
         tracing::error!("the gossip protocol has failed and begins again: this is a bug");

@@ -1,9 +1,9 @@
-//! Neighbours that have opened another connection, and may have restarted (`GOS-8`).
+//! Rejoins neighbours that reconnected and may have restarted (`GOS-8`).
 //!
-//! iroh-gossip 0.101 does not answer a join of a node that it counts as a neighbour while a request
-//! of its own to that node is open, and a request to a node that was killed stays open for as long
-//! as any newer connection lives. A node that restarts before its death is noticed would be heard
-//! by nobody. A join the other way is always answered, and the answer closes the request.
+//! This works around iroh-gossip 0.101, which ignores a neighbour's join while its own request to
+//! that neighbour is pending. A request to a killed node stays pending as long as any newer
+//! connection lives, so a node that restarts quickly would be isolated. A join in the other
+//! direction is always answered, and the answer clears the request.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,13 +12,11 @@ use tokio::time::Instant;
 
 use crate::limit::{REJOIN_WAIT_MIN, REJOINS_MAX};
 
-/// The neighbours of one topic that are to be joined, and when.
 #[derive(Debug, Default)]
 pub(super) struct RejoinQueue {
     peers: BTreeMap<EndpointId, Attempts>,
 }
 
-/// What is known of one of them.
 #[derive(Debug, Clone, Copy)]
 struct Attempts {
     joins: u32,
@@ -26,7 +24,7 @@ struct Attempts {
 }
 
 impl RejoinQueue {
-    /// A neighbour has opened another connection: it is to be joined at once.
+    /// Schedules an immediate join.
     pub(super) fn note(&mut self, peer: EndpointId, now: Instant) {
         let fresh = Attempts {
             joins: 0,
@@ -35,8 +33,8 @@ impl RejoinQueue {
         self.peers.insert(peer, fresh);
     }
 
-    /// A message came straight from this neighbour, so it counts this node as one, too. Before the
-    /// second join the message may date from before its restart.
+    /// A direct message shows that the peer considers us a neighbour. It counts only after the
+    /// second join, because an earlier one may predate the restart.
     pub(super) fn heard(&mut self, peer: EndpointId) {
         if self
             .peers
@@ -47,23 +45,19 @@ impl RejoinQueue {
         }
     }
 
-    /// It has become a neighbour by itself, or is none any more.
     pub(super) fn settle(&mut self, peer: EndpointId) {
         self.peers.remove(&peer);
     }
 
-    /// Nobody is a neighbour any more.
     pub(super) fn clear(&mut self) {
         self.peers.clear();
     }
 
-    /// When somebody is to be joined next.
     pub(super) fn next(&self) -> Option<Instant> {
         self.peers.values().map(|attempts| attempts.next).min()
     }
 
-    /// Whom to join now. Each is joined again after twice the time, at most
-    /// [`REJOINS_MAX`] times: one may have nothing to say.
+    /// The peers to join now. Attempts are limited because a healthy peer may have nothing to send.
     pub(super) fn due(&mut self, now: Instant) -> Vec<EndpointId> {
         let mut due = Vec::new();
         self.peers.retain(|peer, attempts| {
@@ -79,7 +73,6 @@ impl RejoinQueue {
     }
 }
 
-/// The time between a join and the next.
 fn wait_after(joins_before: u32) -> Duration {
     REJOIN_WAIT_MIN * 2_u32.pow(joins_before.min(REJOINS_MAX))
 }

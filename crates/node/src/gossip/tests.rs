@@ -16,7 +16,6 @@ use crate::{
     net::{Bound, GOSSIP_ALPN, addresses, bind, node_id},
 };
 
-/// The swarm of the tests' topic.
 const SWARM: [u8; 32] = [1; 32];
 
 const LIMIT: Duration = Duration::from_mins(1);
@@ -25,7 +24,7 @@ pub(super) fn peer(n: u8) -> EndpointId {
     iroh::SecretKey::from_bytes(&[n; 32]).public()
 }
 
-/// A request of one peer to join another, and a broadcast of that one to it.
+/// A join request, and a broadcast in reply.
 fn messages(content: &[u8]) -> (Message<EndpointId>, Message<EndpointId>) {
     let state = |n| {
         let random = ChaCha12Rng::from_seed([n; 32]);
@@ -64,7 +63,7 @@ pub(super) fn hello() -> Frame {
     Frame::encode(&message(b"hello")).unwrap()
 }
 
-/// A node that lets in whoever comes, and what its driver would hear.
+/// A node that accepts every connection, with its driver's queue.
 struct Node {
     swarms: Swarms,
     bound: Bound,
@@ -105,7 +104,7 @@ impl Node {
         addresses(&self.bound.endpoint)[0]
     }
 
-    /// Takes part in the topic, through these nodes.
+    /// Joins the topic through these nodes.
     fn join(&self, through: &[&Node]) {
         let at = |node: &&Node| (node_id(node.id()), vec![node.address().to_string()]);
         self.swarms
@@ -117,7 +116,6 @@ impl Node {
             .broadcast(topic(), Bytes::copy_from_slice(content));
     }
 
-    /// Waits for some news.
     async fn until(&mut self, what: &str, is_it: impl Fn(&SwarmNews) -> bool) {
         let search = async {
             while let Some(arrival) = self.news.recv().await {
@@ -150,7 +148,7 @@ impl Node {
     }
 }
 
-/// One that gossips over iroh-gossip's own network layer, as nodes of before do.
+/// A node that uses iroh-gossip's own network layer.
 async fn other_layer(
     max_message_bytes: usize,
     through: &Node,
@@ -172,7 +170,7 @@ async fn other_layer(
     (endpoint, gossip, topic)
 }
 
-/// The largest message that a node takes can be passed on, and its neighbours go on hearing it.
+/// A maximum-size message is forwarded, and later messages still arrive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_of_the_largest_size_silences_nobody() {
     let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
@@ -190,13 +188,12 @@ async fn a_message_of_the_largest_size_silences_nobody() {
         two.say(after.as_bytes());
         one.hear(after.as_bytes()).await;
     }
-    // What is larger still is not taken, and nobody else is disturbed.
+    // A larger one is rejected without affecting other peers.
     topic.broadcast(vec![7; 4059].into()).await.unwrap();
     one.say(b"still here");
     two.hear(b"still here").await;
 }
 
-/// Nodes of before, and ours, hear each other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_wire_is_that_of_iroh_gossip() {
     let mut node = Node::start(1).await;
@@ -217,7 +214,6 @@ async fn the_wire_is_that_of_iroh_gossip() {
     node.swarms.close().await;
 }
 
-/// One that joins and then reads nothing loses what is said; others hear all of it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
@@ -253,8 +249,7 @@ async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     assert!(one.swarms.inner.counters.read().gossip_dropped > 0);
 }
 
-/// Swarms let peers go all the time: what nobody uses is closed, or it would add up until no peer is
-/// let in.
+/// Unused connections would otherwise accumulate until the admission limit is reached.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_that_nobody_needs_is_closed() {
     let spare_after = Duration::from_millis(100);
@@ -277,13 +272,13 @@ async fn a_connection_that_nobody_needs_is_closed() {
     timeout(LIMIT, closed).await.expect("it is closed");
 }
 
-/// A runtime for a node that is to be killed without a goodbye.
+/// Dropping this runtime kills its node without a clean shutdown.
 fn life() -> Runtime {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(1).enable_all().build().unwrap()
 }
 
-/// A node with always the same key that joins through another.
+/// Starts a node with a fixed key and joins through another.
 async fn joined(through: EndpointId, at: SocketAddr) -> Node {
     let mut node = Node::start(2).await;
     let through = vec![(node_id(through), vec![at.to_string()])];
@@ -292,8 +287,8 @@ async fn joined(through: EndpointId, at: SocketAddr) -> Node {
     node
 }
 
-/// case IR-03: a join of a neighbour that is not answered, since a request to it from before its
-/// restart is open, is followed by one the other way.
+/// case IR-03: a pending request from before the restart blocks the neighbour's join, so we join in
+/// the other direction.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
     let mut node = Node::start(1).await;
@@ -301,7 +296,7 @@ async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
     let (id, at) = (node.id(), node.address());
     let first = life();
     let old = first.spawn(joined(id, at)).await.unwrap();
-    // Answered by a request that a neighbour does not answer in turn.
+    // The reply is a neighbour request, which stays pending.
     old.swarms
         .join_peers(topic(), vec![(node_id(id), Vec::new())]);
     old.say(b"one");
@@ -315,11 +310,11 @@ async fn case_ir_03_a_neighbor_is_one_again_after_a_restart() {
     second.shutdown_background();
 }
 
-/// A node that is alone and writes goes on looking for others, also for one that it could not reach.
+/// Constant writes must not postpone rejoining, even with a peer that was unreachable.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_writes_all_the_time_joins_again() {
     let (mut one, two) = (Node::start(1).await, Node::start(2).await);
-    // Nobody knows yet where it is.
+    // Its address is not known yet.
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
     let is_up = |news: &DriverEvent| {

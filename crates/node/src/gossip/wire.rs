@@ -1,5 +1,5 @@
-//! Gossip on a connection: one stream in each direction for each topic, which begins with the
-//! swarm's id, and then one frame for each message. As iroh-gossip's own network layer does it.
+//! Framing compatible with iroh-gossip: one unidirectional stream per topic and direction, carrying
+//! the swarm id and then length-prefixed messages.
 
 use std::collections::{BTreeMap, btree_map::Entry};
 
@@ -13,34 +13,31 @@ use tokio::{sync::mpsc, time::timeout};
 
 use crate::limit::{GOODBYE_WITHIN, GOSSIP_WRITE_WITHIN};
 
-/// A topic's swarm.
 pub(super) type SwarmId = proto::TopicId;
 
-/// Bytes of one message with its header: iroh-gossip's default, which all nodes share. The same for
-/// what is read and what is written, so that whatever is taken can be passed on.
+/// iroh-gossip's default size limit, including the header. Reads and writes share it, so any
+/// accepted message can be forwarded.
 pub(super) const MESSAGE_BYTES_MAX: usize = 4096;
 
-/// Bytes of a swarm's id, and of a frame's length.
 const ID_BYTES: usize = 32;
 const LENGTH_BYTES: usize = 4;
 
-/// One message, ready to be written.
 #[derive(Debug, Clone)]
 pub(super) struct Frame {
     swarm: SwarmId,
-    /// With its length before it.
+    /// Includes the length prefix.
     bytes: Bytes,
-    /// Whether it carries a broadcast rather than what holds the swarm together.
+    /// A broadcast, as opposed to a membership message.
     pub(super) is_data: bool,
-    /// Whether it is the last one of this swarm for this peer.
+    /// A disconnect message, which ends the stream.
     is_last: bool,
 }
 
 impl Frame {
-    /// None if it is too large for others to read.
+    /// Returns `None` if the message is too large.
     pub(super) fn encode(message: &Message<EndpointId>) -> Option<Self> {
-        // The swarm's id comes first, and the stream says that already: its end makes room for the
-        // length.
+        // The encoding starts with the swarm id, which the stream header already carries. Its last
+        // bytes are overwritten with the length prefix to avoid a copy.
         let mut bytes = postcard::to_stdvec(message).ok()?;
         let length = bytes.len().checked_sub(ID_BYTES)?;
         if length > MESSAGE_BYTES_MAX {
@@ -62,7 +59,7 @@ impl Frame {
     }
 }
 
-/// Writes frames until the queue ends, and then waits until the peer has them. Why it ended.
+/// Writes frames until the queue closes, then flushes. Returns the close reason.
 pub(super) async fn write(
     connection: &Connection,
     mut queue: mpsc::Receiver<Frame>,
@@ -109,7 +106,7 @@ async fn write_frame(
         };
         match stream.write_chunk(frame.bytes.clone()).await {
             Ok(()) => break,
-            // The peer did not take part in the topic. It may do so by now.
+            // The peer was not in the topic. It may have joined since, so retry on a new stream.
             Err(WriteError::Stopped(_)) => {
                 streams.remove(&frame.swarm);
                 if is_new {
@@ -127,7 +124,7 @@ async fn write_frame(
     Ok(())
 }
 
-/// A topic's stream, read to the end of its header.
+/// An inbound stream whose header has been read.
 #[derive(Debug)]
 pub(super) struct Incoming {
     pub(super) swarm: SwarmId,
@@ -135,7 +132,7 @@ pub(super) struct Incoming {
 }
 
 impl Incoming {
-    /// None if it does not begin as it should.
+    /// Returns `None` if the header is invalid.
     pub(super) async fn begin(mut stream: RecvStream) -> Option<Self> {
         let mut header = [0; LENGTH_BYTES + ID_BYTES];
         stream.read_exact(&mut header).await.ok()?;
@@ -146,7 +143,7 @@ impl Incoming {
         })
     }
 
-    /// The next message; none at the end, and after something that is no message.
+    /// Returns `None` at the end of the stream or on a malformed frame.
     pub(super) async fn next(&mut self) -> Option<Message<EndpointId>> {
         let mut length = [0; LENGTH_BYTES];
         self.read(&mut length).await.ok()?;
@@ -164,7 +161,6 @@ impl Incoming {
         self.stream.read_exact(bytes).await
     }
 
-    /// Tells the peer that nothing more is read.
     pub(super) fn stop(mut self) {
         let _ = self.stream.stop(VarInt::from_u32(0));
     }

@@ -1,6 +1,6 @@
-//! Connections that peers open: admitted by where they come from, told apart by protocol.
+//! Admits inbound connections by source address and dispatches them by protocol.
 //!
-//! The loop is ours rather than iroh's `Router`, which stops for good when a handler panics.
+//! iroh's `Router` is not used because it stops permanently when a handler panics.
 
 use std::{
     collections::BTreeMap,
@@ -26,31 +26,24 @@ use crate::{
     },
 };
 
-/// A peer's request, waiting for the engine's word.
+/// An inbound session request awaiting the engine's decision.
 #[derive(Debug)]
 pub(crate) struct Ask {
-    /// Its number on this node.
     pub(crate) id: AskId,
-    /// Who asks, as the connection has proven.
+    /// Authenticated by the connection.
     pub(crate) peer: NodeId,
     /// Exported from the connection's key exchange.
     pub(crate) binding: [u8; 32],
-    /// The request.
     pub(crate) hello: Box<Hello>,
-    /// Takes the word.
     pub(crate) decide: oneshot::Sender<Decision>,
 }
 
-/// The engine's word on a request.
 #[derive(Debug)]
 pub(crate) enum Decision {
-    /// Serve it.
     Grant {
         grant: Box<GrantSession>,
-        /// The driver's orders to the session.
         orders: mpsc::Receiver<SessionCommand>,
     },
-    /// Do not.
     Refuse(Refuse),
 }
 
@@ -63,7 +56,6 @@ pub(crate) struct Acceptor {
 }
 
 impl Acceptor {
-    /// An acceptor that hands connections on by their protocol.
     pub(crate) fn new(connections: Arc<Connections>, swarms: Swarms) -> Self {
         Self {
             connections,
@@ -72,7 +64,6 @@ impl Acceptor {
         }
     }
 
-    /// Runs until the endpoint closes.
     pub(crate) async fn run(self) {
         let this = Arc::new(self);
         while let Some(incoming) = this.connections.endpoint().accept().await {
@@ -81,7 +72,7 @@ impl Acceptor {
             let place = match this.admission.admit(origin, is_verified) {
                 Verdict::Admit(place) => place,
                 Verdict::Verify => {
-                    // It fails only for an address that is verified.
+                    // Fails only if the address is already validated.
                     let _ = incoming.retry();
                     continue;
                 }
@@ -123,12 +114,12 @@ impl Acceptor {
     }
 }
 
-/// Where a connection comes from, as far as its bound goes.
+/// The key under which connections are counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
-    /// An IPv4 address, or a network of IPv6 as one customer gets it.
+    /// An IPv4 address, or an IPv6 /64 (one customer's allocation).
     Network(IpAddr),
-    /// Any relay: it tells an id, and ids are free.
+    /// All relayed peers count together, because node ids are free to create.
     Relay,
 }
 
@@ -147,7 +138,6 @@ impl Origin {
         })
     }
 
-    /// Connections that may come from there.
     fn max(self) -> usize {
         match self {
             Self::Network(_) => CONNECTIONS_PER_ADDRESS_MAX,
@@ -168,18 +158,15 @@ struct Counts {
     by_origin: BTreeMap<Origin, usize>,
 }
 
-/// What to do with a connection that asks to be let in.
 #[derive(Debug)]
 enum Verdict {
-    /// It has a place.
     Admit(ConnectionPermit),
-    /// Its address may be forged: it has to show that it receives what is sent there.
+    /// The address may be spoofed: send a QUIC retry.
     Verify,
-    /// There is no place.
     Refuse,
 }
 
-/// A connection's place; given back when dropped.
+/// Counts against the connection limits until dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     admission: Admission,
@@ -187,8 +174,7 @@ pub(crate) struct ConnectionPermit {
 }
 
 impl Admission {
-    /// Judges a connection by its first packet. Anybody can send one with any address, so only a
-    /// share of the places is given to addresses that nobody has verified.
+    /// A first packet's address can be spoofed, so unvalidated ones get only part of each limit.
     fn admit(&self, origin: Origin, is_verified: bool) -> Verdict {
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         let of_origin = counts.by_origin.get(&origin).copied().unwrap_or_default();
@@ -282,7 +268,7 @@ mod tests {
         assert!(admit(&admission, peer).is_some());
     }
 
-    /// Nor can a chosen peer be kept out by packets in its name.
+    /// Spoofed packets must not lock out the real owner of an address.
     #[test]
     fn forging_one_address_leaves_places_to_its_owner() {
         let admission = Admission::default();

@@ -1,7 +1,6 @@
-//! Where peers were last seen: feeds iroh's address lookup, for sessions and gossip alike.
+//! The address book behind iroh's address lookup, for both sessions and gossip.
 //!
-//! iroh has such a lookup of its own (`MemoryLookup`), which panics while the clock stands before
-//! 1970 and takes the whole endpoint with it.
+//! iroh's `MemoryLookup` is not used because it panics if the clock is before 1970.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -28,20 +27,18 @@ use crate::limit::{
 /// Name of this source of addresses in iroh's log.
 const PROVENANCE: &str = "osier";
 
-/// Where clouds answer their machines. No peer is there, and a member of a topic must not make
-/// others send packets to it.
+/// Cloud metadata services. A topic member must not be able to direct our packets there.
 const CLOUD_METADATA: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::new(169, 254, 169, 254)),
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
 ];
 
-/// Remembered addresses; clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PeerBook {
     entries: Arc<Mutex<Entries>>,
 }
 
-/// What any member of a topic says of others is kept apart, so that it cannot displace the rest.
+/// Gossiped addresses are untrusted and stored separately, so they cannot evict the others.
 #[derive(Debug, Default)]
 struct Entries {
     known: Peers,
@@ -51,12 +48,12 @@ struct Entries {
 #[derive(Debug, Default)]
 struct Peers {
     known: BTreeMap<NodeId, Known>,
-    /// Oldest news first.
+    /// Least recently updated first.
     order: VecDeque<NodeId>,
 }
 
-/// A peer's addresses, the newest last. Each session names again what the ticket says, however old
-/// that is, so where the peer was seen is kept apart.
+/// A peer's addresses, newest last. Every session adds the ticket's possibly stale addresses again,
+/// so observed ones have their own list.
 #[derive(Debug, Default)]
 struct Known {
     named: VecDeque<TransportAddr>,
@@ -64,23 +61,22 @@ struct Known {
     gossiped: VecDeque<TransportAddr>,
 }
 
-/// How an address came to be known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Source {
-    /// A ticket or a setting names it.
+    /// From a ticket or a setting.
     Named,
-    /// The peer has connected from there.
+    /// The source of an inbound connection.
     Seen,
-    /// A member of a topic says so.
+    /// Advertised by a topic member.
     Gossiped,
 }
 
-/// A text that is neither `ip:port` of a peer nor a relay's URL.
+/// Neither a usable `ip:port` nor a relay URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AddressInvalid;
 
 impl PeerBook {
-    /// Notes an address in text form that a ticket or a setting names.
+    /// Adds an address from a ticket or a setting.
     pub(crate) fn note_text(&self, peer: NodeId, text: &str) -> Result<(), AddressInvalid> {
         let address = parse(text)?;
         if matches!(address, TransportAddr::Ip(at) if !can_be_a_peer(at)) {
@@ -90,7 +86,7 @@ impl PeerBook {
         Ok(())
     }
 
-    /// Notes addresses, best first, and skips those at which no peer can be.
+    /// Adds addresses given best first, skipping invalid ones.
     pub(crate) fn note_all(&self, peer: NodeId, addresses: &[String]) {
         for address in addresses.iter().rev() {
             if self.note_text(peer, address).is_err() {
@@ -99,13 +95,11 @@ impl PeerBook {
         }
     }
 
-    /// Notes where a peer has been seen.
     pub(crate) fn note_seen(&self, peer: NodeId, at: SocketAddr) {
         let at = TransportAddr::Ip(at);
         self.lock().known.note(peer, at, Source::Seen);
     }
 
-    /// Notes where a peer is according to a member of a topic.
     pub(crate) fn note_gossiped(
         &self,
         peer: NodeId,
@@ -119,7 +113,6 @@ impl PeerBook {
         }
     }
 
-    /// All addresses of a peer.
     fn addresses(&self, peer: NodeId) -> Vec<TransportAddr> {
         let entries = self.lock();
         let sources = [&entries.known, &entries.gossiped];
@@ -175,12 +168,12 @@ impl Peers {
     }
 }
 
-/// Whether a node is reached on its own machine alone.
+/// Whether the node has only loopback addresses.
 pub(crate) fn is_local(own: &EndpointAddr) -> bool {
     own.ip_addrs().all(|address| address.ip().is_loopback())
 }
 
-/// Takes out of what a member tells of others the addresses that this node will not dial.
+/// Filters addresses learnt through peer exchange.
 pub(crate) fn retain_dialable(told: &mut [PeerAddress], is_local: bool) {
     for peer in told {
         let dialable = |text: &String| parse(text).is_ok_and(|it| is_dialable(&it, is_local));
@@ -188,8 +181,8 @@ pub(crate) fn retain_dialable(told: &mut [PeerAddress], is_local: bool) {
     }
 }
 
-/// Whether to dial an address that a member names for another. Link-local and loopback addresses mean
-/// something else on each machine; loopback is dialled only by a node that [`is_local`].
+/// Whether to dial a second-hand address. Link-local and loopback addresses differ in meaning
+/// between machines, so loopback is allowed only if this node [`is_local`].
 fn is_dialable(address: &TransportAddr, is_local: bool) -> bool {
     let TransportAddr::Ip(at) = address else {
         return true;
@@ -198,7 +191,6 @@ fn is_dialable(address: &TransportAddr, is_local: bool) -> bool {
     can_be_a_peer(*at) && !is_link_local(ip) && (is_local || !ip.is_loopback())
 }
 
-/// Whether a peer can be reached there at all.
 fn can_be_a_peer(at: SocketAddr) -> bool {
     let ip = at.ip().to_canonical();
     let is_broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
@@ -216,7 +208,7 @@ fn is_link_local(ip: IpAddr) -> bool {
     }
 }
 
-/// Puts an address last; over the bound the first one goes.
+/// Moves or appends `address` to the back, evicting the front beyond `max`.
 fn keep_last(addresses: &mut VecDeque<TransportAddr>, address: TransportAddr, max: usize) {
     if addresses.back() == Some(&address) {
         return;
@@ -333,7 +325,7 @@ mod tests {
         assert_eq!(book.addresses(peer).len(), 2);
     }
 
-    /// What members say of thousands of peers does not displace what a ticket says of one.
+    /// A flood of gossiped peers must not evict a ticket's address.
     #[test]
     fn what_is_gossiped_has_bounds_of_its_own() {
         let book = PeerBook::default();
@@ -348,7 +340,7 @@ mod tests {
         assert_eq!(book.lock().gossiped.known.len(), PEERS_REMEMBERED_MAX);
     }
 
-    /// iroh's own lookup stamps what it knows, and panics when the clock stands before 1970.
+    /// iroh's own lookup timestamps its entries, and panics if the clock is before 1970.
     #[tokio::test]
     async fn a_lookup_asks_no_clock() {
         let book = PeerBook::default();

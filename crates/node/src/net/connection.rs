@@ -1,4 +1,4 @@
-//! Connections by peer: one is reused for every session, and a newer live one always wins.
+//! The pool of sync connections. Sessions with a peer share its newest live connection.
 
 use std::{
     collections::BTreeMap,
@@ -22,10 +22,8 @@ use crate::{
     shared::Shared,
 };
 
-/// How often a probe looks for a sign of life.
 const PROBE_STEP: Duration = Duration::from_millis(50);
 
-/// All session connections of a node.
 #[derive(Debug)]
 pub(crate) struct Connections {
     endpoint: Endpoint,
@@ -36,19 +34,18 @@ pub(crate) struct Connections {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// Oldest first. More than one when both sides dialed at once, or the peer came back.
+    /// Oldest first. Simultaneous dials and peer restarts leave more than one.
     links: Vec<Link>,
-    /// The dial under way: sessions opened together share it, and what comes of it.
+    /// The dial in progress, shared by concurrent sessions.
     dial: Option<watch::Receiver<Option<Dialed>>>,
 }
 
-/// What came of a dial. An error is for people.
+/// The error is a message for the user.
 type Dialed = Result<Connection, String>;
 
 #[derive(Debug, Clone)]
 struct Link {
     connection: Connection,
-    /// Whether the peer opened it.
     incoming: bool,
     probation: Probation,
 }
@@ -65,7 +62,6 @@ impl Link {
 }
 
 impl Connections {
-    /// None yet.
     pub(crate) fn new(endpoint: Endpoint, book: PeerBook, net: Arc<Shared>) -> Self {
         Self {
             endpoint,
@@ -87,17 +83,17 @@ impl Connections {
         &self.net
     }
 
-    /// The newest live connection to a peer, dialed if there is none. An error is for people.
+    /// Returns the newest live connection to `peer`, dialling if there is none.
     pub(crate) async fn to(self: &Arc<Self>, peer: NodeId) -> Dialed {
         let mut dial = {
             let mut peers = self.lock();
             let entry = peers.entry(peer).or_default();
             if let Some(link) = entry.links.iter().rev().find(|link| link.is_live()) {
-                // This node has chosen to ask the peer, whoever opened the connection.
+                // We chose this peer, so it needs no proof even if it opened the connection.
                 link.probation.pass(&link.connection);
                 return Ok(link.connection.clone());
             }
-            // One whose task has failed has no outcome.
+            // A closed channel means that the dial task died without a result.
             let under_way = entry.dial.clone();
             let under_way = under_way.filter(|dial| dial.has_changed().is_ok());
             under_way.unwrap_or_else(|| {
@@ -132,9 +128,8 @@ impl Connections {
         outcome.send_replace(Some(dialed));
     }
 
-    /// Serves a new connection and makes it the one to use; one that the peer has opened has a
-    /// place. `IR-03`: an older one never stands in its way, and is closed as soon as it is known to
-    /// be dead.
+    /// Serves a new connection and prefers it from now on. Older ones are closed once known to be
+    /// dead (`IR-03`). Only inbound connections have a `permit`.
     pub(crate) fn adopt(self: &Arc<Self>, connection: Connection, place: Option<ConnectionPermit>) {
         let peer = node_id(connection.remote_id());
         let incoming = place.is_some();
@@ -149,7 +144,7 @@ impl Connections {
             probation: probation.clone(),
         };
         for older in self.enter(peer, link) {
-            // A peer dials only when it holds no live connection: its older dial is gone.
+            // A peer dials only when it has no live connection, so its previous one is dead.
             if incoming && older.incoming {
                 self.replace(&older);
             } else {
@@ -165,14 +160,13 @@ impl Connections {
         });
     }
 
-    /// Closes every connection.
     pub(crate) fn close_all(&self, code: CloseCode) {
         for link in self.lock().values().flat_map(|peer| &peer.links) {
             link.connection.close(code.get().into(), b"shutting down");
         }
     }
 
-    /// Puts a link in and gives the older live ones.
+    /// Adds a link and returns the older live ones.
     fn enter(&self, peer: NodeId, link: Link) -> Vec<Link> {
         let mut peers = self.lock();
         let links = &mut peers.entry(peer).or_default().links;
@@ -185,8 +179,8 @@ impl Connections {
         older
     }
 
-    /// Closes a replaced connection unless its other end shows that it lives. One that lives is
-    /// kept: its sessions go on, and the peer may hold it for the newer one.
+    /// Closes a superseded connection unless the peer responds on it. A live one may still carry
+    /// sessions, and the peer may consider it the newest.
     async fn probe(&self, older: Link) {
         let before = older.connection.stats().udp_rx.datagrams;
         if older.connection.send_datagram(Bytes::new()).is_err() {
@@ -206,7 +200,7 @@ impl Connections {
         older.close("replaced by a newer connection");
     }
 
-    /// Takes the streams that the peer opens, until the connection closes.
+    /// Accepts streams until the connection closes.
     async fn serve(&self, connection: Connection, probation: Probation) {
         let streams = async {
             while let Ok(stream) = connection.accept_bi().await {
@@ -227,14 +221,14 @@ impl Connections {
         }
     }
 
-    /// Tells the driver when the last connection to a peer is gone.
+    /// Notifies the driver if that was the last connection to `peer`.
     async fn left(&self, peer: NodeId) {
         if self.forget_closed(peer) {
             let _ = self.net.arrivals.send(DriverEvent::PeerLost { peer }).await;
         }
     }
 
-    /// Whether no live connection to the peer is left.
+    /// Returns whether no live connection remains.
     fn forget_closed(&self, peer: NodeId) -> bool {
         let mut peers = self.lock();
         let Some(entry) = peers.get_mut(&peer) else {

@@ -1,4 +1,4 @@
-//! Sessions at their start: opened with a provider, or answered when a peer asks.
+//! Starts outbound and inbound sessions.
 
 use std::sync::Arc;
 
@@ -85,7 +85,7 @@ async fn reach(
     }
 }
 
-/// Reads a peer's request from a stream that it has opened, asks the engine, and serves.
+/// Reads the hello from an inbound stream, and serves the session if the engine grants it.
 pub(super) async fn answer(
     net: Arc<Shared>,
     connection: Connection,

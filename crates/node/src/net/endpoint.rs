@@ -14,17 +14,13 @@ use super::{
 };
 use crate::{config::NodeConfig, error::NodeError};
 
-/// An endpoint and the addresses it looks up.
 #[derive(Debug)]
 pub(crate) struct Bound {
-    /// The socket and its connections.
     pub(crate) endpoint: Endpoint,
     pub(crate) book: PeerBook,
-    /// Where the node itself is.
     pub(crate) own: OwnAddresses,
 }
 
-/// Binds the node's socket.
 pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
     let book = PeerBook::default();
     for (node, text) in &config.discovery.addresses {
@@ -56,8 +52,7 @@ pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
     })
 }
 
-/// A socket for IPv4 takes no IPv6, and the other way round: a node that listens everywhere has both.
-/// The one that was not named may fail, on a machine that has only one of the two.
+/// An unspecified address binds both IP families. The second is optional, as the host may lack it.
 fn listen(builder: Builder, at: SocketAddr) -> Result<Builder, String> {
     let builder = builder.clear_ip_transports().bind_addr(at);
     let builder = builder.map_err(|error| error.to_string())?;
@@ -118,7 +113,7 @@ fn relays(texts: &[String]) -> Result<Vec<RelayUrl>, NodeError> {
     texts.iter().map(read).collect()
 }
 
-/// Where the endpoint can be reached directly, as far as it knows, and as it tells peers.
+/// The direct addresses that the endpoint advertises.
 pub(crate) fn addresses(endpoint: &Endpoint) -> Vec<SocketAddr> {
     endpoint.addr().ip_addrs().copied().collect()
 }

@@ -1,8 +1,7 @@
 //! Finds peers on the local network by multicast DNS.
 //!
-//! The library joins the multicast group once, when it starts, and without a network it logs a
-//! warning for each question that it cannot send. So it runs only while there is a network, and
-//! starts anew when the machine's addresses change.
+//! The library joins the multicast group only at startup, and logs a warning per query while
+//! offline. So it runs only while there is a network, and restarts when our addresses change.
 
 use std::{
     collections::BTreeSet,
@@ -20,11 +19,10 @@ use iroh_mdns_address_lookup::MdnsAddressLookup;
 /// Keeps our nodes apart from other iroh applications on the local network.
 const SERVICE: &str = "osier";
 
-/// Questions and answers on the network that the machine is in now.
 #[derive(Debug)]
 pub(super) struct LocalNetwork {
     me: EndpointId,
-    /// Addresses that the operator names: they say nothing of the machine's network.
+    /// Configured external addresses, which do not show that a network is up.
     announced: BTreeSet<IpAddr>,
     state: Mutex<State>,
 }
@@ -37,7 +35,7 @@ struct State {
 }
 
 impl LocalNetwork {
-    /// Silent until the endpoint says where it is.
+    /// Inactive until the endpoint publishes its addresses.
     pub(super) fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>) -> Self {
         Self {
             me,
@@ -66,7 +64,7 @@ impl AddressLookup for LocalNetwork {
         let addresses: BTreeSet<IpAddr> = reached_at.filter(of_network).collect();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.addresses != addresses {
-            // The old one leaves its group before the new one joins.
+            // Leave the multicast group before joining it again.
             state.service = None;
             state.service = if addresses.is_empty() {
                 None

@@ -1,4 +1,4 @@
-//! Where this node is reached: what it tells others of itself.
+//! The addresses that this node advertises.
 
 use std::net::SocketAddr;
 
@@ -7,7 +7,6 @@ use iroh::{Endpoint, RelayUrl};
 use super::addresses;
 use crate::config::NodeConfig;
 
-/// The node's own addresses. They change with the networks that the machine is in.
 #[derive(Debug)]
 pub(crate) struct OwnAddresses {
     endpoint: Endpoint,
@@ -17,7 +16,6 @@ pub(crate) struct OwnAddresses {
 }
 
 impl OwnAddresses {
-    /// Those of an endpoint, with what was configured.
     pub(super) fn new(endpoint: Endpoint, config: &NodeConfig, relays: Vec<RelayUrl>) -> Self {
         Self {
             endpoint,
@@ -27,11 +25,11 @@ impl OwnAddresses {
         }
     }
 
-    /// In text form, those first that reach farthest, since a ticket has room for eight: what the
-    /// operator says, the relay where the node is at home, its other relays, what it sees itself.
+    /// Best first, because a ticket holds only eight: announced addresses, the home relay, other
+    /// relays, then direct addresses.
     ///
-    /// A node is reached at its home relay only, and iroh chooses that after the start and may
-    /// choose another one later. Who dials tries all addresses at once, so all relays are named.
+    /// Only the home relay reaches the node, but iroh picks it after startup and may switch. Peers
+    /// dial all addresses at once, so every relay is listed.
     pub(crate) fn texts(&self) -> Vec<String> {
         let now = self.endpoint.addr();
         let announced = self.announced.iter().map(ToString::to_string);
@@ -50,7 +48,7 @@ impl OwnAddresses {
         texts
     }
 
-    /// The socket that the node was told to listen on, as it is bound: the IP may be unspecified.
+    /// The bound socket of the configured IP family. Its IP may be unspecified.
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
         let mut sockets = self.endpoint.bound_sockets().into_iter();
         sockets.find(|socket| socket.is_ipv4() == self.listen.is_ipv4())
@@ -79,7 +77,7 @@ mod tests {
         assert!(socket.ip().is_loopback() && socket.port() != 0);
         let texts = [announced, relay, &socket.to_string()].map(str::to_owned);
         assert_eq!(bound.own.texts(), texts);
-        // Iroh tells peers, too.
+        // iroh advertises it too.
         let told = super::addresses(&bound.endpoint);
         assert!(told.contains(&announced.parse().unwrap()), "{told:?}");
     }

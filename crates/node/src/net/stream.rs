@@ -1,4 +1,4 @@
-//! One session's stream as messages: frames in, frames out.
+//! Message framing over a session's QUIC stream.
 
 use std::collections::VecDeque;
 
@@ -12,8 +12,7 @@ use crate::{
     metric::SharedCounters,
 };
 
-/// Bytes that a stream may carry before the hello is read: a hello has under 1 KiB, and until it
-/// is read nobody has proven anything.
+/// Limits what an unauthenticated peer can make us buffer. A hello is under 1 KiB.
 const HELLO_BYTES_MAX: usize = 4096;
 
 /// Both directions of a session's stream.
@@ -21,31 +20,29 @@ const HELLO_BYTES_MAX: usize = 4096;
 pub(crate) struct Wire {
     send: SendStream,
     recv: RecvStream,
-    /// What is read at once, packet by packet.
+    /// Reusable read buffer.
     packets: Vec<Bytes>,
     decoder: FrameDecoder,
     outbox: VecDeque<Bytes>,
     outbox_bytes: usize,
-    /// The peer's side has ended, by a finish or by a reset.
+    /// The peer finished or reset its side.
     ended: bool,
-    /// The peer takes nothing more.
+    /// The peer stopped reading.
     deaf: bool,
     counters: SharedCounters,
 }
 
-/// What came of an exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exchanged {
-    /// So many bytes were taken by the peer; none when it takes nothing more.
+    /// Bytes written; zero if the peer stopped reading.
     Wrote(usize),
-    /// Some bytes came, for [`Wire::next_message`].
+    /// Data is ready for [`Wire::next_message`].
     Read,
-    /// Nothing more will come.
+    /// End of stream.
     End,
 }
 
 impl Wire {
-    /// A stream at its start.
     pub(crate) fn new(send: SendStream, recv: RecvStream, counters: SharedCounters) -> Self {
         Self {
             send,
@@ -60,8 +57,7 @@ impl Wire {
         }
     }
 
-    /// The first message of a stream that a peer has opened, while nobody has proven anything.
-    /// None if the stream ends, or carries something too long, before it.
+    /// Reads an inbound stream's first message. `None` if it is missing, malformed or too long.
     pub(crate) async fn first_message(&mut self) -> Option<Message> {
         let mut bytes = 0;
         loop {
@@ -75,8 +71,8 @@ impl Wire {
         }
     }
 
-    /// Reads some of what has come, or writes some of what waits, whichever can be done first.
-    /// Waits for ever if neither is wanted. Cancel-safe.
+    /// Does one read or write, whichever is ready first. Never resolves if both are disabled.
+    /// Cancel-safe.
     pub(crate) async fn exchange(&mut self, reads: bool, writes: bool) -> Exchanged {
         let front = self.outbox.front().cloned().unwrap_or_default();
         let writes = writes && !front.is_empty();
@@ -108,7 +104,7 @@ impl Wire {
         Exchanged::Read
     }
 
-    /// Takes note of bytes written; with none, that the peer takes nothing more.
+    /// `None` means that the write failed.
     fn wrote(&mut self, written: Option<usize>) {
         let (Some(written), Some(front)) = (written, self.outbox.front_mut()) else {
             self.deaf = true;
@@ -124,22 +120,19 @@ impl Wire {
         }
     }
 
-    /// The next message of what was read.
     pub(crate) fn next_message(&mut self) -> Result<Option<Message>, FrameError> {
         self.decoder.next_message()
     }
 
-    /// Bytes of a message that has not come whole.
+    /// Buffered bytes of an incomplete message.
     pub(crate) fn partial_bytes(&self) -> usize {
         self.decoder.partial_bytes()
     }
 
-    /// Whether nothing more can be read.
     pub(crate) fn has_ended(&self) -> bool {
         self.ended
     }
 
-    /// Puts a message behind those that wait.
     pub(crate) fn push(&mut self, message: &Message) {
         if !self.deaf {
             let frame = encode_frame(message);
@@ -148,18 +141,15 @@ impl Wire {
         }
     }
 
-    /// Bytes that wait to be written.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.outbox_bytes
     }
 
-    /// Whether the peer would take a message now or later.
     pub(crate) fn is_deaf(&self) -> bool {
         self.deaf
     }
 
-    /// Writes what waits within a time limit, then closes both directions; the peer sees the code
-    /// on what it still sends, or in place of what it would not take.
+    /// Flushes with a timeout and closes both directions. An unfinished direction gets `code`.
     pub(crate) async fn close(mut self, code: CloseCode) {
         let flush = async {
             while self.outbox_bytes > 0 {
@@ -171,14 +161,14 @@ impl Wire {
             let _ = self.recv.stop(code.get().into());
         }
         if flushed && self.send.finish().is_ok() {
-            // Whoever closes the connection next must not take the last word with it.
+            // Wait for the acknowledgement, or closing the connection could discard the tail.
             let _ = timeout(FLUSH_WITHIN, self.send.stopped()).await;
         } else {
             let _ = self.send.reset(code.get().into());
         }
     }
 
-    /// Ends both directions without another word.
+    /// Resets both directions without flushing.
     pub(crate) fn abort(mut self, code: CloseCode) {
         let _ = self.send.reset(code.get().into());
         let _ = self.recv.stop(code.get().into());

@@ -1,7 +1,7 @@
-//! Connections by protocol: what QUIC lets the other end do, and how one is opened.
+//! Dialling, and QUIC limits per protocol.
 //!
-//! QUIC credit can be raised and never taken back, so an accepted connection starts with little, and
-//! gets the rest when its other end has proven that it shares a topic with this node.
+//! QUIC credit cannot be revoked, so an inbound connection starts with little and gets the rest
+//! once the peer proves that it shares a topic.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -31,20 +31,18 @@ use crate::{
     },
 };
 
-/// The protocol of gossip; the number is iroh-gossip's.
+/// Matches iroh-gossip.
 pub(crate) const GOSSIP_ALPN: &[u8] = b"/iroh-gossip/1";
 
-/// What a connection is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protocol {
-    /// Sessions: a stream in both directions for each.
+    /// One bidirectional stream per session.
     Sync,
-    /// Gossip: a stream in one direction for each topic.
+    /// One unidirectional stream per topic.
     Gossip,
 }
 
 impl Protocol {
-    /// The protocol that a connection was made for.
     pub(crate) fn of(connection: &Connection) -> Self {
         if connection.alpn() == SYNC_ALPN {
             Self::Sync
@@ -60,7 +58,7 @@ impl Protocol {
         }
     }
 
-    /// Streams in both directions and in one that the other end may have open.
+    /// The peer's limits for (bidirectional, unidirectional) streams.
     fn streams(self) -> (u32, u32) {
         match self {
             Self::Sync => (STREAMS_PER_CONNECTION_MAX, 0),
@@ -68,7 +66,6 @@ impl Protocol {
         }
     }
 
-    /// For a connection that this node opens.
     fn dialed(self) -> QuicTransportConfig {
         let (both, one) = self.streams();
         let config = base().receive_window(CONNECTION_WINDOW_BYTES.into());
@@ -79,7 +76,7 @@ impl Protocol {
     }
 }
 
-/// For a connection that others open. Its protocol is known only after the handshake.
+/// Limits for inbound connections, whose protocol is unknown until after the handshake.
 pub(super) fn accepted() -> QuicTransportConfig {
     base()
         .receive_window(UNPROVEN_WINDOW_BYTES.into())
@@ -96,7 +93,7 @@ fn base() -> QuicTransportConfigBuilder {
         .max_idle_timeout(Some(idle))
 }
 
-/// Opens a connection. An error is for people.
+/// The error is a message for the user.
 pub(crate) async fn connect(
     endpoint: &Endpoint,
     peer: EndpointId,
@@ -108,7 +105,7 @@ pub(crate) async fn connect(
         let connecting = connecting.await.map_err(|error| format!("{error:#}"))?;
         connecting.await.map_err(|error| format!("{error:#}"))
     };
-    // Whoever waits for a dial would wait for ever if it ended without an outcome.
+    // A panic in iroh must still produce a result for those waiting on the dial.
     let connect = AssertUnwindSafe(connect).catch_unwind();
     match timeout(DIAL_WITHIN, connect).await {
         Ok(Ok(Ok(connection))) => Ok(connection),
@@ -118,7 +115,7 @@ pub(crate) async fn connect(
     }
 }
 
-/// News for the driver of where a connection reaches a member of a topic.
+/// Builds the event that reports a topic member's working address.
 pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverEvent> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
@@ -135,15 +132,14 @@ pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverE
     })
 }
 
-/// Whether the other end of a connection has proven that it shares a topic with this node. Clones
-/// share the answer.
+/// Shared flag: whether a connection's peer has proven that it shares a topic.
 #[derive(Debug, Clone)]
 pub(crate) struct Probation {
     passed: Arc<AtomicBool>,
 }
 
 impl Probation {
-    /// For a connection that a peer has opened: it has [`PROOF_WITHIN`] to prove it.
+    /// For inbound connections. The peer has [`PROOF_WITHIN`].
     pub(crate) fn begin(connection: &Connection) -> Self {
         if Protocol::of(connection) == Protocol::Gossip {
             connection.set_max_concurrent_uni_streams(UNPROVEN_STREAMS_MAX.into());
@@ -153,14 +149,14 @@ impl Probation {
         }
     }
 
-    /// For a connection that this node has opened: it has chosen whom to reach.
+    /// For outbound connections, which need no proof.
     pub(crate) fn none() -> Self {
         Self {
             passed: Arc::new(AtomicBool::new(true)),
         }
     }
 
-    /// It has: the connection gets the credit of its protocol.
+    /// Records the proof and grants the protocol's full credit.
     pub(crate) fn pass(&self, connection: &Connection) {
         if self.passed.swap(true, Ordering::Relaxed) {
             return;
@@ -175,7 +171,7 @@ impl Probation {
         }
     }
 
-    /// Done when the time is over without a proof; never with one.
+    /// Resolves only if the time limit passes without a proof.
     pub(crate) async fn failed(&self) {
         if !self.passed.load(Ordering::Relaxed) {
             sleep(PROOF_WITHIN).await;

@@ -1,4 +1,4 @@
-//! A store transaction's outcome, dealt out to the commits that were merged into it.
+//! Splits a transaction's result among the commits that were merged into it.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,9 @@ use osier_engine::Commit;
 use osier_proto::Lsn;
 use osier_store::{Committed, CommittedTopic, InsertOutcome};
 
-/// A transaction's outcome, dealt out to the commits that were merged into it.
 pub(super) struct Merge {
     committed: Committed,
-    /// How many of a topic's entries have been dealt out.
+    /// Entries per topic already assigned to a commit.
     dealt: BTreeMap<TopicId, usize>,
 }
 
@@ -38,7 +37,7 @@ impl Merge {
         made.expect("a commit with entries has made its topic")
     }
 
-    /// A commit's part; none for one without entries. Commits come in the order of the merge.
+    /// Call once per commit, in order. Returns `None` for a commit without entries.
     pub(super) fn part(&mut self, commit: &Commit) -> Option<Part> {
         if commit.entries.is_empty() {
             return None;
@@ -55,10 +54,10 @@ impl Merge {
         let withheld = withheld.map(|(hash, _)| *hash).collect();
         let last = upto == made.entries.len();
         if last {
-            // What had waited comes with the last commit of the transaction that let it in.
+            // Entries released from quarantine are attributed to the topic's last commit.
             appended.append(&mut made.released);
         }
-        // The log is in causal order, which need not be that of the commit.
+        // The log is in causal order, which may differ from the commit's.
         appended.sort_unstable();
         let mine = |fork: &ForkProof| {
             let mut signers = commit.entries.iter().map(Verified::signer);

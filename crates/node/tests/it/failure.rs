@@ -1,4 +1,4 @@
-//! A node that cannot go on stops and says why: nobody waits for one that does nothing.
+//! A failed node stops and reports the cause.
 
 use bytes::Bytes;
 use osier_core::{Kind, Role};

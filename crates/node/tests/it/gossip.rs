@@ -1,4 +1,4 @@
-//! `IR-01`: what does not fit gossip goes by another path, and gossip goes on.
+//! `IR-01`: entries too large for gossip arrive through sessions, and gossip keeps working.
 
 use bytes::Bytes;
 use osier_core::{Kind, Role};
@@ -23,7 +23,7 @@ async fn entries_around_and_far_over_the_gossip_room_arrive() {
         let hash = within("a durable write", written).await.unwrap()[0];
         wait_held(&reader, &mut events, hash).await;
     }
-    // The actor that one oversize broadcast would have stopped takes more than its queues hold.
+    // Send more than the queues hold, to show that gossip has not stalled.
     let many = publish(&writer, 200, "small").await;
     wait_held(&reader, &mut events, many[199]).await;
     assert_eq!(writer.metrics().gossip_oversize, 0);

@@ -1,4 +1,4 @@
-//! Strangers on the session protocol: nobody else is disturbed.
+//! Unauthenticated peers on the sync protocol must not affect others.
 
 use futures_util::FutureExt;
 use iroh::{
@@ -66,7 +66,7 @@ async fn garbage_on_the_session_protocol_disturbs_nobody() {
         }
         open_streams.push((send, recv));
     }
-    // Streams without a word, up to the bound, stay open meanwhile.
+    // Meanwhile the maximum number of silent streams stays open.
     for _ in 0..2 {
         let (mut send, recv) = connection.open_bi().await.unwrap();
         send.write_all(&[0]).await.unwrap();

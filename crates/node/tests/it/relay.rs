@@ -26,8 +26,8 @@ async fn start(n: u8, relay: &str) -> Node {
     Node::start(config, store(n)).await.unwrap()
 }
 
-/// The ticket has the relay before the node has reached it, and one where the node never is; the
-/// joiner is at another relay itself.
+/// The ticket names the node's relay before it has connected there, and one it never uses. The
+/// joiner uses yet another.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_ticket_that_names_only_relays_is_enough() {
     let ((_here, here), (_elsewhere, elsewhere)) = (relay().await, relay().await);

@@ -9,7 +9,7 @@ use crate::support::{
     open, publish, start, store, ticket, ticket_through, topic, wait_for, wait_held, within,
 };
 
-/// A node that can be killed: it has a runtime of its own, which is let go without a goodbye.
+/// A node on its own runtime, so that it can be killed.
 struct Mortal {
     node: Node,
     runtime: Runtime,
@@ -27,7 +27,7 @@ impl Mortal {
         Self { node, runtime }
     }
 
-    /// Nothing is flushed, nobody is told.
+    /// Stops without flushing or notifying peers.
     fn kill(self) {
         self.runtime.shutdown_background();
     }

@@ -1,4 +1,4 @@
-//! `IR-10`: what was acknowledged is there, and a node that was shut down can start at once.
+//! `IR-10`: acknowledged writes survive a shutdown, and the node can restart immediately.
 
 use std::{
     future::{Future, poll_fn},
@@ -29,7 +29,7 @@ async fn the_same_store_and_port_open_at_once_after_a_shutdown() {
     open(&node, &ticket(), Role::Archive).await;
     let mut written = publish(&node, 500, "before").await;
 
-    // A reader with a connection, so that there is somebody to say goodbye to.
+    // A connected reader gives the shutdown a peer to notify.
     let reader = start(2, store(2)).await;
     open(&reader, &ticket_through(&[&node]), Role::Peer).await;
     let mut events = reader.events(topic()).await.unwrap();
@@ -52,8 +52,7 @@ async fn the_same_store_and_port_open_at_once_after_a_shutdown() {
     assert_eq!(entries(&open_store()), written.len() as u64);
 }
 
-/// A topic that is opened again, or removed, must find on disk all that it had on its way there;
-/// and whoever wrote that is told.
+/// Reopening or removing a topic relies on its pending writes being durable and acknowledged.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_topic_is_closed_once_its_writes_are_on_disk() {
     let node = start(1, store(1)).await;

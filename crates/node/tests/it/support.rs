@@ -53,7 +53,7 @@ pub(crate) fn ticket_through(nodes: &[&Node]) -> Ticket {
     })
 }
 
-/// Takes part in the topic; its owner creates it.
+/// Opens the topic, creating it first on the owner.
 pub(crate) async fn open(node: &Node, ticket: &Ticket, role: Role) {
     let record = topic_record(ticket, role, Retention::All, Rule::default());
     if ticket.owner() == node.id() {
@@ -62,7 +62,7 @@ pub(crate) async fn open(node: &Node, ticket: &Ticket, role: Role) {
     node.open(record).await.unwrap();
 }
 
-/// Writes so many entries of one small item each.
+/// Publishes entries of one small item each.
 pub(crate) async fn publish(node: &Node, entries: usize, text: &str) -> Vec<EntryHash> {
     let mut hashes = Vec::new();
     for from in (0..entries).step_by(250) {
@@ -75,7 +75,7 @@ pub(crate) async fn publish(node: &Node, entries: usize, text: &str) -> Vec<Entr
     hashes
 }
 
-/// Events until one of them is it.
+/// Reads events until one matches.
 pub(crate) async fn wait_for<T>(
     events: &mut EventStream,
     what: &str,

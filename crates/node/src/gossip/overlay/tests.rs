@@ -1,4 +1,4 @@
-//! Swarms without sockets: what comes is handed in, what goes out is looked at.
+//! The overlay without sockets.
 
 use iroh_gossip::proto::Message;
 
@@ -15,7 +15,7 @@ fn overlay(now: Instant) -> Overlay {
     overlay
 }
 
-/// A broadcast as its bytes are, with the hops that it claims.
+/// Builds a broadcast from raw bytes, with the given hop count.
 fn broadcast(content: &[u8], hops: u16) -> Message<EndpointId> {
     let id = blake3(content);
     // A broadcast, whole, and sent to the whole swarm.
@@ -23,7 +23,7 @@ fn broadcast(content: &[u8], hops: u16) -> Message<EndpointId> {
     postcard::from_bytes(&bytes.unwrap()).unwrap()
 }
 
-/// The id of a broadcast, as the protocol gives it to its own.
+/// The message id that the protocol assigns to `content`.
 fn blake3(content: &[u8]) -> [u8; 32] {
     let sent = message(content);
     let bytes = postcard::to_stdvec(&sent).unwrap();
@@ -42,7 +42,7 @@ fn a_driver_that_is_slow_costs_no_memory_and_hears_of_the_loss() {
     assert!(matches!(overlay.news(), Some((_, SwarmNews::Message(_)))));
 }
 
-/// The protocol counts hops in 16 bits, and fails at the last one where that is checked.
+/// The protocol's 16-bit hop count panics on overflow when overflow checks are on.
 #[test]
 fn a_message_that_the_protocol_fails_at_does_not_end_it() {
     let now = Instant::now();
