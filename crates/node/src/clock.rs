@@ -40,6 +40,14 @@ impl Clock {
     }
 }
 
+/// Sleeps until `at`, or forever if it is `None`.
+pub(crate) async fn until(at: Option<tokio::time::Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at).await,
+        None => std::future::pending().await,
+    }
+}
+
 /// Clamps times before 1970 to zero. Timestamps are only hints, so a bad clock must not panic.
 fn wall(now: SystemTime) -> Timestamp {
     let since = now.duration_since(UNIX_EPOCH).unwrap_or_default();

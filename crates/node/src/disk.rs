@@ -6,17 +6,17 @@
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread::JoinHandle,
     time::{Duration, Instant},
 };
 
 use osier_core::{Forks, TopicId};
-use osier_engine::{Commit, DiskError, RingReport, TopicReport};
+use osier_engine::{Commit, DiskError, Input, RingReport, TopicReport};
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::mpsc;
 
 use crate::{
-    driver_event::{DiskAnswer, DriverEvent},
     error::NodeError,
     limit::{
         COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_LOOKED_AT_EVERY, MERGE_BYTES_MAX,
@@ -76,7 +76,7 @@ impl Disk {
     /// Starts the thread. The `events` channel closes when it exits.
     pub(crate) fn start(
         rows: impl Rows,
-        answers: mpsc::Sender<DriverEvent>,
+        answers: mpsc::Sender<Input>,
         counters: SharedCounters,
     ) -> Result<Self, NodeError> {
         let queue = Arc::new(Queue::default());
@@ -96,7 +96,7 @@ impl Disk {
 
     pub(crate) fn push(&mut self, commit: Commit) {
         self.pushed += 1;
-        let mut state = self.queue.lock();
+        let mut state = self.queue.state.lock();
         assert!(!state.closed, "nothing is committed after the close");
         state.bytes += bytes(&commit);
         state.commits.push_back(commit);
@@ -124,13 +124,13 @@ impl Disk {
 
     /// Whether the driver should stop reading from peers.
     pub(crate) fn is_behind(&self) -> bool {
-        let state = self.queue.lock();
+        let state = self.queue.state.lock();
         state.commits.len() >= COMMITS_WAITING_MAX || state.bytes >= COMMIT_BYTES_WAITING_MAX
     }
 
     /// Lets the thread exit once the queue is empty.
     pub(crate) fn close(&mut self) -> Option<DiskThread> {
-        self.queue.lock().closed = true;
+        self.queue.state.lock().closed = true;
         self.queue.changed.notify_one();
         self.thread.take()
     }
@@ -143,16 +143,12 @@ impl Drop for Disk {
 }
 
 impl Queue {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
     /// once the queue is closed and drained.
     fn take(&self, at_most: Duration) -> Option<Vec<Commit>> {
         let idle = |state: &mut State| state.commits.is_empty() && !state.closed;
-        let waited = self.changed.wait_timeout_while(self.lock(), at_most, idle);
-        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, idle, at_most);
         if state.commits.is_empty() && state.closed {
             return None;
         }
@@ -187,7 +183,7 @@ fn bytes(commit: &Commit) -> usize {
 fn run(
     mut rows: impl Rows,
     queue: &Queue,
-    answers: &mpsc::Sender<DriverEvent>,
+    answers: &mpsc::Sender<Input>,
     counters: &SharedCounters,
 ) -> Option<String> {
     let mut refused = LogThrottle::default();
@@ -207,23 +203,20 @@ fn run(
         let works = !commits.is_empty() && outcomes.iter().all(Result::is_ok) && !rows.is_untidy();
         // Forks go first, so they are in the topic's state by the time their event is emitted.
         while let Some((topic, forks)) = rows.changed_forks() {
-            tell(DriverEvent::Forks { topic, forks });
+            tell(Input::Forks { topic, forks });
         }
         for (commit, result) in commits.iter().zip(outcomes) {
             if let Err(error) = &result {
                 counters.disk_failures.one();
                 if let Some(commits) = refused.one(Instant::now()) {
-                    tracing::warn!(%error, commits, "the disk does not take what came");
+                    tracing::warn!(%error, commits, "cannot write to the store");
                 }
             }
-            let answer = DiskAnswer {
-                batch: commit.batch,
-                result,
-            };
-            tell(DriverEvent::Disk(answer));
+            let batch = commit.batch;
+            tell(Input::Durable { batch, result });
         }
         if let Some(report) = rows.tidy() {
-            tell(DriverEvent::Pruned(report));
+            tell(Input::Pruned(report));
         }
         if !works && let Some(cause) = rows.failure() {
             return Some(cause);
@@ -386,7 +379,10 @@ mod tests {
         let mut disk = Disk::start(Broken, answers, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
         let answer = answered.blocking_recv();
-        assert!(matches!(answer, Some(DriverEvent::Disk(answer)) if answer.result.is_err()));
+        assert!(matches!(
+            answer,
+            Some(Input::Durable { result: Err(_), .. })
+        ));
         disk.push(commit(2, 1));
         assert!(answered.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
@@ -417,8 +413,8 @@ mod tests {
         disk.push(commit(7, 1));
         go.send(()).unwrap();
         let order = (0..4).map(|_| match answered.blocking_recv() {
-            Some(DriverEvent::Disk(answer)) => answer.batch.0,
-            Some(DriverEvent::Pruned(report)) => report.holes,
+            Some(Input::Durable { batch, .. }) => batch.0,
+            Some(Input::Pruned(report)) => report.holes,
             other => panic!("{other:?}"),
         });
         assert_eq!(order.collect::<Vec<_>>(), [2, 7, 1, 0]);
@@ -452,9 +448,9 @@ mod tests {
         (0..3).for_each(|_| go.send(()).unwrap());
         disk.close().unwrap().join().unwrap();
         let mut failed = Vec::new();
-        while let Ok(DriverEvent::Disk(answer)) = answered.try_recv() {
-            if answer.result.is_err() {
-                failed.push(answer.batch.0);
+        while let Ok(Input::Durable { batch, result }) = answered.try_recv() {
+            if result.is_err() {
+                failed.push(batch.0);
             }
         }
         assert_eq!(failed, [13]);

@@ -3,8 +3,6 @@
 //! It awaits only its queues: writes go to the disk thread, and sessions and gossip run in their
 //! own tasks.
 
-mod command;
-
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -12,19 +10,16 @@ use std::{
 
 use osier_core::TopicId;
 use osier_engine::{
-    AskId, CommandId, Engine, GrantSession, Input, OpenSession, Output, Reply, SessionEvent,
-    SessionKey,
+    AskId, CommandError, CommandId, Engine, GrantSession, Input, OpenSession, Output, Reply,
+    SessionEvent, SessionKey, TopicState,
 };
 use osier_proto::{FailureReason, ProviderEnd};
-use tokio::{
-    sync::{Notify, mpsc, oneshot},
-    time::sleep_until,
-};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::{
-    clock::Clock,
+    clock::{Clock, until},
     disk::Disk,
-    driver_event::{Answer, Command, DiskAnswer, DriverEvent, SwarmNews},
+    driver_event::{Answer, Command, DriverEvent},
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
@@ -40,11 +35,11 @@ use crate::{
 /// One queue per source, so that local work takes priority over peers.
 #[derive(Debug)]
 pub(crate) struct DriverQueues {
-    pub(crate) disk: mpsc::Receiver<DriverEvent>,
+    pub(crate) disk: mpsc::Receiver<Input>,
     pub(crate) commands: mpsc::Receiver<Command>,
     /// From sessions and connections.
     pub(crate) network: mpsc::Receiver<DriverEvent>,
-    pub(crate) gossip: mpsc::Receiver<DriverEvent>,
+    pub(crate) gossip: mpsc::Receiver<Input>,
     /// Signalled when a lagging watcher has room again.
     pub(crate) watchers: Arc<Notify>,
 }
@@ -62,86 +57,99 @@ pub(crate) struct Driver {
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
     pub(crate) replies: BTreeMap<CommandId, Answer<Reply>>,
-    pub(crate) last_command: u64,
     /// Pending `Close` commands, each with the number of commits that must finish first.
     pub(crate) closing: VecDeque<(u64, Answer<()>)>,
 }
 
 impl Driver {
     /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
-    pub(crate) async fn run(&mut self, arrivals: &mut DriverQueues) -> Option<oneshot::Sender<()>> {
+    pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
         loop {
-            match self.next(arrivals).await {
-                DriverEvent::Command(Command::Stop { answer }) => return Some(answer),
-                DriverEvent::Abandoned => return None,
-                arrival if signs(&arrival) => blocking(|| self.take(arrival)),
-                arrival => self.take(arrival),
+            let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
+            let has_room = !self.disk.is_behind();
+            tokio::select! {
+                biased;
+                input = queues.disk.recv() => match input {
+                    Some(input) => self.on_disk(input),
+                    None => return,
+                },
+                () = until(wake) => self.input(Input::Tick),
+                command = queues.commands.recv() => match command {
+                    Some(Command::Stop) | None => return,
+                    Some(command) => self.on_command(command),
+                },
+                () = queues.watchers.notified() => {
+                    self.watchers.catch_up(|topic| self.engine.state(topic, self.clock.now()));
+                }
+                Some(event) = queues.network.recv(), if has_room => self.on_network(event),
+                Some(input) = queues.gossip.recv(), if has_room => self.input(input),
             }
         }
     }
 
-    pub(crate) async fn next_of_peers(&self, arrivals: &mut DriverQueues) -> DriverEvent {
-        tokio::select! {
-            biased;
-            Some(arrival) = arrivals.disk.recv() => arrival,
-            Some(arrival) = arrivals.network.recv() => arrival,
-            else => DriverEvent::Abandoned,
+    pub(crate) fn on_disk(&mut self, input: Input) {
+        if matches!(input, Input::Durable { .. }) {
+            self.disk.answered();
         }
+        // The engine may now sign thousands of entries that were waiting for the disk.
+        blocking(|| self.input(input));
+        self.answer_closed();
     }
 
-    async fn next(&self, arrivals: &mut DriverQueues) -> DriverEvent {
-        let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
-        let room = !self.disk.is_behind();
-        let due = wake.unwrap_or_else(tokio::time::Instant::now);
-        tokio::select! {
-            biased;
-            arrival = arrivals.disk.recv() => arrival.unwrap_or(DriverEvent::Abandoned),
-            () = sleep_until(due), if wake.is_some() => DriverEvent::Due,
-            command = arrivals.commands.recv() => {
-                command.map_or(DriverEvent::Abandoned, DriverEvent::Command)
-            }
-            () = arrivals.watchers.notified() => DriverEvent::WatcherReady,
-            Some(arrival) = arrivals.network.recv(), if room => arrival,
-            Some(arrival) = arrivals.gossip.recv(), if room => arrival,
-        }
-    }
-
-    pub(crate) fn take(&mut self, arrival: DriverEvent) {
-        let now = self.clock.now();
-        match arrival {
-            DriverEvent::Disk(DiskAnswer { batch, result }) => {
-                self.disk.answered();
-                self.input(Input::Durable { batch, result });
-                self.answer_closed();
-            }
-            DriverEvent::Pruned(report) => self.input(Input::Pruned(report)),
-            DriverEvent::Forks { topic, forks } => self.input(Input::Forks { topic, forks }),
-            DriverEvent::Command(command) => self.command(command, now),
+    pub(crate) fn on_network(&mut self, event: DriverEvent) {
+        match event {
+            DriverEvent::Input(input) => self.input(input),
             DriverEvent::Asked(ask) => self.asked(ask),
             DriverEvent::Session { key, event } => self.session(key, event),
-            DriverEvent::Reached {
-                topic,
-                peer,
-                address,
-            } => self.input(Input::Reached {
-                topic,
-                peer,
-                address,
-            }),
-            DriverEvent::PeerLost { peer } => self.input(Input::PeerLost { peer }),
-            DriverEvent::Swarm { topic, news } => self.input(swarm_input(topic, news)),
-            DriverEvent::WatcherReady => {
-                let engine = &self.engine;
-                self.watchers.catch_up(|topic| engine.state(topic, now));
-            }
-            DriverEvent::Due => self.input(Input::Tick),
-            DriverEvent::Abandoned => {}
         }
+    }
+
+    fn on_command(&mut self, command: Command) {
+        match command {
+            Command::Apply(input, answer) => {
+                self.input(input);
+                let _ = answer.send(Ok(()));
+            }
+            Command::Request(id, input, answer) => {
+                self.replies.insert(id, answer);
+                match input {
+                    // Signing a large batch must not stall other tasks.
+                    Input::Publish { .. } => blocking(|| self.input(input)),
+                    _ => self.input(input),
+                }
+            }
+            Command::Close(topic, answer) => {
+                self.input(Input::Close { topic });
+                self.watchers.remove(topic);
+                self.listeners.remove(topic);
+                self.closing.push_back((self.disk.pushed(), answer));
+                self.answer_closed();
+            }
+            Command::State(topic, answer) => {
+                let _ = answer.send(self.state(topic));
+            }
+            Command::Topics(answer) => {
+                let _ = answer.send(Ok(self.engine.topics().collect()));
+            }
+            Command::Watch(topic, answer) => {
+                let state = self.state(topic);
+                let _ = answer.send(state.and_then(|state| self.watchers.add(topic, state)));
+            }
+            Command::Listen(topic, answer) => {
+                let _ = answer.send(self.state(topic).map(|_| self.listeners.add(topic)));
+            }
+            Command::Stop => unreachable!("`run` returns on `Stop`"),
+        }
+    }
+
+    fn state(&self, topic: TopicId) -> Result<TopicState, NodeError> {
+        let state = self.engine.state(topic, self.clock.now());
+        state.ok_or(CommandError::UnknownTopic(topic).into())
     }
 
     /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
     /// topic, and relies on the store being current.
-    pub(crate) fn answer_closed(&mut self) {
+    fn answer_closed(&mut self) {
         let disk = &self.disk;
         while let Some((_, answer)) = self
             .closing
@@ -159,23 +167,16 @@ impl Driver {
     }
 
     fn asked(&mut self, ask: Ask) {
-        let Ask {
-            id: ask,
-            peer,
-            binding,
-            hello,
-            decide,
-        } = ask;
-        self.asks.insert(ask, decide);
+        self.asks.insert(ask.id, ask.decide);
         self.input(Input::SessionAsked {
-            ask,
-            peer,
-            binding,
-            hello,
+            ask: ask.id,
+            peer: ask.peer,
+            binding: ask.binding,
+            hello: ask.hello,
         });
         assert!(
-            !self.asks.contains_key(&ask),
-            "every ask is decided at once"
+            !self.asks.contains_key(&ask.id),
+            "the engine decides synchronously"
         );
     }
 
@@ -281,20 +282,5 @@ impl Driver {
         for key in keys {
             self.order(key, SessionCommand::Cancel(FailureReason::Restarting));
         }
-    }
-}
-
-fn signs(arrival: &DriverEvent) -> bool {
-    matches!(
-        arrival,
-        DriverEvent::Disk(_) | DriverEvent::Command(Command::Publish { .. })
-    )
-}
-
-fn swarm_input(topic: TopicId, news: SwarmNews) -> Input {
-    match news {
-        SwarmNews::Neighbor { peer, up } => Input::Neighbor { topic, peer, up },
-        SwarmNews::Message(bytes) => Input::Gossip { topic, bytes },
-        SwarmNews::Lagged => Input::GossipLagged { topic },
     }
 }

@@ -46,8 +46,10 @@ impl Listeners {
     }
 
     pub(crate) fn add(&mut self, topic: TopicId) -> EphemeralStream {
-        let sender = self.topics.entry(topic);
-        let sender = sender.or_insert_with(|| channel(EPHEMERAL_WAITING_MAX).0);
+        let sender = self
+            .topics
+            .entry(topic)
+            .or_insert_with(|| channel(EPHEMERAL_WAITING_MAX).0);
         EphemeralStream {
             items: sender.subscribe(),
             counters: SharedCounters::clone(&self.counters),

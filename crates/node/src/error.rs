@@ -14,21 +14,13 @@ pub enum NodeError {
         "cannot listen on {listen}: {cause}; if another node uses the port, stop it or listen on \
          another one (port 0 takes a free one)"
     )]
-    Bind {
-        listen: SocketAddr,
-        cause: String,
-    },
+    Bind { listen: SocketAddr, cause: String },
     /// A configured address is invalid.
     #[error("{text:?} is not an address: write ip:port, as 192.0.2.7:4400, or a relay's https URL")]
-    Address {
-        text: String,
-    },
+    Address { text: String },
     /// A configured relay URL is invalid.
     #[error("{text:?} is not the URL of a relay ({cause}); write it as https://relay.example/")]
-    Relay {
-        text: String,
-        cause: String,
-    },
+    Relay { text: String, cause: String },
     /// Multicast DNS could not be started.
     #[error(
         "cannot ask the local network for peers: {0}; switch mDNS off, or check that a network \
@@ -37,10 +29,7 @@ pub enum NodeError {
     Mdns(String),
     /// The store could not be read or written.
     #[error("the store failed while {doing}: {cause}")]
-    Store {
-        doing: &'static str,
-        cause: String,
-    },
+    Store { doing: &'static str, cause: String },
     /// The thread that writes to disk could not be started.
     #[error("cannot start the disk thread: {0}; check the limit of processes (ulimit -u)")]
     Thread(String),

@@ -13,18 +13,17 @@ mod overlay;
 mod rejoin;
 mod wire;
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
 use osier_core::{NodeId, TopicId};
+use osier_engine::Input;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, mpsc},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -34,11 +33,8 @@ use self::{
     wire::{Frame, Incoming, MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    driver_event::DriverEvent,
-    limit::{
-        GOODBYE_WITHIN, GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_SPARE_AFTER,
-        GOSSIP_UNUSED_AFTER,
-    },
+    clock::until,
+    limit::{GOODBYE_WITHIN, GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_UNUSED_AFTER},
     log_throttle::LogThrottle,
     metric::SharedCounters,
     net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
@@ -54,7 +50,7 @@ pub(crate) struct Swarms {
 struct Inner {
     endpoint: Endpoint,
     book: PeerBook,
-    news: mpsc::Sender<DriverEvent>,
+    news: mpsc::Sender<Input>,
     counters: SharedCounters,
     state: Mutex<State>,
     has_news: Notify,
@@ -80,17 +76,7 @@ impl Swarms {
     pub(crate) fn start(
         endpoint: &Endpoint,
         book: PeerBook,
-        news: mpsc::Sender<DriverEvent>,
-        counters: SharedCounters,
-        seed: [u8; 32],
-    ) -> Self {
-        Self::start_with(endpoint, book, news, counters, seed, GOSSIP_SPARE_AFTER)
-    }
-
-    fn start_with(
-        endpoint: &Endpoint,
-        book: PeerBook,
-        news: mpsc::Sender<DriverEvent>,
+        news: mpsc::Sender<Input>,
         counters: SharedCounters,
         seed: [u8; 32],
         spare_after: Duration,
@@ -114,11 +100,12 @@ impl Swarms {
             closed: CancellationToken::new(),
         });
         let closing = inner.closing.clone();
-        let upkeep = Arc::clone(&inner);
-        let upkeep = async move {
-            tokio::join!(upkeep.tell(), upkeep.keep_time(), upkeep.locate());
-        };
-        inner.tasks.spawn(closing.run_until_cancelled_owned(upkeep));
+        let this = Arc::clone(&inner);
+        inner
+            .tasks
+            .spawn(closing.run_until_cancelled_owned(async move {
+                tokio::join!(this.tell(), this.keep_time(), this.locate());
+            }));
         Self { inner }
     }
 
@@ -185,7 +172,7 @@ impl Swarms {
         let inner = &self.inner;
         inner.act(|state, now| state.overlay.leave_all(now));
         inner.closing.cancel();
-        inner.lock().links.clear();
+        inner.state.lock().links.clear();
         inner.connections.close();
         inner.tasks.close();
         let _ = timeout(GOODBYE_WITHIN, inner.connections.wait()).await;
@@ -196,13 +183,9 @@ impl Swarms {
 }
 
 impl Inner {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Applies a change and executes the overlay's resulting outputs.
     fn act<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let deadline = state.overlay.deadline();
         let result = change(&mut state, Instant::now());
         while let Some(output) = state.overlay.poll() {
@@ -230,8 +213,10 @@ impl Inner {
     fn dropped(&self, state: &mut State) {
         self.counters.gossip_dropped.one();
         if let Some(dropped) = state.dropped.one(std::time::Instant::now()) {
-            let why = "a neighbour cannot follow; it will ask for what it misses";
-            tracing::warn!(dropped, "{why}");
+            tracing::warn!(
+                dropped,
+                "a neighbour is too slow for gossip; it will resync"
+            );
         }
     }
 
@@ -245,26 +230,19 @@ impl Inner {
     /// Pulls inputs only as fast as the driver takes them, so the overlay can coalesce the rest.
     async fn tell(&self) {
         loop {
-            let news = self.lock().overlay.news();
-            match news {
-                Some((topic, news)) => {
-                    if self
-                        .news
-                        .send(DriverEvent::Swarm { topic, news })
-                        .await
-                        .is_err()
-                    {
-                        return;
-                    }
-                }
-                None => self.has_news.notified().await,
+            let Some(input) = self.state.lock().overlay.poll_input() else {
+                self.has_news.notified().await;
+                continue;
+            };
+            if self.news.send(input).await.is_err() {
+                return;
             }
         }
     }
 
     async fn keep_time(self: &Arc<Self>) {
         loop {
-            let deadline = self.lock().overlay.deadline();
+            let deadline = self.state.lock().overlay.deadline();
             tokio::select! {
                 () = until(deadline) => self.act(|state, now| state.overlay.tick(now)),
                 () = self.has_deadline.notified() => {}
@@ -359,12 +337,12 @@ impl Inner {
         probation: &Probation,
     ) {
         // The swarm id derives from the topic's secret, so knowing it proves membership.
-        let topic = self.lock().overlay.topic(&incoming.swarm);
-        if let Some(news) = topic.and_then(|topic| reached(topic, connection)) {
+        let topic = self.state.lock().overlay.topic(&incoming.swarm);
+        if let Some(input) = topic.and_then(|topic| reached(topic, connection)) {
             // Don't block on a busy driver. Sessions report the address too.
-            let _ = self.news.try_send(news);
+            let _ = self.news.try_send(input);
         }
-        while self.lock().overlay.topic(&incoming.swarm).is_some() {
+        while self.state.lock().overlay.topic(&incoming.swarm).is_some() {
             probation.pass(connection);
             let Some(message) = incoming.next().await else {
                 break;
@@ -390,7 +368,7 @@ impl Inner {
                 continue;
             }
             let is_spare = {
-                let state = self.lock();
+                let state = self.state.lock();
                 let is_replaced = !state.links.is_newest(&peer, id);
                 // With duplicate connections, the two sides may write to different ones. Only the
                 // lower id closes its spare, or both could be closed.
@@ -400,13 +378,6 @@ impl Inner {
                 return;
             }
         }
-    }
-}
-
-async fn until(at: Option<Instant>) {
-    match at {
-        Some(at) => sleep_until(at).await,
-        None => std::future::pending().await,
     }
 }
 

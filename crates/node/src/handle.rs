@@ -2,13 +2,17 @@
 
 use std::{
     net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, Role, TopicId};
-use osier_engine::{CommandError, PassedOn, Rank, Reply, Rule, TopicSetup, TopicState};
+use osier_engine::{CommandId, Input, PassedOn, Rank, Reply, Rule, TopicState};
 use osier_store::{Store, TopicRecord};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -36,6 +40,7 @@ pub struct Node {
 pub(crate) struct Inner {
     pub(crate) id: NodeId,
     pub(crate) commands: mpsc::Sender<Command>,
+    pub(crate) next_command: AtomicU64,
     pub(crate) counters: SharedCounters,
     pub(crate) why: Why,
     /// None once the node has been shut down.
@@ -58,7 +63,7 @@ impl Node {
             inner: Arc::new(inner),
         };
         for setup in node.with_store(topic::load_all).await? {
-            node.open_setup(setup).await?;
+            node.apply(Input::Open(Box::new(setup))).await?;
         }
         let _ = open_door.send(());
         Ok(node)
@@ -70,19 +75,23 @@ impl Node {
 
     /// The node's `ip:port` addresses and relay URLs, best first. Empty after shutdown.
     pub fn addresses(&self) -> Vec<String> {
-        let held = self.held();
+        let held = self.inner.held.lock();
         let texts = held.as_ref().map(|held| held.own.texts());
         texts.unwrap_or_default()
     }
 
     /// The bound address, whose IP may be unspecified. `None` after shutdown.
     pub fn listens_on(&self) -> Option<SocketAddr> {
-        self.held().as_ref().and_then(|held| held.own.socket())
+        self.inner
+            .held
+            .lock()
+            .as_ref()
+            .and_then(|held| held.own.socket())
     }
 
     /// A clone of the store keeps its file open after [`Node::shutdown`].
     pub fn store(&self) -> Result<Store, NodeError> {
-        let held = self.held();
+        let held = self.inner.held.lock();
         let store = held.as_ref().map(|held| held.store.clone());
         store.ok_or(NodeError::Stopped)
     }
@@ -94,17 +103,12 @@ impl Node {
     /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
     pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
         let setup = self.with_store(move |store, me| topic::keep(store, me, &record));
-        self.open_setup(setup.await?).await
-    }
-
-    pub async fn open_setup(&self, setup: TopicSetup) -> Result<(), NodeError> {
-        let setup = Box::new(setup);
-        self.ask(|answer| Command::Open { setup, answer }).await
+        self.apply(Input::Open(Box::new(setup.await?))).await
     }
 
     /// Closes a topic until the next start and ends its streams. Its data stays in the store.
     pub async fn close(&self, topic: TopicId) -> Result<(), NodeError> {
-        self.ask(|answer| Command::Close { topic, answer }).await
+        self.ask(|answer| Command::Close(topic, answer)).await
     }
 
     /// Signs one entry per list of items, and returns their hashes once they are durable. Entries
@@ -115,13 +119,13 @@ impl Node {
         kind: Kind,
         entries: Vec<Vec<Bytes>>,
     ) -> Result<Vec<EntryHash>, NodeError> {
-        let publish = |answer| Command::Publish {
+        let publish = |command| Input::Publish {
+            command,
             topic,
             kind,
             entries,
-            answer,
         };
-        match self.ask(publish).await? {
+        match self.request(publish).await? {
             Reply::Published(hashes) => Ok(hashes),
             Reply::Done | Reply::PassedOn(_) => Ok(Vec::new()),
         }
@@ -135,13 +139,13 @@ impl Node {
         kind: Kind,
         item: Bytes,
     ) -> Result<PassedOn, NodeError> {
-        let pass_on = |answer| Command::PassOn {
+        let pass_on = |command| Input::PassOn {
+            command,
             topic,
             kind,
             item,
-            answer,
         };
-        match self.ask(pass_on).await? {
+        match self.request(pass_on).await? {
             Reply::PassedOn(passed) => {
                 if passed == PassedOn::Sent {
                     self.inner.counters.ephemeral_sent.one();
@@ -154,7 +158,7 @@ impl Node {
 
     /// Subscribes to other nodes' ephemeral items. The caller must validate them.
     pub async fn ephemeral(&self, topic: TopicId) -> Result<EphemeralStream, NodeError> {
-        self.ask(|answer| Command::Listen { topic, answer }).await
+        self.ask(|answer| Command::Listen(topic, answer)).await
     }
 
     /// Updates the local trust list; `None` distrusts the node. Durable on return.
@@ -164,68 +168,58 @@ impl Node {
         node: NodeId,
         entry: Option<(Rank, Role)>,
     ) -> Result<(), NodeError> {
-        let trust = |answer| Command::Trust {
+        let trust = |command| Input::Trust {
+            command,
             topic,
             node,
             entry,
-            answer,
         };
-        self.ask(trust).await.map(|_| ())
+        self.request(trust).await.map(|_| ())
     }
 
     /// Declares the local history complete, for when every node that held more is permanently gone.
     /// Fails if this node keeps only recent history. Durable on return.
     pub async fn declare_complete(&self, topic: TopicId) -> Result<(), NodeError> {
-        let declare = |answer| Command::DeclareComplete { topic, answer };
-        self.ask(declare).await.map(|_| ())
+        let declare = |command| Input::DeclareComplete { command, topic };
+        self.request(declare).await.map(|_| ())
     }
 
     /// Reports that a store check found possible data loss. The node stops claiming the full
     /// history until another archive confirms it.
     pub async fn loss_found(&self, topic: TopicId) -> Result<(), NodeError> {
-        self.ask(|answer| Command::LossFound { topic, answer })
-            .await
+        self.apply(Input::LossFound { topic }).await
     }
 
     /// Applies and saves a topic's completion rule.
     pub async fn set_rule(&self, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
-        let set = |answer| Command::SetRule {
-            topic,
-            rule,
-            answer,
-        };
-        self.ask(set).await?;
+        // The engine ignores a rule for an unknown topic, but the caller should get an error.
+        self.ask(|answer| Command::State(topic, answer)).await?;
+        self.apply(Input::SetRule { topic, rule }).await?;
         self.with_store(move |store, _| topic::keep_rule(store, topic, rule))
             .await
     }
 
     /// Returns `None` if the topic is not open or the node has stopped.
     pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
-        let state = self.ask(|answer| Command::State { topic, answer }).await;
-        state.ok().flatten().map(|state| *state)
+        self.ask(|answer| Command::State(topic, answer)).await.ok()
     }
 
     /// The open topics, sorted.
     pub async fn topics(&self) -> Result<Vec<TopicId>, NodeError> {
-        self.ask(|answer| Command::Topics { answer }).await
+        self.ask(Command::Topics).await
     }
 
     /// Subscribes to a topic's events, starting with its current state.
     pub async fn events(&self, topic: TopicId) -> Result<EventStream, NodeError> {
-        self.ask(|answer| Command::Watch { topic, answer }).await
+        self.ask(|answer| Command::Watch(topic, answer)).await
     }
 
     /// Ends sessions, finishes pending writes, and closes the socket and the store, which can then
     /// be reopened. Idempotent. Unresponsive peers delay it by a few seconds at most.
     pub async fn shutdown(&self) {
-        let (answer, stopped) = oneshot::channel();
-        let stop = Command::Stop { answer };
-        if self.inner.commands.send(stop).await.is_ok() {
-            let _ = stopped.await;
-        }
-        // A driver that takes no commands is stopping for another caller.
+        let _ = self.inner.commands.send(Command::Stop).await;
         self.inner.commands.closed().await;
-        *self.held() = None;
+        *self.inner.held.lock() = None;
     }
 
     /// Waits for the node to stop, and returns the error if it failed. Long-running callers should
@@ -240,11 +234,14 @@ impl Node {
         why.unwrap_or(NodeError::Stopped)
     }
 
-    fn held(&self) -> MutexGuard<'_, Option<Held>> {
-        self.inner
-            .held
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+    async fn apply(&self, input: Input) -> Result<(), NodeError> {
+        self.ask(|answer| Command::Apply(input, answer)).await
+    }
+
+    async fn request(&self, input: impl FnOnce(CommandId) -> Input) -> Result<Reply, NodeError> {
+        let id = CommandId(self.inner.next_command.fetch_add(1, Ordering::Relaxed));
+        self.ask(|answer| Command::Request(id, input(id), answer))
+            .await
     }
 
     async fn ask<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, NodeError> {
@@ -262,8 +259,4 @@ impl Node {
         let done = tokio::task::spawn_blocking(move || work(&store, me)).await;
         done.map_err(|_| NodeError::Stopped)?
     }
-}
-
-pub(crate) fn unknown(topic: TopicId) -> NodeError {
-    CommandError::UnknownTopic(topic).into()
 }

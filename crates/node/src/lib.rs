@@ -5,17 +5,16 @@
 //!
 //! | module | what it holds |
 //! | --- | --- |
-//! | `handle` | [`Node`]: what callers hold |
-//! | `config`, `start`, `topic` | how a node begins, and how a topic does |
-//! | `driver`, `driver_event` | one select, one engine, one closed enum of what can arrive |
-//! | `disk`, `rows` | the thread that owns every write and merges what waits; the store's side |
+//! | `handle` | [`Node`], the entry point |
+//! | `config`, `start`, `shutdown` | the node's lifecycle |
+//! | `topic` | stored topic records |
+//! | `driver`, `driver_event` | the event loop around the engine, and its messages |
+//! | `disk`, `store_writer` | the thread that batches commits into the store |
 //! | `net` | connections, streams, sessions |
-//! | `gossip` | swarms, and the watchdog of the gossip actor |
-//! | `watch` | those who follow a topic |
-//! | `ephemeral` | those who listen for what is of the moment |
-//! | `shutdown` | how a node ends |
+//! | `gossip` | one swarm per topic |
+//! | `watch`, `ephemeral` | delivery to local subscribers |
 //! | `clock`, `entropy` | time and randomness |
-//! | `limit`, `metric`, `log_throttle`, `error` | bounds, counters, log lines, what can go wrong |
+//! | `limit`, `metric`, `log_throttle`, `error` | limits and diagnostics |
 
 mod clock;
 mod config;

@@ -53,7 +53,7 @@ impl Rows for StoreRows {
         while let Some(topic) = self.forked.pop_first() {
             match self.store.forks(topic) {
                 Ok(forks) => return Some((topic, forks)),
-                Err(error) => tracing::warn!(?topic, %error, "cannot read who has forked"),
+                Err(error) => tracing::warn!(?topic, %error, "cannot read forked authors"),
             }
         }
         None
@@ -70,12 +70,12 @@ impl Rows for StoreRows {
         }
         if self.has_leftovers {
             self.has_leftovers = self.store.clear_removed().unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot remove what is left of a topic");
+                tracing::warn!(%error, "cannot finish removing a topic");
                 false
             });
         } else if self.has_unlisted {
             let found = self.store.list_forks().unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot list who has forked");
+                tracing::warn!(%error, "cannot list forked authors");
                 None
             });
             self.has_unlisted = found.is_some();

@@ -32,26 +32,20 @@ pub(crate) async fn run_to_end(
     acceptor: JoinHandle<()>,
     why: Why,
 ) {
-    let ran = AssertUnwindSafe(driver.run(&mut arrivals)).catch_unwind();
-    let ran = ran.await;
+    let ran = AssertUnwindSafe(driver.run(&mut arrivals))
+        .catch_unwind()
+        .await;
     acceptor.abort();
     if ran.is_ok() {
-        say_goodbye(&mut driver, &mut arrivals).await;
+        end_sessions(&mut driver, &mut arrivals).await;
+        driver.connections.close_all(CloseCode::Cancelled);
+        drain_disk(&mut driver, &mut arrivals).await;
     } else {
         // The engine may be inconsistent after a panic, so it gets no more input.
         tracing::error!("the driver failed: this is a bug");
         let _ = why.set(NodeError::Failed);
     }
     close(driver, arrivals, acceptor, &why).await;
-    if let Ok(Some(answer)) = ran {
-        let _ = answer.send(());
-    }
-}
-
-async fn say_goodbye(driver: &mut Driver, arrivals: &mut DriverQueues) {
-    end_sessions(driver, arrivals).await;
-    driver.connections.close_all(CloseCode::Cancelled);
-    drain_disk(driver, arrivals).await;
 }
 
 /// Releases the store and the socket. iroh closes the socket with the endpoint's last clone.
@@ -106,7 +100,8 @@ async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
         tokio::select! {
             biased;
             () = net.sessions.wait() => return,
-            arrival = driver.next_of_peers(arrivals) => driver.take(arrival),
+            Some(input) = arrivals.disk.recv() => driver.on_disk(input),
+            Some(event) = arrivals.network.recv() => driver.on_network(event),
             () = sleep_until(until) => return,
         }
     }
@@ -116,7 +111,7 @@ async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
 async fn drain_disk(driver: &mut Driver, arrivals: &mut DriverQueues) {
     while driver.disk.in_flight() > 0 {
         match arrivals.disk.recv().await {
-            Some(arrival) => driver.take(arrival),
+            Some(input) => driver.on_disk(input),
             None => return,
         }
     }

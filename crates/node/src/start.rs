@@ -1,12 +1,10 @@
 //! Startup: wires the socket, disk thread and gossip to the driver.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_engine::{Engine, EngineConfig};
 use osier_store::Store;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -20,7 +18,8 @@ use crate::{
     gossip::Swarms,
     handle::{Held, Inner},
     limit::{
-        ARRIVALS_WAITING_MAX, COMMANDS_WAITING_MAX, DISK_ANSWERS_WAITING_MAX, GOSSIP_WAITING_MAX,
+        ARRIVALS_WAITING_MAX, COMMANDS_WAITING_MAX, DISK_ANSWERS_WAITING_MAX, GOSSIP_SPARE_AFTER,
+        GOSSIP_WAITING_MAX,
     },
     metric::SharedCounters,
     net::{Acceptor, Bound, Connections, bind},
@@ -58,15 +57,14 @@ pub(crate) async fn start(
         Arc::clone(&counters),
         network_in,
     ));
-    let connections = Connections::new(endpoint.clone(), book.clone(), shared);
-    let connections = Arc::new(connections);
-    let gossip_seed = random_bytes()?;
+    let connections = Arc::new(Connections::new(endpoint.clone(), book.clone(), shared));
     let swarms = Swarms::start(
         &endpoint,
         book,
         gossip_in,
         Arc::clone(&counters),
-        gossip_seed,
+        random_bytes()?,
+        GOSSIP_SPARE_AFTER,
     );
     let acceptor = Acceptor::new(Arc::clone(&connections), swarms.clone());
     let (open_door, opened) = oneshot::channel();
@@ -101,7 +99,6 @@ pub(crate) async fn start(
         sessions: BTreeMap::new(),
         asks: BTreeMap::new(),
         replies: BTreeMap::new(),
-        last_command: 0,
         closing: std::collections::VecDeque::new(),
     };
     let why = shutdown::Why::default();
@@ -111,6 +108,7 @@ pub(crate) async fn start(
         id,
         why,
         commands: commands_in,
+        next_command: 1.into(),
         counters,
         held: Mutex::new(Some(Held { own, store })),
     };

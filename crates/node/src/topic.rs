@@ -41,12 +41,13 @@ pub fn topic_rule(record: &TopicRecord) -> Result<Rule, NodeError> {
     let settings = read_settings(record);
     settings
         .map(|(rule, _)| rule)
-        .ok_or_else(|| damaged("its settings are of a newer osier"))
+        .ok_or_else(|| damaged("its settings were written by a newer osier"))
 }
 
 /// The ticket includes the topic's secret: anyone who reads it can join.
 pub fn topic_ticket(record: &TopicRecord) -> Result<Ticket, NodeError> {
-    let text = std::str::from_utf8(&record.ticket).map_err(|_| damaged("its ticket is no text"))?;
+    let text =
+        std::str::from_utf8(&record.ticket).map_err(|_| damaged("its ticket is not UTF-8"))?;
     text.parse().map_err(damaged)
 }
 
@@ -94,7 +95,7 @@ pub(crate) fn keep(
     let topic = topic_ticket(record)?.topic();
     store
         .set_topic(topic, record)
-        .map_err(failed("keeping a topic"))?;
+        .map_err(failed("saving a topic"))?;
     load(store, me, record)
 }
 
@@ -107,16 +108,15 @@ pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeEr
     record.policy = settings(rule, is_space(&record));
     store
         .set_topic(topic, &record)
-        .map_err(failed("keeping a topic's rule"))
+        .map_err(failed("saving a topic's rule"))
 }
 
 fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
     let topic = ticket.topic();
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
-    let words = store.control(topic).map_err(failed("reading grants"))?;
-    let words = words.iter().map(ControlRow::said);
-    let words = AccessList::read(words);
+    let control = store.control(topic).map_err(failed("reading grants"))?;
+    let words = AccessList::read(control.iter().map(ControlRow::said));
     let tokens = store
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;
@@ -124,7 +124,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     // ENT-40: our chain continues after revoked entries too, or it would fork.
     let cut_off = store
         .cut_off_tip(topic, me)
-        .map_err(failed("reading what was cut off"))?;
+        .map_err(failed("reading revoked entries"))?;
     Ok(TopicSetup {
         role: record.role,
         rule: topic_rule(record)?,
@@ -138,7 +138,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
         own_tip: view.last_of(&me).map_err(unreadable)?.max(cut_off),
         notes: store
             .notes(topic)
-            .map_err(failed("reading what is known of a topic"))?,
+            .map_err(failed("reading a topic's notes"))?,
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })

@@ -17,7 +17,6 @@ use osier_proto::Lsn;
 use tokio::sync::{Notify, mpsc};
 
 use crate::{
-    driver_event::Told,
     error::NodeError,
     limit::{WATCHER_EVENTS_MAX, WATCHERS_PER_TOPIC_MAX},
     metric::SharedCounters,
@@ -37,7 +36,7 @@ pub(crate) struct Watchers {
 /// are never skipped, because they are read from the log.
 #[derive(Debug)]
 pub struct EventStream {
-    events: mpsc::Receiver<Told>,
+    events: mpsc::Receiver<(Lsn, SyncEvent)>,
     behind: Arc<AtomicBool>,
     ready: Arc<Notify>,
 }
@@ -67,7 +66,7 @@ const CAUGHT_UP: usize = WATCHER_EVENTS_MAX / 2;
 
 #[derive(Debug)]
 struct Watcher {
-    queue: mpsc::Sender<Told>,
+    queue: mpsc::Sender<(Lsn, SyncEvent)>,
     /// Events skipped since the queue overflowed.
     missed: u64,
     /// Mirrors `missed > 0` for the reader.

@@ -12,6 +12,7 @@ use iroh_gossip::proto::{
     util::TimerMap,
 };
 use osier_core::TopicId;
+use osier_engine::Input;
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
 use tokio::time::Instant;
@@ -21,7 +22,6 @@ use super::{
     wire::{MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    driver_event::SwarmNews,
     limit::{GOSSIP_HEADER_BYTES, GOSSIP_WAITING_MAX},
     metric::SharedCounters,
     net::node_id,
@@ -198,30 +198,23 @@ impl Overlay {
     }
 
     /// The next input for the engine. Membership changes go before messages.
-    pub(super) fn news(&mut self) -> Option<(TopicId, SwarmNews)> {
+    pub(super) fn poll_input(&mut self) -> Option<Input> {
         while let Some(swarm) = self.changed.first().copied() {
             let membership = self.swarms.get_mut(&swarm);
-            let change = membership.and_then(|it| Some((it.topic, it.change()?)));
-            if let Some((topic, change)) = change {
-                return Some((topic, self.told(change)));
-            }
-            self.changed.remove(&swarm);
+            match membership.and_then(|it| Some((it.topic, it.change()?))) {
+                Some((topic, Change::Neighbor { peer, up })) => {
+                    let peer = node_id(peer);
+                    return Some(Input::Neighbor { topic, peer, up });
+                }
+                Some((topic, Change::Lost)) => {
+                    self.counters.gossip_lagged.one();
+                    return Some(Input::GossipLagged { topic });
+                }
+                None => self.changed.remove(&swarm),
+            };
         }
         let (topic, bytes) = self.messages.pop_front()?;
-        Some((topic, SwarmNews::Message(bytes)))
-    }
-
-    fn told(&self, change: Change) -> SwarmNews {
-        match change {
-            Change::Neighbor { peer, up } => SwarmNews::Neighbor {
-                peer: node_id(peer),
-                up,
-            },
-            Change::Lost => {
-                self.counters.gossip_lagged.one();
-                SwarmNews::Lagged
-            }
-        }
+        Some(Input::Gossip { topic, bytes })
     }
 
     fn look_after(&mut self, swarm: SwarmId, now: Instant) {
@@ -295,7 +288,7 @@ impl Overlay {
     /// Replaces the protocol state and rejoins every swarm.
     fn restart(&mut self, now: Instant) {
         self.counters.gossip_restarts.one();
-        tracing::error!("the gossip protocol has failed and begins again: this is a bug");
+        tracing::error!("the gossip protocol panicked and was restarted: this is a bug");
         let me = *self.protocol.me();
         self.protocol = protocol(me, self.located.clone(), &mut self.random);
         self.timers = TimerMap::new();

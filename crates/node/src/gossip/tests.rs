@@ -12,7 +12,7 @@ use tokio::runtime::{Builder, Runtime};
 use super::*;
 use crate::{
     config::NodeConfig,
-    driver_event::SwarmNews,
+    limit::GOSSIP_SPARE_AFTER,
     net::{Bound, GOSSIP_ALPN, addresses, bind, node_id},
 };
 
@@ -67,7 +67,7 @@ pub(super) fn hello() -> Frame {
 struct Node {
     swarms: Swarms,
     bound: Bound,
-    news: mpsc::Receiver<DriverEvent>,
+    news: mpsc::Receiver<Input>,
 }
 
 impl Node {
@@ -80,7 +80,7 @@ impl Node {
         let (endpoint, book) = (bound.endpoint.clone(), bound.book.clone());
         let (told, news) = mpsc::channel(64);
         let counters = SharedCounters::default();
-        let swarms = Swarms::start_with(&endpoint, book, told, counters, [7; 32], spare_after);
+        let swarms = Swarms::start(&endpoint, book, told, counters, [7; 32], spare_after);
         let accepting = swarms.clone();
         tokio::spawn(async move {
             while let Some(incoming) = endpoint.accept().await {
@@ -116,12 +116,9 @@ impl Node {
             .broadcast(topic(), Bytes::copy_from_slice(content));
     }
 
-    async fn until(&mut self, what: &str, is_it: impl Fn(&SwarmNews) -> bool) {
+    async fn until(&mut self, what: &str, is_it: impl Fn(&Input) -> bool) {
         let search = async {
-            while let Some(arrival) = self.news.recv().await {
-                let DriverEvent::Swarm { news, .. } = arrival else {
-                    continue;
-                };
+            while let Some(news) = self.news.recv().await {
                 if is_it(&news) {
                     return;
                 }
@@ -133,18 +130,17 @@ impl Node {
     }
 
     async fn neighbor(&mut self) {
-        let is_up = |news: &SwarmNews| matches!(news, SwarmNews::Neighbor { up: true, .. });
+        let is_up = |news: &Input| matches!(news, Input::Neighbor { up: true, .. });
         self.until("a neighbour", is_up).await;
     }
 
     async fn hear(&mut self, content: &[u8]) {
-        let is_it =
-            |news: &SwarmNews| matches!(news, SwarmNews::Message(bytes) if bytes == content);
+        let is_it = |news: &Input| matches!(news, Input::Gossip { bytes, .. } if bytes == content);
         self.until("a message", is_it).await;
     }
 
     fn has_connection(&self, peer: &Node) -> bool {
-        self.swarms.inner.lock().links.has(&peer.id())
+        self.swarms.inner.state.lock().links.has(&peer.id())
     }
 }
 
@@ -262,7 +258,7 @@ async fn a_connection_that_nobody_needs_is_closed() {
     sleep(2 * spare_after).await;
     assert!(one.has_connection(&two), "a neighbour is needed");
     two.swarms.leave(topic());
-    let is_down = |news: &SwarmNews| matches!(news, SwarmNews::Neighbor { up: false, .. });
+    let is_down = |news: &Input| matches!(news, Input::Neighbor { up: false, .. });
     one.until("a goodbye", is_down).await;
     let closed = async {
         while one.has_connection(&two) || two.has_connection(&one) {
@@ -317,12 +313,7 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     // Its address is not known yet.
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
-    let is_up = |news: &DriverEvent| {
-        let DriverEvent::Swarm { news, .. } = news else {
-            return false;
-        };
-        matches!(news, SwarmNews::Neighbor { up: true, .. })
-    };
+    let is_up = |news: &Input| matches!(news, Input::Neighbor { up: true, .. });
     let search = async {
         for n in 0_u32.. {
             one.say(&n.to_be_bytes());

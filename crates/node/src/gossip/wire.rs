@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, btree_map::Entry};
 use bytes::Bytes;
 use iroh::{
     EndpointId,
-    endpoint::{Connection, ReadExactError, RecvStream, SendStream, VarInt, WriteError},
+    endpoint::{Connection, RecvStream, SendStream, VarInt, WriteError},
 };
 use iroh_gossip::proto::{self, Message, state::MessageKind};
 use tokio::{sync::mpsc, time::timeout};
@@ -146,19 +146,15 @@ impl Incoming {
     /// Returns `None` at the end of the stream or on a malformed frame.
     pub(super) async fn next(&mut self) -> Option<Message<EndpointId>> {
         let mut length = [0; LENGTH_BYTES];
-        self.read(&mut length).await.ok()?;
+        self.stream.read_exact(&mut length).await.ok()?;
         let length = usize::try_from(u32::from_be_bytes(length)).ok()?;
         if length > MESSAGE_BYTES_MAX {
             return None;
         }
         let mut bytes = vec![0; ID_BYTES + length];
         bytes[..ID_BYTES].copy_from_slice(self.swarm.as_bytes());
-        self.read(&mut bytes[ID_BYTES..]).await.ok()?;
+        self.stream.read_exact(&mut bytes[ID_BYTES..]).await.ok()?;
         postcard::from_bytes(&bytes).ok()
-    }
-
-    async fn read(&mut self, bytes: &mut [u8]) -> Result<(), ReadExactError> {
-        self.stream.read_exact(bytes).await
     }
 
     pub(super) fn stop(mut self) {

@@ -5,13 +5,14 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use iroh::endpoint::{Incoming, IncomingAddr};
 use osier_core::NodeId;
 use osier_engine::{AskId, GrantSession};
 use osier_proto::{Hello, Refuse};
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
@@ -176,7 +177,7 @@ pub(crate) struct ConnectionPermit {
 impl Admission {
     /// A first packet's address can be spoofed, so unvalidated ones get only part of each limit.
     fn admit(&self, origin: Origin, is_verified: bool) -> Verdict {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         let of_origin = counts.by_origin.get(&origin).copied().unwrap_or_default();
         let is_over = |share: usize| {
             counts.all >= CONNECTIONS_ACCEPTED_MAX / share || of_origin >= origin.max() / share
@@ -196,7 +197,7 @@ impl Admission {
     }
 
     fn give_back(&self, origin: Origin) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         assert!(counts.all > 0, "every place was counted");
         counts.all -= 1;
         if let Some(count) = counts.by_origin.get_mut(&origin) {
@@ -241,7 +242,7 @@ mod tests {
         places.pop();
         assert!(admit(&admission, greedy).is_some());
         places.clear();
-        assert!(admission.counts.lock().unwrap().by_origin.is_empty());
+        assert!(admission.counts.lock().by_origin.is_empty());
     }
 
     #[test]

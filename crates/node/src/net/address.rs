@@ -5,7 +5,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use futures_util::{
@@ -18,6 +18,7 @@ use iroh::{
 };
 use osier_core::NodeId;
 use osier_proto::PeerAddress;
+use parking_lot::Mutex;
 
 use super::node_id;
 use crate::limit::{
@@ -82,7 +83,7 @@ impl PeerBook {
         if matches!(address, TransportAddr::Ip(at) if !can_be_a_peer(at)) {
             return Err(AddressInvalid);
         }
-        self.lock().known.note(peer, address, Source::Named);
+        self.entries.lock().known.note(peer, address, Source::Named);
         Ok(())
     }
 
@@ -97,7 +98,7 @@ impl PeerBook {
 
     pub(crate) fn note_seen(&self, peer: NodeId, at: SocketAddr) {
         let at = TransportAddr::Ip(at);
-        self.lock().known.note(peer, at, Source::Seen);
+        self.entries.lock().known.note(peer, at, Source::Seen);
     }
 
     pub(crate) fn note_gossiped(
@@ -107,23 +108,19 @@ impl PeerBook {
         is_local: bool,
     ) {
         let addresses = addresses.into_iter().filter(|it| is_dialable(it, is_local));
-        let mut entries = self.lock();
+        let mut entries = self.entries.lock();
         for address in addresses.take(ADDRESSES_GOSSIPED_MAX) {
             entries.gossiped.note(peer, address, Source::Gossiped);
         }
     }
 
     fn addresses(&self, peer: NodeId) -> Vec<TransportAddr> {
-        let entries = self.lock();
+        let entries = self.entries.lock();
         let sources = [&entries.known, &entries.gossiped];
         let known = sources
             .into_iter()
             .filter_map(|peers| peers.known.get(&peer));
         known.flat_map(Known::all).cloned().collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -337,7 +334,10 @@ mod tests {
             book.note_gossiped(NodeId::from_bytes(id), [ip("192.0.2.1:4000")], false);
         }
         assert_eq!(book.addresses(peer).len(), 1);
-        assert_eq!(book.lock().gossiped.known.len(), PEERS_REMEMBERED_MAX);
+        assert_eq!(
+            book.entries.lock().gossiped.known.len(),
+            PEERS_REMEMBERED_MAX
+        );
     }
 
     /// iroh's own lookup timestamps its entries, and panics if the clock is before 1970.

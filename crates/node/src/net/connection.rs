@@ -1,15 +1,13 @@
 //! The pool of sync connections. Sessions with a peer share its newest live connection.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use iroh::{Endpoint, endpoint::Connection};
 use osier_core::NodeId;
+use osier_engine::Input;
 use osier_proto::CloseCode;
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -86,7 +84,7 @@ impl Connections {
     /// Returns the newest live connection to `peer`, dialling if there is none.
     pub(crate) async fn to(self: &Arc<Self>, peer: NodeId) -> Dialed {
         let mut dial = {
-            let mut peers = self.lock();
+            let mut peers = self.peers.lock();
             let entry = peers.entry(peer).or_default();
             if let Some(link) = entry.links.iter().rev().find(|link| link.is_live()) {
                 // We chose this peer, so it needs no proof even if it opened the connection.
@@ -94,8 +92,7 @@ impl Connections {
                 return Ok(link.connection.clone());
             }
             // A closed channel means that the dial task died without a result.
-            let under_way = entry.dial.clone();
-            let under_way = under_way.filter(|dial| dial.has_changed().is_ok());
+            let under_way = entry.dial.clone().filter(|dial| dial.has_changed().is_ok());
             under_way.unwrap_or_else(|| {
                 let (outcome, dial) = watch::channel(None);
                 entry.dial = Some(dial.clone());
@@ -121,7 +118,7 @@ impl Connections {
             }
             Err(_) => self.net.counters.dials_failed.one(),
         }
-        if let Some(entry) = self.lock().get_mut(&peer) {
+        if let Some(entry) = self.peers.lock().get_mut(&peer) {
             entry.dial = None;
         }
         self.forget_closed(peer);
@@ -161,14 +158,14 @@ impl Connections {
     }
 
     pub(crate) fn close_all(&self, code: CloseCode) {
-        for link in self.lock().values().flat_map(|peer| &peer.links) {
+        for link in self.peers.lock().values().flat_map(|peer| &peer.links) {
             link.connection.close(code.get().into(), b"shutting down");
         }
     }
 
     /// Adds a link and returns the older live ones.
     fn enter(&self, peer: NodeId, link: Link) -> Vec<Link> {
-        let mut peers = self.lock();
+        let mut peers = self.peers.lock();
         let links = &mut peers.entry(peer).or_default().links;
         links.retain(Link::is_live);
         let older = links.clone();
@@ -224,13 +221,14 @@ impl Connections {
     /// Notifies the driver if that was the last connection to `peer`.
     async fn left(&self, peer: NodeId) {
         if self.forget_closed(peer) {
-            let _ = self.net.arrivals.send(DriverEvent::PeerLost { peer }).await;
+            let lost = DriverEvent::Input(Input::PeerLost { peer });
+            let _ = self.net.arrivals.send(lost).await;
         }
     }
 
     /// Returns whether no live connection remains.
     fn forget_closed(&self, peer: NodeId) -> bool {
-        let mut peers = self.lock();
+        let mut peers = self.peers.lock();
         let Some(entry) = peers.get_mut(&peer) else {
             return true;
         };
@@ -240,10 +238,6 @@ impl Connections {
             peers.remove(&peer);
         }
         gone
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -287,6 +281,6 @@ mod tests {
         let dials = futures_util::future::join_all((0..10).map(|_| connections.to(peer))).await;
         assert!(dials.iter().all(Result::is_err));
         assert_eq!(connections.net.counters.read().dials_failed, 1);
-        assert!(connections.lock().is_empty());
+        assert!(connections.peers.lock().is_empty());
     }
 }

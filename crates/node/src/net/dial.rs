@@ -74,8 +74,12 @@ async fn reach(
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
     let connection = connections.to(open.provider).await?;
-    if let Some(news) = super::reached(open.topic, &connection) {
-        let _ = connections.net().arrivals.send(news).await;
+    if let Some(input) = super::reached(open.topic, &connection) {
+        let _ = connections
+            .net()
+            .arrivals
+            .send(DriverEvent::Input(input))
+            .await;
     }
     let binding = binding(&connection)?;
     match timeout(DIAL_WITHIN, connection.open_bi()).await {
@@ -121,8 +125,8 @@ pub(super) async fn answer(
     match decision {
         Ok(Decision::Grant { grant, orders }) => {
             probation.pass(&connection);
-            if let Some(news) = super::reached(grant.topic, &connection) {
-                let _ = net.arrivals.send(news).await;
+            if let Some(input) = super::reached(grant.topic, &connection) {
+                let _ = net.arrivals.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));
             let task = serve(

@@ -6,7 +6,6 @@
 use std::{
     collections::BTreeSet,
     net::{IpAddr, SocketAddr},
-    sync::{Mutex, PoisonError},
 };
 
 use futures_util::stream::BoxStream;
@@ -15,6 +14,7 @@ use iroh::{
     address_lookup::{AddressLookup, EndpointData, Error, Item},
 };
 use iroh_mdns_address_lookup::MdnsAddressLookup;
+use parking_lot::Mutex;
 
 /// Keeps our nodes apart from other iroh applications on the local network.
 const SERVICE: &str = "osier";
@@ -45,9 +45,9 @@ impl LocalNetwork {
     }
 
     fn start(&self) -> Option<MdnsAddressLookup> {
-        let service = MdnsAddressLookup::builder().service_name(SERVICE);
-        let service = service.build(self.me);
-        service
+        MdnsAddressLookup::builder()
+            .service_name(SERVICE)
+            .build(self.me)
             .inspect_err(|error| {
                 let error = format!("{error:#}");
                 tracing::warn!(%error, "cannot ask the local network for peers");
@@ -62,7 +62,7 @@ impl AddressLookup for LocalNetwork {
         let reached_at = own.ip_addrs().map(SocketAddr::ip);
         let of_network = |ip: &IpAddr| !ip.is_loopback() && !self.announced.contains(ip);
         let addresses: BTreeSet<IpAddr> = reached_at.filter(of_network).collect();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.addresses != addresses {
             // Leave the multicast group before joining it again.
             state.service = None;
@@ -79,7 +79,7 @@ impl AddressLookup for LocalNetwork {
     }
 
     fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.lock();
         state.service.as_ref()?.resolve(peer)
     }
 }
@@ -105,7 +105,7 @@ mod tests {
         let announced = "203.0.113.5".parse().unwrap();
         let network = LocalNetwork::new(me, [announced]);
         network.publish(&own(&["127.0.0.1:4919", "[::1]:4919", "203.0.113.5:4919"]));
-        assert!(network.state.lock().unwrap().service.is_none());
+        assert!(network.state.lock().service.is_none());
         assert!(network.resolve(me).is_none());
     }
 }

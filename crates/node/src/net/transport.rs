@@ -19,16 +19,14 @@ use iroh::{
     },
 };
 use osier_core::TopicId;
+use osier_engine::Input;
 use tokio::time::{sleep, timeout};
 
 use super::SYNC_ALPN;
-use crate::{
-    driver_event::DriverEvent,
-    limit::{
-        CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
-        KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
-        UNPROVEN_WINDOW_BYTES,
-    },
+use crate::limit::{
+    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
+    KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
+    UNPROVEN_WINDOW_BYTES,
 };
 
 /// Matches iroh-gossip.
@@ -116,7 +114,7 @@ pub(crate) async fn connect(
 }
 
 /// Builds the event that reports a topic member's working address.
-pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverEvent> {
+pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Input> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
     let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
@@ -125,7 +123,7 @@ pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverE
         _ => return None,
     };
     let peer = super::node_id(connection.remote_id());
-    Some(DriverEvent::Reached {
+    Some(Input::Reached {
         topic,
         peer,
         address,

@@ -50,8 +50,9 @@ impl Merge {
         let mut appended: Vec<(Lsn, EntryHash)> = new_entries(fates).collect();
         let withheld = fates
             .iter()
-            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
-        let withheld = withheld.map(|(hash, _)| *hash).collect();
+            .filter(|(_, fate)| *fate == InsertOutcome::Withheld)
+            .map(|(hash, _)| *hash)
+            .collect();
         let last = upto == made.entries.len();
         if last {
             // Entries released from quarantine are attributed to the topic's last commit.
@@ -63,9 +64,7 @@ impl Merge {
             let mut signers = commit.entries.iter().map(Verified::signer);
             !appended.is_empty() && signers.any(|signer| signer == fork.author)
         };
-        let forked = made.forked.iter().filter(|fork| mine(fork)).copied();
-        let forked: Vec<ForkProof> = forked.collect();
-        made.forked.retain(|fork| !forked.contains(fork));
+        let forked = made.forked.extract_if(.., |fork| mine(fork)).collect();
         let opened = |(lsn, _): &&(Lsn, EntryHash)| made.opened.binary_search(lsn).is_ok();
         Some(Part {
             forked,

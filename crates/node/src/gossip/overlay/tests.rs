@@ -38,8 +38,11 @@ fn a_driver_that_is_slow_costs_no_memory_and_hears_of_the_loss() {
         overlay.received(peer(1), broadcast(&n.to_be_bytes(), 0), now);
     }
     assert_eq!(overlay.messages.len(), GOSSIP_WAITING_MAX);
-    assert!(matches!(overlay.news(), Some((_, SwarmNews::Lagged))));
-    assert!(matches!(overlay.news(), Some((_, SwarmNews::Message(_)))));
+    assert!(matches!(
+        overlay.poll_input(),
+        Some(Input::GossipLagged { .. })
+    ));
+    assert!(matches!(overlay.poll_input(), Some(Input::Gossip { .. })));
 }
 
 /// The protocol's 16-bit hop count panics on overflow when overflow checks are on.
@@ -49,9 +52,9 @@ fn a_message_that_the_protocol_fails_at_does_not_end_it() {
     let mut overlay = overlay(now);
     overlay.received(peer(1), broadcast(b"far", u16::MAX), now);
     overlay.received(peer(1), broadcast(b"near", 0), now);
-    let news = std::iter::from_fn(|| overlay.news());
-    let heard = news.filter_map(|(_, news)| match news {
-        SwarmNews::Message(bytes) => Some(bytes),
+    let news = std::iter::from_fn(|| overlay.poll_input());
+    let heard = news.filter_map(|news| match news {
+        Input::Gossip { bytes, .. } => Some(bytes),
         _ => None,
     });
     assert_eq!(heard.last().unwrap(), b"near"[..]);
@@ -63,7 +66,7 @@ fn what_is_left_is_said_goodbye_to_and_known_no_more() {
     let mut overlay = overlay(now);
     assert!(overlay.topic(&SWARM).is_some());
     overlay.leave_all(now);
-    assert!(overlay.topic(&SWARM).is_none() && overlay.news().is_none());
+    assert!(overlay.topic(&SWARM).is_none() && overlay.poll_input().is_none());
     let topic = osier_core::testing::topic();
     assert!(!overlay.broadcast(topic, b"nobody"[..].into(), now));
 }
