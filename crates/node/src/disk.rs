@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 use crate::{
     error::NodeError,
     limit::{
-        COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_LOOKED_AT_EVERY, MERGE_BYTES_MAX,
+        COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL, MERGE_BYTES_MAX,
         MERGE_ENTRIES_MAX,
     },
     log_throttle::LogThrottle,
@@ -29,7 +29,7 @@ use crate::{
 type Outcome = Result<Vec<TopicReport>, DiskError>;
 
 /// The disk thread's view of the store, which tests replace.
-pub(crate) trait Rows: Send + 'static {
+pub(crate) trait Writer: Send + 'static {
     /// Writes all commits atomically, in order, and returns the reports of each.
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError>;
 
@@ -38,10 +38,10 @@ pub(crate) trait Rows: Send + 'static {
         None
     }
 
-    fn is_untidy(&self) -> bool;
+    fn needs_maintenance(&self) -> bool;
 
     /// Runs one maintenance step. Returns a report if it pruned a ring.
-    fn tidy(&mut self) -> Option<RingReport>;
+    fn maintain(&mut self) -> Option<RingReport>;
 
     /// The cause of a permanent failure, if there has been one.
     fn failure(&self) -> Option<String>;
@@ -56,7 +56,7 @@ pub(crate) struct Disk {
     queue: Arc<Queue>,
     thread: Option<DiskThread>,
     pushed: u64,
-    answered: u64,
+    finished: u64,
 }
 
 #[derive(Debug, Default)]
@@ -75,13 +75,13 @@ struct State {
 impl Disk {
     /// Starts the thread. The `events` channel closes when it exits.
     pub(crate) fn start(
-        rows: impl Rows,
-        answers: mpsc::Sender<Input>,
+        writer: impl Writer,
+        events: mpsc::Sender<Input>,
         counters: SharedCounters,
     ) -> Result<Self, NodeError> {
         let queue = Arc::new(Queue::default());
         let taken = Arc::clone(&queue);
-        let work = move || run(rows, &taken, &answers, &counters);
+        let work = move || run(writer, &taken, &events, &counters);
         let thread = std::thread::Builder::new()
             .name("osier-disk".to_owned())
             .spawn(work)
@@ -90,7 +90,7 @@ impl Disk {
             queue,
             thread: Some(thread),
             pushed: 0,
-            answered: 0,
+            finished: 0,
         })
     }
 
@@ -104,13 +104,13 @@ impl Disk {
         self.queue.changed.notify_one();
     }
 
-    pub(crate) fn answered(&mut self) {
+    pub(crate) fn on_finished(&mut self) {
         assert!(self.in_flight() > 0, "every answer is to a commit");
-        self.answered += 1;
+        self.finished += 1;
     }
 
     pub(crate) fn in_flight(&self) -> u64 {
-        self.pushed - self.answered
+        self.pushed - self.finished
     }
 
     pub(crate) fn pushed(&self) -> u64 {
@@ -118,8 +118,8 @@ impl Disk {
     }
 
     /// Whether the first `commits` commits have finished. They finish in order.
-    pub(crate) fn has_answered(&self, commits: u64) -> bool {
-        self.answered >= commits
+    pub(crate) fn has_finished(&self, commits: u64) -> bool {
+        self.finished >= commits
     }
 
     /// Whether the driver should stop reading from peers.
@@ -145,10 +145,10 @@ impl Drop for Disk {
 impl Queue {
     /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
     /// once the queue is closed and drained.
-    fn take(&self, at_most: Duration) -> Option<Vec<Commit>> {
+    fn take(&self, timeout: Duration) -> Option<Vec<Commit>> {
         let idle = |state: &mut State| state.commits.is_empty() && !state.closed;
         let mut state = self.state.lock();
-        self.changed.wait_while_for(&mut state, idle, at_most);
+        self.changed.wait_while_for(&mut state, idle, timeout);
         if state.commits.is_empty() && state.closed {
             return None;
         }
@@ -181,63 +181,65 @@ fn bytes(commit: &Commit) -> usize {
 
 /// Runs until the queue closes or the disk fails, and returns the cause of a failure.
 fn run(
-    mut rows: impl Rows,
+    mut writer: impl Writer,
     queue: &Queue,
-    answers: &mpsc::Sender<Input>,
+    events: &mpsc::Sender<Input>,
     counters: &SharedCounters,
 ) -> Option<String> {
-    let mut refused = LogThrottle::default();
+    let mut throttle = LogThrottle::default();
     // Queued commits are still written after the driver has exited.
-    let tell = |arrival| drop(answers.blocking_send(arrival));
+    let send = |input| drop(events.blocking_send(input));
     loop {
-        let idle = if rows.is_untidy() {
+        let idle = if writer.needs_maintenance() {
             Duration::ZERO
         } else {
-            DISK_LOOKED_AT_EVERY
+            DISK_CHECK_INTERVAL
         };
         let commits = queue.take(idle)?;
         counters.disk_commits.add(commits.len() as u64);
-        let outcomes = write(&mut rows, &commits, counters);
+        let outcomes = write(&mut writer, &commits, counters);
         assert_eq!(outcomes.len(), commits.len(), "every commit has an outcome");
         // A successful write makes the failure check redundant, unless maintenance follows.
-        let works = !commits.is_empty() && outcomes.iter().all(Result::is_ok) && !rows.is_untidy();
+        let healthy = !commits.is_empty()
+            && outcomes.iter().all(Result::is_ok)
+            && !writer.needs_maintenance();
         // Forks go first, so they are in the topic's state by the time their event is emitted.
-        while let Some((topic, forks)) = rows.changed_forks() {
-            tell(Input::Forks { topic, forks });
+        while let Some((topic, forks)) = writer.changed_forks() {
+            send(Input::Forks { topic, forks });
         }
         for (commit, result) in commits.iter().zip(outcomes) {
             if let Err(error) = &result {
                 counters.disk_failures.one();
-                if let Some(commits) = refused.one(Instant::now()) {
+                if let Some(commits) = throttle.hit(Instant::now()) {
                     tracing::warn!(%error, commits, "cannot write to the store");
                 }
             }
             let batch = commit.batch;
-            tell(Input::Durable { batch, result });
+            send(Input::Durable { batch, result });
         }
-        if let Some(report) = rows.tidy() {
-            tell(Input::Pruned(report));
+        if let Some(report) = writer.maintain() {
+            send(Input::Pruned(report));
         }
-        if !works && let Some(cause) = rows.failure() {
+        if !healthy && let Some(cause) = writer.failure() {
             return Some(cause);
         }
     }
 }
 
 /// If the merged transaction fails, retries each commit alone to isolate the bad one.
-fn write(rows: &mut impl Rows, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
+fn write(writer: &mut impl Writer, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
     if commits.is_empty() {
         return Vec::new();
     }
     let entries: usize = commits.iter().map(|commit| commit.entries.len()).sum();
     counters.disk_entries.add(entries as u64);
     counters.disk_transactions.one();
-    match rows.write(commits) {
+    match writer.write(commits) {
         Ok(reports) => reports.into_iter().map(Ok).collect(),
         Err(error) if commits.len() == 1 => vec![Err(error)],
         Err(_) => commits
             .chunks(1)
-            .flat_map(|commit| write(rows, commit, counters))
+            .flat_map(|commit| write(writer, commit, counters))
             .collect(),
     }
 }
@@ -272,7 +274,7 @@ mod tests {
         seen: sync::SyncSender<Vec<u64>>,
     }
 
-    impl Rows for Slow {
+    impl Writer for Slow {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             self.go.recv().unwrap();
             let batches: Vec<u64> = commits.iter().map(|commit| commit.batch.0).collect();
@@ -283,11 +285,11 @@ mod tests {
             Ok(vec![Vec::new(); commits.len()])
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             false
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -297,22 +299,22 @@ mod tests {
     }
 
     /// Needs a few maintenance steps, and blocks in the first until released.
-    struct Untidy {
+    struct Maintaining {
         steps: u64,
         begun: sync::SyncSender<()>,
         go: sync::Receiver<()>,
     }
 
-    impl Rows for Untidy {
+    impl Writer for Maintaining {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Ok(vec![Vec::new(); commits.len()])
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             self.steps > 0
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             if self.steps == 3 {
                 self.begun.send(()).unwrap();
                 self.go.recv().unwrap();
@@ -334,16 +336,16 @@ mod tests {
     /// A read has failed on a node that never writes.
     struct Unreadable;
 
-    impl Rows for Unreadable {
+    impl Writer for Unreadable {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             unreachable!("nothing is written")
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             true
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -355,16 +357,16 @@ mod tests {
     /// Fails permanently at the first write.
     struct Broken;
 
-    impl Rows for Broken {
+    impl Writer for Broken {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Err(DiskError("broken".to_owned()))
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             false
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -374,45 +376,45 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_has_failed_ends_the_answers_and_says_why() {
-        let (answers, mut answered) = mpsc::channel(16);
-        let mut disk = Disk::start(Broken, answers, SharedCounters::default()).unwrap();
+    fn a_write_failure_stops_the_thread_with_its_cause() {
+        let (events, mut finished) = mpsc::channel(16);
+        let mut disk = Disk::start(Broken, events, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
-        let answer = answered.blocking_recv();
+        let answer = finished.blocking_recv();
         assert!(matches!(
             answer,
             Some(Input::Durable { result: Err(_), .. })
         ));
         disk.push(commit(2, 1));
-        assert!(answered.blocking_recv().is_none());
+        assert!(finished.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
         assert_eq!(cause.as_deref(), Some("broken for good"));
     }
 
     #[test]
-    fn a_disk_that_fails_without_a_write_ends_the_answers_too() {
-        let (answers, mut answered) = mpsc::channel(16);
-        let mut disk = Disk::start(Unreadable, answers, SharedCounters::default()).unwrap();
-        assert!(answered.blocking_recv().is_none());
+    fn a_read_failure_stops_the_thread() {
+        let (events, mut finished) = mpsc::channel(16);
+        let mut disk = Disk::start(Unreadable, events, SharedCounters::default()).unwrap();
+        assert!(finished.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
         assert_eq!(cause.as_deref(), Some("unreadable"));
     }
 
     #[test]
-    fn what_waits_is_answered_before_the_next_step_of_tidying() {
+    fn commits_run_between_maintenance_steps() {
         let (begun, has_begun) = sync::sync_channel(1);
-        let (go, told) = sync::sync_channel(1);
-        let (answers, mut answered) = mpsc::channel(16);
-        let rows = Untidy {
+        let (go, released) = sync::sync_channel(1);
+        let (events, mut finished) = mpsc::channel(16);
+        let writer = Maintaining {
             steps: 3,
             begun,
-            go: told,
+            go: released,
         };
-        let mut disk = Disk::start(rows, answers, SharedCounters::default()).unwrap();
+        let mut disk = Disk::start(writer, events, SharedCounters::default()).unwrap();
         has_begun.recv().unwrap();
         disk.push(commit(7, 1));
         go.send(()).unwrap();
-        let order = (0..4).map(|_| match answered.blocking_recv() {
+        let order = (0..4).map(|_| match finished.blocking_recv() {
             Some(Input::Durable { batch, .. }) => batch.0,
             Some(Input::Pruned(report)) => report.holes,
             other => panic!("{other:?}"),
@@ -421,12 +423,12 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_merged_in_order_and_a_failure_stays_with_its_commit() {
-        let (go, told) = sync::sync_channel(16);
+    fn commits_merge_in_order_and_fail_individually() {
+        let (go, released) = sync::sync_channel(16);
         let (seen, transactions) = sync::sync_channel(16);
-        let (answers, mut answered) = mpsc::channel(16);
-        let rows = Slow { go: told, seen };
-        let mut disk = Disk::start(rows, answers, SharedCounters::default()).unwrap();
+        let (events, mut finished) = mpsc::channel(16);
+        let writer = Slow { go: released, seen };
+        let mut disk = Disk::start(writer, events, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
         go.send(()).unwrap();
         assert_eq!(transactions.recv().unwrap(), [1]);
@@ -448,7 +450,7 @@ mod tests {
         (0..3).for_each(|_| go.send(()).unwrap());
         disk.close().unwrap().join().unwrap();
         let mut failed = Vec::new();
-        while let Ok(Input::Durable { batch, result }) = answered.try_recv() {
+        while let Ok(Input::Durable { batch, result }) = finished.try_recv() {
             if result.is_err() {
                 failed.push(batch.0);
             }

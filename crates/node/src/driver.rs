@@ -19,11 +19,11 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use crate::{
     clock::{Clock, until},
     disk::Disk,
-    driver_event::{Answer, Command, DriverEvent},
+    driver_event::{Command, DriverEvent, Responder},
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
-    limit::SESSION_ORDERS_MAX,
+    limit::SESSION_COMMANDS_MAX,
     metric::SharedCounters,
     net::{
         Ask, Connections, Decision, SessionCommand, blocking, is_local, open_session,
@@ -56,9 +56,9 @@ pub(crate) struct Driver {
     pub(crate) counters: SharedCounters,
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
-    pub(crate) replies: BTreeMap<CommandId, Answer<Reply>>,
+    pub(crate) replies: BTreeMap<CommandId, Responder<Reply>>,
     /// Pending `Close` commands, each with the number of commits that must finish first.
-    pub(crate) closing: VecDeque<(u64, Answer<()>)>,
+    pub(crate) closing: VecDeque<(u64, Responder<()>)>,
 }
 
 impl Driver {
@@ -89,54 +89,54 @@ impl Driver {
 
     pub(crate) fn on_disk(&mut self, input: Input) {
         if matches!(input, Input::Durable { .. }) {
-            self.disk.answered();
+            self.disk.on_finished();
         }
         // The engine may now sign thousands of entries that were waiting for the disk.
         blocking(|| self.input(input));
-        self.answer_closed();
+        self.acknowledge_closes();
     }
 
     pub(crate) fn on_network(&mut self, event: DriverEvent) {
         match event {
             DriverEvent::Input(input) => self.input(input),
-            DriverEvent::Asked(ask) => self.asked(ask),
+            DriverEvent::Asked(ask) => self.on_ask(ask),
             DriverEvent::Session { key, event } => self.session(key, event),
         }
     }
 
     fn on_command(&mut self, command: Command) {
         match command {
-            Command::Apply(input, answer) => {
+            Command::Apply(input, reply) => {
                 self.input(input);
-                let _ = answer.send(Ok(()));
+                let _ = reply.send(Ok(()));
             }
-            Command::Request(id, input, answer) => {
-                self.replies.insert(id, answer);
+            Command::Request(id, input, reply) => {
+                self.replies.insert(id, reply);
                 match input {
                     // Signing a large batch must not stall other tasks.
                     Input::Publish { .. } => blocking(|| self.input(input)),
                     _ => self.input(input),
                 }
             }
-            Command::Close(topic, answer) => {
+            Command::Close(topic, reply) => {
                 self.input(Input::Close { topic });
                 self.watchers.remove(topic);
                 self.listeners.remove(topic);
-                self.closing.push_back((self.disk.pushed(), answer));
-                self.answer_closed();
+                self.closing.push_back((self.disk.pushed(), reply));
+                self.acknowledge_closes();
             }
-            Command::State(topic, answer) => {
-                let _ = answer.send(self.state(topic));
+            Command::State(topic, reply) => {
+                let _ = reply.send(self.state(topic));
             }
-            Command::Topics(answer) => {
-                let _ = answer.send(Ok(self.engine.topics().collect()));
+            Command::Topics(reply) => {
+                let _ = reply.send(Ok(self.engine.topics().collect()));
             }
-            Command::Watch(topic, answer) => {
+            Command::Watch(topic, reply) => {
                 let state = self.state(topic);
-                let _ = answer.send(state.and_then(|state| self.watchers.add(topic, state)));
+                let _ = reply.send(state.and_then(|state| self.watchers.add(topic, state)));
             }
-            Command::Listen(topic, answer) => {
-                let _ = answer.send(self.state(topic).map(|_| self.listeners.add(topic)));
+            Command::Listen(topic, reply) => {
+                let _ = reply.send(self.state(topic).map(|_| self.listeners.add(topic)));
             }
             Command::Stop => unreachable!("`run` returns on `Stop`"),
         }
@@ -149,24 +149,24 @@ impl Driver {
 
     /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
     /// topic, and relies on the store being current.
-    fn answer_closed(&mut self) {
+    fn acknowledge_closes(&mut self) {
         let disk = &self.disk;
-        while let Some((_, answer)) = self
+        while let Some((_, reply)) = self
             .closing
-            .pop_front_if(|(commits, _)| disk.has_answered(*commits))
+            .pop_front_if(|(commits, _)| disk.has_finished(*commits))
         {
-            let _ = answer.send(Ok(()));
+            let _ = reply.send(Ok(()));
         }
     }
 
     pub(crate) fn input(&mut self, input: Input) {
         self.engine.handle(self.clock.now(), input);
         while let Some(output) = self.engine.poll() {
-            self.carry_out(output);
+            self.execute(output);
         }
     }
 
-    fn asked(&mut self, ask: Ask) {
+    fn on_ask(&mut self, ask: Ask) {
         self.asks.insert(ask.id, ask.decide);
         self.input(Input::SessionAsked {
             ask: ask.id,
@@ -196,7 +196,7 @@ impl Driver {
         self.input(Input::Session { key, event });
     }
 
-    fn carry_out(&mut self, output: Output) {
+    fn execute(&mut self, output: Output) {
         match output {
             Output::Commit(commit) => self.disk.push(commit),
             Output::OpenSession(open) => self.open(Box::new(open)),
@@ -231,25 +231,25 @@ impl Driver {
             Output::JoinPeers { topic, peers } => self.swarms.join_peers(topic, peers),
             Output::LeaveGossip { topic } => self.swarms.leave(topic),
             Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
-            Output::Ephemeral { topic, kind, item } => self.listeners.tell(topic, kind, item),
-            Output::Emit { topic, upto, event } => self.watchers.tell(topic, upto, &event),
+            Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, item),
+            Output::Emit { topic, upto, event } => self.watchers.deliver(topic, upto, &event),
             Output::Reply { command, result } => {
-                if let Some(answer) = self.replies.remove(&command) {
-                    let _ = answer.send(result.map_err(NodeError::from));
+                if let Some(reply) = self.replies.remove(&command) {
+                    let _ = reply.send(result.map_err(NodeError::from));
                 }
             }
         }
     }
 
     fn open(&mut self, open: Box<OpenSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_ORDERS_MAX);
+        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
         self.sessions.insert(open.key, orders);
         let task = open_session(Arc::clone(&self.connections), open, taken);
         self.connections.net().sessions.spawn(task);
     }
 
     fn grant(&mut self, grant: Box<GrantSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_ORDERS_MAX);
+        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
         let (ask, key) = (grant.ask, grant.key);
         let decision = Decision::Grant {
             grant,

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use crate::{ephemeral::EphemeralStream, error::NodeError, net::Ask, watch::EventStream};
 
-pub(crate) type Answer<T> = oneshot::Sender<Result<T, NodeError>>;
+pub(crate) type Responder<T> = oneshot::Sender<Result<T, NodeError>>;
 
 /// From network tasks.
 #[derive(Debug)]
@@ -24,15 +24,15 @@ pub(crate) enum DriverEvent {
 #[derive(Debug)]
 pub(crate) enum Command {
     /// Acknowledged as soon as the engine has handled the input.
-    Apply(Input, Answer<()>),
+    Apply(Input, Responder<()>),
     /// Resolved by the engine's `Output::Reply` with this id, which the input also carries.
-    Request(CommandId, Input, Answer<Reply>),
+    Request(CommandId, Input, Responder<Reply>),
     /// Acknowledged once the topic's pending commits are durable.
-    Close(TopicId, Answer<()>),
-    State(TopicId, Answer<TopicState>),
-    Topics(Answer<Vec<TopicId>>),
-    Watch(TopicId, Answer<EventStream>),
-    Listen(TopicId, Answer<EphemeralStream>),
+    Close(TopicId, Responder<()>),
+    State(TopicId, Responder<TopicState>),
+    Topics(Responder<Vec<TopicId>>),
+    Watch(TopicId, Responder<EventStream>),
+    Listen(TopicId, Responder<EphemeralStream>),
     /// The command channel closes when shutdown is complete.
     Stop,
 }

@@ -56,7 +56,7 @@ impl Listeners {
         }
     }
 
-    pub(crate) fn tell(&mut self, topic: TopicId, kind: Kind, item: Bytes) {
+    pub(crate) fn deliver(&mut self, topic: TopicId, kind: Kind, item: Bytes) {
         self.counters.ephemeral_heard.one();
         let Some(sender) = self.topics.get(&topic) else {
             return;
@@ -80,14 +80,14 @@ mod tests {
 
     /// GOS-10.
     #[tokio::test]
-    async fn a_slow_listener_goes_on_with_what_is_left() {
+    async fn a_slow_listener_skips_the_oldest_items() {
         let counters = SharedCounters::default();
         let mut listeners = Listeners::new(SharedCounters::clone(&counters));
         let item = |n: usize| Bytes::from(n.to_string());
-        listeners.tell(topic(), Kind::NOSTR, item(0));
+        listeners.deliver(topic(), Kind::NOSTR, item(0));
         let mut heard = listeners.add(topic());
         let over = EPHEMERAL_WAITING_MAX + 3;
-        (0..over).for_each(|n| listeners.tell(topic(), Kind::NOSTR, item(n)));
+        (0..over).for_each(|n| listeners.deliver(topic(), Kind::NOSTR, item(n)));
         assert_eq!(heard.next().await, Some((Kind::NOSTR, item(3))));
         assert_eq!(counters.read().ephemeral_missed, 3);
         listeners.remove(topic());
@@ -97,7 +97,7 @@ mod tests {
         }
         assert_eq!(left, EPHEMERAL_WAITING_MAX - 1);
         drop(listeners.add(topic()));
-        listeners.tell(topic(), Kind::NOSTR, item(1));
+        listeners.deliver(topic(), Kind::NOSTR, item(1));
         assert!(listeners.topics.is_empty());
     }
 }

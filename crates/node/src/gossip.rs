@@ -34,10 +34,12 @@ use self::{
 };
 use crate::{
     clock::until,
-    limit::{GOODBYE_WITHIN, GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_UNUSED_AFTER},
+    limit::{
+        GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_UNUSED_AFTER, SHUTDOWN_TIMEOUT,
+    },
     log_throttle::LogThrottle,
     metric::SharedCounters,
-    net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
+    net::{AddressBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
 };
 
 /// A shared handle to the swarms of all topics.
@@ -49,12 +51,12 @@ pub(crate) struct Swarms {
 #[derive(Debug)]
 struct Inner {
     endpoint: Endpoint,
-    book: PeerBook,
-    news: mpsc::Sender<Input>,
+    book: AddressBook,
+    inputs: mpsc::Sender<Input>,
     counters: SharedCounters,
     state: Mutex<State>,
-    has_news: Notify,
-    has_deadline: Notify,
+    inputs_ready: Notify,
+    deadline_changed: Notify,
     /// Idle time after which an unneeded connection is closed.
     spare_after: Duration,
     connections: TaskTracker,
@@ -75,8 +77,8 @@ struct State {
 impl Swarms {
     pub(crate) fn start(
         endpoint: &Endpoint,
-        book: PeerBook,
-        news: mpsc::Sender<Input>,
+        book: AddressBook,
+        inputs: mpsc::Sender<Input>,
         counters: SharedCounters,
         seed: [u8; 32],
         spare_after: Duration,
@@ -84,15 +86,15 @@ impl Swarms {
         let inner = Arc::new(Inner {
             endpoint: endpoint.clone(),
             book,
-            news,
+            inputs,
             state: Mutex::new(State {
                 overlay: Overlay::new(endpoint.id(), seed, Arc::clone(&counters)),
                 links: Links::default(),
                 dropped: LogThrottle::default(),
             }),
             counters,
-            has_news: Notify::new(),
-            has_deadline: Notify::new(),
+            inputs_ready: Notify::new(),
+            deadline_changed: Notify::new(),
             spare_after,
             connections: TaskTracker::new(),
             tasks: TaskTracker::new(),
@@ -104,7 +106,11 @@ impl Swarms {
         inner
             .tasks
             .spawn(closing.run_until_cancelled_owned(async move {
-                tokio::join!(this.tell(), this.keep_time(), this.locate());
+                tokio::join!(
+                    this.forward_inputs(),
+                    this.run_timers(),
+                    this.advertise_addresses()
+                );
             }));
         Self { inner }
     }
@@ -119,17 +125,18 @@ impl Swarms {
         let peers = self.endpoints(bootstrap);
         let swarm = SwarmId::from_bytes(swarm);
         self.inner
-            .act(|state, now| state.overlay.join(topic, swarm, peers, now));
+            .update(|state, now| state.overlay.join(topic, swarm, peers, now));
     }
 
     pub(crate) fn join_peers(&self, topic: TopicId, peers: Vec<(NodeId, Vec<String>)>) {
         let peers = self.endpoints(peers);
         self.inner
-            .act(|state, now| state.overlay.join_peers(topic, peers, now));
+            .update(|state, now| state.overlay.join_peers(topic, peers, now));
     }
 
     pub(crate) fn leave(&self, topic: TopicId) {
-        self.inner.act(|state, now| state.overlay.leave(topic, now));
+        self.inner
+            .update(|state, now| state.overlay.leave(topic, now));
     }
 
     /// Drops oversize payloads, which receivers would reject (`IR-01`).
@@ -139,7 +146,7 @@ impl Swarms {
             tracing::error!(bytes = bytes.len(), "oversize broadcast: this is a bug");
             return;
         }
-        self.inner.act(|state, now| {
+        self.inner.update(|state, now| {
             if state.overlay.broadcast(topic, bytes, now) {
                 self.inner.counters.gossip_sent.one();
             }
@@ -147,12 +154,12 @@ impl Swarms {
     }
 
     /// Serves an inbound connection, holding `permit` until it closes.
-    pub(crate) fn accept(&self, connection: Connection, place: impl Send + 'static) {
+    pub(crate) fn accept(&self, connection: Connection, permit: impl Send + 'static) {
         let inner = Arc::clone(&self.inner);
         let probation = Probation::begin(&connection);
         self.inner.connections.spawn(async move {
             inner.run(connection, &probation, true).await;
-            drop(place);
+            drop(permit);
         });
     }
 
@@ -170,12 +177,12 @@ impl Swarms {
     /// Leaves every swarm and closes its connections, within a time limit.
     pub(crate) async fn close(&self) {
         let inner = &self.inner;
-        inner.act(|state, now| state.overlay.leave_all(now));
+        inner.update(|state, now| state.overlay.leave_all(now));
         inner.closing.cancel();
         inner.state.lock().links.clear();
         inner.connections.close();
         inner.tasks.close();
-        let _ = timeout(GOODBYE_WITHIN, inner.connections.wait()).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, inner.connections.wait()).await;
         inner.closed.cancel();
         inner.connections.wait().await;
         inner.tasks.wait().await;
@@ -184,7 +191,7 @@ impl Swarms {
 
 impl Inner {
     /// Applies a change and executes the overlay's resulting outputs.
-    fn act<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
+    fn update<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
         let mut state = self.state.lock();
         let deadline = state.overlay.deadline();
         let result = change(&mut state, Instant::now());
@@ -204,15 +211,15 @@ impl Inner {
             }
         }
         if state.overlay.deadline() != deadline {
-            self.has_deadline.notify_one();
+            self.deadline_changed.notify_one();
         }
-        self.has_news.notify_one();
+        self.inputs_ready.notify_one();
         result
     }
 
     fn dropped(&self, state: &mut State) {
         self.counters.gossip_dropped.one();
-        if let Some(dropped) = state.dropped.one(std::time::Instant::now()) {
+        if let Some(dropped) = state.dropped.hit(std::time::Instant::now()) {
             tracing::warn!(
                 dropped,
                 "a neighbour is too slow for gossip; it will resync"
@@ -224,38 +231,38 @@ impl Inner {
         let addresses = location::decode(at);
         let is_local = is_local(&self.endpoint.addr());
         let peer = crate::net::node_id(peer);
-        self.book.note_gossiped(peer, addresses, is_local);
+        self.book.add_gossiped(peer, addresses, is_local);
     }
 
     /// Pulls inputs only as fast as the driver takes them, so the overlay can coalesce the rest.
-    async fn tell(&self) {
+    async fn forward_inputs(&self) {
         loop {
             let Some(input) = self.state.lock().overlay.poll_input() else {
-                self.has_news.notified().await;
+                self.inputs_ready.notified().await;
                 continue;
             };
-            if self.news.send(input).await.is_err() {
+            if self.inputs.send(input).await.is_err() {
                 return;
             }
         }
     }
 
-    async fn keep_time(self: &Arc<Self>) {
+    async fn run_timers(self: &Arc<Self>) {
         loop {
             let deadline = self.state.lock().overlay.deadline();
             tokio::select! {
-                () = until(deadline) => self.act(|state, now| state.overlay.tick(now)),
-                () = self.has_deadline.notified() => {}
+                () = until(deadline) => self.update(|state, now| state.overlay.tick(now)),
+                () = self.deadline_changed.notified() => {}
             }
         }
     }
 
     /// Advertises our addresses whenever they change.
-    async fn locate(self: &Arc<Self>) {
+    async fn advertise_addresses(self: &Arc<Self>) {
         let mut own = self.endpoint.watch_addr();
         loop {
             let at = location::encode(&own.get());
-            self.act(|state, now| state.overlay.located(at, now));
+            self.update(|state, now| state.overlay.located(at, now));
             if own.updated().await.is_err() {
                 return;
             }
@@ -271,7 +278,7 @@ impl Inner {
                 Some(Ok(connection)) => this.run(connection, &Probation::none(), false).await,
                 Some(Err(error)) => {
                     tracing::debug!(%peer, %error, "gossip cannot reach a peer");
-                    this.act(|state, now| {
+                    this.update(|state, now| {
                         if state.links.dialed(peer) {
                             state.overlay.disconnected(peer, now);
                         }
@@ -289,7 +296,7 @@ impl Inner {
         if self.closing.is_cancelled() {
             return connection.close(0_u32.into(), b"closing");
         }
-        self.act(|state, now| {
+        self.update(|state, now| {
             state.links.opened(peer, Link { id, queue });
             if incoming {
                 state.overlay.connected(peer, now);
@@ -297,16 +304,16 @@ impl Inner {
                 state.links.dialed(peer);
             }
         });
-        let why = tokio::select! {
-            why = wire::write(&connection, frames) => why,
+        let reason = tokio::select! {
+            reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };
-        connection.close(0_u32.into(), why.as_bytes());
-        tracing::debug!(%peer, why, "a gossip connection is closed");
-        self.act(|state, now| {
+        connection.close(0_u32.into(), reason.as_bytes());
+        tracing::debug!(%peer, reason, "a gossip connection is closed");
+        self.update(|state, now| {
             if state.links.closed(peer, id) {
                 state.overlay.disconnected(peer, now);
             }
@@ -340,7 +347,7 @@ impl Inner {
         let topic = self.state.lock().overlay.topic(&incoming.swarm);
         if let Some(input) = topic.and_then(|topic| reached(topic, connection)) {
             // Don't block on a busy driver. Sessions report the address too.
-            let _ = self.news.try_send(input);
+            let _ = self.inputs.try_send(input);
         }
         while self.state.lock().overlay.topic(&incoming.swarm).is_some() {
             probation.pass(connection);
@@ -348,7 +355,7 @@ impl Inner {
                 break;
             };
             let from = connection.remote_id();
-            self.act(|state, now| state.overlay.received(from, message, now));
+            self.update(|state, now| state.overlay.received(from, message, now));
         }
         incoming.stop();
     }

@@ -17,12 +17,12 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{
     config::NodeConfig,
-    driver_event::{Answer, Command},
+    driver_event::{Command, Responder},
     ephemeral::EphemeralStream,
     error::NodeError,
     metric::{NodeMetrics, SharedCounters},
     net::OwnAddresses,
-    shutdown::Why,
+    shutdown::StopReason,
     start, topic,
     watch::EventStream,
 };
@@ -42,14 +42,14 @@ pub(crate) struct Inner {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) next_command: AtomicU64,
     pub(crate) counters: SharedCounters,
-    pub(crate) why: Why,
+    pub(crate) stop_reason: StopReason,
     /// None once the node has been shut down.
-    pub(crate) held: Mutex<Option<Held>>,
+    pub(crate) resources: Mutex<Option<Resources>>,
 }
 
 /// Resources that `shutdown` must release even while clones of the handle exist.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct Resources {
     pub(crate) own: OwnAddresses,
     pub(crate) store: Store,
 }
@@ -58,14 +58,14 @@ impl Node {
     /// Binds the socket and opens every topic in the store. Use a multi-threaded runtime, or
     /// signature checks and disk reads will block other tasks.
     pub async fn start(config: NodeConfig, store: Store) -> Result<Self, NodeError> {
-        let (inner, open_door) = start::start(config, store).await?;
+        let (inner, start_accepting) = start::start(config, store).await?;
         let node = Self {
             inner: Arc::new(inner),
         };
         for setup in node.with_store(topic::load_all).await? {
             node.apply(Input::Open(Box::new(setup))).await?;
         }
-        let _ = open_door.send(());
+        let _ = start_accepting.send(());
         Ok(node)
     }
 
@@ -75,24 +75,24 @@ impl Node {
 
     /// The node's `ip:port` addresses and relay URLs, best first. Empty after shutdown.
     pub fn addresses(&self) -> Vec<String> {
-        let held = self.inner.held.lock();
-        let texts = held.as_ref().map(|held| held.own.texts());
+        let resources = self.inner.resources.lock();
+        let texts = resources.as_ref().map(|resources| resources.own.texts());
         texts.unwrap_or_default()
     }
 
     /// The bound address, whose IP may be unspecified. `None` after shutdown.
     pub fn listens_on(&self) -> Option<SocketAddr> {
         self.inner
-            .held
+            .resources
             .lock()
             .as_ref()
-            .and_then(|held| held.own.socket())
+            .and_then(|resources| resources.own.socket())
     }
 
     /// A clone of the store keeps its file open after [`Node::shutdown`].
     pub fn store(&self) -> Result<Store, NodeError> {
-        let held = self.inner.held.lock();
-        let store = held.as_ref().map(|held| held.store.clone());
+        let resources = self.inner.resources.lock();
+        let store = resources.as_ref().map(|resources| resources.store.clone());
         store.ok_or(NodeError::Stopped)
     }
 
@@ -102,13 +102,13 @@ impl Node {
 
     /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
     pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
-        let setup = self.with_store(move |store, me| topic::keep(store, me, &record));
+        let setup = self.with_store(move |store, me| topic::save(store, me, &record));
         self.apply(Input::Open(Box::new(setup.await?))).await
     }
 
     /// Closes a topic until the next start and ends its streams. Its data stays in the store.
     pub async fn close(&self, topic: TopicId) -> Result<(), NodeError> {
-        self.ask(|answer| Command::Close(topic, answer)).await
+        self.call(|reply| Command::Close(topic, reply)).await
     }
 
     /// Signs one entry per list of items, and returns their hashes once they are durable. Entries
@@ -158,7 +158,7 @@ impl Node {
 
     /// Subscribes to other nodes' ephemeral items. The caller must validate them.
     pub async fn ephemeral(&self, topic: TopicId) -> Result<EphemeralStream, NodeError> {
-        self.ask(|answer| Command::Listen(topic, answer)).await
+        self.call(|reply| Command::Listen(topic, reply)).await
     }
 
     /// Updates the local trust list; `None` distrusts the node. Durable on return.
@@ -193,7 +193,7 @@ impl Node {
     /// Applies and saves a topic's completion rule.
     pub async fn set_rule(&self, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
         // The engine ignores a rule for an unknown topic, but the caller should get an error.
-        self.ask(|answer| Command::State(topic, answer)).await?;
+        self.call(|reply| Command::State(topic, reply)).await?;
         self.apply(Input::SetRule { topic, rule }).await?;
         self.with_store(move |store, _| topic::keep_rule(store, topic, rule))
             .await
@@ -201,17 +201,17 @@ impl Node {
 
     /// Returns `None` if the topic is not open or the node has stopped.
     pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
-        self.ask(|answer| Command::State(topic, answer)).await.ok()
+        self.call(|reply| Command::State(topic, reply)).await.ok()
     }
 
     /// The open topics, sorted.
     pub async fn topics(&self) -> Result<Vec<TopicId>, NodeError> {
-        self.ask(Command::Topics).await
+        self.call(Command::Topics).await
     }
 
     /// Subscribes to a topic's events, starting with its current state.
     pub async fn events(&self, topic: TopicId) -> Result<EventStream, NodeError> {
-        self.ask(|answer| Command::Watch(topic, answer)).await
+        self.call(|reply| Command::Watch(topic, reply)).await
     }
 
     /// Ends sessions, finishes pending writes, and closes the socket and the store, which can then
@@ -219,36 +219,36 @@ impl Node {
     pub async fn shutdown(&self) {
         let _ = self.inner.commands.send(Command::Stop).await;
         self.inner.commands.closed().await;
-        *self.inner.held.lock() = None;
+        *self.inner.resources.lock() = None;
     }
 
     /// Waits for the node to stop, and returns the error if it failed. Long-running callers should
     /// watch this: a failed node must be restarted with a reopened store.
     pub async fn ended(&self) -> Option<NodeError> {
         self.inner.commands.closed().await;
-        self.inner.why.get().cloned()
+        self.inner.stop_reason.get().cloned()
     }
 
     fn stopped(&self) -> NodeError {
-        let why = self.inner.why.get().cloned();
-        why.unwrap_or(NodeError::Stopped)
+        let stop_reason = self.inner.stop_reason.get().cloned();
+        stop_reason.unwrap_or(NodeError::Stopped)
     }
 
     async fn apply(&self, input: Input) -> Result<(), NodeError> {
-        self.ask(|answer| Command::Apply(input, answer)).await
+        self.call(|reply| Command::Apply(input, reply)).await
     }
 
     async fn request(&self, input: impl FnOnce(CommandId) -> Input) -> Result<Reply, NodeError> {
         let id = CommandId(self.inner.next_command.fetch_add(1, Ordering::Relaxed));
-        self.ask(|answer| Command::Request(id, input(id), answer))
+        self.call(|reply| Command::Request(id, input(id), reply))
             .await
     }
 
-    async fn ask<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, NodeError> {
-        let (answer, answered) = oneshot::channel();
-        let sent = self.inner.commands.send(command(answer)).await;
+    async fn call<T>(&self, command: impl FnOnce(Responder<T>) -> Command) -> Result<T, NodeError> {
+        let (reply, response) = oneshot::channel();
+        let sent = self.inner.commands.send(command(reply)).await;
         sent.map_err(|_| self.stopped())?;
-        answered.await.map_err(|_| self.stopped())?
+        response.await.map_err(|_| self.stopped())?
     }
 
     async fn with_store<T: Send + 'static>(

@@ -30,10 +30,10 @@ mod limit;
 mod log_throttle;
 mod metric;
 mod net;
-mod rows;
 mod shared;
 mod shutdown;
 mod start;
+mod store_writer;
 mod topic;
 mod watch;
 

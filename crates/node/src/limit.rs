@@ -6,7 +6,7 @@ use std::time::Duration;
 pub(crate) const COMMANDS_WAITING_MAX: usize = 256;
 
 /// Network events queued for the driver. When full, sessions stop reading their streams.
-pub(crate) const ARRIVALS_WAITING_MAX: usize = 1024;
+pub(crate) const NETWORK_EVENTS_WAITING_MAX: usize = 1024;
 
 /// Gossip messages queued in the overlay, and again in the driver's channel, across all topics.
 /// Further messages are dropped and their topics reported as lagged.
@@ -14,7 +14,7 @@ pub(crate) const GOSSIP_WAITING_MAX: usize = 1024;
 
 /// Disk results queued for the driver. When full, the disk thread waits. The driver never blocks on
 /// the disk, so this cannot deadlock.
-pub(crate) const DISK_ANSWERS_WAITING_MAX: usize = 256;
+pub(crate) const DISK_RESULTS_WAITING_MAX: usize = 256;
 
 /// Soft limit on queued commits. At the limit, the driver stops reading sessions and gossip.
 pub(crate) const COMMITS_WAITING_MAX: usize = 1024;
@@ -29,13 +29,13 @@ pub(crate) const MERGE_ENTRIES_MAX: usize = 16_384;
 pub(crate) const MERGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// How often an idle disk thread checks for failed reads, since the node may never write.
-pub(crate) const DISK_LOOKED_AT_EVERY: Duration = Duration::from_secs(5);
+pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// New entries between prunes of a ring. Trades overshoot against the cost of pruning.
 pub(crate) const PRUNE_EVERY_ENTRIES: usize = 1024;
 
 /// Room for one command per batch in flight and a cancellation. Overflow ends the session.
-pub(crate) const SESSION_ORDERS_MAX: usize = osier_proto::limit::INGEST_BATCHES_IN_FLIGHT_MAX * 2;
+pub(crate) const SESSION_COMMANDS_MAX: usize = osier_proto::limit::INGEST_BATCHES_IN_FLIGHT_MAX * 2;
 
 /// Events queued per watcher. The excess is replaced by `Lagged` and the current state.
 pub const WATCHER_EVENTS_MAX: usize = 256;
@@ -70,7 +70,7 @@ pub(crate) const ASKS_WAITING_MAX: usize = 1024;
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
 
 /// Gossip uses one stream per shared topic. At the limit the peer blocks, and closes the connection
-/// after [`GOSSIP_WRITE_WITHIN`].
+/// after [`GOSSIP_WRITE_TIMEOUT`].
 pub(crate) const GOSSIP_STREAMS_PER_CONNECTION_MAX: u32 = 1024;
 
 /// QUIC receive window per connection: six full stream windows.
@@ -122,13 +122,13 @@ pub(crate) const HELLO_WITHIN: Duration = Duration::from_secs(5);
 
 /// An inbound connection is closed unless the peer proves within this time that it shares a topic,
 /// through a granted session or a swarm id.
-pub(crate) const PROOF_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const PROOF_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Without this, QUIC keeps dialling until the idle timeout.
 pub(crate) const DIAL_WITHIN: Duration = Duration::from_secs(5);
 
 /// Timeout for delivering a session's last bytes.
-pub(crate) const FLUSH_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// QUIC idle timeout. iroh's default of 30 s detects a vanished peer too late.
 pub(crate) const CONNECTION_IDLE: Duration = Duration::from_secs(10);
@@ -136,10 +136,10 @@ pub(crate) const CONNECTION_IDLE: Duration = Duration::from_secs(10);
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 /// A superseded connection is closed unless it answers a probe within this time.
-pub(crate) const PROBE_WITHIN: Duration = Duration::from_secs(1);
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A neighbour that blocks one write for this long is disconnected.
-pub(crate) const GOSSIP_WRITE_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const GOSSIP_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Idle timeout for gossip connections: five times the longest silence in an idle topic.
 pub(crate) const GOSSIP_UNUSED_AFTER: Duration = Duration::from_mins(20);
@@ -159,6 +159,6 @@ pub(crate) const REJOIN_WAIT_MAX: Duration = Duration::from_secs(16);
 pub(crate) const REJOINS_MAX: u32 = 4;
 
 /// Timeout for each stage of shutdown: sessions, gossip, connections.
-pub(crate) const GOODBYE_WITHIN: Duration = Duration::from_secs(2);
+pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());

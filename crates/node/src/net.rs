@@ -13,7 +13,7 @@ mod stream;
 mod transport;
 
 pub(crate) use accept::{Acceptor, Ask, Decision};
-pub(crate) use address::{PeerBook, is_local, retain_dialable};
+pub(crate) use address::{AddressBook, is_local, retain_dialable};
 pub(crate) use connection::Connections;
 pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};

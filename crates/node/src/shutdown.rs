@@ -19,60 +19,60 @@ use crate::{
     disk::DiskThread,
     driver::{Driver, DriverQueues},
     error::NodeError,
-    limit::GOODBYE_WITHIN,
+    limit::SHUTDOWN_TIMEOUT,
 };
 
 /// Set only if the node stopped because of a failure.
-pub(crate) type Why = Arc<OnceLock<NodeError>>;
+pub(crate) type StopReason = Arc<OnceLock<NodeError>>;
 
 /// Runs the driver, then shuts the node down.
 pub(crate) async fn run_to_end(
     mut driver: Driver,
-    mut arrivals: DriverQueues,
+    mut queues: DriverQueues,
     acceptor: JoinHandle<()>,
-    why: Why,
+    stop_reason: StopReason,
 ) {
-    let ran = AssertUnwindSafe(driver.run(&mut arrivals))
+    let ran = AssertUnwindSafe(driver.run(&mut queues))
         .catch_unwind()
         .await;
     acceptor.abort();
     if ran.is_ok() {
-        end_sessions(&mut driver, &mut arrivals).await;
+        end_sessions(&mut driver, &mut queues).await;
         driver.connections.close_all(CloseCode::Cancelled);
-        drain_disk(&mut driver, &mut arrivals).await;
+        drain_disk(&mut driver, &mut queues).await;
     } else {
         // The engine may be inconsistent after a panic, so it gets no more input.
         tracing::error!("the driver failed: this is a bug");
-        let _ = why.set(NodeError::Failed);
+        let _ = stop_reason.set(NodeError::Failed);
     }
-    close(driver, arrivals, acceptor, &why).await;
+    close(driver, queues, acceptor, &stop_reason).await;
 }
 
 /// Releases the store and the socket. iroh closes the socket with the endpoint's last clone.
 async fn close(
     mut driver: Driver,
-    mut arrivals: DriverQueues,
+    mut queues: DriverQueues,
     acceptor: JoinHandle<()>,
-    why: &OnceLock<NodeError>,
+    stop_reason: &OnceLock<NodeError>,
 ) {
     // Unblock the disk thread if it is waiting to send a result.
-    arrivals.disk.close();
+    queues.disk.close();
     let thread = driver.disk.close();
     driver.swarms.close().await;
     let connections = driver.connections.clone();
     // iroh waits for every peer to acknowledge the close.
-    let _ = timeout(GOODBYE_WITHIN, connections.endpoint().close()).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, connections.endpoint().close()).await;
     let tasks = &connections.net().tasks;
     tasks.close();
-    let _ = timeout(GOODBYE_WITHIN, tasks.wait()).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, tasks.wait()).await;
     if let Some(error) = join(thread).await {
         tracing::error!(%error, "the node has stopped");
-        let _ = why.set(error);
+        let _ = stop_reason.set(error);
     }
     let _ = acceptor.await;
     drop((driver, connections));
     // Must be last: handles treat the closed command channel as the end of shutdown.
-    drop(arrivals);
+    drop(queues);
 }
 
 /// Waits for the disk thread and returns its failure, if any.
@@ -88,29 +88,29 @@ async fn join(thread: Option<DiskThread>) -> Option<NodeError> {
 }
 
 /// Cancels all sessions and processes their remaining events.
-async fn end_sessions(driver: &mut Driver, arrivals: &mut DriverQueues) {
+async fn end_sessions(driver: &mut Driver, queues: &mut DriverQueues) {
     // Stop the engine first, so that it neither blames peers nor opens new sessions.
     driver.input(Input::Stop);
     let net = driver.connections.net().clone();
     net.closing.cancel();
     driver.cancel_sessions();
     net.sessions.close();
-    let until = Instant::now() + GOODBYE_WITHIN;
+    let until = Instant::now() + SHUTDOWN_TIMEOUT;
     loop {
         tokio::select! {
             biased;
             () = net.sessions.wait() => return,
-            Some(input) = arrivals.disk.recv() => driver.on_disk(input),
-            Some(event) = arrivals.network.recv() => driver.on_network(event),
+            Some(input) = queues.disk.recv() => driver.on_disk(input),
+            Some(event) = queues.network.recv() => driver.on_network(event),
             () = sleep_until(until) => return,
         }
     }
 }
 
 /// Waits for pending commits, so that every write gets its reply.
-async fn drain_disk(driver: &mut Driver, arrivals: &mut DriverQueues) {
+async fn drain_disk(driver: &mut Driver, queues: &mut DriverQueues) {
     while driver.disk.in_flight() > 0 {
-        match arrivals.disk.recv().await {
+        match queues.disk.recv().await {
             Some(input) => driver.on_disk(input),
             None => return,
         }

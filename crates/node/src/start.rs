@@ -16,16 +16,16 @@ use crate::{
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
-    handle::{Held, Inner},
+    handle::{Inner, Resources},
     limit::{
-        ARRIVALS_WAITING_MAX, COMMANDS_WAITING_MAX, DISK_ANSWERS_WAITING_MAX, GOSSIP_SPARE_AFTER,
-        GOSSIP_WAITING_MAX,
+        COMMANDS_WAITING_MAX, DISK_RESULTS_WAITING_MAX, GOSSIP_SPARE_AFTER, GOSSIP_WAITING_MAX,
+        NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
     net::{Acceptor, Bound, Connections, bind},
-    rows::StoreRows,
     shared::Shared,
     shutdown,
+    store_writer::StoreWriter,
     watch::Watchers,
 };
 
@@ -38,8 +38,8 @@ pub(crate) async fn start(
     let clock = Clock::start();
     let counters = SharedCounters::default();
     let (commands_in, commands) = mpsc::channel(COMMANDS_WAITING_MAX);
-    let (disk_in, from_disk) = mpsc::channel(DISK_ANSWERS_WAITING_MAX);
-    let (network_in, network) = mpsc::channel(ARRIVALS_WAITING_MAX);
+    let (disk_in, from_disk) = mpsc::channel(DISK_RESULTS_WAITING_MAX);
+    let (network_in, network) = mpsc::channel(NETWORK_EVENTS_WAITING_MAX);
     let (gossip_in, gossip) = mpsc::channel(GOSSIP_WAITING_MAX);
     let seed = random_bytes()?;
 
@@ -48,8 +48,8 @@ pub(crate) async fn start(
         book,
         own,
     } = bind(&config).await?;
-    let rows = StoreRows::new(store.clone(), clock);
-    let disk = Disk::start(rows, disk_in, Arc::clone(&counters))?;
+    let writer = StoreWriter::new(store.clone(), clock);
+    let disk = Disk::start(writer, disk_in, Arc::clone(&counters))?;
     let shared = Arc::new(Shared::new(
         config.secret.clone(),
         Arc::new(store.clone()),
@@ -67,7 +67,7 @@ pub(crate) async fn start(
         GOSSIP_SPARE_AFTER,
     );
     let acceptor = Acceptor::new(Arc::clone(&connections), swarms.clone());
-    let (open_door, opened) = oneshot::channel();
+    let (start_accepting, opened) = oneshot::channel();
     let acceptor = tokio::spawn(async move {
         if opened.await.is_ok() {
             acceptor.run().await;
@@ -80,7 +80,7 @@ pub(crate) async fn start(
         seed,
     };
     let watchers = Watchers::new(Arc::clone(&counters));
-    let arrivals = DriverQueues {
+    let queues = DriverQueues {
         disk: from_disk,
         commands,
         network,
@@ -101,16 +101,16 @@ pub(crate) async fn start(
         replies: BTreeMap::new(),
         closing: std::collections::VecDeque::new(),
     };
-    let why = shutdown::Why::default();
-    let task = shutdown::run_to_end(driver, arrivals, acceptor, Arc::clone(&why));
+    let stop_reason = shutdown::StopReason::default();
+    let task = shutdown::run_to_end(driver, queues, acceptor, Arc::clone(&stop_reason));
     tokio::spawn(task);
     let inner = Inner {
         id,
-        why,
+        stop_reason,
         commands: commands_in,
         next_command: 1.into(),
         counters,
-        held: Mutex::new(Some(Held { own, store })),
+        resources: Mutex::new(Some(Resources { own, store })),
     };
-    Ok((inner, open_door))
+    Ok((inner, start_accepting))
 }

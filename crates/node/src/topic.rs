@@ -86,7 +86,7 @@ pub fn create_topic(store: &Store, record: &TopicRecord) -> Result<(), NodeError
 }
 
 /// Saves a topic's record and loads its initial state.
-pub(crate) fn keep(
+pub(crate) fn save(
     store: &Store,
     me: NodeId,
     record: &TopicRecord,
@@ -203,7 +203,7 @@ mod tests {
         let topic = ticket().topic();
         let rule = Rule::FirstTrusted;
         let record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
-        let fresh = keep(&store, me, &record).unwrap();
+        let fresh = save(&store, me, &record).unwrap();
         assert_eq!((fresh.newest, fresh.own_tip), (None, None));
 
         let mut batch = Batch::new();
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_another_maker_is_refused_with_its_reason() {
+    fn an_unknown_record_format_is_refused() {
         let mut record = topic_record(&ticket(), Role::Peer, Retention::All, Rule::default());
         record.policy = b"2 whatever".to_vec();
         assert!(

@@ -119,7 +119,7 @@ impl Watchers {
         })
     }
 
-    pub(crate) fn tell(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
+    pub(crate) fn deliver(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
         let Some(watchers) = self.topics.get_mut(&topic) else {
             return;
         };
@@ -149,12 +149,12 @@ impl Watchers {
                 let lagged = SyncEvent::Lagged {
                     missed: watcher.missed,
                 };
-                let told = watcher.queue.try_send((state.upto, lagged)).is_ok()
+                let sent = watcher.queue.try_send((state.upto, lagged)).is_ok()
                     && watcher
                         .queue
                         .try_send((state.upto, SyncEvent::State(Box::new(state))))
                         .is_ok();
-                if told {
+                if sent {
                     watcher.missed = 0;
                     watcher.behind.store(false, Ordering::SeqCst);
                 }
@@ -206,7 +206,7 @@ mod tests {
             state_hash: StateHash::empty(),
         };
         for _ in 0..WATCHER_EVENTS_MAX + 9 {
-            watchers.tell(topic(), Lsn::START, &caught_up);
+            watchers.deliver(topic(), Lsn::START, &caught_up);
         }
         watchers.catch_up(|_| Some(state(7)));
         for _ in 0..WATCHER_EVENTS_MAX {
@@ -227,7 +227,7 @@ mod tests {
         let (upto, last) = events.events.try_recv().unwrap();
         let summed_up = SyncEvent::State(Box::new(state(7)));
         assert_eq!((upto, last), (Lsn::new(7), summed_up));
-        watchers.tell(topic(), Lsn::START, &caught_up);
+        watchers.deliver(topic(), Lsn::START, &caught_up);
         assert_eq!(events.events.try_recv().unwrap().1, caught_up);
     }
 }

@@ -16,7 +16,7 @@ type Location = (Option<RelayUrl>, BTreeSet<SocketAddr>);
 /// list several nodes must still fit a frame.
 pub(super) fn encode(own: &EndpointAddr) -> PeerData {
     let mut addresses: Vec<SocketAddr> = own.ip_addrs().copied().collect();
-    addresses.sort_by_key(|address| !reaches_far(address.ip()));
+    addresses.sort_by_key(|address| !is_public(address.ip()));
     addresses.truncate(ADDRESSES_GOSSIPED_MAX);
     let location: Location = (
         own.relay_urls().next().cloned(),
@@ -26,15 +26,15 @@ pub(super) fn encode(own: &EndpointAddr) -> PeerData {
 }
 
 /// Malformed data yields no addresses.
-pub(super) fn decode(told: &PeerData) -> Vec<TransportAddr> {
-    let location = postcard::from_bytes::<Location>(told.as_bytes());
+pub(super) fn decode(advertised: &PeerData) -> Vec<TransportAddr> {
+    let location = postcard::from_bytes::<Location>(advertised.as_bytes());
     let (relay, addresses) = location.unwrap_or_default();
     let relay = relay.into_iter().map(TransportAddr::Relay);
     let addresses = addresses.into_iter().map(TransportAddr::Ip);
     relay.chain(addresses).collect()
 }
 
-fn reaches_far(ip: IpAddr) -> bool {
+fn is_public(ip: IpAddr) -> bool {
     match ip {
         IpAddr::V4(ip) => !ip.is_private() && !ip.is_link_local() && !ip.is_loopback(),
         IpAddr::V6(ip) => !ip.is_unique_local() && !ip.is_unicast_link_local() && !ip.is_loopback(),
@@ -61,12 +61,12 @@ mod tests {
     }
 
     #[test]
-    fn of_many_addresses_those_that_reach_farthest_are_told() {
+    fn public_addresses_are_preferred() {
         let private = (0..=200).map(|n| SocketAddr::from(([10, 0, 0, n], 4000)));
         let public = SocketAddr::from(([192, 0, 2, 1], 4000));
         let all = private.chain([public]).map(TransportAddr::Ip);
-        let told = decode(&encode(&EndpointAddr::from_parts(id(), all)));
-        assert_eq!(told.len(), ADDRESSES_GOSSIPED_MAX);
-        assert!(told.contains(&TransportAddr::Ip(public)));
+        let advertised = decode(&encode(&EndpointAddr::from_parts(id(), all)));
+        assert_eq!(advertised.len(), ADDRESSES_GOSSIPED_MAX);
+        assert!(advertised.contains(&TransportAddr::Ip(public)));
     }
 }

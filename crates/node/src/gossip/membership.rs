@@ -21,7 +21,7 @@ pub(super) struct Membership {
     tried: usize,
     neighbors: BTreeSet<EndpointId>,
     /// The neighbours as last reported to the driver.
-    told: BTreeSet<EndpointId>,
+    reported: BTreeSet<EndpointId>,
     /// A message loss has yet to be reported.
     has_lost: bool,
     rejoins: RejoinQueue,
@@ -45,7 +45,7 @@ impl Membership {
             known: VecDeque::new(),
             tried: 0,
             neighbors: BTreeSet::new(),
-            told: BTreeSet::new(),
+            reported: BTreeSet::new(),
             has_lost: false,
             rejoins: RejoinQueue::default(),
             retry: now,
@@ -72,14 +72,14 @@ impl Membership {
     pub(super) fn neighbor_up(&mut self, peer: EndpointId) {
         self.remember([peer]);
         self.neighbors.insert(peer);
-        self.rejoins.settle(peer);
+        self.rejoins.remove(peer);
         // The driver never saw it go down, but messages from that interval are lost.
-        self.has_lost |= self.told.contains(&peer);
+        self.has_lost |= self.reported.contains(&peer);
     }
 
     pub(super) fn neighbor_down(&mut self, peer: EndpointId, now: Instant) {
         self.neighbors.remove(&peer);
-        self.rejoins.settle(peer);
+        self.rejoins.remove(peer);
         self.wait = REJOIN_WAIT_MIN;
         self.retry = now + self.wait;
     }
@@ -94,15 +94,15 @@ impl Membership {
     }
 
     /// Records a message delivered directly by `peer`.
-    pub(super) fn heard(&mut self, peer: EndpointId) {
-        self.rejoins.heard(peer);
+    pub(super) fn on_message(&mut self, peer: EndpointId) {
+        self.rejoins.on_message(peer);
     }
 
     /// Peers dial only when they have no live connection, so a neighbour that dials may have
     /// restarted.
     pub(super) fn connected(&mut self, peer: EndpointId, now: Instant) {
         if self.neighbors.contains(&peer) {
-            self.rejoins.note(peer, now);
+            self.rejoins.schedule(peer, now);
         }
     }
 
@@ -138,12 +138,12 @@ impl Membership {
 
     /// The next unreported change. Diffing instead of queueing bounds memory if the driver is slow.
     pub(super) fn change(&mut self) -> Option<Change> {
-        if let Some(peer) = self.told.difference(&self.neighbors).next().copied() {
-            self.told.remove(&peer);
+        if let Some(peer) = self.reported.difference(&self.neighbors).next().copied() {
+            self.reported.remove(&peer);
             return Some(Change::Neighbor { peer, up: false });
         }
-        if let Some(peer) = self.neighbors.difference(&self.told).next().copied() {
-            self.told.insert(peer);
+        if let Some(peer) = self.neighbors.difference(&self.reported).next().copied() {
+            self.reported.insert(peer);
             return Some(Change::Neighbor { peer, up: true });
         }
         std::mem::take(&mut self.has_lost).then_some(Change::Lost)
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_alone_tries_all_it_knows_in_turn_and_ever_later() {
+    fn an_isolated_node_tries_every_known_peer_with_backoff() {
         let start = Instant::now();
         let mut membership = Membership::new(topic(), start);
         assert_eq!(membership.next(), None, "it knows nobody");
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn the_driver_hears_of_neighbors_once_and_of_a_gap_between() {
+    fn neighbor_changes_are_coalesced_and_gaps_reported() {
         let start = Instant::now();
         let mut membership = Membership::new(topic(), start);
         let (one, two) = (peer(1), peer(2));

@@ -96,7 +96,7 @@ impl Overlay {
         self.topics.insert(topic, swarm);
         self.swarms.insert(swarm, membership);
         self.command(swarm, Command::Join(Vec::new()), now);
-        self.look_after(swarm, now);
+        self.rejoin_due(swarm, now);
     }
 
     pub(super) fn join_peers(&mut self, topic: TopicId, peers: Vec<EndpointId>, now: Instant) {
@@ -186,7 +186,7 @@ impl Overlay {
                     let membership = self.swarms.get_mut(&swarm);
                     if let Some(membership) = membership.filter(|it| it.timer == Some(at)) {
                         membership.timer = None;
-                        self.look_after(swarm, now);
+                        self.rejoin_due(swarm, now);
                     }
                 }
             }
@@ -217,7 +217,7 @@ impl Overlay {
         Some(Input::Gossip { topic, bytes })
     }
 
-    fn look_after(&mut self, swarm: SwarmId, now: Instant) {
+    fn rejoin_due(&mut self, swarm: SwarmId, now: Instant) {
         let membership = self.swarms.get_mut(&swarm);
         let due = membership.map(|membership| membership.due(now));
         if let Some(due) = due.filter(|due| !due.is_empty()) {
@@ -273,7 +273,7 @@ impl Overlay {
             Event::NeighborDown(peer) => membership.neighbor_down(peer, now),
             Event::Received(message) => {
                 self.counters.gossip_received.one();
-                membership.heard(message.delivered_from);
+                membership.on_message(message.delivered_from);
                 if self.messages.len() < GOSSIP_WAITING_MAX {
                     self.messages.push_back((membership.topic, message.content));
                     return;

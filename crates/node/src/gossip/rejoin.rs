@@ -25,7 +25,7 @@ struct Attempts {
 
 impl RejoinQueue {
     /// Schedules an immediate join.
-    pub(super) fn note(&mut self, peer: EndpointId, now: Instant) {
+    pub(super) fn schedule(&mut self, peer: EndpointId, now: Instant) {
         let fresh = Attempts {
             joins: 0,
             next: now,
@@ -35,7 +35,7 @@ impl RejoinQueue {
 
     /// A direct message shows that the peer considers us a neighbour. It counts only after the
     /// second join, because an earlier one may predate the restart.
-    pub(super) fn heard(&mut self, peer: EndpointId) {
+    pub(super) fn on_message(&mut self, peer: EndpointId) {
         if self
             .peers
             .get(&peer)
@@ -45,7 +45,7 @@ impl RejoinQueue {
         }
     }
 
-    pub(super) fn settle(&mut self, peer: EndpointId) {
+    pub(super) fn remove(&mut self, peer: EndpointId) {
         self.peers.remove(&peer);
     }
 
@@ -86,9 +86,9 @@ mod tests {
     }
 
     #[test]
-    fn one_that_stays_silent_is_joined_so_often_and_ever_later() {
+    fn a_silent_peer_gets_limited_joins_with_backoff() {
         let (mut queue, start) = (RejoinQueue::default(), Instant::now());
-        queue.note(peer(), start);
+        queue.schedule(peer(), start);
         let mut at = Vec::new();
         while let Some(next) = queue.next() {
             assert_eq!(queue.due(next), [peer()]);
@@ -98,26 +98,26 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_heard_after_a_second_join_is_left_alone() {
+    fn a_message_after_the_second_join_stops_the_retries() {
         let (mut queue, start) = (RejoinQueue::default(), Instant::now());
-        queue.note(peer(), start);
+        queue.schedule(peer(), start);
         assert_eq!(queue.due(start), [peer()]);
-        queue.heard(peer());
+        queue.on_message(peer());
         let second = queue.next().expect("that word may be an old one");
         assert!(queue.due(start).is_empty(), "not yet");
         assert_eq!(queue.due(second), [peer()]);
-        queue.heard(peer());
+        queue.on_message(peer());
         assert_eq!(queue.next(), None);
     }
 
     #[test]
-    fn one_that_comes_back_again_is_joined_again() {
+    fn another_reconnect_restarts_the_joins() {
         let (mut queue, start) = (RejoinQueue::default(), Instant::now());
-        queue.note(peer(), start);
+        queue.schedule(peer(), start);
         assert_eq!(queue.due(start), [peer()]);
-        queue.note(peer(), start);
+        queue.schedule(peer(), start);
         assert_eq!(queue.due(start), [peer()]);
-        queue.settle(peer());
+        queue.remove(peer());
         assert_eq!(queue.next(), None);
     }
 }

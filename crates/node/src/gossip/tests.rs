@@ -67,7 +67,7 @@ pub(super) fn hello() -> Frame {
 struct Node {
     swarms: Swarms,
     bound: Bound,
-    news: mpsc::Receiver<Input>,
+    inputs: mpsc::Receiver<Input>,
 }
 
 impl Node {
@@ -78,9 +78,9 @@ impl Node {
     async fn start_with(n: u64, spare_after: Duration) -> Self {
         let bound = bind(&NodeConfig::new(secret(n))).await.unwrap();
         let (endpoint, book) = (bound.endpoint.clone(), bound.book.clone());
-        let (told, news) = mpsc::channel(64);
+        let (sender, inputs) = mpsc::channel(64);
         let counters = SharedCounters::default();
-        let swarms = Swarms::start(&endpoint, book, told, counters, [7; 32], spare_after);
+        let swarms = Swarms::start(&endpoint, book, sender, counters, [7; 32], spare_after);
         let accepting = swarms.clone();
         tokio::spawn(async move {
             while let Some(incoming) = endpoint.accept().await {
@@ -92,7 +92,7 @@ impl Node {
         Self {
             swarms,
             bound,
-            news,
+            inputs,
         }
     }
 
@@ -118,8 +118,8 @@ impl Node {
 
     async fn until(&mut self, what: &str, is_it: impl Fn(&Input) -> bool) {
         let search = async {
-            while let Some(news) = self.news.recv().await {
-                if is_it(&news) {
+            while let Some(input) = self.inputs.recv().await {
+                if is_it(&input) {
                     return;
                 }
             }
@@ -130,12 +130,13 @@ impl Node {
     }
 
     async fn neighbor(&mut self) {
-        let is_up = |news: &Input| matches!(news, Input::Neighbor { up: true, .. });
+        let is_up = |input: &Input| matches!(input, Input::Neighbor { up: true, .. });
         self.until("a neighbour", is_up).await;
     }
 
     async fn hear(&mut self, content: &[u8]) {
-        let is_it = |news: &Input| matches!(news, Input::Gossip { bytes, .. } if bytes == content);
+        let is_it =
+            |input: &Input| matches!(input, Input::Gossip { bytes, .. } if bytes == content);
         self.until("a message", is_it).await;
     }
 
@@ -258,7 +259,7 @@ async fn a_connection_that_nobody_needs_is_closed() {
     sleep(2 * spare_after).await;
     assert!(one.has_connection(&two), "a neighbour is needed");
     two.swarms.leave(topic());
-    let is_down = |news: &Input| matches!(news, Input::Neighbor { up: false, .. });
+    let is_down = |input: &Input| matches!(input, Input::Neighbor { up: false, .. });
     one.until("a goodbye", is_down).await;
     let closed = async {
         while one.has_connection(&two) || two.has_connection(&one) {
@@ -313,16 +314,16 @@ async fn a_node_that_writes_all_the_time_joins_again() {
     // Its address is not known yet.
     one.swarms
         .join(topic(), SWARM, vec![(node_id(two.id()), Vec::new())]);
-    let is_up = |news: &Input| matches!(news, Input::Neighbor { up: true, .. });
+    let is_up = |input: &Input| matches!(input, Input::Neighbor { up: true, .. });
     let search = async {
         for n in 0_u32.. {
             one.say(&n.to_be_bytes());
             if n == 5 {
                 two.join(&[]);
-                one.bound.book.note_seen(node_id(two.id()), two.address());
+                one.bound.book.add_seen(node_id(two.id()), two.address());
             }
-            let news = timeout(Duration::from_millis(100), one.news.recv()).await;
-            if matches!(news, Ok(Some(news)) if is_up(&news)) {
+            let inputs = timeout(Duration::from_millis(100), one.inputs.recv()).await;
+            if matches!(inputs, Ok(Some(input)) if is_up(&input)) {
                 return;
             }
         }

@@ -11,7 +11,7 @@ use iroh::{
 use iroh_gossip::proto::{self, Message, state::MessageKind};
 use tokio::{sync::mpsc, time::timeout};
 
-use crate::limit::{GOODBYE_WITHIN, GOSSIP_WRITE_WITHIN};
+use crate::limit::{GOSSIP_WRITE_TIMEOUT, SHUTDOWN_TIMEOUT};
 
 pub(super) type SwarmId = proto::TopicId;
 
@@ -67,7 +67,7 @@ pub(super) async fn write(
     let mut streams = BTreeMap::new();
     while let Some(frame) = queue.recv().await {
         match timeout(
-            GOSSIP_WRITE_WITHIN,
+            GOSSIP_WRITE_TIMEOUT,
             write_frame(connection, &mut streams, frame),
         )
         .await
@@ -83,7 +83,7 @@ pub(super) async fn write(
             let _ = stream.stopped().await;
         }
     };
-    let _ = timeout(GOODBYE_WITHIN, finish).await;
+    let _ = timeout(SHUTDOWN_TIMEOUT, finish).await;
     "left"
 }
 
@@ -95,13 +95,13 @@ async fn write_frame(
     loop {
         let (stream, is_new) = match streams.entry(frame.swarm) {
             Entry::Occupied(stream) => (stream.into_mut(), false),
-            Entry::Vacant(place) => {
+            Entry::Vacant(slot) => {
                 let mut stream = connection.open_uni().await?;
                 let mut header = [0; LENGTH_BYTES + ID_BYTES];
                 header[LENGTH_BYTES - 1] = 32;
                 header[LENGTH_BYTES..].copy_from_slice(frame.swarm.as_bytes());
                 stream.write_all(&header).await?;
-                (place.insert(stream), true)
+                (slot.insert(stream), true)
             }
         };
         match stream.write_chunk(frame.bytes.clone()).await {

@@ -70,8 +70,8 @@ impl Acceptor {
         while let Some(incoming) = this.connections.endpoint().accept().await {
             let origin = Origin::of(&incoming);
             let is_verified = incoming.remote_addr_validated();
-            let place = match this.admission.admit(origin, is_verified) {
-                Verdict::Admit(place) => place,
+            let permit = match this.admission.admit(origin, is_verified) {
+                Verdict::Admit(permit) => permit,
                 Verdict::Verify => {
                     // Fails only if the address is already validated.
                     let _ = incoming.retry();
@@ -84,12 +84,12 @@ impl Acceptor {
                 }
             };
             let connections = Arc::clone(&this);
-            let task = async move { connections.shake_hands(incoming, place).await };
+            let task = async move { connections.handshake(incoming, permit).await };
             this.connections.net().tasks.spawn(task);
         }
     }
 
-    async fn shake_hands(&self, incoming: Incoming, place: ConnectionPermit) {
+    async fn handshake(&self, incoming: Incoming, permit: ConnectionPermit) {
         let seen = match incoming.remote_addr() {
             IncomingAddr::Ip(address) => Some(address),
             _ => None,
@@ -106,11 +106,11 @@ impl Acceptor {
         net.counters.connections_accepted.one();
         let peer = node_id(connection.remote_id());
         if let Some(address) = seen {
-            self.connections.book().note_seen(peer, address);
+            self.connections.book().add_seen(peer, address);
         }
         match Protocol::of(&connection) {
-            Protocol::Sync => self.connections.adopt(connection, Some(place)),
-            Protocol::Gossip => self.swarms.accept(connection, place),
+            Protocol::Sync => self.connections.adopt(connection, Some(permit)),
+            Protocol::Gossip => self.swarms.accept(connection, permit),
         }
     }
 }
@@ -196,7 +196,7 @@ impl Admission {
         })
     }
 
-    fn give_back(&self, origin: Origin) {
+    fn release(&self, origin: Origin) {
         let mut counts = self.counts.lock();
         assert!(counts.all > 0, "every place was counted");
         counts.all -= 1;
@@ -211,7 +211,7 @@ impl Admission {
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        self.admission.give_back(self.origin);
+        self.admission.release(self.origin);
     }
 }
 
@@ -225,23 +225,23 @@ mod tests {
 
     fn admit(admission: &Admission, origin: Origin) -> Option<ConnectionPermit> {
         match admission.admit(origin, true) {
-            Verdict::Admit(place) => Some(place),
+            Verdict::Admit(permit) => Some(permit),
             _ => None,
         }
     }
 
     #[test]
-    fn one_address_cannot_take_all_places() {
+    fn one_address_cannot_take_all_permits() {
         let admission = Admission::default();
         let (greedy, other) = (from("192.0.2.1"), from("192.0.2.2"));
-        let mut places: Vec<_> = (0..CONNECTIONS_PER_ADDRESS_MAX)
+        let mut permits: Vec<_> = (0..CONNECTIONS_PER_ADDRESS_MAX)
             .map(|_| admit(&admission, greedy).unwrap())
             .collect();
         assert!(admit(&admission, greedy).is_none());
         assert!(admit(&admission, other).is_some());
-        places.pop();
+        permits.pop();
         assert!(admit(&admission, greedy).is_some());
-        places.clear();
+        permits.clear();
         assert!(admission.counts.lock().by_origin.is_empty());
     }
 
@@ -254,16 +254,16 @@ mod tests {
 
     /// The address of a first packet may be forged.
     #[test]
-    fn forged_addresses_leave_places_to_others() {
+    fn spoofed_addresses_cannot_take_all_permits() {
         let admission = Admission::default();
         let forged = (0..).map(|n: u32| Origin::Network(IpAddr::V4(n.into())));
-        let mut places = Vec::new();
+        let mut permits = Vec::new();
         for origin in forged.take(CONNECTIONS_ACCEPTED_MAX) {
-            if let Verdict::Admit(place) = admission.admit(origin, false) {
-                places.push(place);
+            if let Verdict::Admit(permit) = admission.admit(origin, false) {
+                permits.push(permit);
             }
         }
-        assert_eq!(places.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
+        assert_eq!(permits.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
         let peer = from("192.0.2.1");
         assert!(matches!(admission.admit(peer, false), Verdict::Verify));
         assert!(admit(&admission, peer).is_some());
@@ -271,22 +271,22 @@ mod tests {
 
     /// Spoofed packets must not lock out the real owner of an address.
     #[test]
-    fn forging_one_address_leaves_places_to_its_owner() {
+    fn spoofing_an_address_does_not_block_its_owner() {
         let admission = Admission::default();
         let peer = from("192.0.2.1");
-        let mut places = Vec::new();
-        while let Verdict::Admit(place) = admission.admit(peer, false) {
-            places.push(place);
+        let mut permits = Vec::new();
+        while let Verdict::Admit(permit) = admission.admit(peer, false) {
+            permits.push(permit);
         }
-        assert!(places.len() < CONNECTIONS_PER_ADDRESS_MAX);
+        assert!(permits.len() < CONNECTIONS_PER_ADDRESS_MAX);
         assert!(admit(&admission, peer).is_some());
     }
 
     #[test]
-    fn relays_cannot_take_all_places() {
+    fn relays_cannot_take_all_permits() {
         let admission = Admission::default();
-        let places: Vec<_> = std::iter::from_fn(|| admit(&admission, Origin::Relay)).collect();
-        assert_eq!(places.len(), CONNECTIONS_RELAYED_MAX);
+        let permits: Vec<_> = std::iter::from_fn(|| admit(&admission, Origin::Relay)).collect();
+        assert_eq!(permits.len(), CONNECTIONS_RELAYED_MAX);
         assert!(admit(&admission, from("192.0.2.1")).is_some());
     }
 }

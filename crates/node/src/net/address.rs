@@ -35,7 +35,7 @@ const CLOUD_METADATA: [IpAddr; 2] = [
 ];
 
 #[derive(Debug, Clone, Default)]
-pub(crate) struct PeerBook {
+pub(crate) struct AddressBook {
     entries: Arc<Mutex<Entries>>,
 }
 
@@ -76,32 +76,32 @@ enum Source {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AddressInvalid;
 
-impl PeerBook {
+impl AddressBook {
     /// Adds an address from a ticket or a setting.
-    pub(crate) fn note_text(&self, peer: NodeId, text: &str) -> Result<(), AddressInvalid> {
+    pub(crate) fn add_text(&self, peer: NodeId, text: &str) -> Result<(), AddressInvalid> {
         let address = parse(text)?;
         if matches!(address, TransportAddr::Ip(at) if !can_be_a_peer(at)) {
             return Err(AddressInvalid);
         }
-        self.entries.lock().known.note(peer, address, Source::Named);
+        self.entries.lock().known.add(peer, address, Source::Named);
         Ok(())
     }
 
     /// Adds addresses given best first, skipping invalid ones.
     pub(crate) fn note_all(&self, peer: NodeId, addresses: &[String]) {
         for address in addresses.iter().rev() {
-            if self.note_text(peer, address).is_err() {
+            if self.add_text(peer, address).is_err() {
                 tracing::debug!(%address, "no peer can be at this address");
             }
         }
     }
 
-    pub(crate) fn note_seen(&self, peer: NodeId, at: SocketAddr) {
+    pub(crate) fn add_seen(&self, peer: NodeId, at: SocketAddr) {
         let at = TransportAddr::Ip(at);
-        self.entries.lock().known.note(peer, at, Source::Seen);
+        self.entries.lock().known.add(peer, at, Source::Seen);
     }
 
-    pub(crate) fn note_gossiped(
+    pub(crate) fn add_gossiped(
         &self,
         peer: NodeId,
         addresses: impl IntoIterator<Item = TransportAddr>,
@@ -110,7 +110,7 @@ impl PeerBook {
         let addresses = addresses.into_iter().filter(|it| is_dialable(it, is_local));
         let mut entries = self.entries.lock();
         for address in addresses.take(ADDRESSES_GOSSIPED_MAX) {
-            entries.gossiped.note(peer, address, Source::Gossiped);
+            entries.gossiped.add(peer, address, Source::Gossiped);
         }
     }
 
@@ -124,7 +124,7 @@ impl PeerBook {
     }
 }
 
-impl AddressLookup for PeerBook {
+impl AddressLookup for AddressBook {
     fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
         let addresses = self.addresses(node_id(peer));
         if addresses.is_empty() {
@@ -142,21 +142,21 @@ impl Known {
 }
 
 impl Peers {
-    fn note(&mut self, peer: NodeId, address: TransportAddr, source: Source) {
+    fn add(&mut self, peer: NodeId, address: TransportAddr, source: Source) {
         let known = self.known.entry(peer).or_default();
         match source {
-            Source::Named => keep_last(&mut known.named, address, ADDRESSES_NAMED_MAX),
-            Source::Seen => keep_last(&mut known.seen, address, ADDRESSES_SEEN_MAX),
-            Source::Gossiped => keep_last(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX),
+            Source::Named => push_recent(&mut known.named, address, ADDRESSES_NAMED_MAX),
+            Source::Seen => push_recent(&mut known.seen, address, ADDRESSES_SEEN_MAX),
+            Source::Gossiped => push_recent(&mut known.gossiped, address, ADDRESSES_GOSSIPED_MAX),
         }
         if self.order.back() != Some(&peer) {
             self.order.retain(|other| *other != peer);
             self.order.push_back(peer);
         }
-        self.forget_over(PEERS_REMEMBERED_MAX);
+        self.evict_over(PEERS_REMEMBERED_MAX);
     }
 
-    fn forget_over(&mut self, max: usize) {
+    fn evict_over(&mut self, max: usize) {
         while self.order.len() > max {
             if let Some(oldest) = self.order.pop_front() {
                 self.known.remove(&oldest);
@@ -171,8 +171,8 @@ pub(crate) fn is_local(own: &EndpointAddr) -> bool {
 }
 
 /// Filters addresses learnt through peer exchange.
-pub(crate) fn retain_dialable(told: &mut [PeerAddress], is_local: bool) {
-    for peer in told {
+pub(crate) fn retain_dialable(advertised: &mut [PeerAddress], is_local: bool) {
+    for peer in advertised {
         let dialable = |text: &String| parse(text).is_ok_and(|it| is_dialable(&it, is_local));
         peer.addresses.retain(dialable);
     }
@@ -206,7 +206,7 @@ fn is_link_local(ip: IpAddr) -> bool {
 }
 
 /// Moves or appends `address` to the back, evicting the front beyond `max`.
-fn keep_last(addresses: &mut VecDeque<TransportAddr>, address: TransportAddr, max: usize) {
+fn push_recent(addresses: &mut VecDeque<TransportAddr>, address: TransportAddr, max: usize) {
     if addresses.back() == Some(&address) {
         return;
     }
@@ -242,11 +242,11 @@ mod tests {
 
     #[test]
     fn an_old_ticket_does_not_displace_where_a_peer_is_now() {
-        let book = PeerBook::default();
+        let book = AddressBook::default();
         let peer = secret(1).node_id();
-        book.note_seen(peer, ([127, 0, 0, 1], 99).into());
+        book.add_seen(peer, ([127, 0, 0, 1], 99).into());
         for port in (1..=8).chain([98, 1]) {
-            book.note_text(peer, &format!("127.0.0.1:{port}")).unwrap();
+            book.add_text(peer, &format!("127.0.0.1:{port}")).unwrap();
         }
         let known = book.addresses(peer);
         assert!(
@@ -260,24 +260,24 @@ mod tests {
         let mut peers = Peers::default();
         let (a, b) = (secret(1).node_id(), secret(2).node_id());
         for port in 1..=20 {
-            peers.note(a, at(port), Source::Seen);
+            peers.add(a, at(port), Source::Seen);
         }
         let known: Vec<_> = peers.known[&a].all().collect();
         assert_eq!(known.len(), ADDRESSES_SEEN_MAX);
         assert_eq!(known.last(), Some(&&at(20)));
-        peers.note(b, at(20), Source::Seen);
-        peers.forget_over(2);
+        peers.add(b, at(20), Source::Seen);
+        peers.evict_over(2);
         assert!(peers.known.contains_key(&a));
-        peers.forget_over(1);
+        peers.evict_over(1);
         assert!(!peers.known.contains_key(&a) && peers.known.contains_key(&b));
     }
 
     #[test]
     fn addresses_and_relays_are_read_and_the_rest_is_refused() {
-        let book = PeerBook::default();
+        let book = AddressBook::default();
         let peer = secret(1).node_id();
-        assert_eq!(book.note_text(peer, "127.0.0.1:4000"), Ok(()));
-        assert_eq!(book.note_text(peer, "https://relay.example/"), Ok(()));
+        assert_eq!(book.add_text(peer, "127.0.0.1:4000"), Ok(()));
+        assert_eq!(book.add_text(peer, "https://relay.example/"), Ok(()));
         let no_peer = [
             "somewhere",
             "0.0.0.0:4000",
@@ -291,16 +291,16 @@ mod tests {
             "[fd00:ec2::254]:80",
         ];
         for text in no_peer {
-            assert_eq!(book.note_text(peer, text), Err(AddressInvalid), "{text}");
+            assert_eq!(book.add_text(peer, text), Err(AddressInvalid), "{text}");
         }
         assert_eq!(book.addresses(peer).len(), 2);
     }
 
     #[test]
-    fn members_cannot_send_others_to_what_lies_beside_them() {
-        let book = PeerBook::default();
+    fn gossiped_local_addresses_are_ignored() {
+        let book = AddressBook::default();
         let peer = secret(1).node_id();
-        let told = [
+        let advertised = [
             "127.0.0.1:22",
             "[::1]:22",
             "[::ffff:127.0.0.1]:22",
@@ -311,27 +311,27 @@ mod tests {
         ];
         let mut in_session = [PeerAddress {
             node: peer,
-            addresses: told.map(str::to_owned).into(),
+            addresses: advertised.map(str::to_owned).into(),
             age_secs: 0,
         }];
         retain_dialable(&mut in_session, false);
         assert_eq!(in_session[0].addresses, ["192.0.2.1:4000"]);
-        book.note_gossiped(peer, told.map(ip), false);
+        book.add_gossiped(peer, advertised.map(ip), false);
         assert_eq!(book.addresses(peer), [ip("192.0.2.1:4000")]);
-        book.note_gossiped(peer, [ip("127.0.0.1:4000")], true);
+        book.add_gossiped(peer, [ip("127.0.0.1:4000")], true);
         assert_eq!(book.addresses(peer).len(), 2);
     }
 
     /// A flood of gossiped peers must not evict a ticket's address.
     #[test]
-    fn what_is_gossiped_has_bounds_of_its_own() {
-        let book = PeerBook::default();
+    fn gossiped_addresses_have_their_own_limit() {
+        let book = AddressBook::default();
         let peer = secret(1).node_id();
-        book.note_text(peer, "127.0.0.1:4000").unwrap();
+        book.add_text(peer, "127.0.0.1:4000").unwrap();
         for n in 0..=PEERS_REMEMBERED_MAX as u64 {
             let mut id = [7; 32];
             id[..8].copy_from_slice(&n.to_le_bytes());
-            book.note_gossiped(NodeId::from_bytes(id), [ip("192.0.2.1:4000")], false);
+            book.add_gossiped(NodeId::from_bytes(id), [ip("192.0.2.1:4000")], false);
         }
         assert_eq!(book.addresses(peer).len(), 1);
         assert_eq!(
@@ -343,11 +343,11 @@ mod tests {
     /// iroh's own lookup timestamps its entries, and panics if the clock is before 1970.
     #[tokio::test]
     async fn a_lookup_asks_no_clock() {
-        let book = PeerBook::default();
+        let book = AddressBook::default();
         let peer = secret(1).node_id();
         let id = endpoint_id(peer).unwrap();
         assert!(book.resolve(id).is_none());
-        book.note_text(peer, "127.0.0.1:4000").unwrap();
+        book.add_text(peer, "127.0.0.1:4000").unwrap();
         let found = book.resolve(id).unwrap().next().await.unwrap().unwrap();
         assert_eq!(found.last_updated(), None);
         assert_eq!(found.ip_addrs().count(), 1);

@@ -11,12 +11,12 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    PeerBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
+    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
     transport::connect,
 };
 use crate::{
     driver_event::DriverEvent,
-    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_WITHIN},
+    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
     shared::Shared,
 };
 
@@ -25,7 +25,7 @@ const PROBE_STEP: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(crate) struct Connections {
     endpoint: Endpoint,
-    book: PeerBook,
+    book: AddressBook,
     net: Arc<Shared>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
@@ -60,7 +60,7 @@ impl Link {
 }
 
 impl Connections {
-    pub(crate) fn new(endpoint: Endpoint, book: PeerBook, net: Arc<Shared>) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<Shared>) -> Self {
         Self {
             endpoint,
             book,
@@ -73,7 +73,7 @@ impl Connections {
         &self.endpoint
     }
 
-    pub(crate) fn book(&self) -> &PeerBook {
+    pub(crate) fn book(&self) -> &AddressBook {
         &self.book
     }
 
@@ -127,9 +127,13 @@ impl Connections {
 
     /// Serves a new connection and prefers it from now on. Older ones are closed once known to be
     /// dead (`IR-03`). Only inbound connections have a `permit`.
-    pub(crate) fn adopt(self: &Arc<Self>, connection: Connection, place: Option<ConnectionPermit>) {
+    pub(crate) fn adopt(
+        self: &Arc<Self>,
+        connection: Connection,
+        permit: Option<ConnectionPermit>,
+    ) {
         let peer = node_id(connection.remote_id());
-        let incoming = place.is_some();
+        let incoming = permit.is_some();
         let probation = if incoming {
             Probation::begin(&connection)
         } else {
@@ -140,7 +144,7 @@ impl Connections {
             incoming,
             probation: probation.clone(),
         };
-        for older in self.enter(peer, link) {
+        for older in self.insert(peer, link) {
             // A peer dials only when it has no live connection, so its previous one is dead.
             if incoming && older.incoming {
                 self.replace(&older);
@@ -152,8 +156,8 @@ impl Connections {
         let this = Arc::clone(self);
         self.net.tasks.spawn(async move {
             this.serve(connection, probation).await;
-            this.left(peer).await;
-            drop(place);
+            this.on_closed(peer).await;
+            drop(permit);
         });
     }
 
@@ -164,7 +168,7 @@ impl Connections {
     }
 
     /// Adds a link and returns the older live ones.
-    fn enter(&self, peer: NodeId, link: Link) -> Vec<Link> {
+    fn insert(&self, peer: NodeId, link: Link) -> Vec<Link> {
         let mut peers = self.peers.lock();
         let links = &mut peers.entry(peer).or_default().links;
         links.retain(Link::is_live);
@@ -183,7 +187,7 @@ impl Connections {
         if older.connection.send_datagram(Bytes::new()).is_err() {
             return;
         }
-        for _ in 0..PROBE_WITHIN.as_millis() / PROBE_STEP.as_millis() {
+        for _ in 0..PROBE_TIMEOUT.as_millis() / PROBE_STEP.as_millis() {
             sleep(PROBE_STEP).await;
             if older.connection.stats().udp_rx.datagrams > before || !older.is_live() {
                 return;
@@ -219,7 +223,7 @@ impl Connections {
     }
 
     /// Notifies the driver if that was the last connection to `peer`.
-    async fn left(&self, peer: NodeId) {
+    async fn on_closed(&self, peer: NodeId) {
         if self.forget_closed(peer) {
             let lost = DriverEvent::Input(Input::PeerLost { peer });
             let _ = self.net.arrivals.send(lost).await;
@@ -277,7 +281,7 @@ mod tests {
         );
         connections
             .book
-            .note_seen(peer, silent.local_addr().unwrap());
+            .add_seen(peer, silent.local_addr().unwrap());
         let dials = futures_util::future::join_all((0..10).map(|_| connections.to(peer))).await;
         assert!(dials.iter().all(Result::is_err));
         assert_eq!(connections.net.counters.read().dials_failed, 1);

@@ -9,7 +9,7 @@ use iroh::{
 };
 
 use super::{
-    GOSSIP_ALPN, OwnAddresses, PeerBook, SYNC_ALPN, local_network::LocalNetwork,
+    AddressBook, GOSSIP_ALPN, OwnAddresses, SYNC_ALPN, local_network::LocalNetwork,
     transport::accepted,
 };
 use crate::{config::NodeConfig, error::NodeError};
@@ -17,14 +17,14 @@ use crate::{config::NodeConfig, error::NodeError};
 #[derive(Debug)]
 pub(crate) struct Bound {
     pub(crate) endpoint: Endpoint,
-    pub(crate) book: PeerBook,
+    pub(crate) book: AddressBook,
     pub(crate) own: OwnAddresses,
 }
 
 pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
-    let book = PeerBook::default();
+    let book = AddressBook::default();
     for (node, text) in &config.discovery.addresses {
-        book.note_text(*node, text)
+        book.add_text(*node, text)
             .map_err(|_| NodeError::Address { text: text.clone() })?;
     }
     let relays = relays(&config.discovery.relays)?;
@@ -85,7 +85,7 @@ fn builder(config: &NodeConfig, relays: &[RelayUrl]) -> Builder {
     announced.fold(builder, Builder::external_addr)
 }
 
-fn with_discovery(mut builder: Builder, config: &NodeConfig, book: &PeerBook) -> Builder {
+fn with_discovery(mut builder: Builder, config: &NodeConfig, book: &AddressBook) -> Builder {
     builder = builder.address_lookup(book.clone());
     if config.discovery.dns {
         builder = builder

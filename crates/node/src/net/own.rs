@@ -63,7 +63,7 @@ mod tests {
     use crate::config::{Discovery, NodeConfig};
 
     #[tokio::test]
-    async fn what_is_announced_comes_first_and_relays_are_named_before_they_are_reached() {
+    async fn announced_addresses_precede_relays_and_direct_ones() {
         let announced = "203.0.113.5:7779";
         let relay = "http://127.0.0.1:1/";
         let config = NodeConfig::new(secret(1))
@@ -78,7 +78,10 @@ mod tests {
         let texts = [announced, relay, &socket.to_string()].map(str::to_owned);
         assert_eq!(bound.own.texts(), texts);
         // iroh advertises it too.
-        let told = super::addresses(&bound.endpoint);
-        assert!(told.contains(&announced.parse().unwrap()), "{told:?}");
+        let advertised = super::addresses(&bound.endpoint);
+        assert!(
+            advertised.contains(&announced.parse().unwrap()),
+            "{advertised:?}"
+        );
     }
 }

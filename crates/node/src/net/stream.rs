@@ -8,7 +8,7 @@ use osier_proto::{CloseCode, FrameDecoder, FrameError, Message, encode_frame};
 use tokio::time::timeout;
 
 use crate::{
-    limit::{FLUSH_WITHIN, READ_PACKETS},
+    limit::{FLUSH_TIMEOUT, READ_PACKETS},
     metric::SharedCounters,
 };
 
@@ -79,17 +79,17 @@ impl Wire {
         tokio::select! {
             written = self.send.write(&front), if writes => {
                 let written = written.ok();
-                self.wrote(written);
+                self.on_written(written);
                 Exchanged::Wrote(written.unwrap_or_default())
             }
             read = self.recv.read_many_chunks(&mut self.packets), if reads => {
-                self.took(read.ok().flatten())
+                self.on_read(read.ok().flatten())
             }
             () = std::future::pending() => Exchanged::Wrote(0),
         }
     }
 
-    fn took(&mut self, packets: Option<usize>) -> Exchanged {
+    fn on_read(&mut self, packets: Option<usize>) -> Exchanged {
         let Some(packets) = packets else {
             self.ended = true;
             return Exchanged::End;
@@ -105,7 +105,7 @@ impl Wire {
     }
 
     /// `None` means that the write failed.
-    fn wrote(&mut self, written: Option<usize>) {
+    fn on_written(&mut self, written: Option<usize>) {
         let (Some(written), Some(front)) = (written, self.outbox.front_mut()) else {
             self.deaf = true;
             self.outbox.clear();
@@ -156,13 +156,13 @@ impl Wire {
                 self.exchange(false, true).await;
             }
         };
-        let flushed = timeout(FLUSH_WITHIN, flush).await.is_ok() && !self.deaf;
+        let flushed = timeout(FLUSH_TIMEOUT, flush).await.is_ok() && !self.deaf;
         if !self.ended {
             let _ = self.recv.stop(code.get().into());
         }
         if flushed && self.send.finish().is_ok() {
             // Wait for the acknowledgement, or closing the connection could discard the tail.
-            let _ = timeout(FLUSH_WITHIN, self.send.stopped()).await;
+            let _ = timeout(FLUSH_TIMEOUT, self.send.stopped()).await;
         } else {
             let _ = self.send.reset(code.get().into());
         }

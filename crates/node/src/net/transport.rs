@@ -25,7 +25,7 @@ use tokio::time::{sleep, timeout};
 use super::SYNC_ALPN;
 use crate::limit::{
     CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
-    KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
+    KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
     UNPROVEN_WINDOW_BYTES,
 };
 
@@ -65,11 +65,11 @@ impl Protocol {
     }
 
     fn dialed(self) -> QuicTransportConfig {
-        let (both, one) = self.streams();
+        let (bidi, uni) = self.streams();
         let config = base().receive_window(CONNECTION_WINDOW_BYTES.into());
         config
-            .max_concurrent_bidi_streams(both.into())
-            .max_concurrent_uni_streams(one.into())
+            .max_concurrent_bidi_streams(bidi.into())
+            .max_concurrent_uni_streams(uni.into())
             .build()
     }
 }
@@ -137,7 +137,7 @@ pub(crate) struct Probation {
 }
 
 impl Probation {
-    /// For inbound connections. The peer has [`PROOF_WITHIN`].
+    /// For inbound connections. The peer has [`PROOF_TIMEOUT`].
     pub(crate) fn begin(connection: &Connection) -> Self {
         if Protocol::of(connection) == Protocol::Gossip {
             connection.set_max_concurrent_uni_streams(UNPROVEN_STREAMS_MAX.into());
@@ -159,20 +159,20 @@ impl Probation {
         if self.passed.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (both, one) = Protocol::of(connection).streams();
+        let (bidi, uni) = Protocol::of(connection).streams();
         connection.set_receive_window(CONNECTION_WINDOW_BYTES.into());
-        if both > 0 {
-            connection.set_max_concurrent_bi_streams(both.into());
+        if bidi > 0 {
+            connection.set_max_concurrent_bi_streams(bidi.into());
         }
-        if one > 0 {
-            connection.set_max_concurrent_uni_streams(one.into());
+        if uni > 0 {
+            connection.set_max_concurrent_uni_streams(uni.into());
         }
     }
 
     /// Resolves only if the time limit passes without a proof.
     pub(crate) async fn failed(&self) {
         if !self.passed.load(Ordering::Relaxed) {
-            sleep(PROOF_WITHIN).await;
+            sleep(PROOF_TIMEOUT).await;
         }
         if self.passed.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;

@@ -47,7 +47,7 @@ fn a_driver_that_is_slow_costs_no_memory_and_hears_of_the_loss() {
 
 /// The protocol's 16-bit hop count panics on overflow when overflow checks are on.
 #[test]
-fn a_message_that_the_protocol_fails_at_does_not_end_it() {
+fn the_overlay_survives_a_protocol_panic() {
     let now = Instant::now();
     let mut overlay = overlay(now);
     overlay.received(peer(1), broadcast(b"far", u16::MAX), now);
@@ -61,7 +61,7 @@ fn a_message_that_the_protocol_fails_at_does_not_end_it() {
 }
 
 #[test]
-fn what_is_left_is_said_goodbye_to_and_known_no_more() {
+fn leaving_disconnects_and_forgets_the_swarm() {
     let now = Instant::now();
     let mut overlay = overlay(now);
     assert!(overlay.topic(&SWARM).is_some());

@@ -11,10 +11,10 @@ use osier_store::{
 };
 
 use self::merge::{Merge, new_entries};
-use crate::{clock::Clock, disk::Rows, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
+use crate::{clock::Clock, disk::Writer, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
 #[derive(Debug)]
-pub(crate) struct StoreRows {
+pub(crate) struct StoreWriter {
     store: Store,
     clock: Clock,
     /// New entries of each topic since it was last pruned.
@@ -29,7 +29,7 @@ pub(crate) struct StoreRows {
     forked: BTreeSet<TopicId>,
 }
 
-impl Rows for StoreRows {
+impl Writer for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let batch = batch_of(commits);
         let committed = if batch.is_empty() {
@@ -38,8 +38,8 @@ impl Rows for StoreRows {
             self.store.commit(&batch)
         };
         let committed = committed.map_err(|error| DiskError(error.to_string()))?;
-        for (topic, made) in &committed.topics {
-            if !made.forked.is_empty() || !made.removed.is_empty() {
+        for (topic, result) in &committed.topics {
+            if !result.forked.is_empty() || !result.removed.is_empty() {
                 self.forked.insert(*topic);
             }
         }
@@ -59,14 +59,14 @@ impl Rows for StoreRows {
         None
     }
 
-    fn is_untidy(&self) -> bool {
+    fn needs_maintenance(&self) -> bool {
         let to_do = self.has_leftovers || self.has_unlisted;
         to_do || !self.pruning.is_empty() || !self.forked.is_empty()
     }
 
-    fn tidy(&mut self) -> Option<RingReport> {
+    fn maintain(&mut self) -> Option<RingReport> {
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
-            return self.prune_on(topic, unreplicated);
+            return self.continue_prune(topic, unreplicated);
         }
         if self.has_leftovers {
             self.has_leftovers = self.store.clear_removed().unwrap_or_else(|error| {
@@ -89,7 +89,7 @@ impl Rows for StoreRows {
     }
 }
 
-impl StoreRows {
+impl StoreWriter {
     /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {
@@ -160,7 +160,7 @@ impl StoreRows {
         Ok(())
     }
 
-    fn prune_on(
+    fn continue_prune(
         &mut self,
         topic: TopicId,
         unreplicated: Option<Unreplicated>,
@@ -195,11 +195,11 @@ fn batch_of(commits: &[Commit]) -> Batch {
         if let Some((provider, token)) = &commit.token {
             batch.keep_token(commit.topic, *provider, token.clone());
         }
-        for word in &commit.control {
+        for record in &commit.control {
             let row = ControlRow {
-                seq: word.seq,
-                hash: word.hash,
-                bytes: word.control.to_bytes().into(),
+                seq: record.seq,
+                hash: record.hash,
+                bytes: record.control.to_bytes().into(),
             };
             batch.keep_control(commit.topic, row);
         }
@@ -238,14 +238,14 @@ mod tests {
         }
     }
 
-    fn rows() -> (StoreRows, Store) {
+    fn writer() -> (StoreWriter, Store) {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-        (StoreRows::new(store.clone(), Clock::start()), store)
+        (StoreWriter::new(store.clone(), Clock::start()), store)
     }
 
     #[test]
     fn every_commit_of_a_merge_has_its_own_entries_and_the_state_after_all() {
-        let (mut rows, store) = rows();
+        let (mut writer, store) = writer();
         let (mut a, mut b) = (Chain::new(1), Chain::new(2));
         let shared = a.next(b"1");
         let first = commit(1, vec![shared.clone(), a.next(b"2")]);
@@ -255,7 +255,7 @@ mod tests {
         trust.trust = Some((node, None));
         trust.token = Some((node, Token(vec![7])));
 
-        let outcomes = rows.write(&[first, second, trust]).unwrap();
+        let outcomes = writer.write(&[first, second, trust]).unwrap();
         let [first, second, trust] = outcomes.try_into().unwrap();
         let [first] = first.try_into().unwrap();
         let [second] = second.try_into().unwrap();
@@ -271,41 +271,41 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_is_told_to_the_commit_that_opened_it() {
-        let (mut rows, _store) = rows();
+    fn a_hole_is_attributed_to_the_commit_that_opened_it() {
+        let (mut writer, _store) = writer();
         let (mut a, mut b) = (Chain::new(1), Chain::new(2));
         let missing = a.next(b"1");
         let whole = commit(1, vec![b.next(b"x")]);
         let gap = commit(2, vec![a.next(b"2")]);
-        let outcomes = rows.write(&[whole, gap]).unwrap();
+        let outcomes = writer.write(&[whole, gap]).unwrap();
         let opened = |reports: &Vec<TopicReport>| reports[0].holes_opened;
         assert_eq!(outcomes.iter().map(opened).collect::<Vec<_>>(), [0, 1]);
-        let outcomes = rows.write(&[commit(3, vec![missing])]).unwrap();
+        let outcomes = writer.write(&[commit(3, vec![missing])]).unwrap();
         assert_eq!(outcomes.iter().map(opened).collect::<Vec<_>>(), [0]);
         assert_eq!(outcomes[0][0].holes, 0);
     }
 
     #[test]
-    fn a_fork_is_told_once() {
-        let (mut rows, _store) = rows();
+    fn a_fork_is_reported_once() {
+        let (mut writer, _store) = writer();
         let mut a = Chain::new(1);
         a.next(b"1");
         let mut other = a.clone();
         let mut start = Chain::new(1);
-        let outcomes = rows
+        let outcomes = writer
             .write(&[
                 commit(1, vec![start.next(b"1"), a.next(b"left")]),
                 commit(2, vec![other.next(b"right")]),
             ])
             .unwrap();
-        let told: usize = outcomes.iter().map(|outcome| outcome[0].forked.len()).sum();
-        assert_eq!(told, 1);
+        let reported: usize = outcomes.iter().map(|outcome| outcome[0].forked.len()).sum();
+        assert_eq!(reported, 1);
     }
 
     /// A topic rejoined as a ring may have a long history to drop.
     #[test]
     fn a_long_prune_goes_on_after_the_commit() {
-        let (mut rows, store) = rows();
+        let (mut writer, store) = writer();
         let entries = 20_000;
         let record = TopicRecord {
             ticket: Vec::new(),
@@ -316,15 +316,15 @@ mod tests {
         store.set_topic(topic(), &record).unwrap();
         let mut chain = Chain::new(1);
         let history = (0..entries).map(|_| chain.next(b"x")).collect();
-        let outcomes = rows.write(&[commit(1, history)]).unwrap();
+        let outcomes = writer.write(&[commit(1, history)]).unwrap();
         let after_one = outcomes[0][0].summary.set.count();
         assert!(after_one > 10 && after_one < entries, "{after_one} entries");
         // This commit arrives while the prune is in progress.
-        let outcomes = rows.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
+        let outcomes = writer.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
         assert_eq!(outcomes[0][0].summary.set.count(), after_one + 1);
         let mut last = None;
-        while rows.is_untidy() {
-            last = rows.tidy().or(last);
+        while writer.needs_maintenance() {
+            last = writer.maintain().or(last);
         }
         let last = last.unwrap();
         assert_eq!(last.summary.set.count(), 10);

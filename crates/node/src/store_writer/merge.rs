@@ -10,7 +10,7 @@ use osier_store::{Committed, CommittedTopic, InsertOutcome};
 pub(super) struct Merge {
     committed: Committed,
     /// Entries per topic already assigned to a commit.
-    dealt: BTreeMap<TopicId, usize>,
+    assigned: BTreeMap<TopicId, usize>,
 }
 
 /// One commit's part.
@@ -28,13 +28,13 @@ impl Merge {
     pub(super) fn new(committed: Committed) -> Self {
         Self {
             committed,
-            dealt: BTreeMap::new(),
+            assigned: BTreeMap::new(),
         }
     }
 
     pub(super) fn topic(&mut self, topic: TopicId) -> &mut CommittedTopic {
-        let made = self.committed.topics.get_mut(&topic);
-        made.expect("a commit with entries has made its topic")
+        let result = self.committed.topics.get_mut(&topic);
+        result.expect("a commit with entries has made its topic")
     }
 
     /// Call once per commit, in order. Returns `None` for a commit without entries.
@@ -42,21 +42,21 @@ impl Merge {
         if commit.entries.is_empty() {
             return None;
         }
-        let from = self.dealt.entry(commit.topic).or_default();
+        let from = self.assigned.entry(commit.topic).or_default();
         let upto = *from + commit.entries.len();
-        let made = self.committed.topics.get_mut(&commit.topic)?;
-        let fates = made.entries.get(*from..upto)?;
+        let result = self.committed.topics.get_mut(&commit.topic)?;
+        let outcomes = result.entries.get(*from..upto)?;
         *from = upto;
-        let mut appended: Vec<(Lsn, EntryHash)> = new_entries(fates).collect();
-        let withheld = fates
+        let mut appended: Vec<(Lsn, EntryHash)> = new_entries(outcomes).collect();
+        let withheld = outcomes
             .iter()
-            .filter(|(_, fate)| *fate == InsertOutcome::Withheld)
+            .filter(|(_, outcome)| *outcome == InsertOutcome::Withheld)
             .map(|(hash, _)| *hash)
             .collect();
-        let last = upto == made.entries.len();
+        let last = upto == result.entries.len();
         if last {
             // Entries released from quarantine are attributed to the topic's last commit.
-            appended.append(&mut made.released);
+            appended.append(&mut result.released);
         }
         // The log is in causal order, which may differ from the commit's.
         appended.sort_unstable();
@@ -64,8 +64,8 @@ impl Merge {
             let mut signers = commit.entries.iter().map(Verified::signer);
             !appended.is_empty() && signers.any(|signer| signer == fork.author)
         };
-        let forked = made.forked.extract_if(.., |fork| mine(fork)).collect();
-        let opened = |(lsn, _): &&(Lsn, EntryHash)| made.opened.binary_search(lsn).is_ok();
+        let forked = result.forked.extract_if(.., |fork| mine(fork)).collect();
+        let opened = |(lsn, _): &&(Lsn, EntryHash)| result.opened.binary_search(lsn).is_ok();
         Some(Part {
             forked,
             holes_opened: appended.iter().filter(opened).count() as u64,
@@ -77,9 +77,9 @@ impl Merge {
 }
 
 pub(super) fn new_entries(
-    fates: &[(EntryHash, InsertOutcome)],
+    outcomes: &[(EntryHash, InsertOutcome)],
 ) -> impl Iterator<Item = (Lsn, EntryHash)> + '_ {
-    fates.iter().filter_map(|(hash, fate)| match fate {
+    outcomes.iter().filter_map(|(hash, outcome)| match outcome {
         InsertOutcome::New(lsn) => Some((*lsn, *hash)),
         InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => None,
     })
