@@ -1,4 +1,4 @@
-//! All swarms of a node, without I/O: iroh-gossip's protocol, and what it leaves to its user.
+//! Sans-I/O state of all swarms: iroh-gossip's protocol plus timers, rejoining and backpressure.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -12,6 +12,7 @@ use iroh_gossip::proto::{
     util::TimerMap,
 };
 use osier_core::TopicId;
+use osier_engine::Input;
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
 use tokio::time::Instant;
@@ -21,7 +22,6 @@ use super::{
     wire::{MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    driver_event::SwarmNews,
     limit::{GOSSIP_HEADER_BYTES, GOSSIP_WAITING_MAX},
     metric::SharedCounters,
     net::node_id,
@@ -31,30 +31,27 @@ const _: () = assert!(
     osier_engine::limit::GOSSIP_PAYLOAD_BYTES_MAX <= MESSAGE_BYTES_MAX - GOSSIP_HEADER_BYTES
 );
 
-/// What connections are asked for.
 #[derive(Debug)]
 pub(super) enum Output {
     /// Send a message; the peer is dialled if there is no connection.
     Send(EndpointId, Message<EndpointId>),
     /// No swarm needs a connection with this peer any more.
     Release(EndpointId),
-    /// A member says where a peer is.
+    /// A member advertised a peer's addresses.
     Located(EndpointId, PeerData),
 }
 
-/// What is due at a time.
 #[derive(Debug)]
 enum Timer {
     Protocol(proto::Timer<EndpointId>),
     Membership(SwarmId),
 }
 
-/// The state of all swarms.
 #[derive(Debug)]
 pub(super) struct Overlay {
     protocol: State<EndpointId, ChaCha12Rng>,
     random: ChaCha12Rng,
-    /// Where this node is, for members.
+    /// Our advertised addresses, kept for a restart.
     located: PeerData,
     timers: TimerMap<Timer>,
     swarms: BTreeMap<SwarmId, Membership>,
@@ -62,13 +59,12 @@ pub(super) struct Overlay {
     outputs: VecDeque<Output>,
     /// For the driver, oldest first.
     messages: VecDeque<(TopicId, Bytes)>,
-    /// Swarms of which the driver may not know everything.
+    /// Swarms that may have unreported changes.
     changed: BTreeSet<SwarmId>,
     counters: SharedCounters,
 }
 
 impl Overlay {
-    /// No swarms yet.
     pub(super) fn new(me: EndpointId, seed: [u8; 32], counters: SharedCounters) -> Self {
         let mut random = ChaCha12Rng::from_seed(seed);
         Self {
@@ -85,7 +81,6 @@ impl Overlay {
         }
     }
 
-    /// Joins a topic's swarm, or joins it through more nodes.
     pub(super) fn join(
         &mut self,
         topic: TopicId,
@@ -101,10 +96,9 @@ impl Overlay {
         self.topics.insert(topic, swarm);
         self.swarms.insert(swarm, membership);
         self.command(swarm, Command::Join(Vec::new()), now);
-        self.look_after(swarm, now);
+        self.rejoin_due(swarm, now);
     }
 
-    /// Joins a topic's swarm through more nodes.
     pub(super) fn join_peers(&mut self, topic: TopicId, peers: Vec<EndpointId>, now: Instant) {
         let Some(swarm) = self.topics.get(&topic).copied() else {
             return;
@@ -116,7 +110,6 @@ impl Overlay {
         self.set_timer(swarm);
     }
 
-    /// Says goodbye to a topic's swarm.
     pub(super) fn leave(&mut self, topic: TopicId, now: Instant) {
         if let Some(swarm) = self.topics.remove(&topic) {
             self.command(swarm, Command::Quit, now);
@@ -125,14 +118,13 @@ impl Overlay {
         }
     }
 
-    /// Says goodbye to every swarm.
     pub(super) fn leave_all(&mut self, now: Instant) {
         while let Some((topic, _)) = self.topics.first_key_value() {
             self.leave(*topic, now);
         }
     }
 
-    /// Sends to a topic's swarm; whether there is one.
+    /// Returns `false` if the topic's swarm has not been joined.
     pub(super) fn broadcast(&mut self, topic: TopicId, bytes: Bytes, now: Instant) -> bool {
         let swarm = self.topics.get(&topic).copied();
         if let Some(swarm) = swarm {
@@ -141,7 +133,6 @@ impl Overlay {
         swarm.is_some()
     }
 
-    /// The topic of a swarm that this node takes part in.
     pub(super) fn topic(&self, swarm: &SwarmId) -> Option<TopicId> {
         self.swarms.get(swarm).map(|membership| membership.topic)
     }
@@ -152,7 +143,6 @@ impl Overlay {
         swarms.any(|membership| membership.is_neighbor(peer))
     }
 
-    /// A message has come.
     pub(super) fn received(
         &mut self,
         from: EndpointId,
@@ -178,7 +168,6 @@ impl Overlay {
         self.handle(InEvent::PeerDisconnected(peer), now);
     }
 
-    /// Tells members from now on that this node is there.
     pub(super) fn located(&mut self, at: PeerData, now: Instant) {
         self.located = at.clone();
         self.handle(InEvent::UpdatePeerData(at), now);
@@ -189,7 +178,6 @@ impl Overlay {
         self.timers.first().copied()
     }
 
-    /// Does what is due.
     pub(super) fn tick(&mut self, now: Instant) {
         while let Some((at, timer)) = self.timers.pop_before(now) {
             match timer {
@@ -198,47 +186,38 @@ impl Overlay {
                     let membership = self.swarms.get_mut(&swarm);
                     if let Some(membership) = membership.filter(|it| it.timer == Some(at)) {
                         membership.timer = None;
-                        self.look_after(swarm, now);
+                        self.rejoin_due(swarm, now);
                     }
                 }
             }
         }
     }
 
-    /// The next thing that connections are asked for.
     pub(super) fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// The next news for the driver.
-    pub(super) fn news(&mut self) -> Option<(TopicId, SwarmNews)> {
+    /// The next input for the engine. Membership changes go before messages.
+    pub(super) fn poll_input(&mut self) -> Option<Input> {
         while let Some(swarm) = self.changed.first().copied() {
             let membership = self.swarms.get_mut(&swarm);
-            let change = membership.and_then(|it| Some((it.topic, it.change()?)));
-            if let Some((topic, change)) = change {
-                return Some((topic, self.told(change)));
-            }
-            self.changed.remove(&swarm);
+            match membership.and_then(|it| Some((it.topic, it.change()?))) {
+                Some((topic, Change::Neighbor { peer, up })) => {
+                    let peer = node_id(peer);
+                    return Some(Input::Neighbor { topic, peer, up });
+                }
+                Some((topic, Change::Lost)) => {
+                    self.counters.gossip_lagged.one();
+                    return Some(Input::GossipLagged { topic });
+                }
+                None => self.changed.remove(&swarm),
+            };
         }
         let (topic, bytes) = self.messages.pop_front()?;
-        Some((topic, SwarmNews::Message(bytes)))
+        Some(Input::Gossip { topic, bytes })
     }
 
-    fn told(&self, change: Change) -> SwarmNews {
-        match change {
-            Change::Neighbor { peer, up } => SwarmNews::Neighbor {
-                peer: node_id(peer),
-                up,
-            },
-            Change::Lost => {
-                self.counters.gossip_lagged.one();
-                SwarmNews::Lagged
-            }
-        }
-    }
-
-    /// Joins whom the swarm is to be joined through now.
-    fn look_after(&mut self, swarm: SwarmId, now: Instant) {
+    fn rejoin_due(&mut self, swarm: SwarmId, now: Instant) {
         let membership = self.swarms.get_mut(&swarm);
         let due = membership.map(|membership| membership.due(now));
         if let Some(due) = due.filter(|due| !due.is_empty()) {
@@ -264,7 +243,7 @@ impl Overlay {
         self.handle(InEvent::Command(swarm, command), now);
     }
 
-    /// Lets the protocol act. It takes bytes of peers, and a fault in it must not end the node.
+    /// Runs the protocol. Peer input can make it panic, which must not stop the node.
     fn handle(&mut self, event: InEvent<EndpointId>, now: Instant) {
         let act = || -> Vec<_> { self.protocol.handle(event, now, None).collect() };
         let Ok(events) = catch_unwind(AssertUnwindSafe(act)) else {
@@ -294,7 +273,7 @@ impl Overlay {
             Event::NeighborDown(peer) => membership.neighbor_down(peer, now),
             Event::Received(message) => {
                 self.counters.gossip_received.one();
-                membership.heard(message.delivered_from);
+                membership.on_message(message.delivered_from);
                 if self.messages.len() < GOSSIP_WAITING_MAX {
                     self.messages.push_back((membership.topic, message.content));
                     return;
@@ -306,10 +285,10 @@ impl Overlay {
         self.set_timer(swarm);
     }
 
-    /// Begins again in every swarm, with a protocol that holds nothing of before.
+    /// Replaces the protocol state and rejoins every swarm.
     fn restart(&mut self, now: Instant) {
         self.counters.gossip_restarts.one();
-        tracing::error!("the gossip protocol has failed and begins again: this is a bug");
+        tracing::error!("the gossip protocol panicked and was restarted: this is a bug");
         let me = *self.protocol.me();
         self.protocol = protocol(me, self.located.clone(), &mut self.random);
         self.timers = TimerMap::new();
