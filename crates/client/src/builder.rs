@@ -1,4 +1,4 @@
-//! How a node is opened.
+//! Configuring and opening a node.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -8,10 +8,10 @@ use osier_store::{Projection, StoreOptions};
 
 use crate::{error::Result, home::Home, node::Osier, page};
 
-/// Entries that a replay node keeps of a topic unless told otherwise.
+/// A replay node's default retention, per topic.
 const REPLAY_ENTRIES: u64 = 100_000;
 
-/// Settings of a node. Every default keeps it off the network beyond this machine.
+/// Node settings. With the defaults, the node is reachable only from this machine.
 #[derive(Debug, Clone)]
 pub struct Builder {
     data_dir: PathBuf,
@@ -38,82 +38,79 @@ impl Default for Builder {
 }
 
 impl Builder {
-    /// Where key and store are; made on first use. `osier-data` when not set.
+    /// The directory of key and store, created on first use. Default: `osier-data`.
     #[must_use]
     pub fn data_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.data_dir = dir.into();
         self
     }
 
-    /// Keeps an index over the log in the store, in the transactions of the log. Whoever opens the
-    /// store without it leaves it behind.
+    /// Registers an index that is updated in the log's transactions. It falls behind whenever the
+    /// store is opened without it.
     #[must_use]
     pub fn projection(mut self, projection: Arc<dyn Projection>) -> Self {
         self.store = self.store.projection(projection);
         self
     }
 
-    /// Where other nodes reach this one, UDP; port 0 takes a free one. Loopback when not set.
+    /// The UDP address for peers. Default: a free port on loopback.
     #[must_use]
     pub fn listen(mut self, address: SocketAddr) -> Self {
         self.listen = address;
         self
     }
 
-    /// Addresses that lead to this node and that its machine cannot know of, such as a router's.
-    /// Tickets name them first. None when not set.
+    /// External addresses, such as a router's. Tickets list them first.
     #[must_use]
     pub fn announce(mut self, addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.announce = addresses.into_iter().collect();
         self
     }
 
-    /// Whether nodes on the local network find each other. When not set: unless on loopback.
+    /// Enables discovery on the local network. Default: on, unless listening on loopback.
     #[must_use]
     pub fn mdns(mut self, on: bool) -> Self {
         self.discovery.mdns = Some(on);
         self
     }
 
-    /// URLs of iroh relays to be reached through, which tickets name. None when not set; no other
-    /// node is then reached through one either.
+    /// URLs of iroh relays, which tickets list. By default no relay is used, not even a peer's.
     #[must_use]
     pub fn relays(mut self, relays: impl IntoIterator<Item = String>) -> Self {
         self.discovery.relays = relays.into_iter().collect();
         self
     }
 
-    /// Whether the relay that the node is at is published in n0's public DNS, and that of others
-    /// looked up there; of use with relays only. Off when not set.
+    /// Publishes and looks up home relays in n0's public DNS. Needs relays. Default: off.
     #[must_use]
     pub fn dns(mut self, on: bool) -> Self {
         self.discovery.dns = on;
         self
     }
 
-    /// Whether the router is asked to forward a port. Off when not set.
+    /// Asks the router to forward a port. Default: off.
     #[must_use]
     pub fn port_mapping(mut self, on: bool) -> Self {
         self.discovery.port_mapping = on;
         self
     }
 
-    /// How many entries this node keeps of a topic in which its role is replay.
+    /// How many entries to keep per topic in the replay role.
     #[must_use]
     pub fn replay_entries(mut self, entries: u64) -> Self {
         self.replay_entries = entries;
         self
     }
 
-    /// Takes part in nothing: for reading the store, and for writing to it while no node runs.
+    /// Opens the store without starting to sync.
     #[must_use]
     pub fn offline(mut self) -> Self {
         self.offline = true;
         self
     }
 
-    /// Opens the node: makes its directory, key and store if they are not there, and takes part in
-    /// every topic that it knows. Needs a multi-threaded tokio runtime.
+    /// Creates directory, key and store if necessary, and resumes all known topics. Needs a
+    /// multi-threaded tokio runtime.
     ///
     /// # Errors
     /// If the directory cannot be used, the store is damaged or open elsewhere, or the address

@@ -1,9 +1,8 @@
-//! Pages in causal order: an entry after everything of the topic that it names and this node holds.
+//! Pages in causal order: each entry follows the held entries that it references.
 //!
-//! Entries are walked in order of arrival. One that names an entry of a later place waits for it
-//! and follows it. A listing is of one moment: what arrives while it goes on comes after it, so no
-//! entry is left out or shown twice. A mark says how far the walk has come and where the first
-//! entry is that still waits; from there the walk is repeated for the next page.
+//! The log is walked in order of arrival, and an entry that references a later one waits for it. A
+//! listing has a fixed end, so concurrent arrivals are neither skipped nor repeated. The next page
+//! restarts the walk at the first entry that still waits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,18 +22,17 @@ use crate::{
 /// Entries read from the log at once.
 const READ_ENTRIES: usize = 256;
 
-/// Entries that may wait for later ones: some 100 bytes each. Over it the listing is refused, and
-/// order of arrival is left.
+/// Entries that may wait for later ones, at about 100 bytes each. Beyond it the listing fails.
 const WAITING_MAX: usize = 500_000;
 
-/// A place in causal order.
+/// A cursor for [`Order::Causal`](crate::Order::Causal).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CausalMark {
-    /// Everything that was shown on arrival of this place or before has been shown.
+    /// All entries released by this position or earlier ones have been returned.
     shown: Lsn,
-    /// Of what is shown at the next place, so many have been.
+    /// How many of the entries released by the next position have been returned.
     skip: u64,
-    /// Nothing up to this place still waits.
+    /// No entry up to this position still waits.
     settled: Lsn,
     /// The end of the listing.
     end: Lsn,
@@ -42,7 +40,7 @@ pub struct CausalMark {
     pruned: u64,
 }
 
-/// A text that is not such a place.
+/// The text is not a [`CausalMark`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a place in causal order; use the one that the page before gave")]
 pub struct CausalMarkTextInvalid(String);
@@ -57,7 +55,7 @@ impl CausalMark {
         pruned: 0,
     };
 
-    /// The same, or the start of the next listing if this one is over.
+    /// Continues this listing, or starts the next one if it has ended.
     fn going_on(self, now: StorePoint) -> Result<Self> {
         if self.shown >= self.end {
             return Ok(Self {
@@ -105,7 +103,6 @@ impl FromStr for CausalMark {
     }
 }
 
-/// Reads a page of at most `limit` entries behind `after`.
 pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<Page> {
     within_log(view, Position::new(after.end))?;
     let mut mark = after.going_on(view.point())?;
@@ -127,7 +124,7 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
             }
             let taken = found.take(view, &ready, mark.skip)?;
             if taken < ready.len() {
-                // What waited for this place is found again from where nothing waited before it.
+                // `settled` stays, so the next page's walk finds the rest of `ready` again.
                 mark.skip = taken as u64;
                 return Ok(found.into_page(mark, false));
             }
@@ -142,13 +139,12 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
             break;
         }
     }
-    // The places up to the end that were not met have been pruned.
+    // Any positions that the walk did not meet have been pruned.
     (mark.shown, mark.settled) = (mark.end, mark.end);
     let done = mark.end >= view.point().last;
     Ok(found.into_page(mark, done))
 }
 
-/// What a page holds so far.
 struct Found {
     entries: Vec<Verified<Entry>>,
     bytes: usize,
@@ -168,8 +164,7 @@ impl Found {
         self.entries.len() >= self.limit || self.bytes >= PAGE_BYTES_MAX
     }
 
-    /// Takes entries in order, those before `skip` left out, until the page is full; returns how
-    /// many of `ready` are dealt with.
+    /// Adds `ready[skip..]` until the page is full. Returns the index reached.
     fn take(&mut self, view: &dyn View, ready: &[Lsn], skip: u64) -> Result<usize> {
         let skip = usize::try_from(skip).unwrap_or(usize::MAX);
         for (index, place) in ready.iter().enumerate().skip(skip) {
@@ -197,7 +192,7 @@ impl Found {
     }
 }
 
-/// Who waits for whom, by place in the log.
+/// The wait graph, by log position.
 #[derive(Debug, Default)]
 struct Walk {
     waiting: BTreeMap<Lsn, BTreeSet<Lsn>>,
@@ -205,7 +200,7 @@ struct Walk {
 }
 
 impl Walk {
-    /// Takes the entry at the next place; returns the places that can be shown now, in order.
+    /// Visits the next entry and returns the positions that it releases, in order.
     fn arrive(
         &mut self,
         view: &dyn View,
@@ -240,7 +235,7 @@ impl Walk {
         self.waiting.contains_key(&place)
     }
 
-    /// A place, and all that waited for it and for nothing else any more.
+    /// Releases a position and, transitively, the entries that waited only for it.
     fn release(&mut self, place: Lsn) -> Vec<Lsn> {
         let mut ready = vec![place];
         let mut next = 0;
@@ -260,7 +255,6 @@ impl Walk {
         ready
     }
 
-    /// The first place that waits; `none` if there is none.
     fn first_waiting(&self, none: Lsn) -> Lsn {
         self.waiting.keys().next().map_or(none, |place| *place)
     }

@@ -1,4 +1,4 @@
-//! What a call can end in that is not success: what failed, why, and what to do next.
+//! The crate's error type.
 
 use std::{
     io,
@@ -12,95 +12,95 @@ use osier_store::StoreError;
 /// The result of a call.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a call failed. [`Error::fault`] says who can mend it, [`Error::hint`] how.
+/// Why a call failed. [`Error::fault`] says who can fix it, and [`Error::hint`] how.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A file of the data directory.
+    /// A file operation in the data directory failed.
     #[error("cannot {doing} {}: {cause}", path.display())]
     File {
-        /// What was being done.
+        /// The operation.
         doing: &'static str,
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// The system's word.
+        /// The underlying error.
         #[source]
         cause: io::Error,
     },
-    /// A secret that others can read is not used.
+    /// A secret file is readable by other users.
     #[error(
         "{} can be read by others (mode {mode:o}); run `chmod 600 {}`, and if others may have \
          read it, start a new node", path.display(), path.display()
     )]
     TooOpen {
-        /// Which file.
+        /// The file.
         path: PathBuf,
-        /// Its mode.
+        /// Its permission bits.
         mode: u32,
     },
     /// The key file does not hold a key.
     #[error("{} does not hold a key of 64 hex digits", path.display())]
     KeyInvalid {
-        /// Which file.
+        /// The key file.
         path: PathBuf,
     },
-    /// The store.
+    /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
     /// The topic's log cannot be read.
     #[error("cannot read the topic's history: {0}")]
     Read(String),
-    /// The node.
+    /// The node failed or refused a command.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// Not a ticket, or not a name that a topic can have.
+    /// The ticket or topic name is invalid.
     #[error(transparent)]
     Ticket(#[from] TicketInvalid),
     /// This node has no such topic.
     #[error("this node does not take part in topic {0}")]
     UnknownTopic(TopicId),
-    /// Only its owner may say this of a topic.
+    /// The operation is reserved for the topic's owner.
     #[error("topic {topic} belongs to node {owner}, and only its owner can do this")]
     NotOwner {
-        /// Which topic.
+        /// The topic.
         topic: TopicId,
-        /// Who owns it.
+        /// Its owner.
         owner: NodeId,
     },
     /// A revocation names an entry that is not held, or not of that node.
     #[error("{entry} is no entry of node {node} that this node holds and that proves itself")]
     NotItsEntry {
-        /// Whose it should be.
+        /// The node being revoked.
         node: NodeId,
-        /// Which.
+        /// The entry given as its last.
         entry: EntryHash,
     },
-    /// The topic is not the control topic of a space that this node takes part in.
+    /// The topic is not the control topic of a joined space.
     #[error("topic {0} is no space of this node; `space join` takes a space's ticket")]
     NoSpace(TopicId),
     /// A topic cannot be left while a space of this node lists it.
     #[error("the space {space:?} lists topic {topic}, and would join it again")]
     Listed {
-        /// Which topic.
+        /// The topic.
         topic: TopicId,
         /// The space's name.
         space: String,
     },
-    /// A space cannot list this.
+    /// The space's manifest would be invalid.
     #[error(transparent)]
     Manifest(#[from] Malformed),
-    /// What was asked needs the network, and the node was opened without it.
+    /// The operation needs the network, but the node was opened offline.
     #[error("the node was opened offline, so it cannot follow a topic")]
     Offline,
     /// A position that this log has not reached.
     #[error("position {at} is beyond the end of this node's log, {end}")]
     PositionBeyond {
-        /// What was given.
+        /// The requested position.
         at: crate::Position,
-        /// The last place.
+        /// The end of the log.
         end: crate::Position,
     },
-    /// A listing in causal order that cannot go on.
+    /// A listing in causal order cannot continue.
     #[error("cannot list the topic in causal order: {0}")]
     Causal(&'static str),
     /// The node was shut down while the call ran.
@@ -108,16 +108,16 @@ pub enum Error {
     Stopped,
 }
 
-/// Who can mend an error.
+/// Who can fix an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// The caller: what was asked is not valid.
+    /// The request is invalid.
     Caller,
-    /// The caller: what was named does not exist here.
+    /// The request names something that does not exist here.
     Unknown,
-    /// Nobody: it passes; try again.
+    /// The condition is temporary: retry.
     Busy,
-    /// Whoever looks after this machine.
+    /// The machine's operator must act.
     Local,
 }
 
@@ -130,7 +130,7 @@ impl Error {
         }
     }
 
-    /// Who can mend it.
+    /// Who can fix the error.
     pub fn fault(&self) -> Fault {
         use osier_engine::CommandError;
         match self {
@@ -159,7 +159,7 @@ impl Error {
         }
     }
 
-    /// Whether the data directory is what cannot be used.
+    /// Whether the data directory is unusable.
     pub fn is_store(&self) -> bool {
         matches!(
             self,

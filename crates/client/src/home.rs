@@ -1,4 +1,4 @@
-//! The data directory: key, store, token, and what a running node leaves for others to find it.
+//! The data directory: key, store, API token and run file.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 
-/// Longest of the small files, in bytes; a longer one is not ours.
+/// Read limit for key, token and run file.
 const SMALL_FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// A directory that belongs to one node.
@@ -24,13 +24,13 @@ pub struct Home {
 /// What a running node writes to `run.json` once it listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunFile {
-    /// Its process.
+    /// The process id.
     pub pid: u32,
-    /// Its id.
+    /// The node id.
     pub node: NodeId,
     /// Where other nodes reach it.
     pub addresses: Vec<String>,
-    /// The address for other nodes that it was told, or chose, to listen on.
+    /// The bound peer-to-peer address.
     pub p2p: Option<SocketAddr>,
     /// Where its local API listens.
     pub api: Option<SocketAddr>,
@@ -64,7 +64,7 @@ impl Home {
         self.dir.join("api.token")
     }
 
-    /// What a running node says of itself.
+    /// The [`RunFile`].
     pub fn run_path(&self) -> PathBuf {
         self.dir.join("run.json")
     }
@@ -74,7 +74,7 @@ impl Home {
         self.key_path().exists()
     }
 
-    /// Makes the directory, readable by its owner only, if it is not there.
+    /// Creates the directory with mode 0700, unless it exists.
     pub(crate) fn create(&self) -> Result<()> {
         let mut builder = fs::DirBuilder::new();
         builder.recursive(true);
@@ -86,7 +86,7 @@ impl Home {
         made.map_err(|cause| Error::file("make the data directory", &self.dir, cause))
     }
 
-    /// Otherwise the directory, and all that is durable in it, could be gone after a power cut.
+    /// Makes the new directory itself survive a power cut.
     #[cfg(unix)]
     fn sync_parent(&self) -> io::Result<()> {
         let parent = fs::canonicalize(&self.dir)?;
@@ -100,10 +100,10 @@ impl Home {
         Ok(())
     }
 
-    /// The node's key; made on first use from `fresh`.
+    /// Reads the node's key, generating it on first use.
     pub(crate) fn key(&self, fresh: impl FnOnce() -> Result<NodeSecret>) -> Result<NodeSecret> {
         let path = self.key_path();
-        // One that is empty was being made when the power went: it was never used.
+        // An empty file is left by a crash during creation, so that key was never used.
         if fs::metadata(&path).is_ok_and(|found| found.len() == 0) {
             fs::remove_file(&path).map_err(|cause| Error::file("replace", &path, cause))?;
         }
@@ -141,7 +141,7 @@ impl Home {
         Ok(read_private(&self.token_path())?.trim().to_owned())
     }
 
-    /// Tells others where the node is. Replaced whole, so a reader never sees half of it.
+    /// Replaces the run file atomically.
     ///
     /// # Errors
     /// If the file cannot be written.
@@ -154,14 +154,13 @@ impl Home {
             .map_err(|cause| Error::file("write", &path, cause))
     }
 
-    /// What the last node here said of itself; it may be gone. None if there is no such file, or
-    /// it is not one of ours.
+    /// Reads the run file, which may be stale. `None` if it is missing or invalid.
     pub fn read_run(&self) -> Option<RunFile> {
         let text = read_small(&self.run_path()).ok()?;
         serde_json::from_str(&text).ok()
     }
 
-    /// Takes the run file away, when the node ends.
+    /// Removes the run file.
     pub fn remove_run(&self) {
         // A node that cannot remove it leaves a stale one, which readers must expect anyway.
         drop(fs::remove_file(self.run_path()));
@@ -175,7 +174,7 @@ fn read_small(path: &Path) -> io::Result<String> {
     Ok(text)
 }
 
-/// Makes a file that only its owner can read; it must not exist.
+/// Creates a new file with mode 0600.
 fn write_private(path: &Path, content: &[u8]) -> Result<()> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
@@ -188,7 +187,7 @@ fn write_private(path: &Path, content: &[u8]) -> Result<()> {
     written.map_err(|cause| Error::file("write", path, cause))
 }
 
-/// Reads a file that only its owner may be able to read.
+/// Reads a file, unless other users have access to it.
 fn read_private(path: &Path) -> Result<String> {
     #[cfg(unix)]
     {

@@ -22,9 +22,9 @@ use crate::{
     topic::Topic,
 };
 
-/// An open node. Clones are the same node.
+/// A handle to an open node, cheap to clone.
 ///
-/// Close it with [`Osier::shutdown`], so that peers are told and the store can be opened again.
+/// Close it with [`Osier::shutdown`], which notifies peers and releases the store.
 #[derive(Debug, Clone)]
 pub struct Osier {
     pub(crate) inner: Arc<Inner>,
@@ -33,35 +33,29 @@ pub struct Osier {
 pub(crate) struct Inner {
     home: Home,
     config: NodeConfig,
-    /// None once the node has been shut down, so that the file is closed.
+    /// Taken at shutdown, which closes the file.
     store: Mutex<Option<Store>>,
     replay_entries: u64,
-    /// Set while it takes part in topics: from the start, or, opened offline, from the first write.
+    /// Started on open, or by the first write if opened offline.
     node: OnceCell<Node>,
-    /// How often topics have been joined and left.
     topic_changes: watch::Sender<u64>,
-    /// What else a check of the store looks at.
     checks: Mutex<Vec<IndexCheck>>,
-    /// Held from reading a space's list until the next one is durable.
+    /// Serialises the read-modify-write of space manifests.
     pub(crate) space_lists: tokio::sync::Mutex<()>,
-    /// Held while a topic is joined or left, by the first byte of its id: a topic must not be
-    /// opened while its history is being removed.
+    /// Striped by topic id. A topic must not be opened while its history is being removed.
     turns: [tokio::sync::Mutex<()>; 32],
 }
 
-/// How this node takes part in a topic.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Part {
-    /// Without one a topic that is known keeps its own, and a new one is joined as [`Role::Peer`].
+    /// If `None`, a known topic keeps its role and a new one gets [`Role::Peer`].
     pub(crate) role: Option<Role>,
-    /// It is the control topic of a space from now on.
     pub(crate) is_space: bool,
-    /// It is made here and now, so there is nothing of it elsewhere.
+    /// The topic is being created, so no history exists elsewhere.
     pub(crate) is_made: bool,
 }
 
 impl Part {
-    /// Of a topic that this node makes and archives.
     pub(crate) const MAKER: Self = Self {
         role: Some(Role::Archive),
         is_space: false,
@@ -69,22 +63,22 @@ impl Part {
     };
 }
 
-/// Looks whether an index agrees with the log; a sentence for each fault.
+/// Compares an index with the log and describes each fault.
 type IndexCheck = Arc<dyn Fn() -> std::result::Result<Vec<String>, String> + Send + Sync>;
 
-/// What a check of the store found.
+/// The result of [`Osier::check`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckReport {
     /// Entries whose signatures were verified.
     pub entries: u64,
-    /// Topics.
+    /// Topics checked.
     pub topics: u64,
-    /// What is wrong, a sentence each; none when all is well.
+    /// One sentence per fault.
     pub faults: Vec<String>,
 }
 
 impl Osier {
-    /// Settings for a node to open.
+    /// Starts configuring a node.
     pub fn builder() -> Builder {
         Builder::default()
     }
@@ -106,7 +100,6 @@ impl Osier {
         }
     }
 
-    /// Takes part in the topics that the store knows.
     pub(crate) async fn start(&self) -> Result<()> {
         self.inner.node().await.map(|_| ())
     }
@@ -116,8 +109,7 @@ impl Osier {
         self.inner.config.secret.node_id()
     }
 
-    /// Where other nodes can reach it, as `ip:port` or as the URL of an iroh relay; none while it
-    /// is offline.
+    /// The advertised addresses, as `ip:port` or iroh relay URLs. Empty while offline.
     pub fn addresses(&self) -> Vec<String> {
         self.inner
             .running()
@@ -125,14 +117,12 @@ impl Osier {
             .unwrap_or_default()
     }
 
-    /// The address that it listens on for other nodes, whose IP may be unspecified; none while it
-    /// is offline.
+    /// The bound peer-to-peer address, whose IP may be unspecified. `None` while offline.
     pub fn listens_on(&self) -> Option<SocketAddr> {
         self.inner.running().and_then(Node::listens_on)
     }
 
-    /// Whether it takes part in topics now; a node that was opened offline does so from its first
-    /// write on.
+    /// Whether the node is syncing. An offline node starts at its first write.
     pub fn is_running(&self) -> bool {
         self.inner.running().is_some()
     }
@@ -142,7 +132,7 @@ impl Osier {
         &self.inner.home
     }
 
-    /// Makes a topic that this node owns and archives.
+    /// Creates a topic that this node owns and archives.
     ///
     /// # Errors
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
@@ -150,8 +140,7 @@ impl Osier {
         self.create_topic_for(Writing::Open, name).await
     }
 
-    /// Makes a topic that this node owns and archives, in which these may write: everybody who has
-    /// the ticket, or only this node and nodes that it grants. It cannot be changed later.
+    /// Like [`Osier::create_topic`], with a write policy. The policy cannot change later.
     ///
     /// # Errors
     /// As [`Osier::create_topic`].
@@ -160,14 +149,12 @@ impl Osier {
         self.take_part(&ticket, Part::MAKER).await
     }
 
-    /// The ticket of a topic of this node that nobody takes part in yet.
     pub(crate) fn new_ticket(&self, writing: Writing, name: &str) -> Result<Ticket> {
         let secret = TopicSecret::from_bytes(random_bytes()?);
         Ok(Ticket::of(writing, self.id(), secret, name)?)
     }
 
-    /// Takes part in the topic of a ticket, keeping what it sees. A topic that is known already
-    /// takes the new addresses and keeps its role.
+    /// Joins a topic as a peer. A known topic keeps its role and takes the new addresses.
     ///
     /// # Errors
     /// If the store cannot be written.
@@ -175,8 +162,8 @@ impl Osier {
         self.take_part(ticket, Part::default()).await
     }
 
-    /// Takes part in the topic of a ticket in a role. A topic that is known already takes the new
-    /// role and addresses: as [`Role::Replay`] it loses all but its newest entries.
+    /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
+    /// [`Role::Replay`] deletes all but the newest entries.
     ///
     /// # Errors
     /// If the store cannot be written.
@@ -188,10 +175,8 @@ impl Osier {
         self.take_part(ticket, part).await
     }
 
-    /// Takes part in the topic of a ticket.
     pub(crate) async fn take_part(&self, ticket: &Ticket, part: Part) -> Result<Topic> {
-        // To its end, also when the caller does not wait: a topic that is closed to be opened anew
-        // would stay closed.
+        // Spawned so that cancellation cannot leave the topic closed.
         let (node, ticket) = (self.clone(), ticket.clone());
         let taking_part = async move {
             let _turn = node.inner.turn(ticket.topic()).await;
@@ -229,7 +214,7 @@ impl Osier {
         ))
     }
 
-    /// The record of a topic that is joined: what was not asked for stays as it is known.
+    /// Applies `options` on top of the stored record.
     fn record(
         &self,
         ticket: &Ticket,
@@ -249,7 +234,7 @@ impl Osier {
         Ok(record)
     }
 
-    /// The topics that this node takes part in, by name.
+    /// All joined topics, sorted by name.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -262,10 +247,10 @@ impl Osier {
         Ok(topics)
     }
 
-    /// One of them.
+    /// Looks up a joined topic.
     ///
     /// # Errors
-    /// If this node does not take part in it, or the store cannot be read.
+    /// If the topic is unknown or the store cannot be read.
     pub fn topic(&self, id: TopicId) -> Result<Topic> {
         let record = self
             .inner
@@ -285,11 +270,10 @@ impl Osier {
         ))
     }
 
-    /// Stops taking part in a topic and removes its history from this node.
+    /// Leaves a topic and deletes its local history.
     ///
     /// # Errors
-    /// If this node does not take part in it, a space of this node lists it, or the store cannot be
-    /// written.
+    /// If the topic is unknown, a space lists it, or the store cannot be written.
     pub async fn leave(&self, id: TopicId) -> Result<()> {
         self.topic(id)?;
         if let Some(space) = self.listed_in(id)? {
@@ -298,7 +282,7 @@ impl Osier {
             return Err(Error::Listed { topic: id, space });
         }
         let inner = Arc::clone(&self.inner);
-        // To its end, also when the caller does not wait.
+        // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {
             let _turn = inner.turn(id).await;
             if let Some(node) = inner.running() {
@@ -312,13 +296,13 @@ impl Osier {
         tokio::spawn(leaving).await.map_err(|_| Error::Stopped)?
     }
 
-    /// Changes when a topic is joined, made or left: read [`Osier::topics`] again then.
+    /// Signals each change to [`Osier::topics`].
     pub fn topic_changes(&self) -> watch::Receiver<u64> {
         self.inner.topic_changes.subscribe()
     }
 
-    /// The store, for reading an index that was registered with [`Builder::projection`]. Whoever
-    /// keeps a clone keeps the file open after [`Osier::shutdown`].
+    /// The store, for reading an index registered with [`Builder::projection`]. A clone keeps the
+    /// file open after [`Osier::shutdown`].
     ///
     /// # Errors
     /// After a shutdown.
@@ -326,8 +310,7 @@ impl Osier {
         self.inner.store()
     }
 
-    /// Has a check of the store look at an index too, by this function: it gives a sentence for
-    /// each fault, or says why the index cannot be read. Kept until the node is shut down.
+    /// Adds a step to [`Osier::check`]. It returns one sentence per fault, or a read error.
     pub fn check_also(
         &self,
         check: impl Fn() -> std::result::Result<Vec<String>, String> + Send + Sync + 'static,
@@ -335,7 +318,7 @@ impl Osier {
         lock(&self.inner.checks).push(Arc::new(check));
     }
 
-    /// Verifies the whole store: every signature, every derived table, every index that was named.
+    /// Verifies every signature, derived table and registered index.
     ///
     /// # Errors
     /// If the store cannot be read at all.
@@ -353,7 +336,7 @@ impl Osier {
             if let Err(error) = store.lose_completeness(&report.damaged) {
                 faults.push(error.to_string());
             }
-            // Whoever shuts the node down does not wait for them.
+            // Cloned so that a shutdown does not wait for the checks.
             let checks = lock(&inner.checks).clone();
             for check in checks {
                 faults.extend(check().map_err(Error::Read)?);
@@ -374,13 +357,12 @@ impl Osier {
         Ok(report)
     }
 
-    /// What the node has counted since it started: connections, sessions, gossip, the disk. Nothing
-    /// while it is offline.
+    /// Counters since the node started. `None` while offline.
     pub fn metrics(&self) -> Option<NodeMetrics> {
         self.inner.running().map(Node::metrics)
     }
 
-    /// Copies the store to a new file, as of now; returns its bytes.
+    /// Copies a snapshot of the store to a new file and returns its size in bytes.
     ///
     /// # Errors
     /// If the file is there already or cannot be written.
@@ -396,7 +378,7 @@ impl Osier {
         .await
     }
 
-    /// Draws a new token for the local API and writes it to the data directory.
+    /// Generates a token for the local API and writes it to the data directory.
     ///
     /// # Errors
     /// If the file cannot be written.
@@ -406,7 +388,7 @@ impl Osier {
         Ok(token)
     }
 
-    /// 32 bytes that nobody can guess, as hex: for one-time codes.
+    /// 32 cryptographically random bytes, in hex.
     ///
     /// # Errors
     /// If the operating system gives no randomness.
@@ -414,9 +396,8 @@ impl Osier {
         Ok(data_encoding::HEXLOWER.encode(&random_bytes::<32>()?))
     }
 
-    /// Waits until the node has stopped by itself, and says why: its disk has failed, or it has.
-    /// Who keeps a node open for long should wait for this, too, and end or open it anew. Never
-    /// done while it runs, or is offline.
+    /// Resolves with the cause when the node stops, for example after a disk failure. Long-running
+    /// programs should await this, then exit or reopen. Never resolves while offline.
     pub async fn failed(&self) -> Error {
         match self.inner.running() {
             Some(node) => node.ended().await.map_or(Error::Stopped, Error::Node),
@@ -424,9 +405,8 @@ impl Osier {
         }
     }
 
-    /// Tells peers, writes what is on its way to disk, and stops. Takes some seconds at most. On
-    /// return the data directory can be opened again, unless a check or a backup still reads it;
-    /// calls on this node fail as stopped.
+    /// Notifies peers, flushes pending writes and stops, within a few seconds. The data directory
+    /// is then free, unless a check or backup is running. Later calls fail with [`Error::Stopped`].
     pub async fn shutdown(&self) {
         if let Some(node) = self.inner.running() {
             node.shutdown().await;
@@ -438,18 +418,16 @@ impl Osier {
 }
 
 impl Inner {
-    /// The node that takes part in topics; started if it was not yet.
+    /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
         let start = async || Ok(Node::start(self.config.clone(), self.store()?).await?);
         self.node.get_or_try_init(start).await
     }
 
-    /// The node, if it takes part in topics now.
     pub(crate) fn running(&self) -> Option<&Node> {
         self.node.get()
     }
 
-    /// The store, until the node is shut down.
     pub(crate) fn store(&self) -> Result<Store> {
         self.lock().clone().ok_or(Error::Stopped)
     }
@@ -462,7 +440,6 @@ impl Inner {
         self.topic_changes.send_modify(|changes| *changes += 1);
     }
 
-    /// Waits until nobody else joins or leaves this topic.
     async fn turn(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
         let at = usize::from(id.as_bytes()[0]) % self.turns.len();
         self.turns[at].lock().await
@@ -479,7 +456,6 @@ impl std::fmt::Debug for Inner {
     }
 }
 
-/// A panic elsewhere leaves nothing half done that these locks guard.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,4 +1,4 @@
-//! What a topic's owner says of it: grants, revocations, and the manifest of a space.
+//! Control entries, which only a topic's owner writes: grants, revocations and space manifests.
 
 use bytes::Bytes;
 use osier_core::{Control, EntryHash, KeyCache, Kind, NodeId, Role, Seq, SignedEntry, Writing};
@@ -13,18 +13,16 @@ use crate::{
 };
 
 impl Topic {
-    /// Lets a node's word count for everybody in this topic, under this node's key as its owner.
-    /// Durable when this returns; others heed it when they have it.
+    /// Makes all members trust a node, and lets it write. Durable when this returns.
     ///
     /// # Errors
-    /// If this node does not own the topic, or the disk did not take it.
+    /// If this node does not own the topic, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
         let rank = rank.get();
         self.decree(&Control::Grant { node, rank, role }).await
     }
 
-    /// Takes a grant back, for everybody. In a granted topic what the node has written up to now
-    /// counts, as far as this node has it; nothing that comes later does.
+    /// Revokes a grant. In a granted topic, the node's entries that are held here stay valid.
     ///
     /// # Errors
     /// As [`Topic::grant`], or if the store cannot be read.
@@ -36,9 +34,8 @@ impl Topic {
         self.decree(&Control::Revoke { node, last }).await
     }
 
-    /// Takes a grant back in a granted topic, and all that the node has written after this entry,
-    /// or all of it for none: every node removes it from its history. A later grant takes that back
-    /// for entries that somebody still has.
+    /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
+    /// `None`) on every member. A later grant restores those that some node still has.
     ///
     /// # Errors
     /// As [`Topic::revoke`], or if the entry is not held here or is not the node's.
@@ -57,7 +54,6 @@ impl Topic {
         self.decree(&Control::Revoke { node, last }).await
     }
 
-    /// Whether this node may write here, as far as it knows the owner's words.
     pub(crate) async fn may_write(&self) -> Result<bool> {
         let me = self.inner.id();
         if self.ticket.writing() == Writing::Open || self.ticket.owner() == me {
@@ -67,8 +63,8 @@ impl Topic {
         blocking(move || Ok(topic.words()?.grant(me) == Some(true))).await
     }
 
-    /// The last entry of a node's chain, or the one named, that is held here and that can be proven
-    /// by its own signature: what a revocation cuts off proves nothing any more (`ENT-10`).
+    /// Walks a node's chain back from `named`, or its head, to the first entry with a valid
+    /// signature of its own. Revoked successors can no longer authenticate it (`ENT-10`).
     async fn last_of(
         &self,
         node: NodeId,
@@ -101,7 +97,6 @@ impl Topic {
         .await
     }
 
-    /// Says something as the owner.
     pub(crate) async fn decree(&self, control: &Control) -> Result<EntryHash> {
         let me = self.inner.id();
         if self.ticket.owner() != me {
@@ -116,7 +111,6 @@ impl Topic {
         hashes.first().copied().ok_or(Error::Stopped)
     }
 
-    /// What the owner has said, as far as this node knows.
     pub(crate) fn words(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
         let rows = rows.iter().map(ControlRow::said);

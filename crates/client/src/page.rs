@@ -15,25 +15,24 @@ use crate::{
 /// Bytes of entries in one page, beyond the first entry: bounds memory whatever their sizes.
 pub(crate) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// An entry with its place.
 pub(crate) type Placed = (Position, Verified<Entry>);
 
-/// In which order to read, and after what.
+/// A sort order and a cursor into it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// As entries came to this node.
+    /// In the order of this node's log.
     Arrival {
-        /// The last place that was read.
+        /// The last position read.
         after: Position,
     },
-    /// By the authors' clocks, then by hash: the same on every node that holds the same.
+    /// By the authors' clocks, then by hash, which is the same on every node.
     Time {
-        /// The last place that was read.
+        /// The last position read.
         after: TimeMark,
     },
-    /// Each entry after everything that it names and this node holds, otherwise as they came.
+    /// Each entry after the held entries that it references, otherwise in order of arrival.
     Causal {
-        /// The last place that was read.
+        /// The last position read.
         after: CausalMark,
     },
 }
@@ -43,20 +42,20 @@ pub enum Order {
 pub struct Page {
     /// The entries, with their positions in order of arrival.
     pub entries: Vec<(Option<Position>, Verified<Entry>)>,
-    /// Reads what follows.
+    /// The cursor for the next page.
     pub next: Order,
-    /// Whether nothing follows now.
+    /// Whether this is currently the last page.
     pub done: bool,
 }
 
-/// A place in the order of the authors' clocks.
+/// A cursor for [`Order::Time`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimeMark {
     time_ms: u64,
     hash: EntryHash,
 }
 
-/// A text that is not such a place.
+/// The text is not a [`TimeMark`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a place in order of time; use the one that the page before gave")]
 pub struct TimeMarkTextInvalid(String);
@@ -88,19 +87,16 @@ impl FromStr for TimeMark {
     }
 }
 
-/// A topic as it is now.
 pub(crate) fn view(store: &Store, topic: TopicId) -> Result<Box<dyn View>> {
     let view = store.view(topic);
     view.map_err(|error| Error::Read(error.to_string()))
 }
 
-/// A page in order of arrival.
 pub(crate) struct Arrival {
     pub(crate) entries: Vec<Placed>,
     pub(crate) done: bool,
 }
 
-/// Reads what came after a place.
 pub(crate) fn arrival(view: &dyn View, after: Position, entries_max: usize) -> Result<Arrival> {
     let page = view.log(after.lsn(), entries_max, PAGE_BYTES_MAX);
     let page = page.map_err(|error| Error::Read(error.to_string()))?;
@@ -114,7 +110,6 @@ pub(crate) fn arrival(view: &dyn View, after: Position, entries_max: usize) -> R
     })
 }
 
-/// Reads a page.
 pub(crate) fn read(view: &dyn View, order: Order, limit: usize) -> Result<Page> {
     let after = match order {
         Order::Time { after } => return by_time(view, after, limit),
@@ -135,7 +130,7 @@ pub(crate) fn read(view: &dyn View, order: Order, limit: usize) -> Result<Page> 
     })
 }
 
-/// A place beyond the log is of another one: nothing would follow it for long, or the wrong.
+/// Rejects a position beyond the log, which must come from another store.
 pub(crate) fn within_log(view: &dyn View, at: Position) -> Result<()> {
     let end = Position::new(view.point().last);
     if at > end {
@@ -177,7 +172,7 @@ fn by_time(view: &dyn View, after: TimeMark, limit: usize) -> Result<Page> {
     })
 }
 
-/// The rank of the first entry behind a mark, by halving.
+/// Binary search for the rank of the first entry after a mark.
 fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
     let mark = (after.time_ms, *after.hash.as_bytes());
     let (mut low, mut high) = (0, total);
@@ -196,12 +191,11 @@ fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
     Ok(low)
 }
 
-/// The last place in an author's chain; 0 for none.
 pub(crate) fn last_seq(view: &dyn View, author: NodeId) -> Result<u64> {
     Ok(last_of(view, author)?.map_or(0, |(seq, _)| seq.get()))
 }
 
-/// The last entry of an author. Asks for the heads after the author just below.
+/// An author's last entry. `heads` takes an exclusive bound, hence `below`.
 pub(crate) fn last_of(view: &dyn View, author: NodeId) -> Result<Option<(Seq, EntryHash)>> {
     let heads = view.heads(below(author), 1);
     let heads = heads.map_err(|error| Error::Read(error.to_string()))?;
@@ -228,7 +222,6 @@ fn stored(wire: WireEntry) -> Result<Verified<Entry>> {
     Ok(parsed.trust_stored())
 }
 
-/// Runs what reads the disk beside other work.
 pub(crate) async fn blocking<T: Send + 'static>(
     read: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

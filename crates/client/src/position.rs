@@ -1,12 +1,11 @@
-//! Where a watcher is in a topic's log.
+//! Positions in a topic's log.
 
 use std::{fmt, str::FromStr};
 
 use osier_proto::Lsn;
 use serde::{Serialize, Serializer};
 
-/// A place in this node's log of a topic: opaque, to be kept and given back to go on exactly there.
-/// It means nothing to another node.
+/// An opaque cursor into this node's log of a topic. It means nothing to another node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Position(Lsn);
 

@@ -1,4 +1,4 @@
-//! How a topic's record in the store is written and read; the node crate owns its form.
+//! Conversion to and from a topic's stored record.
 
 use osier_core::{NodeId, Role, Ticket, TopicId};
 use osier_engine::Rule;
@@ -8,7 +8,6 @@ use osier_store::{Retention, Store, TopicRecord};
 
 use crate::error::Result;
 
-/// The record of a topic.
 pub(crate) fn encode(ticket: &Ticket, role: Role, rule: Rule, replay_entries: u64) -> TopicRecord {
     let retention = match role {
         Role::Replay => Retention::Newest {
@@ -19,10 +18,9 @@ pub(crate) fn encode(ticket: &Ticket, role: Role, rule: Rule, replay_entries: u6
     topic_record(ticket, role, retention, rule)
 }
 
-/// The ticket and the rule of a record.
 pub(crate) fn decode(record: &TopicRecord) -> Result<(Ticket, Rule)> {
     let ticket = topic_ticket(record)?;
-    // One of a newer osier shows as the default until the node refuses it.
+    // A rule from a newer version reads as the default here; the node refuses it on start.
     Ok((ticket, topic_rule(record).unwrap_or_default()))
 }
 

@@ -1,7 +1,6 @@
 //! Spaces: several topics under one owner, complete when all of them are (`POL-6`).
 //!
-//! A space is a control topic whose owner lists the topics. A node that takes part in a space joins
-//! every topic of the newest list; nobody can make it join more, since it asked for this space.
+//! A space is a control topic in which the owner lists topics. Members join every listed topic.
 
 mod watch;
 
@@ -18,7 +17,7 @@ use crate::{
     topic::Topic,
 };
 
-/// A space that a node takes part in. Clones are the same space.
+/// A handle to a joined space, cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Space {
     node: Osier,
@@ -26,7 +25,7 @@ pub struct Space {
 }
 
 impl Osier {
-    /// Makes a space that this node owns, without topics so far.
+    /// Creates an empty space that this node owns.
     ///
     /// # Errors
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
@@ -47,7 +46,7 @@ impl Osier {
         Ok(space)
     }
 
-    /// Takes part in the space of a ticket, and in every topic that its owner lists.
+    /// Joins a space. [`Space::follow`] and [`Space::watch`] join the topics that it lists.
     ///
     /// # Errors
     /// If the store cannot be written.
@@ -64,7 +63,7 @@ impl Osier {
         Ok(Space::new(self, control))
     }
 
-    /// The spaces that this node takes part in, by name.
+    /// All joined spaces, sorted by name.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -79,10 +78,10 @@ impl Osier {
         Ok(spaces)
     }
 
-    /// One of them, by its control topic.
+    /// Looks up a space by the id of its control topic.
     ///
     /// # Errors
-    /// If this node does not take part in such a space, or the store cannot be read.
+    /// If the space is unknown or the store cannot be read.
     pub fn space(&self, id: TopicId) -> Result<Space> {
         let spaces = self.spaces()?.into_iter();
         spaces
@@ -91,7 +90,6 @@ impl Osier {
             .ok_or(Error::NoSpace(id))
     }
 
-    /// The space of this node that lists a topic, if one does.
     pub(crate) fn listed_in(&self, topic: TopicId) -> Result<Option<Space>> {
         for space in self.spaces()? {
             for listed in space.manifest()?.iter().flat_map(Manifest::topics) {
@@ -115,7 +113,7 @@ impl Space {
         self.control.id()
     }
 
-    /// Its name, for people.
+    /// The display name.
     pub fn name(&self) -> &str {
         self.control.name()
     }
@@ -125,7 +123,7 @@ impl Space {
         &self.control
     }
 
-    /// The ticket that others join by. Whoever has it can read the space and all its topics.
+    /// A ticket that lets its holder read the space and all its topics.
     ///
     /// # Errors
     /// As [`Topic::ticket`].
@@ -133,7 +131,7 @@ impl Space {
         self.control.ticket()
     }
 
-    /// The newest list of topics that this node knows; none until it has come.
+    /// The newest known list of topics. `None` until one arrives.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -141,11 +139,10 @@ impl Space {
         Ok(self.control.words()?.manifest().cloned())
     }
 
-    /// Adds a topic for everybody in the space; gives the version of the list. One that is listed
-    /// already stays as it is.
+    /// Lists a topic, unless it is listed already. Returns the list's version.
     ///
     /// # Errors
-    /// If this node does not own the space, the list is full, or the disk did not take it.
+    /// If this node does not own the space, the list is full, or the disk fails.
     pub async fn add(&self, topic: &Topic) -> Result<u64> {
         let ticket = topic.ticket.clone();
         self.change(move |topics| {
@@ -165,10 +162,9 @@ impl Space {
             .await
     }
 
-    /// One change after the other: each edits the list that the one before has said.
     async fn change(&self, edit: impl FnOnce(&mut Vec<Ticket>) + Send + 'static) -> Result<u64> {
         let space = self.clone();
-        // To its end, also when the caller does not wait: the next one must find it.
+        // Spawned so that cancellation cannot release the lock before the edit is durable.
         let changing = async move {
             let _turn = space.node.inner.space_lists.lock().await;
             space.say_edited(edit).await
@@ -194,7 +190,7 @@ impl Space {
         Ok(version + 1)
     }
 
-    /// Where the space stands now.
+    /// Takes a snapshot of the space.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -230,8 +226,7 @@ impl Space {
         Ok(())
     }
 
-    /// Joins what the list names and this node has not joined, through the nodes that the space
-    /// was joined through.
+    /// Joins the listed topics that are new, using the space's bootstrap addresses.
     async fn join_listed(&self, manifest: &Manifest) -> Result<Vec<Topic>> {
         let mut topics = Vec::new();
         for listed in manifest.topics() {

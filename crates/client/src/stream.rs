@@ -27,12 +27,10 @@ use crate::{
 /// Entries read from the log at once.
 const PAGE_ENTRIES: usize = 256;
 
-/// Stretches of the log whose phase is remembered. Over it the oldest is forgotten, and its entries
-/// count as backfill.
+/// Log ranges whose phase is remembered. Entries of older ranges count as backfill.
 const STRETCHES_MAX: usize = 1024;
 
-/// What a watcher sees of a topic. The first event is the present state; then, before each event,
-/// every entry that precedes it and was not shown yet.
+/// A topic's stream: the current state, then entries and sync events in order.
 ///
 /// Ends when the topic is left or the node is shut down. Dropping it stops watching.
 pub struct Watch {
@@ -76,8 +74,7 @@ impl Watch {
         StreamExt::next(self).await
     }
 
-    /// Where to go on from after the last event that was returned: keep it, and a later watch from
-    /// it neither repeats nor misses an entry.
+    /// The resume point: a watch from here neither repeats nor misses an entry.
     pub fn position(&self) -> Position {
         self.position
     }
@@ -106,19 +103,17 @@ struct Reader {
     node: Weak<Inner>,
     topic: TopicId,
     events: EventStream,
-    /// Whether entries are shown.
     entries: bool,
-    /// The last place that was shown, or that there is nothing to show at.
+    /// The last position delivered or skipped.
     at: Position,
-    /// The last place that was read into `page`.
+    /// The last position read into `page`.
     read: Position,
-    /// The last place that may be shown before `waiting`.
+    /// The last position to deliver before `waiting`.
     upto: Position,
-    /// Entries read and not shown.
     page: VecDeque<Placed>,
-    /// The event that is shown once everything up to `upto` was.
+    /// The next event, held back until its entries are delivered.
     waiting: Option<SyncEvent>,
-    /// Phases of stretches of the log, ascending: from, to.
+    /// Inclusive log ranges with their phase, ascending.
     stretches: VecDeque<(Position, Position, EntryPhase)>,
     broken: bool,
 }
@@ -155,11 +150,11 @@ impl Reader {
         None
     }
 
-    /// Notes an event to be shown in its place; gives back one that is shown at once.
+    /// Queues an event, or returns it if it is due immediately.
     fn take(&mut self, upto: Lsn, event: SyncEvent) -> Option<SyncEvent> {
         self.upto = self.upto.max(Position::new(upto));
         match event {
-            // A state sums up and is not about what was shown.
+            // A state is a summary, so it need not wait for entries.
             SyncEvent::State(_) => return Some(event),
             SyncEvent::Appended { from, upto, phase } => self.stretch(from, upto, phase),
             _ => self.waiting = Some(event),
@@ -167,15 +162,15 @@ impl Reader {
         None
     }
 
-    /// Empties the node's queue of what only says that entries have come: they are read together,
-    /// and a burst of small writes does not make this watcher too slow.
+    /// Drains queued `Appended` events, so that a burst of small writes does not make this watcher
+    /// lag.
     fn take_what_waits(&mut self) {
         while self.waiting.is_none() {
             let Some(Some((upto, event))) = self.events.next().now_or_never() else {
                 return;
             };
             if let Some(state) = self.take(upto, event) {
-                // It comes after what was noted above: in its place, like any other event.
+                // Entries are already queued ahead of this state.
                 self.waiting = Some(state);
             }
         }
@@ -200,7 +195,6 @@ impl Reader {
         (position, event)
     }
 
-    /// Reads what follows, up to `upto`.
     async fn read_page(&mut self) -> Result<()> {
         let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
         let (topic, after) = (self.topic, self.read);

@@ -21,7 +21,7 @@ use crate::{
     stream::Watch,
 };
 
-/// A topic that a node takes part in. Clones are the same topic.
+/// A handle to a joined topic, cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Topic {
     pub(crate) inner: Arc<Inner>,
@@ -31,20 +31,20 @@ pub struct Topic {
     rule: Rule,
 }
 
-/// What is known of a topic at one moment.
+/// A snapshot of a topic.
 #[derive(Debug, Clone)]
 pub struct TopicInfo {
-    /// Its id.
+    /// The topic's id.
     pub id: TopicId,
-    /// Its name, for people.
+    /// The display name, which need not be unique.
     pub name: String,
-    /// Who owns it.
+    /// The node that created the topic.
     pub owner: NodeId,
     /// Whether this node owns it.
     pub owned: bool,
     /// Who may write in it.
     pub writing: Writing,
-    /// Whether this node may, as far as it knows the owner's words.
+    /// Whether this node may write, according to the grants it has seen.
     pub may_write: bool,
     /// This node's role in it.
     pub role: Role,
@@ -54,30 +54,30 @@ pub struct TopicInfo {
     pub entries: u64,
     /// Authors known.
     pub authors: u64,
-    /// Entries that are named and not held.
+    /// Entries that are referenced but not held.
     pub holes: u64,
     /// Hash over all tips.
     pub state_hash: StateHash,
     /// How far back this node itself holds history.
     pub coverage: Coverage,
-    /// The last place in the log.
+    /// The end of the log.
     pub end: Position,
     /// How many entries this node itself has written.
     pub own_seq: u64,
-    /// The present state of sync; none while the node is offline.
+    /// The sync state. `None` while offline.
     pub state: Option<TopicState>,
 }
 
-/// A node whose word counts, or was said not to.
+/// A row of a topic's trust list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trusted {
-    /// Who.
+    /// The provider.
     pub node: NodeId,
-    /// Lower is asked first; none when it is not trusted.
+    /// Lower is asked first. `None` if distrusted.
     pub rank: Option<Rank>,
-    /// In which role.
+    /// The role it is trusted in.
     pub role: Option<Role>,
-    /// Who says so: `owner`, `grant` or `own`.
+    /// Where the row comes from: `owner`, `grant` or `own`.
     pub source: &'static str,
 }
 
@@ -104,27 +104,26 @@ impl Topic {
         }
     }
 
-    /// Its id.
+    /// The topic's id.
     pub fn id(&self) -> TopicId {
         self.id
     }
 
-    /// Its name, for people.
+    /// The display name, which need not be unique.
     pub fn name(&self) -> &str {
         self.ticket.name()
     }
 
-    /// Who owns it.
+    /// The node that created the topic.
     pub fn owner(&self) -> NodeId {
         self.ticket.owner()
     }
 
-    /// The ticket that others join by, with this node's present addresses and those of the archives
-    /// that it knows: others can join while this node is away. Whoever has it can read the topic.
+    /// A ticket that lets its holder join and read. It lists this node and the known archives, so
+    /// it also works while this node is away.
     ///
     /// # Errors
-    /// If the topic's name and secret make no ticket, which a stored topic's always do, or the store
-    /// cannot be read.
+    /// If the store cannot be read.
     pub fn ticket(&self) -> Result<Ticket> {
         let bare = Ticket::of(
             self.ticket.writing(),
@@ -142,7 +141,7 @@ impl Topic {
         Ok(with_addresses(bare, &known))
     }
 
-    /// Where the other archives were reached, the last one first.
+    /// Addresses of the other archives, most recently reached first.
     fn archives(&self) -> Result<Vec<(NodeId, String)>> {
         let trusted = self.trust_list()?;
         let is_archive = |node: NodeId| {
@@ -159,7 +158,7 @@ impl Topic {
         Ok(peers.into_iter().flat_map(of_peer).collect())
     }
 
-    /// Where it stands now.
+    /// Takes a snapshot of the topic.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -200,14 +199,13 @@ impl Topic {
     /// Writes an entry of one item under the node's key. Durable when this returns.
     ///
     /// # Errors
-    /// If it is larger than 1 MiB, this node may not write in the topic, or the disk did not take
-    /// it.
+    /// If it exceeds 1 MiB, this node may not write, or the disk fails.
     pub async fn publish(&self, bytes: impl Into<Bytes>) -> Result<EntryHash> {
         let hashes = self.publish_many(vec![bytes.into()]).await?;
         hashes.first().copied().ok_or(Error::Stopped)
     }
 
-    /// Writes an entry for each, in order. All durable when this returns, or none.
+    /// Writes several entries atomically, in order. Durable when this returns.
     ///
     /// # Errors
     /// As [`Topic::publish`].
@@ -219,13 +217,12 @@ impl Topic {
         self.publish_entries(Kind::APPLICATION, entries).await
     }
 
-    /// Writes an entry of this kind for each list of items, in order. All durable when this
-    /// returns, or none. What is written while others are on their way to disk goes into the next
-    /// transaction together.
+    /// Like [`Topic::publish_many`], with a kind and several items per entry. Concurrent writes
+    /// share a transaction.
     ///
     /// # Errors
-    /// If one has no items, more than 256, or more than 1 MiB of them; if too many writes wait, or
-    /// the disk did not take them.
+    /// If an entry has no items, more than 256 or more than 1 MiB of them, too many writes are
+    /// pending, or the disk fails.
     pub async fn publish_entries(
         &self,
         kind: Kind,
@@ -235,9 +232,8 @@ impl Topic {
         Ok(node.publish(self.id, kind, entries).await?)
     }
 
-    /// Passes an item of at most 3,840 bytes on to the nodes that take part now, and says how far
-    /// it got. It is not stored, comes to each at most a few times and to some perhaps not at all:
-    /// for what is worth nothing later, such as who is typing.
+    /// Gossips an ephemeral item of at most 3,840 bytes, such as a typing indicator. It is not
+    /// stored, and may be lost or duplicated.
     ///
     /// # Errors
     /// If the node is offline.
@@ -246,8 +242,7 @@ impl Topic {
         Ok(node.pass_on(self.id, kind, item.into()).await?)
     }
 
-    /// Listens for what other nodes pass on. Any node of the topic may have made an item up: judge
-    /// it by what it says.
+    /// Receives ephemeral items. They are unauthenticated: any member can forge one.
     ///
     /// # Errors
     /// If the node is offline.
@@ -256,8 +251,7 @@ impl Topic {
         Ok(node.ephemeral(self.id).await?)
     }
 
-    /// Follows the topic from a position: the present state first, then every entry behind the
-    /// position, and events in order.
+    /// Streams the current state, then all entries after `from` and sync events, in order.
     ///
     /// # Errors
     /// If the node is offline, the position is beyond the log, or there are too many watchers.
@@ -271,7 +265,7 @@ impl Topic {
         Ok(Watch::new(&self.inner, self.id, from, events, true))
     }
 
-    /// Follows what becomes of the topic, without its entries: the present state first.
+    /// Like [`Topic::watch`], without entries.
     ///
     /// # Errors
     /// If the node is offline, or there are too many watchers.
@@ -282,7 +276,7 @@ impl Topic {
         Ok(Watch::new(&self.inner, self.id, end, events, false))
     }
 
-    /// A position with at most so many entries behind it: where to begin with the newest.
+    /// A position that at most `entries` entries follow.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -298,10 +292,8 @@ impl Topic {
         .await
     }
 
-    /// What the node tells of the topic, each with the place in the log that it follows: first the
-    /// present state; then, unlike in [`Topic::watch`], also [`osier_engine::SyncEvent::Appended`],
-    /// once for every stretch of entries that has become durable, whoever wrote them. For those who
-    /// keep an index over the log.
+    /// The raw sync events with their log positions, for indexers. Unlike [`Topic::watch`], this
+    /// includes an [`osier_engine::SyncEvent::Appended`] for every durable range of entries.
     ///
     /// # Errors
     /// If the node is offline, or there are too many watchers.
@@ -313,14 +305,13 @@ impl Topic {
     /// Reads a page of at most `limit` entries.
     ///
     /// # Errors
-    /// If the place to read on from is beyond the log, or the store cannot be read.
+    /// If the cursor is beyond the log, or the store cannot be read.
     pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
         let (store, id) = (self.inner.store()?, self.id);
         blocking(move || page::read(&*page::view(&store, id)?, order, limit)).await
     }
 
-    /// Whose word counts: the owner's by itself, others by the owner's grants or by this node's own
-    /// list, which speaks first.
+    /// The effective trust list: local rows, then the owner's grants, then the owner.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -347,7 +338,7 @@ impl Topic {
             .map(Trusted::granted)
             .collect::<Vec<_>>();
         let owner = (owner.node != NodeId::NOBODY).then_some(owner);
-        // The first word on a node counts: the own list's, then the owner's.
+        // The first row for a node wins.
         let mut list = own;
         for trusted in granted.into_iter().chain(owner) {
             if list.iter().all(|it| it.node != trusted.node) {
@@ -357,39 +348,38 @@ impl Topic {
         Ok(list)
     }
 
-    /// Lets a node's word count in this topic. Durable when this returns.
+    /// Trusts a provider, on this node only. Durable when this returns.
     ///
     /// # Errors
-    /// If the list is full, or the disk did not take it.
+    /// If the list is full, or the disk fails.
     pub async fn trust(&self, node: NodeId, rank: Rank, role: Role) -> Result<()> {
         let running = self.inner.node().await?;
         Ok(running.trust(self.id, node, Some((rank, role))).await?)
     }
 
-    /// Does not let a node's word count any more. Durable when this returns.
+    /// Distrusts a provider, on this node only. Durable when this returns.
     ///
     /// # Errors
-    /// If the disk did not take it.
+    /// If the disk fails.
     pub async fn distrust(&self, node: NodeId) -> Result<()> {
         let running = self.inner.node().await?;
         Ok(running.trust(self.id, node, None).await?)
     }
 
-    /// Declares that what this node holds is all there is, for when whoever held more is gone for
-    /// good. From then on this node says that history is complete, and others believe it: entries
-    /// that only the lost nodes had are given up. [`TopicState::declared`] keeps showing it.
+    /// Declares the local history complete, giving up entries that only lost nodes had. Other nodes
+    /// will believe it. [`TopicState::declared`] records the declaration.
     ///
     /// # Errors
-    /// If this node keeps only the newest part of the topic, or the disk did not take it.
+    /// If this node keeps only the newest part of the topic, or the disk fails.
     pub async fn declare_complete(&self) -> Result<()> {
         let node = self.inner.node().await?;
         Ok(node.declare_complete(self.id).await?)
     }
 
-    /// Chooses when history counts as complete, now and after a restart.
+    /// Sets and stores the completion rule.
     ///
     /// # Errors
-    /// If this node does not take part in the topic any more, or the store cannot be written.
+    /// If the topic was left, or the store cannot be written.
     pub async fn set_rule(&self, rule: Rule) -> Result<()> {
         if let Some(node) = self.inner.running() {
             return Ok(node.set_rule(self.id, rule).await?);
@@ -403,8 +393,7 @@ impl Topic {
     }
 }
 
-/// The ticket with addresses of nodes, best first. Each node has its best one before any has
-/// another: not all may fit, and any of the nodes may be the one that is there.
+/// Adds addresses round-robin by node: not all may fit, and any node may be the only one online.
 fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
     let mut turns: Vec<(usize, &(NodeId, String))> = Vec::new();
     for address in known {

@@ -21,28 +21,27 @@ use crate::{
     topic::Topic,
 };
 
-/// Changes that wait to be looked at, of all topics together. At it the topics' streams wait; they
-/// lose nothing, and a slow one is told as it is then.
+/// Queued changes of all topics. When it is full, the topics' streams wait and lose nothing.
 const CHANGES_WAITING_MAX: usize = 256;
 
-/// Time until a topic that is being opened anew is looked for again.
+/// Delay before retrying a topic that is being reopened.
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 
-/// Time until a space whose stream has broken is followed anew.
+/// Delay before restarting a space's broken stream.
 const ANEW_AFTER: Duration = Duration::from_secs(5);
 
-/// What a watcher of a space is told.
+/// An item of a [`SpaceWatch`].
 #[derive(Debug)]
 pub enum SpaceEvent {
-    /// Where the space stands; first, and whenever it moves without being synced or withdrawn.
+    /// The current state, sent first and after each change.
     State(SpaceState),
-    /// Every topic of the list is synced, or has settled without.
+    /// Every listed topic has synced, failed or diverged.
     Synced {
-        /// Of which list.
+        /// The list's version.
         version: u64,
         /// How many topics it has.
         topics: usize,
-        /// Those that settled without being synced: failed or diverged.
+        /// The topics that failed or diverged.
         degraded: Vec<TopicId>,
     },
     /// It was synced and no longer is.
@@ -51,16 +50,16 @@ pub enum SpaceEvent {
     Broken(Error),
 }
 
-/// Where a space stands.
+/// A snapshot of a space.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceState {
-    /// The version of the list that this node knows; none until it has come.
+    /// The list's version. `None` until one arrives.
     pub version: Option<u64>,
-    /// Where the control topic stands.
+    /// The control topic's state.
     pub control: TopicState,
     /// The listed topics, by id.
     pub topics: Vec<SpaceMember>,
-    /// What they add up to.
+    /// The combined result.
     pub verdict: SpaceVerdict,
 }
 
@@ -85,19 +84,17 @@ impl SpaceState {
 /// One topic of a space.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceMember {
-    /// Which.
+    /// The topic's id.
     pub id: TopicId,
     /// Its name.
     pub name: String,
-    /// Where it stands.
+    /// Its sync state.
     pub state: TopicState,
 }
 
-/// What one of the streams had to say.
 #[derive(Debug)]
 enum Change {
     Moved(TopicId, TopicState),
-    /// The owner said something in the control topic.
     Said,
     Broken(Error),
 }
@@ -108,7 +105,7 @@ pub struct SpaceWatch {
     space: Space,
     changes: mpsc::Receiver<Change>,
     tell: mpsc::Sender<Change>,
-    /// Each comes to its topic, when it is to be followed again.
+    /// Each task returns its topic's id when the topic needs a new stream.
     streams: JoinSet<TopicId>,
     followed: BTreeSet<TopicId>,
     names: BTreeMap<TopicId, String>,
@@ -185,7 +182,7 @@ impl SpaceWatch {
         }
     }
 
-    /// Joins what is listed for as long as the node takes part in the space, whatever breaks.
+    /// Drives the watch until the space is left, restarting it after errors.
     pub(super) async fn keep_on(mut self) {
         while let Some(event) = self.next().await {
             let SpaceEvent::Broken(error) = event else {
@@ -199,7 +196,7 @@ impl SpaceWatch {
         }
     }
 
-    /// A state that moved: what changed by it, and then the state.
+    /// Returns the state event, and queues the transition that it implies.
     fn tell(&mut self, state: &SpaceState) -> SpaceEvent {
         let before = self.told.replace(state.clone());
         let before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
@@ -221,7 +218,7 @@ impl SpaceWatch {
         Ok(())
     }
 
-    /// Takes in the newest list; joins and follows what is new in it.
+    /// Reads the newest list, then joins and follows its new topics.
     async fn read_manifest(&mut self) -> Result<()> {
         let Some(manifest) = self.space.manifest()? else {
             return Ok(());
@@ -241,8 +238,7 @@ impl SpaceWatch {
         Ok(())
     }
 
-    /// A topic's stream has ended: the topic was left, or joined anew in another role, or the node
-    /// was shut down.
+    /// Handles the end of a topic's stream: it was left or reopened, or the node stopped.
     async fn follow_again(&mut self, id: TopicId) -> Result<()> {
         self.followed.remove(&id);
         let topic = match self.space.node.topic(id) {
@@ -265,7 +261,7 @@ impl SpaceWatch {
         Ok(())
     }
 
-    /// Follows a topic. One without a stream is being left or opened anew: it is looked for again.
+    /// Follows a topic, or retries later if it is being left or reopened.
     fn follow_once_open(&mut self, topic: &Topic, watch: Result<Watch>) {
         let id = topic.id();
         if let Ok(watch) = watch {
@@ -278,7 +274,7 @@ impl SpaceWatch {
         }
     }
 
-    /// In this order: a list that comes in between is read, told, or both, and not missed.
+    /// Takes the position before reading the manifest, so that a concurrent update is not missed.
     async fn watch_control(&mut self) -> Result<Watch> {
         let control = self.space.control.clone();
         let end = control.info().await?.end;
@@ -314,7 +310,7 @@ impl SpaceWatch {
     }
 }
 
-/// The stream of a space that is there again; none if the space was left or the node shut down.
+/// Retries until the space can be watched. `None` if it was left or the node stopped.
 async fn anew(space: &Space) -> Option<SpaceWatch> {
     loop {
         sleep(ANEW_AFTER).await;
@@ -345,7 +341,6 @@ impl From<SpaceChange> for SpaceEvent {
     }
 }
 
-/// Where a topic stands now; pending while the node is offline.
 pub(super) async fn standing_of(topic: &Topic) -> Result<TopicState> {
     let state = topic.info().await?.state;
     Ok(state.map_or(TopicState::Pending, |state| standing(state.phase)))
@@ -359,7 +354,6 @@ fn standing(phase: TopicPhase) -> TopicState {
     }
 }
 
-/// Where an event leaves its topic; none if it says nothing of that.
 fn moved(event: &SyncEvent) -> Option<TopicState> {
     match event {
         SyncEvent::State(state) => Some(standing(state.phase)),
