@@ -56,7 +56,7 @@ impl CausalMark {
     };
 
     /// Continues this listing, or starts the next one if it has ended.
-    fn going_on(self, now: StorePoint) -> Result<Self> {
+    fn resume(self, now: StorePoint) -> Result<Self> {
         if self.shown >= self.end {
             return Ok(Self {
                 skip: 0,
@@ -105,9 +105,9 @@ impl FromStr for CausalMark {
 
 pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<Page> {
     within_log(view, Position::new(after.end))?;
-    let mut mark = after.going_on(view.point())?;
+    let mut mark = after.resume(view.point())?;
     let mut walk = Walk::default();
-    let mut found = Found::new(limit);
+    let mut page = PageBuilder::new(limit);
     let mut at = mark.settled;
     while at < mark.end {
         let read: LogPage = view
@@ -122,17 +122,17 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
             if place <= mark.shown {
                 continue;
             }
-            let taken = found.take(view, &ready, mark.skip)?;
+            let taken = page.take(view, &ready, mark.skip)?;
             if taken < ready.len() {
                 // `settled` stays, so the next page's walk finds the rest of `ready` again.
                 mark.skip = taken as u64;
-                return Ok(found.into_page(mark, false));
+                return Ok(page.into_page(mark, false));
             }
             (mark.shown, mark.skip) = (place, 0);
             mark.settled = before(walk.first_waiting(Lsn::new(place.get() + 1)));
-            if found.is_full() {
+            if page.is_full() {
                 let done = mark.shown >= view.point().last;
-                return Ok(found.into_page(mark, done));
+                return Ok(page.into_page(mark, done));
             }
         }
         if read.done {
@@ -142,16 +142,16 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
     // Any positions that the walk did not meet have been pruned.
     (mark.shown, mark.settled) = (mark.end, mark.end);
     let done = mark.end >= view.point().last;
-    Ok(found.into_page(mark, done))
+    Ok(page.into_page(mark, done))
 }
 
-struct Found {
+struct PageBuilder {
     entries: Vec<Verified<Entry>>,
     bytes: usize,
     limit: usize,
 }
 
-impl Found {
+impl PageBuilder {
     fn new(limit: usize) -> Self {
         Self {
             entries: Vec::new(),

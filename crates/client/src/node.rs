@@ -41,25 +41,25 @@ pub(crate) struct Inner {
     topic_changes: watch::Sender<u64>,
     checks: Mutex<Vec<IndexCheck>>,
     /// Serialises the read-modify-write of space manifests.
-    pub(crate) space_lists: tokio::sync::Mutex<()>,
+    pub(crate) manifest_lock: tokio::sync::Mutex<()>,
     /// Striped by topic id. A topic must not be opened while its history is being removed.
-    turns: [tokio::sync::Mutex<()>; 32],
+    topic_locks: [tokio::sync::Mutex<()>; 32],
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Part {
+pub(crate) struct JoinOptions {
     /// If `None`, a known topic keeps its role and a new one gets [`Role::Peer`].
     pub(crate) role: Option<Role>,
     pub(crate) is_space: bool,
     /// The topic is being created, so no history exists elsewhere.
-    pub(crate) is_made: bool,
+    pub(crate) is_new: bool,
 }
 
-impl Part {
-    pub(crate) const MAKER: Self = Self {
+impl JoinOptions {
+    pub(crate) const CREATE: Self = Self {
         role: Some(Role::Archive),
         is_space: false,
-        is_made: true,
+        is_new: true,
     };
 }
 
@@ -92,8 +92,8 @@ impl Osier {
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
             checks: Mutex::default(),
-            space_lists: tokio::sync::Mutex::default(),
-            turns: Default::default(),
+            manifest_lock: tokio::sync::Mutex::default(),
+            topic_locks: Default::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -146,7 +146,7 @@ impl Osier {
     /// As [`Osier::create_topic`].
     pub async fn create_topic_for(&self, writing: Writing, name: &str) -> Result<Topic> {
         let ticket = self.new_ticket(writing, name)?;
-        self.take_part(&ticket, Part::MAKER).await
+        self.join_with(&ticket, JoinOptions::CREATE).await
     }
 
     pub(crate) fn new_ticket(&self, writing: Writing, name: &str) -> Result<Ticket> {
@@ -159,7 +159,7 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join(&self, ticket: &Ticket) -> Result<Topic> {
-        self.take_part(ticket, Part::default()).await
+        self.join_with(ticket, JoinOptions::default()).await
     }
 
     /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
@@ -168,30 +168,28 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_as(&self, ticket: &Ticket, role: Role) -> Result<Topic> {
-        let part = Part {
+        let options = JoinOptions {
             role: Some(role),
-            ..Part::default()
+            ..JoinOptions::default()
         };
-        self.take_part(ticket, part).await
+        self.join_with(ticket, options).await
     }
 
-    pub(crate) async fn take_part(&self, ticket: &Ticket, part: Part) -> Result<Topic> {
+    pub(crate) async fn join_with(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         // Spawned so that cancellation cannot leave the topic closed.
         let (node, ticket) = (self.clone(), ticket.clone());
-        let taking_part = async move {
-            let _turn = node.inner.turn(ticket.topic()).await;
-            node.open_anew(&ticket, part).await
+        let joining = async move {
+            let _guard = node.inner.lock_topic(ticket.topic()).await;
+            node.reopen(&ticket, options).await
         };
-        tokio::spawn(taking_part)
-            .await
-            .map_err(|_| Error::Stopped)?
+        tokio::spawn(joining).await.map_err(|_| Error::Stopped)?
     }
 
-    async fn open_anew(&self, ticket: &Ticket, part: Part) -> Result<Topic> {
+    async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         let known = self.inner.store()?.topic(ticket.topic())?;
-        let record = self.record(ticket, part, known.as_ref())?;
+        let record = self.record(ticket, options, known.as_ref())?;
         let (role, rule) = (record.role, topic_rule(&record)?);
-        if part.is_made {
+        if options.is_new {
             let (store, record) = (self.inner.store()?, record.clone());
             blocking(move || Ok(create_topic(&store, &record)?)).await?;
         }
@@ -218,17 +216,20 @@ impl Osier {
     fn record(
         &self,
         ticket: &Ticket,
-        part: Part,
+        options: JoinOptions,
         known: Option<&TopicRecord>,
     ) -> Result<TopicRecord> {
-        let kept = known.filter(|_| part.role.is_none());
-        let role = part.role.or(kept.map(|it| it.role)).unwrap_or(Role::Peer);
+        let kept = known.filter(|_| options.role.is_none());
+        let role = options
+            .role
+            .or(kept.map(|it| it.role))
+            .unwrap_or(Role::Peer);
         let rule = known.and_then(|it| topic_rule(it).ok()).unwrap_or_default();
         let mut record = record::encode(ticket, role, rule, self.inner.replay_entries);
         if let Some(kept) = kept {
             record.retention = kept.retention;
         }
-        if part.is_space || known.is_some_and(is_space) {
+        if options.is_space || known.is_some_and(is_space) {
             mark_space(&mut record)?;
         }
         Ok(record)
@@ -284,7 +285,7 @@ impl Osier {
         let inner = Arc::clone(&self.inner);
         // Spawned so that cancellation cannot leave the topic half removed.
         let leaving = async move {
-            let _turn = inner.turn(id).await;
+            let _guard = inner.lock_topic(id).await;
             if let Some(node) = inner.running() {
                 node.close(id).await?;
             }
@@ -440,9 +441,9 @@ impl Inner {
         self.topic_changes.send_modify(|changes| *changes += 1);
     }
 
-    async fn turn(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
-        let at = usize::from(id.as_bytes()[0]) % self.turns.len();
-        self.turns[at].lock().await
+    async fn lock_topic(&self, id: TopicId) -> tokio::sync::MutexGuard<'_, ()> {
+        let at = usize::from(id.as_bytes()[0]) % self.topic_locks.len();
+        self.topic_locks[at].lock().await
     }
 
     pub(crate) fn id(&self) -> NodeId {

@@ -19,7 +19,8 @@ impl Topic {
     /// If this node does not own the topic, or the disk fails.
     pub async fn grant(&self, node: NodeId, rank: Rank, role: Role) -> Result<EntryHash> {
         let rank = rank.get();
-        self.decree(&Control::Grant { node, rank, role }).await
+        self.publish_control(&Control::Grant { node, rank, role })
+            .await
     }
 
     /// Revokes a grant. In a granted topic, the node's entries that are held here stay valid.
@@ -31,7 +32,7 @@ impl Topic {
             Writing::Open => None,
             Writing::Granted => self.last_of(node, None).await?,
         };
-        self.decree(&Control::Revoke { node, last }).await
+        self.publish_control(&Control::Revoke { node, last }).await
     }
 
     /// Revokes a grant in a granted topic, and removes the node's entries after `last` (all for
@@ -51,7 +52,7 @@ impl Topic {
                     .map(Some)?
             }
         };
-        self.decree(&Control::Revoke { node, last }).await
+        self.publish_control(&Control::Revoke { node, last }).await
     }
 
     pub(crate) async fn may_write(&self) -> Result<bool> {
@@ -60,7 +61,7 @@ impl Topic {
             return Ok(true);
         }
         let topic = self.clone();
-        blocking(move || Ok(topic.words()?.grant(me) == Some(true))).await
+        blocking(move || Ok(topic.access_list()?.grant(me) == Some(true))).await
     }
 
     /// Walks a node's chain back from `named`, or its head, to the first entry with a valid
@@ -97,7 +98,7 @@ impl Topic {
         .await
     }
 
-    pub(crate) async fn decree(&self, control: &Control) -> Result<EntryHash> {
+    pub(crate) async fn publish_control(&self, control: &Control) -> Result<EntryHash> {
         let me = self.inner.id();
         if self.ticket.owner() != me {
             return Err(Error::NotOwner {
@@ -111,7 +112,7 @@ impl Topic {
         hashes.first().copied().ok_or(Error::Stopped)
     }
 
-    pub(crate) fn words(&self) -> Result<AccessList> {
+    pub(crate) fn access_list(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
         let rows = rows.iter().map(ControlRow::said);
         Ok(AccessList::read(rows))

@@ -15,7 +15,7 @@ use crate::{
 /// Bytes of entries in one page, beyond the first entry: bounds memory whatever their sizes.
 pub(crate) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-pub(crate) type Placed = (Position, Verified<Entry>);
+pub(crate) type LogEntry = (Position, Verified<Entry>);
 
 /// A sort order and a cursor into it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,7 +93,7 @@ pub(crate) fn view(store: &Store, topic: TopicId) -> Result<Box<dyn View>> {
 }
 
 pub(crate) struct Arrival {
-    pub(crate) entries: Vec<Placed>,
+    pub(crate) entries: Vec<LogEntry>,
     pub(crate) done: bool,
 }
 

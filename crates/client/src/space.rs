@@ -13,7 +13,7 @@ pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
 use crate::{
     error::{Error, Result},
-    node::{Osier, Part},
+    node::{JoinOptions, Osier},
     topic::Topic,
 };
 
@@ -32,17 +32,20 @@ impl Osier {
     pub async fn create_space(&self, name: &str) -> Result<Space> {
         let ticket = self.new_ticket(Writing::Open, name)?;
         let control = self
-            .take_part(
+            .join_with(
                 &ticket,
-                Part {
+                JoinOptions {
                     is_space: true,
-                    ..Part::MAKER
+                    ..JoinOptions::CREATE
                 },
             )
             .await?;
         let space = Space::new(self, control);
         let empty = Manifest::new(1, &[])?;
-        space.control.decree(&Control::Space(empty)).await?;
+        space
+            .control
+            .publish_control(&Control::Space(empty))
+            .await?;
         Ok(space)
     }
 
@@ -52,11 +55,11 @@ impl Osier {
     /// If the store cannot be written.
     pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
         let control = self
-            .take_part(
+            .join_with(
                 ticket,
-                Part {
+                JoinOptions {
                     is_space: true,
-                    ..Part::default()
+                    ..JoinOptions::default()
                 },
             )
             .await?;
@@ -136,7 +139,7 @@ impl Space {
     /// # Errors
     /// If the store cannot be read.
     pub fn manifest(&self) -> Result<Option<Manifest>> {
-        Ok(self.control.words()?.manifest().cloned())
+        Ok(self.control.access_list()?.manifest().cloned())
     }
 
     /// Lists a topic, unless it is listed already. Returns the list's version.
@@ -166,13 +169,13 @@ impl Space {
         let space = self.clone();
         // Spawned so that cancellation cannot release the lock before the edit is durable.
         let changing = async move {
-            let _turn = space.node.inner.space_lists.lock().await;
-            space.say_edited(edit).await
+            let _guard = space.node.inner.manifest_lock.lock().await;
+            space.publish_edited(edit).await
         };
         tokio::spawn(changing).await.map_err(|_| Error::Stopped)?
     }
 
-    async fn say_edited(&self, edit: impl FnOnce(&mut Vec<Ticket>)) -> Result<u64> {
+    async fn publish_edited(&self, edit: impl FnOnce(&mut Vec<Ticket>)) -> Result<u64> {
         let now = self.manifest()?;
         let listed = now.as_ref().map_or(&[][..], Manifest::topics);
         let mut topics = listed
@@ -186,7 +189,7 @@ impl Space {
             return Ok(version);
         }
         let next = Manifest::new(version + 1, &topics)?;
-        self.control.decree(&Control::Space(next)).await?;
+        self.control.publish_control(&Control::Space(next)).await?;
         Ok(version + 1)
     }
 
@@ -222,7 +225,7 @@ impl Space {
     /// As [`Space::watch`].
     pub async fn follow(&self) -> Result<()> {
         let watch = self.watch().await?;
-        tokio::spawn(watch.keep_on());
+        tokio::spawn(watch.run());
         Ok(())
     }
 

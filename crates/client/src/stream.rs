@@ -20,7 +20,7 @@ use crate::{
     error::{Error, Result},
     event::Event,
     node::Inner,
-    page::{self, Placed},
+    page::{self, LogEntry},
     position::Position,
 };
 
@@ -28,7 +28,7 @@ use crate::{
 const PAGE_ENTRIES: usize = 256;
 
 /// Log ranges whose phase is remembered. Entries of older ranges count as backfill.
-const STRETCHES_MAX: usize = 1024;
+const RANGES_MAX: usize = 1024;
 
 /// A topic's stream: the current state, then entries and sync events in order.
 ///
@@ -56,12 +56,12 @@ impl Watch {
             upto: from,
             page: VecDeque::new(),
             waiting: None,
-            stretches: VecDeque::new(),
+            ranges: VecDeque::new(),
             broken: false,
         };
         let events = futures_util::stream::unfold(reader, |mut reader| async move {
-            let told = reader.next().await?;
-            Some((told, reader))
+            let item = reader.next().await?;
+            Some((item, reader))
         });
         Self {
             events: Box::pin(events),
@@ -84,8 +84,8 @@ impl Stream for Watch {
     type Item = Event;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
-        let told = std::task::ready!(self.events.as_mut().poll_next(cx));
-        Poll::Ready(told.map(|(position, event)| {
+        let item = std::task::ready!(self.events.as_mut().poll_next(cx));
+        Poll::Ready(item.map(|(position, event)| {
             self.position = position;
             event
         }))
@@ -110,19 +110,19 @@ struct Reader {
     read: Position,
     /// The last position to deliver before `waiting`.
     upto: Position,
-    page: VecDeque<Placed>,
+    page: VecDeque<LogEntry>,
     /// The next event, held back until its entries are delivered.
     waiting: Option<SyncEvent>,
     /// Inclusive log ranges with their phase, ascending.
-    stretches: VecDeque<(Position, Position, EntryPhase)>,
+    ranges: VecDeque<(Position, Position, EntryPhase)>,
     broken: bool,
 }
 
 impl Reader {
     async fn next(&mut self) -> Option<(Position, Event)> {
         while !self.broken {
-            if let Some(placed) = self.page.pop_front() {
-                return Some(self.show(placed));
+            if let Some(entry) = self.page.pop_front() {
+                return Some(self.deliver(entry));
             }
             if !self.entries {
                 self.read = self.upto;
@@ -144,7 +144,7 @@ impl Reader {
                 if let Some(state) = self.take(upto, event) {
                     return Some((self.at, Event::Sync(state)));
                 }
-                self.take_what_waits();
+                self.drain_appended();
             }
         }
         None
@@ -156,7 +156,7 @@ impl Reader {
         match event {
             // A state is a summary, so it need not wait for entries.
             SyncEvent::State(_) => return Some(event),
-            SyncEvent::Appended { from, upto, phase } => self.stretch(from, upto, phase),
+            SyncEvent::Appended { from, upto, phase } => self.range(from, upto, phase),
             _ => self.waiting = Some(event),
         }
         None
@@ -164,7 +164,7 @@ impl Reader {
 
     /// Drains queued `Appended` events, so that a burst of small writes does not make this watcher
     /// lag.
-    fn take_what_waits(&mut self) {
+    fn drain_appended(&mut self) {
         while self.waiting.is_none() {
             let Some(Some((upto, event))) = self.events.next().now_or_never() else {
                 return;
@@ -176,16 +176,16 @@ impl Reader {
         }
     }
 
-    fn stretch(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
-        let stretch = (Position::new(from), Position::new(upto), phase);
-        self.stretches.push_back(stretch);
-        if self.stretches.len() > STRETCHES_MAX {
-            self.stretches.pop_front();
+    fn range(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
+        let range = (Position::new(from), Position::new(upto), phase);
+        self.ranges.push_back(range);
+        if self.ranges.len() > RANGES_MAX {
+            self.ranges.pop_front();
         }
         self.upto = self.upto.max(Position::new(upto));
     }
 
-    fn show(&mut self, (position, entry): Placed) -> (Position, Event) {
+    fn deliver(&mut self, (position, entry): LogEntry) -> (Position, Event) {
         self.at = position;
         let event = Event::Entry {
             entry,
@@ -218,14 +218,10 @@ impl Reader {
     }
 
     fn phase(&mut self, position: Position) -> EntryPhase {
-        while self
-            .stretches
-            .front()
-            .is_some_and(|(_, to, _)| *to < position)
-        {
-            self.stretches.pop_front();
+        while self.ranges.front().is_some_and(|(_, to, _)| *to < position) {
+            self.ranges.pop_front();
         }
-        match self.stretches.front() {
+        match self.ranges.front() {
             Some((from, _, phase)) if *from <= position => *phase,
             _ => EntryPhase::Backfill,
         }

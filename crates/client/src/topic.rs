@@ -333,7 +333,7 @@ impl Topic {
             })
             .collect();
         let granted = self
-            .words()?
+            .access_list()?
             .grants()
             .map(Trusted::granted)
             .collect::<Vec<_>>();
@@ -395,15 +395,15 @@ impl Topic {
 
 /// Adds addresses round-robin by node: not all may fit, and any node may be the only one online.
 fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
-    let mut turns: Vec<(usize, &(NodeId, String))> = Vec::new();
+    let mut rounds: Vec<(usize, &(NodeId, String))> = Vec::new();
     for address in known {
-        if turns.iter().all(|(_, listed)| *listed != address) {
-            let of_node = turns.iter().filter(|(_, listed)| listed.0 == address.0);
-            turns.push((of_node.count(), address));
+        if rounds.iter().all(|(_, listed)| *listed != address) {
+            let of_node = rounds.iter().filter(|(_, listed)| listed.0 == address.0);
+            rounds.push((of_node.count(), address));
         }
     }
-    turns.sort_by_key(|(turn, _)| *turn);
-    let best = turns.iter().take(TICKET_ADDRESSES_MAX);
+    rounds.sort_by_key(|(round, _)| *round);
+    let best = rounds.iter().take(TICKET_ADDRESSES_MAX);
     best.fold(bare, |ticket, (_, (node, address))| {
         ticket.with_address(*node, address)
     })

@@ -25,10 +25,10 @@ use crate::{
 const CHANGES_WAITING_MAX: usize = 256;
 
 /// Delay before retrying a topic that is being reopened.
-const AGAIN_AFTER: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Delay before restarting a space's broken stream.
-const ANEW_AFTER: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// An item of a [`SpaceWatch`].
 #[derive(Debug)]
@@ -94,8 +94,8 @@ pub struct SpaceMember {
 
 #[derive(Debug)]
 enum Change {
-    Moved(TopicId, TopicState),
-    Said,
+    State(TopicId, TopicState),
+    ControlEntry,
     Broken(Error),
 }
 
@@ -104,13 +104,13 @@ enum Change {
 pub struct SpaceWatch {
     space: Space,
     changes: mpsc::Receiver<Change>,
-    tell: mpsc::Sender<Change>,
+    sender: mpsc::Sender<Change>,
     /// Each task returns its topic's id when the topic needs a new stream.
     streams: JoinSet<TopicId>,
     followed: BTreeSet<TopicId>,
     names: BTreeMap<TopicId, String>,
     facts: SpaceFacts,
-    told: Option<SpaceState>,
+    reported: Option<SpaceState>,
     waiting: Option<SpaceEvent>,
     broken: bool,
 }
@@ -121,11 +121,11 @@ impl Space {
     /// # Errors
     /// If the node is offline, or there are too many watchers.
     pub async fn watch(&self) -> Result<SpaceWatch> {
-        let (tell, changes) = mpsc::channel(CHANGES_WAITING_MAX);
+        let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
         let mut watch = SpaceWatch {
             space: self.clone(),
             changes,
-            tell,
+            sender,
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
             names: BTreeMap::new(),
@@ -134,7 +134,7 @@ impl Space {
                 manifest: None,
                 topics: BTreeMap::new(),
             },
-            told: None,
+            reported: None,
             waiting: None,
             broken: false,
         };
@@ -155,8 +155,8 @@ impl SpaceWatch {
                 return Some(event);
             }
             let state = self.state();
-            if self.told.as_ref() != Some(&state) {
-                return Some(self.tell(&state));
+            if self.reported.as_ref() != Some(&state) {
+                return Some(self.report(&state));
             }
             // This end of the channel is kept, so it does not close by itself.
             let change = tokio::select! {
@@ -183,13 +183,13 @@ impl SpaceWatch {
     }
 
     /// Drives the watch until the space is left, restarting it after errors.
-    pub(super) async fn keep_on(mut self) {
+    pub(super) async fn run(mut self) {
         while let Some(event) = self.next().await {
             let SpaceEvent::Broken(error) = event else {
                 continue;
             };
             tracing::warn!(space = self.space.name(), %error, "a space is followed anew");
-            let Some(watch) = anew(&self.space).await else {
+            let Some(watch) = restart(&self.space).await else {
                 return;
             };
             self = watch;
@@ -197,8 +197,8 @@ impl SpaceWatch {
     }
 
     /// Returns the state event, and queues the transition that it implies.
-    fn tell(&mut self, state: &SpaceState) -> SpaceEvent {
-        let before = self.told.replace(state.clone());
+    fn report(&mut self, state: &SpaceState) -> SpaceEvent {
+        let before = self.reported.replace(state.clone());
         let before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
         if let Some(change) = space_change(&before, &state.verdict) {
             self.waiting = Some(change.into());
@@ -208,11 +208,11 @@ impl SpaceWatch {
 
     async fn take(&mut self, change: Change) -> Result<()> {
         match change {
-            Change::Moved(id, state) if id == self.space.id() => self.facts.control = state,
-            Change::Moved(id, state) => {
+            Change::State(id, state) if id == self.space.id() => self.facts.control = state,
+            Change::State(id, state) => {
                 self.facts.topics.insert(id, state);
             }
-            Change::Said => self.read_manifest().await?,
+            Change::ControlEntry => self.read_manifest().await?,
             Change::Broken(error) => return Err(error),
         }
         Ok(())
@@ -268,7 +268,7 @@ impl SpaceWatch {
             self.follow(topic, watch);
         } else if self.followed.insert(id) {
             self.streams.spawn(async move {
-                sleep(AGAIN_AFTER).await;
+                sleep(RETRY_DELAY).await;
                 id
             });
         }
@@ -283,20 +283,22 @@ impl SpaceWatch {
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {
-        let (id, tell) = (topic.id(), self.tell.clone());
+        let (id, sender) = (topic.id(), self.sender.clone());
         self.followed.insert(id);
         self.streams.spawn(async move {
             while let Some(event) = watch.next().await {
                 let change = match event {
                     Event::Entry { entry, .. } if entry.header().kind() == Kind::CONTROL => {
-                        Some(Change::Said)
+                        Some(Change::ControlEntry)
                     }
                     Event::Entry { .. } => None,
-                    Event::Sync(event) => moved(&event).map(|state| Change::Moved(id, state)),
+                    Event::Sync(event) => {
+                        standing_after(&event).map(|state| Change::State(id, state))
+                    }
                     Event::Broken(error) => Some(Change::Broken(error)),
                 };
                 if let Some(change) = change
-                    && tell.send(change).await.is_err()
+                    && sender.send(change).await.is_err()
                 {
                     break;
                 }
@@ -311,9 +313,9 @@ impl SpaceWatch {
 }
 
 /// Retries until the space can be watched. `None` if it was left or the node stopped.
-async fn anew(space: &Space) -> Option<SpaceWatch> {
+async fn restart(space: &Space) -> Option<SpaceWatch> {
     loop {
-        sleep(ANEW_AFTER).await;
+        sleep(RESTART_DELAY).await;
         let known = space.node.topic(space.id());
         if let Err(Error::UnknownTopic(_) | Error::Stopped) = known {
             return None;
@@ -354,7 +356,7 @@ fn standing(phase: TopicPhase) -> TopicState {
     }
 }
 
-fn moved(event: &SyncEvent) -> Option<TopicState> {
+fn standing_after(event: &SyncEvent) -> Option<TopicState> {
     match event {
         SyncEvent::State(state) => Some(standing(state.phase)),
         SyncEvent::HistorySynced(_) | SyncEvent::CaughtUp { .. } => Some(TopicState::Synced),
