@@ -19,14 +19,14 @@ pub const PAGE_ENTRIES_MAX: usize = 1000;
 pub const PAGE_ENTRIES_DEFAULT: usize = 100;
 
 /// Entries written together while lines arrive: one commit of the engine at most.
-pub const LINES_AT_ONCE: usize = 4096;
+pub const BATCH_LINES_MAX: usize = 4096;
 
 /// Bytes written together while lines arrive. A single longer line is written alone.
-pub const LINES_BYTES_AT_ONCE: usize = 1024 * 1024;
+pub const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 /// Longest wait for more lines before those that have come are written, in milliseconds: a pause
 /// that no upload makes, and no reader notices.
-pub const LINES_WAIT_MS: u64 = 50;
+pub const BATCH_DELAY_MS: u64 = 50;
 
 /// Time without an event after which a stream sends a comment, in seconds, so that both ends
 /// notice a dead connection.
@@ -34,7 +34,7 @@ pub const KEEP_ALIVE_S: u64 = 15;
 
 /// Time for requests to finish when the node stops, in seconds: a write or a page needs less, and a
 /// client that never ends its request must not keep the node from stopping. Over it: left as it is.
-pub const ENDS_WITHIN_S: u64 = 3;
+pub const SHUTDOWN_GRACE_S: u64 = 3;
 
 /// For how long a one-time link can be used, in seconds: long enough to find the terminal again,
 /// short enough that one in an old log opens nothing. Over it: refused with status 401.

@@ -37,7 +37,7 @@ pub(crate) struct Metrics {
 }
 
 /// What is read anew for each look.
-pub(crate) struct Look<'a> {
+pub(crate) struct Scrape<'a> {
     pub(crate) topics: &'a [TopicInfo],
     pub(crate) streams: usize,
     pub(crate) node: Option<NodeMetrics>,
@@ -107,27 +107,27 @@ fn behind(info: &TopicInfo) -> u64 {
 
 impl Metrics {
     /// Counts an answer.
-    pub(crate) fn answered(&self, status: u16) {
+    pub(crate) fn count_response(&self, status: u16) {
         self.requests.get_or_create(&ByStatus { status }).inc();
     }
 
     /// All figures now.
-    pub(crate) fn render(&self, look: &Look<'_>) -> String {
+    pub(crate) fn render(&self, scrape: &Scrape<'_>) -> String {
         let _one = self.looking.lock().unwrap_or_else(PoisonError::into_inner);
         let mut registry = Registry::with_prefix("osier");
         let version = vec![("version", env!("CARGO_PKG_VERSION"))];
         registry.register("build", "The node", Info::new(version));
         let requests = self.requests.clone();
         registry.register("api_requests", "Answers of the local API", requests);
-        register_topics(&mut registry, look.topics);
-        let streams = u64::try_from(look.streams).unwrap_or(u64::MAX);
+        register_topics(&mut registry, scrape.topics);
+        let streams = u64::try_from(scrape.streams).unwrap_or(u64::MAX);
         register(&mut registry, "api_streams", "Event streams open", streams);
-        for figure in look.node.iter().flat_map(NodeMetrics::all) {
+        for figure in scrape.node.iter().flat_map(NodeMetrics::all) {
             let name = format!("node_{}", figure.name);
             let help = figure.help.trim_end_matches('.');
             register_counter(&mut registry, &name, help, figure.value);
         }
-        if let Some(relay) = &look.relay {
+        if let Some(relay) = &scrape.relay {
             register_relay(&mut registry, relay);
         }
         let mut page = String::new();
@@ -227,9 +227,9 @@ mod tests {
     #[test]
     fn answers_are_counted_and_the_relay_is_told_of() {
         let metrics = Metrics::default();
-        metrics.answered(200);
-        metrics.answered(200);
-        metrics.answered(404);
+        metrics.count_response(200);
+        metrics.count_response(200);
+        metrics.count_response(404);
         let relay = RelayNumbers {
             connections: 3,
             events_in_total: Some(9),
@@ -241,7 +241,7 @@ mod tests {
             }],
             ..RelayNumbers::default()
         };
-        let page = metrics.render(&Look {
+        let page = metrics.render(&Scrape {
             topics: &[],
             streams: 2,
             node: Some(NodeMetrics {

@@ -64,7 +64,7 @@ pub(crate) fn describe(paths: openapi::OpenApi) -> Value {
         for (method, operation) in operations {
             if let Some(operation) = operation {
                 operation.operation_id = Some(name(method, path));
-                can_refuse(operation);
+                add_error_response(operation);
             }
         }
     }
@@ -82,7 +82,7 @@ fn name(method: &str, path: &str) -> String {
 }
 
 /// Every other status is a refusal, and every answer says what it is.
-fn can_refuse(operation: &mut Operation) {
+fn add_error_response(operation: &mut Operation) {
     let schema = Ref::from_schema_name(ErrorBody::name());
     let content = ContentBuilder::new().schema(Some(schema)).build();
     let refusal: Response = ResponseBuilder::new()

@@ -144,7 +144,7 @@ pub(crate) struct Shared {
     /// The bridge to Nostr.
     pub(crate) nostr: Option<Arc<dyn Nostr>>,
     /// Cancelled when the server ends, so that streams end too.
-    pub(crate) ending: CancellationToken,
+    pub(crate) shutdown: CancellationToken,
 }
 
 impl Shared {
@@ -159,7 +159,7 @@ impl Shared {
             description: Arc::default(),
             writes: Arc::default(),
             nostr: settings.nostr.clone(),
-            ending: CancellationToken::new(),
+            shutdown: CancellationToken::new(),
         }
     }
 }
@@ -169,7 +169,7 @@ impl Shared {
 pub struct Console {
     address: SocketAddr,
     login_links: LoginLinks,
-    ending: CancellationToken,
+    shutdown: CancellationToken,
     task: JoinHandle<std::io::Result<()>>,
 }
 
@@ -190,15 +190,15 @@ impl Console {
         settings.listen = address;
         let guard = Guard::new(&settings.token, address.port(), origins);
         let shared = Shared::new(osier, &settings);
-        let (ending, login_links) = (shared.ending.clone(), shared.login_links.clone());
+        let (shutdown, login_links) = (shared.shutdown.clone(), shared.login_links.clone());
         let app = router(shared, guard, &settings);
-        let stop = ending.clone().cancelled_owned();
+        let stop = shutdown.clone().cancelled_owned();
         let serve = axum::serve(listener, app).with_graceful_shutdown(stop);
         let task = tokio::spawn(serve.into_future());
         Ok(Self {
             address,
             login_links,
-            ending,
+            shutdown,
             task,
         })
     }
@@ -219,8 +219,8 @@ impl Console {
     /// Takes no new request, ends the event streams, and lets the other requests finish, for as
     /// long as [`limit::ENDS_WITHIN_S`].
     pub async fn shutdown(self) {
-        self.ending.cancel();
-        match timeout(Duration::from_secs(limit::ENDS_WITHIN_S), self.task).await {
+        self.shutdown.cancel();
+        match timeout(Duration::from_secs(limit::SHUTDOWN_GRACE_S), self.task).await {
             Ok(Ok(Err(error))) => tracing::warn!(%error, "the local API ended with an error"),
             Ok(_) => {}
             Err(_) => tracing::warn!("requests to the local API were left unfinished"),
@@ -261,7 +261,7 @@ fn cors(origins: &Origins) -> CorsLayer {
 
 async fn count(State(shared): State<Shared>, request: Request, next: Next) -> Response {
     let answer = next.run(request).await;
-    shared.metrics.answered(answer.status().as_u16());
+    shared.metrics.count_response(answer.status().as_u16());
     answer
 }
 

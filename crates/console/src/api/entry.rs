@@ -130,7 +130,7 @@ async fn write(
     let Some(expected) = own_seq else {
         return append(&topic, content, Some(&shared.writes)).await;
     };
-    let content = content.whole().await?;
+    let content = content.buffered().await?;
     let _writing = shared.writes.write().await;
     let found = topic.info().await?.own_seq;
     if found == expected {
@@ -151,13 +151,13 @@ async fn append(
         Content::Lines(body) => return lines::append(topic, body, writes).await,
         Content::Entries(entries) => entries,
     };
-    let _writing = turn(writes).await;
+    let _writing = read_lock(writes).await;
     let hashes = topic.publish_many(entries).await?.iter().map(hex).collect();
     Ok(Written::Hashes { hashes })
 }
 
 /// Waits for those who write only if nobody else does.
-async fn turn(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
+async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
     match writes {
         Some(writes) => Some(writes.read().await),
         None => None,
@@ -192,12 +192,12 @@ impl Content {
     }
 
     /// The same once all of it has come.
-    async fn whole(self) -> ApiResult<Self> {
+    async fn buffered(self) -> ApiResult<Self> {
         match self {
             Self::Lines(body) => {
                 // It has a bound of its own.
                 let all = body::to_bytes(body, usize::MAX).await;
-                let all = all.map_err(|error| lines::broken_off(0, &error))?;
+                let all = all.map_err(|error| lines::truncated_body(0, &error))?;
                 Ok(Self::Lines(all.into()))
             }
             entries @ Self::Entries(_) => Ok(entries),

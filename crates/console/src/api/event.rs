@@ -47,8 +47,8 @@ pub(crate) async fn stream(
     let from = position(&topic, last, &from).await?;
     let permit = stream_permit(&shared)?;
     let watch = topic.watch(from).await?;
-    let ending = shared.ending.clone().cancelled_owned();
-    let messages = messages(topic.id(), watch, permit).take_until(ending);
+    let shutdown = shared.shutdown.clone().cancelled_owned();
+    let messages = messages(topic.id(), watch, permit).take_until(shutdown);
     let keep_alive = KeepAlive::new().interval(Duration::from_secs(limit::KEEP_ALIVE_S));
     Ok(Sse::new(messages).keep_alive(keep_alive).into_response())
 }

@@ -8,7 +8,7 @@ use osier_api::{Distrusted, RevokeQuery, SetTrust, Trusted, hex};
 
 use super::{
     Body, Params, resolve,
-    trust::{parse_node, read_standing},
+    trust::{parse_node, rank_and_role},
 };
 use crate::{
     error::{ApiError, ApiResult},
@@ -27,7 +27,7 @@ pub(crate) async fn add(
 ) -> ApiResult<Json<Trusted>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
-    let (rank, role) = read_standing(&standing)?;
+    let (rank, role) = rank_and_role(&standing)?;
     topic.grant(node, rank, role).await?;
     Ok(Json(Trusted::new(&osier::Trusted {
         node,

@@ -4,7 +4,7 @@ use axum::{extract::State, http::header, response::IntoResponse};
 
 use crate::{
     error::ApiResult,
-    metric::{self, Look},
+    metric::{self, Scrape},
     server::{RelayFigures, Shared},
 };
 
@@ -16,7 +16,7 @@ pub(crate) async fn page(State(shared): State<Shared>) -> ApiResult<impl IntoRes
     for topic in shared.osier.topics()? {
         topics.push(topic.info().await?);
     }
-    let look = Look {
+    let scrape = Scrape {
         topics: &topics,
         streams: shared
             .streams_max
@@ -24,6 +24,6 @@ pub(crate) async fn page(State(shared): State<Shared>) -> ApiResult<impl IntoRes
         node: shared.osier.metrics(),
         relay: shared.relay.as_ref().map(RelayFigures::read),
     };
-    let page = shared.metrics.render(&look);
+    let page = shared.metrics.render(&scrape);
     Ok(([(header::CONTENT_TYPE, metric::TEXT)], page))
 }

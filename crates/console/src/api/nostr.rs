@@ -56,7 +56,7 @@ pub(crate) async fn mirror(
     let mirrored = bridge(&shared)?.mirror(topic, order);
     let ended = tokio::select! {
         ended = mirrored => ended,
-        () = shared.ending.cancelled() => Err("the node stops".to_owned()),
+        () = shared.shutdown.cancelled() => Err("the node stops".to_owned()),
     };
     ended.map(Json).map_err(|error| {
         let hint = "what was transferred before is kept; run it again to go on";

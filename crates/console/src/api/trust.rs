@@ -55,7 +55,7 @@ pub(crate) async fn add(
 ) -> ApiResult<Json<Trusted>> {
     let topic = resolve::topic(&shared.osier, &named)?;
     let node = parse_node(&node)?;
-    let (rank, role) = read_standing(&standing)?;
+    let (rank, role) = rank_and_role(&standing)?;
     topic.trust(node, rank, role).await?;
     Ok(Json(Trusted::new(&osier::Trusted {
         node,
@@ -85,7 +85,7 @@ pub(crate) async fn remove(
 }
 
 /// What a request says of a node's standing, with what it leaves out.
-pub(super) fn read_standing(standing: &SetTrust) -> ApiResult<(Rank, Role)> {
+pub(super) fn rank_and_role(standing: &SetTrust) -> ApiResult<(Rank, Role)> {
     let rank = standing.rank.map_or(Rank::DEFAULT, Rank::new);
     let role = standing.role.as_deref().map(parse_role).transpose()?;
     Ok((rank, role.unwrap_or(Role::Archive)))

@@ -334,7 +334,7 @@ async fn a_request_that_never_ends_does_not_keep_the_node_from_stopping() {
     }
     let begun = std::time::Instant::now();
     rig.stop().await;
-    assert!(begun.elapsed() < Duration::from_secs(2 * limit::ENDS_WITHIN_S));
+    assert!(begun.elapsed() < Duration::from_secs(2 * limit::SHUTDOWN_GRACE_S));
     drop(client);
 }
 

@@ -33,7 +33,7 @@ pub(crate) async fn append(
     };
     let mut lines = Lines::default();
     loop {
-        let waited = timeout(Duration::from_millis(limit::LINES_WAIT_MS), body.next()).await;
+        let waited = timeout(Duration::from_millis(limit::BATCH_DELAY_MS), body.next()).await;
         let chunk = if let Ok(chunk) = waited {
             chunk
         } else {
@@ -42,7 +42,7 @@ pub(crate) async fn append(
             body.next().await
         };
         let Some(chunk) = chunk else { break };
-        let chunk = chunk.map_err(|error| broken_off(writer.written, &error))?;
+        let chunk = chunk.map_err(|error| truncated_body(writer.written, &error))?;
         lines.push(&chunk);
         while let Some(line) = lines.next() {
             writer.add(line).await?;
@@ -60,7 +60,7 @@ pub(crate) async fn append(
 }
 
 /// What a client is told whose body did not come whole.
-pub(super) fn broken_off(written: u64, error: &axum::Error) -> ApiError {
+pub(super) fn truncated_body(written: u64, error: &axum::Error) -> ApiError {
     let error = format!("the body broke off after {written} entries: {error}");
     let hint = "send what is missing again, at most 16 MiB a request";
     ApiError::bad(error, hint)
@@ -77,8 +77,8 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     async fn add(&mut self, line: Bytes) -> ApiResult<()> {
-        let full = self.bytes + line.len() > limit::LINES_BYTES_AT_ONCE;
-        if !self.batch.is_empty() && (full || self.batch.len() == limit::LINES_AT_ONCE) {
+        let full = self.bytes + line.len() > limit::BATCH_BYTES_MAX;
+        if !self.batch.is_empty() && (full || self.batch.len() == limit::BATCH_LINES_MAX) {
             self.flush().await?;
         }
         self.bytes += line.len();
@@ -90,7 +90,7 @@ impl Writer<'_> {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let _writing = super::turn(self.writes).await;
+        let _writing = super::read_lock(self.writes).await;
         let hashes = self
             .topic
             .publish_many(std::mem::take(&mut self.batch))
