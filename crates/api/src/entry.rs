@@ -5,23 +5,21 @@ use utoipa::ToSchema;
 
 use crate::{Hex, hex};
 
-/// An entry of a topic.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Entry {
     pub hash: Hex,
-    /// Who signed it.
     pub author: Hex,
-    /// Its place in the author's chain, from 1.
+    /// The sequence number in the author's chain, from 1.
     pub seq: u64,
     /// The author's entry before it.
     pub prev: Option<Hex>,
-    /// Entries of others that it names.
+    /// Referenced entries of other authors.
     pub deps: Vec<Hex>,
     /// The author's clock, in milliseconds since 1970.
     pub time_ms: u64,
     pub kind: u64,
     pub items: Vec<Item>,
-    /// Its place in this node's log; only in order of arrival.
+    /// The log position. Present only in order of arrival.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub position: Option<String>,
@@ -35,13 +33,12 @@ pub enum Item {
     Text(String),
     /// Other bytes.
     Base64(String),
-    /// Its hash; the piece itself was dropped, and nobody has said why.
+    /// The hash of an item that was dropped without a reason.
     Dropped(Hex),
-    /// The piece was dropped, for a reason.
     Gone(Gone),
 }
 
-/// A piece that was dropped by the rules of its kind.
+/// An item that was dropped for a known reason.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Gone {
     pub hash: Hex,
@@ -82,11 +79,10 @@ impl Item {
     }
 }
 
-/// Entries in order.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct EntryPage {
     pub entries: Vec<Entry>,
-    /// Reads what follows, as `after`.
+    /// Pass this as `after` for the next page.
     pub next: String,
     /// Whether nothing follows now.
     pub done: bool,
@@ -108,15 +104,14 @@ pub enum Draft {
     Base64 { base64: String },
 }
 
-/// What was appended, durable.
+/// The result of a durable write.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
 pub enum Written {
-    /// Of a JSON body, or of bytes: the hash of each entry.
+    /// For a JSON or binary body.
     Hashes { hashes: Vec<Hex> },
-    /// Of lines.
+    /// For a body of lines.
     Lines {
-        /// How many entries.
         entries: u64,
         /// Hash of the last; null if there was none.
         last: Option<Hex>,

@@ -5,33 +5,53 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Entry, Hex, Provider, hex,
-    provider::ProviderOutcome,
-    topic::{BehindCause, BehindState, Camp, Coverage, Fork, Phase, Role, Synced, camps, forks},
+    BehindCause, BehindState, Camp, Coverage, DegradedReason, Entry, EntryPhase, Fork, Hex, Phase,
+    Provider, ProviderOutcome, Role, Status, Synced, Tone, camps, forks, hex, wording,
 };
 
 /// One message of a stream.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Message {
     pub topic: Hex,
-    /// Where to go on from, as `Last-Event-ID`.
+    /// The resume point, for `Last-Event-ID`.
     pub position: String,
+    /// The event in words; empty for entries.
+    #[serde(default)]
+    #[schema(required)]
+    pub text: String,
+    #[serde(default)]
+    #[schema(required)]
+    pub tone: Tone,
     #[serde(flatten)]
     pub event: Event,
 }
 
 impl Message {
     pub fn new(topic: TopicId, at: Position, event: &osier::Event) -> Self {
+        let event = Event::new(topic, event);
         Self {
             topic: hex(topic),
             position: at.to_string(),
-            event: Event::new(event),
+            text: event.to_string(),
+            tone: event.tone(),
+            event,
         }
+    }
+
+    /// Like [`Message::new`], but a failure also says what the user can do about it.
+    pub async fn with_advice(topic: &osier::Topic, at: Position, event: &osier::Event) -> Self {
+        let mut message = Self::new(topic.id(), at, event);
+        if let Event::HistorySyncFailed { .. } = message.event
+            && let Some(state) = topic.info().await.ok().and_then(|info| info.state)
+            && let Some(advice) = wording::topic::trust_advice(topic.id(), &state)
+        {
+            message.text = format!("{}. {advice}", message.text);
+        }
+        message
     }
 }
 
-/// What is told.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema, strum::IntoStaticStr)]
 #[serde(tag = "type", rename_all = "snake_case")]
 #[schema(as = Told)]
 pub enum Event {
@@ -42,7 +62,7 @@ pub enum Event {
         entry: Box<Entry>,
         phase: EntryPhase,
     },
-    /// Entries up to a place are in the log; they follow as `entry`.
+    /// A range of entries was stored; they follow as `entry`.
     Appended {
         from: u64,
         upto: u64,
@@ -52,11 +72,10 @@ pub enum Event {
     SyncStarted {
         provider: Hex,
         session: Hex,
-        /// How the difference is found.
         mode: Mode,
         resumed: bool,
     },
-    /// A session is moving; never decreases within one.
+    /// Never decreases within a session.
     Progress {
         provider: Hex,
         session: Hex,
@@ -67,7 +86,8 @@ pub enum Event {
     SyncEnded {
         provider: Hex,
         session: Hex,
-        outcome: ProviderOutcome,
+        #[schema(value_type = ProviderOutcome)]
+        outcome: String,
     },
     /// History is complete to the extent stated.
     HistorySynced(Synced),
@@ -84,38 +104,57 @@ pub enum Event {
         reasons: Vec<(Hex, DegradedReason)>,
     },
     /// A provider's history does not reach the beginning.
-    HistoryTruncated { provider: Hex, coverage: Coverage },
+    HistoryTruncated {
+        provider: Hex,
+        coverage: Coverage,
+    },
     /// Trusted providers disagree.
     Diverged {
         /// Each state with those who hold it, the followed one first.
         camps: Vec<(Hex, Vec<Hex>)>,
     },
-    /// There is history that this node has not.
+    /// The topic is no longer known to be synced.
     Behind {
         cause: BehindCause,
         lag_entries: u64,
     },
     /// Synced again after being behind.
-    CaughtUp { state_hash: Hex },
-    /// An author has signed two entries at one place.
-    AuthorForked { author: Hex, one: Hex, other: Hex },
-    /// A revocation in a granted topic has taken so many entries out of the history that were shown
-    /// before; read the topic anew to know which.
-    Withdrawn { entries: u64 },
-    /// A provider can be reached.
-    ProviderUp { provider: Hex },
-    /// A provider cannot be reached any more.
-    ProviderDown { provider: Hex },
-    /// This watcher was too slow for so many events; a state follows.
-    Lagged { missed: u64 },
+    CaughtUp {
+        state_hash: Hex,
+    },
+    /// An author signed two entries with one sequence number.
+    AuthorForked {
+        author: Hex,
+        one: Hex,
+        other: Hex,
+    },
+    /// A revocation removed entries that were already delivered. Read the topic again.
+    Withdrawn {
+        entries: u64,
+    },
+    ProviderUp {
+        provider: Hex,
+    },
+    ProviderDown {
+        provider: Hex,
+    },
+    /// The reader was too slow and missed events, but no entries. A `state` follows.
+    Lagged {
+        missed: u64,
+    },
     /// The log could not be read; always last.
-    Broken { error: String },
+    Broken {
+        error: String,
+    },
 }
 
 /// A topic at one moment.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct State {
     pub phase: Phase,
+    #[serde(default)]
+    #[schema(required)]
+    pub status: Status,
     pub role: Role,
     pub rule: String,
     pub entries: u64,
@@ -137,22 +176,11 @@ pub struct State {
     pub forks: Vec<Fork>,
     #[serde(default)]
     pub more_forks: u64,
-    /// The last place in the log, as a number.
+    /// The end of the log.
     pub upto: u64,
 }
 
-/// When an entry came.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = When)]
-pub enum EntryPhase {
-    /// Caught up on in a session.
-    Backfill,
-    /// As it was written.
-    Live,
-}
-
-/// How a session finds what to move.
+/// How a session finds the difference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
@@ -163,48 +191,32 @@ pub enum Mode {
     Ranges,
 }
 
-/// Why a provider does not count now.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case", tag = "kind")]
-#[schema(as = Reason)]
-pub enum DegradedReason {
-    /// It said nothing for too long.
-    Timeout,
-    /// The connection is gone, or could not be made.
-    ProviderLost { cause: String },
-    /// It would not serve.
-    Refused { reason: String },
-    /// It vouched for more than it sent.
-    Cut { reason: String },
-    /// It broke a rule of the wire.
-    Misbehaved { rule: String },
-    /// The session was ended for a stated reason.
-    Failed { reason: String },
-    /// This node's own disk failed.
-    LocalDisk { cause: String },
-}
-
 impl Event {
-    fn new(event: &osier::Event) -> Self {
+    /// The variant's name, such as `HistorySynced`.
+    pub fn name(&self) -> &'static str {
+        self.into()
+    }
+
+    fn new(topic: TopicId, event: &osier::Event) -> Self {
         match event {
             osier::Event::Entry { entry, phase, .. } => Self::Entry {
                 entry: Box::new(Entry::new(entry, None)),
-                phase: (*phase).into(),
+                phase: *phase,
             },
-            osier::Event::Sync(event) => Self::sync(event),
+            osier::Event::Sync(event) => Self::sync(topic, event),
             osier::Event::Broken(error) => Self::Broken {
                 error: error.to_string(),
             },
         }
     }
 
-    fn sync(event: &SyncEvent) -> Self {
+    fn sync(topic: TopicId, event: &SyncEvent) -> Self {
         match event {
-            SyncEvent::State(state) => Self::State(Box::new(State::new(state))),
+            SyncEvent::State(state) => Self::State(Box::new(State::new(topic, state))),
             SyncEvent::Appended { from, upto, phase } => Self::Appended {
                 from: from.get(),
                 upto: upto.get(),
-                phase: (*phase).into(),
+                phase: *phase,
             },
             SyncEvent::SyncStarted {
                 provider,
@@ -235,7 +247,7 @@ impl Event {
             } => Self::SyncEnded {
                 provider: hex(provider),
                 session: hex(session),
-                outcome: ProviderOutcome::of(outcome),
+                outcome: (*outcome).to_owned(),
             },
             SyncEvent::HistorySynced(synced) => Self::HistorySynced(Synced::new(synced)),
             SyncEvent::HistorySyncDegraded {
@@ -246,10 +258,15 @@ impl Event {
             } => Self::HistorySyncDegraded {
                 provider: hex(provider),
                 session: session.map(hex),
-                reason: reason.into(),
+                reason: reason.clone(),
                 still_pending: *still_pending,
             },
-            SyncEvent::HistorySyncFailed { reasons } => Self::failed(reasons),
+            SyncEvent::HistorySyncFailed { reasons } => Self::HistorySyncFailed {
+                reasons: reasons
+                    .iter()
+                    .map(|(id, why)| (hex(id), why.clone()))
+                    .collect(),
+            },
             SyncEvent::HistoryTruncated { provider, coverage } => Self::HistoryTruncated {
                 provider: hex(provider),
                 coverage: (*coverage).into(),
@@ -258,7 +275,7 @@ impl Event {
                 camps: camps.iter().map(camp).collect(),
             },
             SyncEvent::Behind { cause, lag_entries } => Self::Behind {
-                cause: (*cause).into(),
+                cause: *cause,
                 lag_entries: *lag_entries,
             },
             SyncEvent::CaughtUp { state_hash } => Self::CaughtUp {
@@ -279,15 +296,6 @@ impl Event {
             SyncEvent::Lagged { missed } => Self::Lagged { missed: *missed },
         }
     }
-
-    fn failed(reasons: &[(NodeId, osier::DegradedReason)]) -> Self {
-        let each = reasons
-            .iter()
-            .map(|(node, why)| (hex(node), DegradedReason::from(why)));
-        Self::HistorySyncFailed {
-            reasons: each.collect(),
-        }
-    }
 }
 
 fn camp((state, members): &(osier::StateHash, Vec<NodeId>)) -> (Hex, Vec<Hex>) {
@@ -295,9 +303,10 @@ fn camp((state, members): &(osier::StateHash, Vec<NodeId>)) -> (Hex, Vec<Hex>) {
 }
 
 impl State {
-    fn new(state: &TopicState) -> Self {
+    fn new(topic: TopicId, state: &TopicState) -> Self {
         Self {
             phase: state.phase.into(),
+            status: Status::new(topic, state),
             role: state.role.into(),
             rule: state.rule.to_string(),
             entries: state.entries,
@@ -306,25 +315,16 @@ impl State {
             state_hash: hex(state.state_hash),
             coverage: state.coverage.into(),
             synced: state.synced.as_ref().map(Synced::new),
-            providers: state.providers.iter().map(Provider::new).collect(),
+            providers: Provider::all(state),
             waiting: state.waiting.iter().map(hex).collect(),
             search_ms: state.search_ms,
-            behind: state.behind.map(BehindState::new),
+            behind: state.behind,
             camps: camps(&state.camps),
             has_everything: state.has_everything,
             declared_complete: state.declared.map(osier::Timestamp::as_millis),
             forks: forks(&state.forks),
             more_forks: state.forks.more,
             upto: state.upto.get(),
-        }
-    }
-}
-
-impl From<osier::EntryPhase> for EntryPhase {
-    fn from(phase: osier::EntryPhase) -> Self {
-        match phase {
-            osier::EntryPhase::Backfill => Self::Backfill,
-            osier::EntryPhase::Live => Self::Live,
         }
     }
 }
@@ -337,20 +337,6 @@ impl From<osier::Mode> for Mode {
             osier::Mode::Resume => Self::Resume,
             osier::Mode::Heads => Self::Heads,
             osier::Mode::Ranges => Self::Ranges,
-        }
-    }
-}
-
-impl From<&osier::DegradedReason> for DegradedReason {
-    fn from(reason: &osier::DegradedReason) -> Self {
-        match reason.clone() {
-            osier::DegradedReason::Timeout => Self::Timeout,
-            osier::DegradedReason::ProviderLost { cause } => Self::ProviderLost { cause },
-            osier::DegradedReason::Refused { reason } => Self::Refused { reason },
-            osier::DegradedReason::Cut { reason } => Self::Cut { reason },
-            osier::DegradedReason::Misbehaved { rule } => Self::Misbehaved { rule },
-            osier::DegradedReason::Failed { reason } => Self::Failed { reason },
-            osier::DegradedReason::LocalDisk { cause } => Self::LocalDisk { cause },
         }
     }
 }

@@ -14,23 +14,25 @@ mod provider;
 mod query;
 mod relay;
 mod space;
-#[cfg(any(test, feature = "testing"))]
-pub mod testing;
+mod status;
 mod topic;
 mod trust;
-mod word;
+mod wording;
 
 use std::fmt::Display;
 
+pub use osier::{
+    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, ProviderOutcome,
+};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, link::*, node::*, provider::*, query::*, relay::*, space::*, topic::*,
-    trust::*,
+    entry::*, event::*, link::*, node::*, provider::*, query::*, relay::*, space::*, status::*,
+    topic::*, trust::*, wording::time,
 };
 
-/// An id or a hash in lower-case hex: 32 bytes, of a session 16.
+/// An id or hash in lower-case hex: 32 bytes, or 16 for a session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(pattern = "^([0-9a-f]{32}|[0-9a-f]{64})$")]
 pub struct Hex(String);
@@ -52,7 +54,6 @@ impl Display for Hex {
     }
 }
 
-/// The text form of an id.
 pub fn hex(id: impl Display) -> Hex {
     Hex(id.to_string())
 }

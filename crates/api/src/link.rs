@@ -7,11 +7,10 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Link {
     pub link: String,
-    /// For how long it can be used, in seconds.
+    /// Seconds until it expires.
     pub expires_s: u64,
 }
 
-/// What the page of a link holds.
 #[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct UseLink {
@@ -25,7 +24,6 @@ impl std::fmt::Debug for UseLink {
     }
 }
 
-/// The token of this API.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct Token {
     pub token: String,

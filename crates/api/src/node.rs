@@ -28,16 +28,14 @@ pub struct CheckReport {
     pub faults: Vec<String>,
 }
 
-/// Where to copy the store to.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Backup {
-    /// A file of this machine that is not there yet.
+    /// An absolute path on the node's machine. The file must not exist.
     #[schema(value_type = String)]
     pub path: PathBuf,
 }
 
-/// A copy that was made.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct BackupMade {
     pub path: String,

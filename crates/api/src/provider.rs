@@ -1,28 +1,29 @@
-//! Who serves a topic, and how it went.
+//! Providers and their sessions.
 
-use osier::ProviderState;
+use osier::{ProviderOutcome, ProviderState, TopicPhase, TopicState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Hex, hex, topic::Role, word};
+use crate::{Badge, Hex, Role, hex, wording};
 
 /// A provider of a topic, as this node sees it now.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Provider {
     pub node: Hex,
-    /// Whether its word counts.
     pub trusted: bool,
     /// Lower is asked first; null when it is not trusted.
     pub rank: Option<u16>,
     /// The role that it is trusted in, or says it has.
     pub role: Role,
-    /// Whether it can be reached.
     pub connected: bool,
     pub outcome: ProviderOutcome,
     /// More about the outcome; may be empty.
     pub detail: String,
     /// The outcome in a sentence for people.
     pub why: String,
+    #[serde(default)]
+    #[schema(required)]
+    pub badge: Badge,
     /// The present or last session.
     pub session: Option<Hex>,
     /// Age of the session that is open, in milliseconds.
@@ -35,57 +36,32 @@ pub struct Provider {
     pub deadline_ms: Option<u64>,
     /// Milliseconds until it is asked again, when that is known.
     pub retry_ms: Option<u64>,
-    /// Where it was reached, the address that worked last first.
+    /// Known addresses, most recently working first.
     #[serde(default)]
     pub addresses: Vec<String>,
 }
 
-/// What came of asking a provider.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
-#[serde(rename_all = "snake_case")]
-#[strum(serialize_all = "snake_case")]
-pub enum ProviderOutcome {
-    Unasked,
-    Streaming,
-    /// It sent all it holds, and that is proven. The only one that can make a topic complete.
-    Drained,
-    Cut,
-    Refused,
-    Silent,
-    Lost,
-    /// Only of a session: it drained, and there was more by then.
-    Overtaken,
-    /// Only of a session: it gave way to another one.
-    Superseded,
-}
-
-impl ProviderOutcome {
-    pub fn of(word: &str) -> Self {
-        match word {
-            "streaming" => Self::Streaming,
-            "drained" => Self::Drained,
-            "cut" => Self::Cut,
-            "refused" => Self::Refused,
-            "silent" => Self::Silent,
-            "lost" => Self::Lost,
-            "overtaken" => Self::Overtaken,
-            "superseded" => Self::Superseded,
-            _ => Self::Unasked,
-        }
-    }
-}
-
 impl Provider {
-    pub fn new(state: &ProviderState) -> Self {
+    pub fn all(topic: &TopicState) -> Vec<Self> {
+        topic
+            .providers
+            .iter()
+            .map(|it| Self::new(it, topic.phase))
+            .collect()
+    }
+
+    fn new(state: &ProviderState, phase: TopicPhase) -> Self {
+        let (badge, why) = wording::provider::describe(state, phase);
         Self {
             node: hex(state.node),
             trusted: state.trusted,
             rank: state.rank,
             role: state.role.into(),
             connected: state.connected,
-            outcome: ProviderOutcome::of(state.outcome),
+            outcome: state.outcome_kind,
             detail: state.detail.clone(),
-            why: word::provider(state),
+            why,
+            badge,
             session: state.session.map(hex),
             session_age_ms: state.session_age_ms,
             received: state.received,
@@ -108,17 +84,6 @@ pub struct TopicProvider {
     pub provider: Provider,
 }
 
-impl TopicProvider {
-    pub fn new(topic: &osier::Topic, state: &ProviderState) -> Self {
-        Self {
-            topic: hex(topic.id()),
-            name: topic.name().to_owned(),
-            provider: Provider::new(state),
-        }
-    }
-}
-
-/// Every provider of every topic.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Providers {
     pub providers: Vec<TopicProvider>,

@@ -7,12 +7,11 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct PageQuery {
-    /// The `next` of the page before; the first entry when left out.
+    /// The previous page's `next`. Default: the beginning.
     pub after: Option<String>,
-    /// At most so many entries: 1 to 1000, 100 when left out.
+    /// 1 to 1000. Default: 100.
     pub limit: Option<usize>,
-    /// `arrival` as they came (when left out), `time` by the authors' clocks, or `causal`: each
-    /// after all that it names.
+    /// `arrival` (default), `time` (by the authors' clocks) or `causal`.
     pub order: Option<String>,
 }
 
@@ -20,7 +19,7 @@ pub struct PageQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct PublishQuery {
-    /// Write only if this node has written so many entries to the topic so far.
+    /// Write only if this node has written exactly this many entries to the topic.
     pub own_seq: Option<u64>,
 }
 
@@ -28,10 +27,9 @@ pub struct PublishQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct StreamQuery {
-    /// `start`, `now`, or the `position` of a message: what follows it is told. `start` when left
-    /// out. `Last-Event-ID` goes before it.
+    /// `start` (default), `now`, or a message's `position`. `Last-Event-ID` overrides it.
     pub from: Option<String>,
-    /// Instead of `from`: begin with the newest entries, at most so many.
+    /// Instead of `from`: start with at most this many of the newest entries.
     pub tail: Option<u64>,
 }
 
@@ -39,7 +37,7 @@ pub struct StreamQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct LeaveQuery {
-    /// Said where this node archives the topic: its history here is removed.
+    /// Required if this node archives the topic.
     #[serde(default)]
     #[param(required = false)]
     pub delete_history: bool,
@@ -49,8 +47,7 @@ pub struct LeaveQuery {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeQuery {
-    /// In a granted topic: the hash of the last entry of the node that counts, or `none`. Left out:
-    /// the last that this node holds.
+    /// The hash of the node's last entry to keep, or `none`. Default: the last one held here.
     #[param(required = false)]
     pub after: Option<String>,
 }

@@ -4,9 +4,8 @@ use osier::{SpaceEvent, SpaceMember};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Hex, hex};
+use crate::{Badge, Hex, hex, wording};
 
-/// All spaces of this node.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Spaces {
     pub spaces: Vec<Space>,
@@ -17,33 +16,36 @@ pub struct Spaces {
 pub struct Space {
     /// Its control topic.
     pub id: Hex,
-    /// For people; not unique.
+    /// Not unique.
     pub name: String,
     #[serde(flatten)]
     pub state: SpaceState,
-    /// Whoever has it can read the space and all its topics; only in the answer to its making or
-    /// joining.
+    /// Grants read access to all its topics. Present only after creating or joining.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ticket: Option<String>,
 }
 
-/// Where a space stands.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[schema(as = SpaceNow)]
 pub struct SpaceState {
     #[schema(inline)]
     pub verdict: SpaceVerdict,
+    #[serde(default)]
+    #[schema(required)]
+    pub badge: Badge,
+    /// The verdict in a sentence.
+    #[serde(default)]
+    #[schema(required)]
+    pub text: String,
     /// The version of the list that this node knows; null until it has come.
     pub version: Option<u64>,
-    /// Where the control topic stands: `pending`, `synced` or `degraded`.
     #[schema(inline)]
     pub control: SpaceStanding,
     /// The listed topics, by id.
     pub topics: Vec<SpaceTopic>,
 }
 
-/// One topic of a space.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct SpaceTopic {
     pub id: Hex,
@@ -52,13 +54,11 @@ pub struct SpaceTopic {
     pub state: SpaceStanding,
 }
 
-/// The space to make, or to join: one of both.
+/// Creates a space from `name`, or joins one by `ticket`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddSpace {
-    /// The name of a new space.
     pub name: Option<String>,
-    /// The ticket of one to join.
     pub ticket: Option<String>,
 }
 
@@ -75,13 +75,13 @@ pub struct SpaceVersion {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum SpaceMessage {
-    /// Where it stands: first, and whenever that moves.
+    /// Sent first and after each change.
     State(SpaceState),
-    /// Every topic of the list is synced, or has settled without.
+    /// Every listed topic has synced, failed or diverged.
     SpaceSynced {
         version: u64,
         topics: u64,
-        /// Those that settled without being synced.
+        /// The topics that failed or diverged.
         degraded: Vec<Hex>,
     },
     /// It was synced and no longer is.
@@ -133,17 +133,14 @@ impl Space {
             ticket: None,
         }
     }
-
-    #[must_use]
-    pub fn with_ticket(self, ticket: &osier::Ticket) -> Self {
-        let ticket = Some(ticket.to_string());
-        Self { ticket, ..self }
-    }
 }
 
 impl SpaceState {
     fn new(state: &osier::SpaceState) -> Self {
+        let (badge, text) = wording::space::describe(state);
         Self {
+            badge,
+            text,
             verdict: match state.verdict {
                 osier::SpaceVerdict::ControlPending => SpaceVerdict::ControlPending,
                 osier::SpaceVerdict::ControlDegraded => SpaceVerdict::ControlDegraded,

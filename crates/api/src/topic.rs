@@ -1,22 +1,22 @@
 //! Topics with their present state.
 
-use osier::{StateHash, TopicInfo, TopicPhase};
+use osier::{BehindState, Convergence, StateHash, TopicInfo, TopicPhase};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Hex, Provider, hex, word};
+use crate::{Hex, Provider, Status, hex};
 
 /// A topic, as this node sees it now.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Topic {
     pub id: Hex,
-    /// For people; not unique.
+    /// Not unique.
     pub name: String,
     pub owner: Hex,
     /// Whether this node owns it.
     pub owned: bool,
     pub writing: Writing,
-    /// Whether this node may write in it, as far as it knows what the owner has said.
+    /// Whether this node may write, according to the grants it has seen.
     pub may_write: bool,
     pub role: Role,
     /// When its history counts as complete, as `POST /v1/topics/{t}/rule` takes it.
@@ -24,42 +24,41 @@ pub struct Topic {
     pub phase: Phase,
     /// Why it is not complete, in a sentence for people; null when it is.
     pub why: Option<String>,
+    #[serde(default)]
+    #[schema(required)]
+    pub status: Status,
     pub entries: u64,
     pub authors: u64,
-    /// Entries that are named and not held.
+    /// Entries that are referenced but not held.
     pub holes: u64,
     pub state_hash: Hex,
     /// How far back this node itself holds history.
     pub coverage: Coverage,
-    /// The last word on completeness, while it stands.
+    /// The confirmation, while it is valid.
     pub synced: Option<Synced>,
     pub providers: Vec<Provider>,
-    /// Whom the rule waits for, best first.
+    /// The providers being waited for, best first.
     pub waiting: Vec<Hex>,
-    /// Milliseconds for which a provider may still turn up; null when the topic does not wait for
-    /// that.
+    /// Time left to find a provider; null when not searching.
     pub search_ms: Option<u64>,
-    /// Why what was synced is in doubt, while it is.
     pub behind: Option<BehindState>,
     /// While trusted providers disagree: who holds which state.
     pub camps: Vec<Camp>,
-    /// Whether this node has the whole history, as of when it was last in sync with the other
-    /// archives; null while it is offline.
+    /// Whether this node had the whole history when it last synced with the archives; null offline.
     pub has_everything: Option<bool>,
-    /// When a person declared that what this node holds is all there is, in milliseconds since 1970;
-    /// null if nobody did.
+    /// When an operator declared the history complete, in milliseconds since 1970.
     pub declared_complete: Option<u64>,
-    /// Authors who have signed two entries at one place, at most 16 of them.
+    /// Up to 16 authors who signed two entries with one sequence number.
     #[serde(default)]
     pub forks: Vec<Fork>,
-    /// How many more have.
+    /// The number of further forked authors.
     #[serde(default)]
     pub more_forks: u64,
     /// The end of this node's log of it.
     pub position: String,
     /// How many entries this node itself has written.
     pub own_seq: u64,
-    /// Whoever has it can read the topic; only in the answer to its making or joining.
+    /// Grants read access. Present only after creating or joining.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ticket: Option<String>,
@@ -68,7 +67,7 @@ pub struct Topic {
 impl Topic {
     pub fn new(info: &TopicInfo) -> Self {
         let state = info.state.as_ref();
-        let providers = state.map_or(&[][..], |state| &state.providers);
+        let status = state.map_or_else(Status::offline, |state| Status::new(info.id, state));
         Self {
             id: hex(info.id),
             name: info.name.clone(),
@@ -79,7 +78,8 @@ impl Topic {
             role: info.role.into(),
             rule: info.rule.to_string(),
             phase: state.map_or(Phase::Offline, |state| state.phase.into()),
-            why: word::topic(info),
+            why: (!status.complete).then(|| status.text.clone()),
+            status,
             entries: info.entries,
             authors: info.authors,
             holes: info.holes,
@@ -88,10 +88,10 @@ impl Topic {
             synced: state
                 .and_then(|state| state.synced.as_ref())
                 .map(Synced::new),
-            providers: providers.iter().map(Provider::new).collect(),
+            providers: state.map_or_else(Vec::new, Provider::all),
             waiting: state.map_or_else(Vec::new, |state| state.waiting.iter().map(hex).collect()),
             search_ms: state.and_then(|state| state.search_ms),
-            behind: state.and_then(|state| state.behind).map(BehindState::new),
+            behind: state.and_then(|state| state.behind),
             camps: state.map_or_else(Vec::new, |state| camps(&state.camps)),
             has_everything: state.map(|state| state.has_everything),
             declared_complete: state.and_then(|state| Some(state.declared?.as_millis())),
@@ -102,15 +102,8 @@ impl Topic {
             ticket: None,
         }
     }
-
-    #[must_use]
-    pub fn with_ticket(mut self, ticket: &osier::Ticket) -> Self {
-        self.ticket = Some(ticket.to_string());
-        self
-    }
 }
 
-/// All topics.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Topics {
     pub topics: Vec<Topic>,
@@ -136,7 +129,6 @@ impl From<osier::Writing> for Writing {
     }
 }
 
-/// In which capacity a node serves a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
@@ -159,7 +151,6 @@ impl From<osier::Role> for Role {
     }
 }
 
-/// Where a topic stands, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema, strum::Display)]
 #[serde(rename_all = "snake_case")]
 #[strum(serialize_all = "snake_case")]
@@ -200,7 +191,7 @@ pub enum Coverage {
     From { floor: Floor },
 }
 
-/// The lowest place from which nothing was dropped.
+/// The point from which no entry has been dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Floor {
     /// Milliseconds since 1970, by the author's clock.
@@ -223,10 +214,10 @@ impl From<osier::Coverage> for Coverage {
     }
 }
 
-/// The word that history is complete to an extent, and what it rests on.
+/// A confirmation that the history is complete within `coverage`.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Synced {
-    /// Who vouches; this node itself when it is an archive that has everything.
+    /// The confirming node, which is this one if it is a complete archive.
     pub provider: Hex,
     /// Their session; null when this node vouches for itself.
     pub session: Option<Hex>,
@@ -235,14 +226,12 @@ pub struct Synced {
     /// How far back it is complete.
     pub coverage: Coverage,
     pub convergence: Convergence,
-    /// Entries held.
     pub entries: u64,
     /// The state vouched for.
     pub state_hash: Hex,
-    /// Entries that are named and that nobody asked holds; they block nobody.
+    /// Referenced entries that no asked provider has. They do not prevent completion.
     pub dangling: u64,
-    /// Archives that cannot be reached. All that they held when they left is here; what they wrote
-    /// since, nobody here can know.
+    /// Unreachable archives. Anything they wrote after leaving is unknown.
     #[serde(default)]
     pub away: Vec<Away>,
 }
@@ -262,7 +251,7 @@ impl Synced {
             session: synced.session.map(hex),
             still_pending: synced.still_pending,
             coverage: synced.coverage.into(),
-            convergence: synced.convergence.into(),
+            convergence: synced.convergence,
             entries: synced.entries,
             state_hash: hex(synced.state_hash),
             dangling: synced.dangling,
@@ -284,7 +273,6 @@ impl Away {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Fork {
     pub author: Hex,
-    /// The place in its chain.
     pub seq: u64,
     pub one: Hex,
     pub other: Hex,
@@ -298,73 +286,6 @@ pub(crate) fn forks(forks: &osier::Forks) -> Vec<Fork> {
         other: hex(fork.second),
     };
     forks.shown.iter().map(fork).collect()
-}
-
-/// Whether this node's history and the providers' agree.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case", tag = "kind")]
-pub enum Convergence {
-    /// Same state as so many drained providers.
-    Converged { with: u32 },
-    /// Nothing to compare with, or this node has entries that the provider had not.
-    Unverified,
-    /// Trusted providers disagree.
-    Diverged,
-}
-
-impl From<osier::Convergence> for Convergence {
-    fn from(convergence: osier::Convergence) -> Self {
-        match convergence {
-            osier::Convergence::Converged { with } => Self::Converged { with },
-            osier::Convergence::Unverified => Self::Unverified,
-            osier::Convergence::Diverged => Self::Diverged,
-        }
-    }
-}
-
-/// Why a topic is behind.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
-#[schema(as = Behind)]
-pub struct BehindState {
-    pub cause: BehindCause,
-    /// At least this many entries are missing; 0 when unknown.
-    pub lag_entries: u64,
-    /// For how long, in milliseconds.
-    pub age_ms: u64,
-}
-
-impl BehindState {
-    pub fn new(behind: osier::BehindState) -> Self {
-        Self {
-            cause: behind.cause.into(),
-            lag_entries: behind.lag_entries,
-            age_ms: behind.age_ms,
-        }
-    }
-}
-
-/// How a node knows that it is behind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = Cause)]
-pub enum BehindCause {
-    GossipLagged,
-    LinkLost,
-    NewProvider,
-    Gap,
-    Watermark,
-}
-
-impl From<osier::BehindCause> for BehindCause {
-    fn from(cause: osier::BehindCause) -> Self {
-        match cause {
-            osier::BehindCause::GossipLagged => Self::GossipLagged,
-            osier::BehindCause::LinkLost => Self::LinkLost,
-            osier::BehindCause::NewProvider => Self::NewProvider,
-            osier::BehindCause::Gap => Self::Gap,
-            osier::BehindCause::Watermark => Self::Watermark,
-        }
-    }
 }
 
 /// Providers that hold one state.
@@ -383,7 +304,7 @@ pub(crate) fn camps(camps: &[(StateHash, Vec<osier::NodeId>)]) -> Vec<Camp> {
     camps.iter().map(camp).collect()
 }
 
-/// What makes a topic: a name for a new one, or a ticket for one to join.
+/// Creates a topic from `name`, or joins one by `ticket`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AddTopic {
@@ -391,15 +312,12 @@ pub struct AddTopic {
     /// With a name: who may write, `open` or `granted`; `open` when left out. It cannot be changed.
     pub writing: Option<String>,
     pub ticket: Option<String>,
-    /// With a ticket: `archive`, `replay` or `peer`. When left out, a topic that this node takes
-    /// part in already keeps its role, and a new one is joined as `peer`.
+    /// With a ticket: `archive`, `replay` or `peer`. Default: the current role, or `peer`.
     pub role: Option<String>,
-    /// With a ticket: said where this node archives the topic and is to keep its newest entries
-    /// only.
+    /// With a ticket: required to turn an archive into a replay node.
     pub delete_history: Option<bool>,
 }
 
-/// A rule, in text.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SetRule {
@@ -416,7 +334,6 @@ pub struct TopicTicket {
     pub ticket: String,
 }
 
-/// A topic that was left.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Left {
     pub left: Hex,

@@ -1,4 +1,4 @@
-//! Whose word counts.
+//! Trust lists and grants.
 
 use osier::Rank;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ pub struct Trust {
     pub trust: Vec<Trusted>,
 }
 
-/// A node whose word counts, or was said not to.
+/// A row of a trust list.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Trusted {
     pub node: Hex,
@@ -21,8 +21,7 @@ pub struct Trusted {
     /// Lower is asked first; null when it is not trusted.
     pub rank: Option<u16>,
     pub role: Option<Role>,
-    /// Who says so: `owner`, `grant` for the owner's word on another, or `own` for this node's own
-    /// list.
+    /// `owner`, `grant` (by the owner) or `own` (this node's list).
     pub source: String,
 }
 
@@ -38,7 +37,6 @@ impl Trusted {
     }
 }
 
-/// In which order and role a node is trusted.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = Standing)]
@@ -49,7 +47,6 @@ pub struct SetTrust {
     pub role: Option<String>,
 }
 
-/// A node whose word does not count any more.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Distrusted {
     pub node: Hex,

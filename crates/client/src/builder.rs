@@ -132,7 +132,7 @@ impl Builder {
             .discovery(self.discovery);
         let osier = Osier::new(home, config, store, self.replay_entries);
         if !self.offline {
-            osier.start().await?;
+            osier.inner.node().await?;
         }
         Ok(osier)
     }

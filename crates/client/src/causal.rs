@@ -10,12 +10,12 @@ use std::{
     str::FromStr,
 };
 
-use osier_core::{Entry, SignedEntry, Verified, WireEntry};
+use osier_core::{Entry, Verified, WireEntry};
 use osier_proto::{LogPage, Lsn, StorePoint, View};
 
 use crate::{
     error::{Error, Result},
-    page::{PAGE_BYTES_MAX, Page, within_log},
+    page::{PAGE_BYTES_MAX, Page, stored, within_log},
     position::Position,
 };
 
@@ -112,7 +112,7 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
     while at < mark.end {
         let read: LogPage = view
             .log(at, READ_ENTRIES, PAGE_BYTES_MAX)
-            .map_err(|error| Error::Read(error.to_string()))?;
+            .map_err(Error::read)?;
         for (place, wire) in read.entries {
             if place > mark.end {
                 break;
@@ -129,7 +129,7 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
                 return Ok(page.into_page(mark, false));
             }
             (mark.shown, mark.skip) = (place, 0);
-            mark.settled = before(walk.first_waiting(Lsn::new(place.get() + 1)));
+            mark.settled = walk.waiting.keys().next().copied().map_or(place, before);
             if page.is_full() {
                 let done = mark.shown >= view.point().last;
                 return Ok(page.into_page(mark, done));
@@ -171,12 +171,10 @@ impl PageBuilder {
             if self.is_full() {
                 return Ok(index);
             }
-            let read = view
-                .log(before(*place), 1, 1)
-                .map_err(|error| Error::Read(error.to_string()))?;
+            let read = view.log(before(*place), 1, 1).map_err(Error::read)?;
             for (_, wire) in read.entries {
                 self.bytes += wire.size();
-                self.entries.push(parse(wire)?.trust_stored());
+                self.entries.push(stored(wire)?);
             }
         }
         Ok(ready.len())
@@ -208,12 +206,10 @@ impl Walk {
         wire: &WireEntry,
         end: Lsn,
     ) -> Result<Vec<Lsn>> {
-        let entry = parse(wire.clone())?.trust_stored();
+        let entry = stored(wire.clone())?;
         let mut missing = BTreeSet::new();
         for link in entry.header().links() {
-            let held = view
-                .place(&link)
-                .map_err(|error| Error::Read(error.to_string()))?;
+            let held = view.place(&link).map_err(Error::read)?;
             let later = |held: &Lsn| *held <= end && (*held > place || self.waits(*held));
             missing.extend(held.filter(later));
         }
@@ -254,18 +250,10 @@ impl Walk {
         }
         ready
     }
-
-    fn first_waiting(&self, none: Lsn) -> Lsn {
-        self.waiting.keys().next().map_or(none, |place| *place)
-    }
 }
 
 const fn before(place: Lsn) -> Lsn {
     Lsn::new(place.get().saturating_sub(1))
-}
-
-fn parse(wire: WireEntry) -> Result<SignedEntry> {
-    SignedEntry::parse(wire).map_err(|error| Error::Read(error.to_string()))
 }
 
 #[cfg(test)]

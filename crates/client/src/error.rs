@@ -68,7 +68,7 @@ pub enum Error {
         owner: NodeId,
     },
     /// A revocation names an entry that is not held, or not of that node.
-    #[error("{entry} is no entry of node {node} that this node holds and that proves itself")]
+    #[error("{entry} is not held here, or is not signed by node {node}")]
     NotItsEntry {
         /// The node being revoked.
         node: NodeId,
@@ -76,7 +76,7 @@ pub enum Error {
         entry: EntryHash,
     },
     /// The topic is not the control topic of a joined space.
-    #[error("topic {0} is no space of this node; `space join` takes a space's ticket")]
+    #[error("topic {0} is not a joined space; `space join` takes a space's ticket")]
     NoSpace(TopicId),
     /// A topic cannot be left while a space of this node lists it.
     #[error("the space {space:?} lists topic {topic}, and would join it again")]
@@ -122,6 +122,10 @@ pub enum Fault {
 }
 
 impl Error {
+    pub(crate) fn read(cause: impl std::fmt::Display) -> Self {
+        Self::Read(cause.to_string())
+    }
+
     pub(crate) fn file(doing: &'static str, path: &Path, cause: io::Error) -> Self {
         Self::File {
             doing,
@@ -180,16 +184,16 @@ impl Error {
     /// What to do next, where the error itself does not say.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::File { .. } => "check the path, the rights on it, and the room on the disk",
+            Self::File { .. } => "check the path, its permissions and the free disk space",
             Self::KeyInvalid { .. } => "restore the key from a copy, or start a new node elsewhere",
-            Self::Read(_) => "`osier check` tells what is damaged",
+            Self::Read(_) => "`osier check` reports what is damaged",
             Self::UnknownTopic(_) => "`osier topic ls` lists the topics",
             Self::Offline => "start the node with `osier run`",
             Self::Ticket(_) => {
                 "copy the ticket whole from `osier topic ticket`; a topic's name \
                                 has 1 to 128 bytes"
             }
-            Self::PositionBeyond { .. } => "it is of another store; begin at the start",
+            Self::PositionBeyond { .. } => "it comes from another store; begin at the start",
             Self::NotOwner { .. } => {
                 "ask its owner, or use this node's own list: `osier trust add`"
             }

@@ -8,6 +8,7 @@ use std::{
 };
 
 use osier_core::{NodeId, NodeSecret};
+use osier_store::{Compacted, Restored};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -158,6 +159,25 @@ impl Home {
     pub fn read_run(&self) -> Option<RunFile> {
         let text = read_small(&self.run_path()).ok()?;
         serde_json::from_str(&text).ok()
+    }
+
+    /// Installs a backup as this directory's store. With `replace`, an existing store is moved
+    /// aside. A backup does not contain the node's key.
+    ///
+    /// # Errors
+    /// If the backup is invalid or too new, the existing store is in use or may not be replaced, or
+    /// the disk fails. Nothing changes in that case.
+    pub fn restore(&self, backup: &Path, replace: bool) -> Result<Restored> {
+        self.create()?;
+        Ok(osier_store::restore(backup, &self.store_path(), replace)?)
+    }
+
+    /// Gives the store's free pages back to the file system.
+    ///
+    /// # Errors
+    /// If the store is missing, in use or damaged, or the disk fails.
+    pub fn compact(&self) -> Result<Compacted> {
+        Ok(osier_store::compact(&self.store_path())?)
     }
 
     /// Removes the run file.

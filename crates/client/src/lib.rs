@@ -1,7 +1,6 @@
 //! A peer-to-peer node for apps that show a topic's history.
 //!
-//! An app gets one stream: entries, then exactly one truthful word on whether history is complete,
-//! then entries as they come.
+//! An app gets one stream: past entries, a verdict on whether they are complete, then live entries.
 //!
 //! ```
 //! # async fn example() -> osier::Result<()> {
@@ -30,19 +29,8 @@
 //! # tokio::runtime::Runtime::new().unwrap().block_on(example()).unwrap();
 //! ```
 //!
-//! | module | what it holds |
-//! | --- | --- |
-//! | `builder` | [`Builder`]: how a node is opened |
-//! | `node` | [`Osier`]: an open node |
-//! | `topic` | [`Topic`]: write, read, follow, trust |
-//! | `resolve` | [`TopicLabel`]: which topic a name means |
-//! | `owner` | what a topic's owner says: [`Topic::grant`], [`Topic::revoke`] |
-//! | `space` | [`Space`]: several topics as one |
-//! | `stream` | [`Watch`]: the stream |
-//! | `event`, `position` | [`Event`], [`Position`] |
-//! | `page`, `causal` | [`Page`]: reading history in pages |
-//! | `home`, `upkeep` | [`Home`]: the data directory, and what is done to it while no node runs |
-//! | `error` | [`Error`] |
+//! Start with [`Builder`], which opens an [`Osier`] in a [`Home`] directory. A [`Topic`] is read as
+//! a [`Watch`] or a [`Page`] at a time, and a [`Space`] groups topics.
 
 #![deny(missing_docs, clippy::missing_errors_doc)]
 
@@ -60,7 +48,6 @@ mod resolve;
 mod space;
 mod stream;
 mod topic;
-mod upkeep;
 
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
@@ -68,12 +55,13 @@ pub use osier_core::{
     Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
-    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderState,
-    SyncEvent, Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderOutcome,
+    ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use osier_node::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
 pub use osier_policy::{
-    Rank, Rule, RuleTextInvalid, SpaceVerdict, TopicState as SpaceStanding, WithdrawReason,
+    Phase as SessionPhase, Rank, Rule, RuleTextInvalid, SpaceVerdict, TopicState as SpaceStanding,
+    WithdrawReason,
 };
 pub use osier_proto::{Lsn, Mode};
 pub use osier_store::{Compacted, Projection, Restored, Store};

@@ -1,16 +1,13 @@
 //! An open node.
 
-use std::{
-    net::SocketAddr,
-    path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{net::SocketAddr, path::Path, sync::Arc};
 
 use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
 use osier_node::{
     Node, NodeConfig, NodeMetrics, create_topic, is_space, mark_space, random_bytes, topic_rule,
 };
 use osier_store::{Store, TopicRecord};
+use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
 use crate::{
@@ -100,10 +97,6 @@ impl Osier {
         }
     }
 
-    pub(crate) async fn start(&self) -> Result<()> {
-        self.inner.node().await.map(|_| ())
-    }
-
     /// The node's public key.
     pub fn id(&self) -> NodeId {
         self.inner.config.secret.node_id()
@@ -188,7 +181,7 @@ impl Osier {
     async fn reopen(&self, ticket: &Ticket, options: JoinOptions) -> Result<Topic> {
         let known = self.inner.store()?.topic(ticket.topic())?;
         let record = self.record(ticket, options, known.as_ref())?;
-        let (role, rule) = (record.role, topic_rule(&record)?);
+        let topic = Topic::new(&self.inner, &record)?;
         if options.is_new {
             let (store, record) = (self.inner.store()?, record.clone());
             blocking(move || Ok(create_topic(&store, &record)?)).await?;
@@ -204,12 +197,7 @@ impl Osier {
             blocking(move || Ok(store.set_topic(id, &record)?)).await?;
         }
         self.inner.topics_changed();
-        Ok(Topic::new(
-            Arc::clone(&self.inner),
-            ticket.clone(),
-            role,
-            rule,
-        ))
+        Ok(topic)
     }
 
     /// Applies `options` on top of the stored record.
@@ -242,7 +230,7 @@ impl Osier {
     pub fn topics(&self) -> Result<Vec<Topic>> {
         let mut topics = Vec::new();
         for (_, record) in self.inner.store()?.topics()? {
-            topics.push(self.open_topic(&record)?);
+            topics.push(Topic::new(&self.inner, &record)?);
         }
         topics.sort_by(|a, b| (a.name(), a.id()).cmp(&(b.name(), b.id())));
         Ok(topics)
@@ -253,22 +241,8 @@ impl Osier {
     /// # Errors
     /// If the topic is unknown or the store cannot be read.
     pub fn topic(&self, id: TopicId) -> Result<Topic> {
-        let record = self
-            .inner
-            .store()?
-            .topic(id)?
-            .ok_or(Error::UnknownTopic(id))?;
-        self.open_topic(&record)
-    }
-
-    fn open_topic(&self, record: &TopicRecord) -> Result<Topic> {
-        let (ticket, rule) = record::decode(record)?;
-        Ok(Topic::new(
-            Arc::clone(&self.inner),
-            ticket,
-            record.role,
-            rule,
-        ))
+        let record = self.inner.store()?.topic(id)?;
+        Topic::new(&self.inner, &record.ok_or(Error::UnknownTopic(id))?)
     }
 
     /// Leaves a topic and deletes its local history.
@@ -316,7 +290,7 @@ impl Osier {
         &self,
         check: impl Fn() -> std::result::Result<Vec<String>, String> + Send + Sync + 'static,
     ) {
-        lock(&self.inner.checks).push(Arc::new(check));
+        self.inner.checks.lock().push(Arc::new(check));
     }
 
     /// Verifies every signature, derived table and registered index.
@@ -338,7 +312,7 @@ impl Osier {
                 faults.push(error.to_string());
             }
             // Cloned so that a shutdown does not wait for the checks.
-            let checks = lock(&inner.checks).clone();
+            let checks = inner.checks.lock().clone();
             for check in checks {
                 faults.extend(check().map_err(Error::Read)?);
             }
@@ -413,8 +387,8 @@ impl Osier {
             node.shutdown().await;
         }
         // Indexes hold the store too.
-        lock(&self.inner.checks).clear();
-        *self.inner.lock() = None;
+        self.inner.checks.lock().clear();
+        *self.inner.store.lock() = None;
     }
 }
 
@@ -430,11 +404,7 @@ impl Inner {
     }
 
     pub(crate) fn store(&self) -> Result<Store> {
-        self.lock().clone().ok_or(Error::Stopped)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Store>> {
-        lock(&self.store)
+        self.store.lock().clone().ok_or(Error::Stopped)
     }
 
     fn topics_changed(&self) {
@@ -455,10 +425,6 @@ impl std::fmt::Debug for Inner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Node({} in {})", self.id(), self.home.dir().display())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

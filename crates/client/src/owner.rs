@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use osier_core::{Control, EntryHash, KeyCache, Kind, NodeId, Role, Seq, SignedEntry, Writing};
 use osier_policy::{AccessList, Rank};
-use osier_proto::{Source, ViewError};
 use osier_store::ControlRow;
 
 use crate::{
@@ -43,14 +42,10 @@ impl Topic {
     pub async fn revoke_after(&self, node: NodeId, last: Option<EntryHash>) -> Result<EntryHash> {
         let last = match last {
             None => None,
-            Some(hash) => {
-                let found = self.last_of(node, Some(hash)).await?;
-                let is_it = found.is_some_and(|(_, found)| found == hash);
-                found
-                    .filter(|_| is_it)
-                    .ok_or(Error::NotItsEntry { node, entry: hash })
-                    .map(Some)?
-            }
+            Some(entry) => match self.last_of(node, Some(entry)).await? {
+                Some((seq, found)) if found == entry => Some((seq, entry)),
+                _ => return Err(Error::NotItsEntry { node, entry }),
+            },
         };
         self.publish_control(&Control::Revoke { node, last }).await
     }
@@ -71,17 +66,14 @@ impl Topic {
         node: NodeId,
         named: Option<EntryHash>,
     ) -> Result<Option<(Seq, EntryHash)>> {
-        let (store, id) = (self.inner.store()?, self.id());
-        blocking(move || {
-            let unreadable = |error: ViewError| Error::Read(error.to_string());
-            let view = store.view(id).map_err(unreadable)?;
+        self.read(move |view| {
             let mut at = match named {
                 Some(hash) => Some(hash),
-                None => page::last_of(&*view, node)?.map(|(_, hash)| hash),
+                None => page::last_of(view, node)?.map(|(_, hash)| hash),
             };
             let mut keys = KeyCache::new();
             while let Some(hash) = at {
-                let Some(wire) = view.entry(&hash).map_err(unreadable)? else {
+                let Some(wire) = view.entry(&hash).map_err(Error::read)? else {
                     return Ok(None);
                 };
                 let signed = SignedEntry::parse(wire)?;
@@ -107,14 +99,12 @@ impl Topic {
             });
         }
         let items = vec![Bytes::from(control.to_bytes())];
-        let node = self.inner.node().await?;
-        let hashes = node.publish(self.id(), Kind::CONTROL, vec![items]).await?;
+        let hashes = self.publish_entries(Kind::CONTROL, vec![items]).await?;
         hashes.first().copied().ok_or(Error::Stopped)
     }
 
     pub(crate) fn access_list(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
-        let rows = rows.iter().map(ControlRow::said);
-        Ok(AccessList::read(rows))
+        Ok(AccessList::read(rows.iter().map(ControlRow::said)))
     }
 }

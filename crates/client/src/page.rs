@@ -88,26 +88,23 @@ impl FromStr for TimeMark {
 }
 
 pub(crate) fn view(store: &Store, topic: TopicId) -> Result<Box<dyn View>> {
-    let view = store.view(topic);
-    view.map_err(|error| Error::Read(error.to_string()))
+    store.view(topic).map_err(Error::read)
 }
 
-pub(crate) struct Arrival {
-    pub(crate) entries: Vec<LogEntry>,
-    pub(crate) done: bool,
-}
-
-pub(crate) fn arrival(view: &dyn View, after: Position, entries_max: usize) -> Result<Arrival> {
-    let page = view.log(after.lsn(), entries_max, PAGE_BYTES_MAX);
-    let page = page.map_err(|error| Error::Read(error.to_string()))?;
-    let entries = page
-        .entries
-        .into_iter()
-        .map(|(lsn, wire)| Ok((Position::new(lsn), stored(wire)?)));
-    Ok(Arrival {
-        entries: entries.collect::<Result<_>>()?,
-        done: page.done,
-    })
+/// The entries after a position, and whether they reach the end of the log.
+pub(crate) fn arrival(
+    view: &dyn View,
+    after: Position,
+    limit: usize,
+) -> Result<(Vec<LogEntry>, bool)> {
+    let page = view
+        .log(after.lsn(), limit, PAGE_BYTES_MAX)
+        .map_err(Error::read)?;
+    let mut entries = Vec::new();
+    for (lsn, wire) in page.entries {
+        entries.push((Position::new(lsn), stored(wire)?));
+    }
+    Ok((entries, page.done))
 }
 
 pub(crate) fn read(view: &dyn View, order: Order, limit: usize) -> Result<Page> {
@@ -117,16 +114,12 @@ pub(crate) fn read(view: &dyn View, order: Order, limit: usize) -> Result<Page> 
         Order::Arrival { after } => after,
     };
     within_log(view, after)?;
-    let page = arrival(view, after, limit)?;
-    let after = page.entries.last().map_or(after, |(position, _)| *position);
+    let (entries, done) = arrival(view, after, limit)?;
+    let after = entries.last().map_or(after, |(position, _)| *position);
     Ok(Page {
-        entries: page
-            .entries
-            .into_iter()
-            .map(|(at, entry)| (Some(at), entry))
-            .collect(),
+        entries: entries.into_iter().map(|(at, it)| (Some(at), it)).collect(),
         next: Order::Arrival { after },
-        done: page.done,
+        done,
     })
 }
 
@@ -140,8 +133,7 @@ pub(crate) fn within_log(view: &dyn View, at: Position) -> Result<()> {
 }
 
 fn by_time(view: &dyn View, after: TimeMark, limit: usize) -> Result<Page> {
-    let failed = |error: &dyn fmt::Display| Error::Read(error.to_string());
-    let total = view.order().len().map_err(|error| failed(&error))?;
+    let total = view.order().len().map_err(Error::read)?;
     let first = rank_after(view, after, total)?;
     let last = total.min(first.saturating_add(limit as u64));
     let mut marks = Vec::new();
@@ -152,11 +144,11 @@ fn by_time(view: &dyn View, after: TimeMark, limit: usize) -> Result<Page> {
     let items = view
         .order()
         .items(first..last, &mut |item| take(item.time, item.id));
-    items.map_err(|error| failed(&error))?;
+    items.map_err(Error::read)?;
     let (mut entries, mut next, mut bytes) = (Vec::new(), after, 0);
     for mark in marks {
-        let found = view.entry(&mark.hash).map_err(|error| failed(&error))?;
-        let wire = found.ok_or_else(|| failed(&"the order names an entry that is not held"))?;
+        let found = view.entry(&mark.hash).map_err(Error::read)?;
+        let wire = found.ok_or_else(|| Error::read("the order names an entry that is not held"))?;
         bytes += wire.size();
         if bytes > PAGE_BYTES_MAX && !entries.is_empty() {
             break;
@@ -178,10 +170,7 @@ fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
     let (mut low, mut high) = (0, total);
     while low < high {
         let middle = low + (high - low) / 2;
-        let item = view
-            .order()
-            .at(middle)
-            .map_err(|error| Error::Read(error.to_string()))?;
+        let item = view.order().at(middle).map_err(Error::read)?;
         if (item.time, item.id) <= mark {
             low = middle + 1;
         } else {
@@ -191,14 +180,9 @@ fn rank_after(view: &dyn View, after: TimeMark, total: u64) -> Result<u64> {
     Ok(low)
 }
 
-pub(crate) fn last_seq(view: &dyn View, author: NodeId) -> Result<u64> {
-    Ok(last_of(view, author)?.map_or(0, |(seq, _)| seq.get()))
-}
-
 /// An author's last entry. `heads` takes an exclusive bound, hence `below`.
 pub(crate) fn last_of(view: &dyn View, author: NodeId) -> Result<Option<(Seq, EntryHash)>> {
-    let heads = view.heads(below(author), 1);
-    let heads = heads.map_err(|error| Error::Read(error.to_string()))?;
+    let heads = view.heads(below(author), 1).map_err(Error::read)?;
     let own = heads.iter().filter(|head| head.author == author);
     Ok(own.map(|head| (head.seq, head.hash)).max())
 }
@@ -217,8 +201,8 @@ fn below(node: NodeId) -> Option<NodeId> {
 }
 
 /// Our own store's rows were verified before they were stored.
-fn stored(wire: WireEntry) -> Result<Verified<Entry>> {
-    let parsed = SignedEntry::parse(wire).map_err(|error| Error::Read(error.to_string()))?;
+pub(crate) fn stored(wire: WireEntry) -> Result<Verified<Entry>> {
+    let parsed = SignedEntry::parse(wire).map_err(Error::read)?;
     Ok(parsed.trust_stored())
 }
 

@@ -1,10 +1,9 @@
 //! Conversion to and from a topic's stored record.
 
-use osier_core::{NodeId, Role, Ticket, TopicId};
+use osier_core::{Role, Ticket};
 use osier_engine::Rule;
-use osier_node::{topic_record, topic_rule, topic_ticket, trust_entry};
-use osier_policy::Rank;
-use osier_store::{Retention, Store, TopicRecord};
+use osier_node::{topic_record, topic_rule, topic_ticket};
+use osier_store::{Retention, TopicRecord};
 
 use crate::error::Result;
 
@@ -24,17 +23,9 @@ pub(crate) fn decode(record: &TopicRecord) -> Result<(Ticket, Rule)> {
     Ok((ticket, topic_rule(record).unwrap_or_default()))
 }
 
-/// A node's standing in this node's own list; none if it is distrusted.
-type Standing = Option<(Rank, Role)>;
-
-/// This node's own trust list.
-pub(crate) fn trust(store: &Store, topic: TopicId) -> Result<Vec<(NodeId, Standing)>> {
-    Ok(store.trust(topic)?.into_iter().map(trust_entry).collect())
-}
-
 #[cfg(test)]
 mod tests {
-    use osier_core::TopicSecret;
+    use osier_core::{NodeId, TopicSecret};
 
     use super::*;
 

@@ -31,15 +31,11 @@ impl Osier {
     /// If the name is empty or longer than 128 bytes, or the store cannot be written.
     pub async fn create_space(&self, name: &str) -> Result<Space> {
         let ticket = self.new_ticket(Writing::Open, name)?;
-        let control = self
-            .join_with(
-                &ticket,
-                JoinOptions {
-                    is_space: true,
-                    ..JoinOptions::CREATE
-                },
-            )
-            .await?;
+        let options = JoinOptions {
+            is_space: true,
+            ..JoinOptions::CREATE
+        };
+        let control = self.join_with(&ticket, options).await?;
         let space = Space::new(self, control);
         let empty = Manifest::new(1, &[])?;
         space
@@ -54,15 +50,11 @@ impl Osier {
     /// # Errors
     /// If the store cannot be written.
     pub async fn join_space(&self, ticket: &Ticket) -> Result<Space> {
-        let control = self
-            .join_with(
-                ticket,
-                JoinOptions {
-                    is_space: true,
-                    ..JoinOptions::default()
-                },
-            )
-            .await?;
+        let options = JoinOptions {
+            is_space: true,
+            ..JoinOptions::default()
+        };
+        let control = self.join_with(ticket, options).await?;
         Ok(Space::new(self, control))
     }
 
@@ -86,8 +78,7 @@ impl Osier {
     /// # Errors
     /// If the space is unknown or the store cannot be read.
     pub fn space(&self, id: TopicId) -> Result<Space> {
-        let spaces = self.spaces()?.into_iter();
-        spaces
+        self.spaces()?
             .into_iter()
             .find(|space| space.id() == id)
             .ok_or(Error::NoSpace(id))

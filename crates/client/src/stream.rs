@@ -156,7 +156,7 @@ impl Reader {
         match event {
             // A state is a summary, so it need not wait for entries.
             SyncEvent::State(_) => return Some(event),
-            SyncEvent::Appended { from, upto, phase } => self.range(from, upto, phase),
+            SyncEvent::Appended { from, upto, phase } => self.record_range(from, upto, phase),
             _ => self.waiting = Some(event),
         }
         None
@@ -176,7 +176,7 @@ impl Reader {
         }
     }
 
-    fn range(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
+    fn record_range(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
         let range = (Position::new(from), Position::new(upto), phase);
         self.ranges.push_back(range);
         if self.ranges.len() > RANGES_MAX {
@@ -199,21 +199,14 @@ impl Reader {
         let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
         let (topic, after) = (self.topic, self.read);
         let read = move || page::arrival(&*page::view(&store, topic)?, after, PAGE_ENTRIES);
-        let read = page::blocking(read).await?;
-        let before = read.entries.len();
-        let fits = read
-            .entries
-            .into_iter()
-            .filter(|(position, _)| *position <= self.upto);
-        self.page.extend(fits);
-        let reached_end = read.done || self.page.len() < before;
-        let last = self.page.back().map(|(position, _)| *position);
-        // At the end, what lies between the last entry and `upto` was pruned.
-        self.read = if reached_end {
-            self.upto
-        } else {
-            last.unwrap_or(self.upto)
+        let (mut entries, done) = page::blocking(read).await?;
+        self.read = match entries.last() {
+            Some((last, _)) if !done => self.upto.min(*last),
+            // Anything between the last entry and `upto` was pruned.
+            _ => self.upto,
         };
+        entries.retain(|(position, _)| *position <= self.upto);
+        self.page.extend(entries);
         Ok(())
     }
 

@@ -4,13 +4,14 @@ use std::{cmp::Reverse, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
-    Coverage, EntryHash, Kind, KnownPeer, NodeId, Role, StateHash, Ticket, TopicId, Writing,
+    Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TopicId, Writing,
     limit::TICKET_ADDRESSES_MAX,
 };
 use osier_engine::{PassedOn, Rule, TopicState};
-use osier_node::{EphemeralStream, EventStream, Node, keep_rule};
+use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_policy::{Rank, Standing};
-use osier_proto::{Lsn, Source};
+use osier_proto::{Lsn, View};
+use osier_store::TopicRecord;
 
 use crate::{
     error::{Error, Result},
@@ -81,27 +82,25 @@ pub struct Trusted {
     pub source: &'static str,
 }
 
-impl Trusted {
-    fn granted((node, standing): (NodeId, Standing)) -> Self {
-        Self {
-            node,
-            rank: Some(standing.rank),
-            role: Some(standing.role),
-            source: "grant",
-        }
-    }
-}
-
 impl Topic {
-    pub(crate) fn new(inner: Arc<Inner>, ticket: Ticket, role: Role, rule: Rule) -> Self {
-        let id = ticket.topic();
-        Self {
-            inner,
+    pub(crate) fn new(inner: &Arc<Inner>, record: &TopicRecord) -> Result<Self> {
+        let (ticket, rule) = record::decode(record)?;
+        Ok(Self {
+            inner: Arc::clone(inner),
+            id: ticket.topic(),
             ticket,
-            id,
-            role,
+            role: record.role,
             rule,
-        }
+        })
+    }
+
+    /// Runs `read` on a snapshot of the topic, on a blocking thread.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn View) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (store, id) = (self.inner.store()?, self.id);
+        blocking(move || read(&*page::view(&store, id)?)).await
     }
 
     /// The topic's id.
@@ -151,11 +150,11 @@ impl Topic {
         let mut peers = self.inner.store()?.notes(self.id)?.peers;
         peers.retain(|peer| is_archive(peer.node));
         peers.sort_by_key(|peer| Reverse(peer.reached));
-        let of_peer = |peer: KnownPeer| {
-            let addresses = peer.addresses.into_iter();
-            addresses.map(move |address| (peer.node, address))
-        };
-        Ok(peers.into_iter().flat_map(of_peer).collect())
+        let mut addresses = Vec::new();
+        for peer in peers {
+            addresses.extend(peer.addresses.into_iter().map(|it| (peer.node, it)));
+        }
+        Ok(addresses)
     }
 
     /// Takes a snapshot of the topic.
@@ -169,10 +168,8 @@ impl Topic {
         };
         let (store, id, me) = (self.inner.store()?, self.id, self.inner.id());
         let (summary, point, holes, own_seq) = blocking(move || {
-            let view = store
-                .view(id)
-                .map_err(|error| Error::Read(error.to_string()))?;
-            let own_seq = page::last_seq(&*view, me)?;
+            let view = page::view(&store, id)?;
+            let own_seq = page::last_of(&*view, me)?.map_or(0, |(seq, _)| seq.get());
             Ok((view.summary(), view.point(), view.hole_count(), own_seq))
         })
         .await?;
@@ -281,15 +278,8 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub async fn before_last(&self, entries: u64) -> Result<Position> {
-        let (store, id) = (self.inner.store()?, self.id);
-        blocking(move || {
-            let view = store
-                .view(id)
-                .map_err(|error| Error::Read(error.to_string()))?;
-            let last = view.point().last.get();
-            Ok(Position::new(Lsn::new(last.saturating_sub(entries))))
-        })
-        .await
+        let last = self.read(|view| Ok(view.point().last.get())).await?;
+        Ok(Position::new(Lsn::new(last.saturating_sub(entries))))
     }
 
     /// The raw sync events with their log positions, for indexers. Unlike [`Topic::watch`], this
@@ -307,8 +297,7 @@ impl Topic {
     /// # Errors
     /// If the cursor is beyond the log, or the store cannot be read.
     pub async fn page(&self, order: Order, limit: usize) -> Result<Page> {
-        let (store, id) = (self.inner.store()?, self.id);
-        blocking(move || page::read(&*page::view(&store, id)?, order, limit)).await
+        self.read(move |view| page::read(view, order, limit)).await
     }
 
     /// The effective trust list: local rows, then the owner's grants, then the owner.
@@ -316,34 +305,29 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn trust_list(&self) -> Result<Vec<Trusted>> {
-        let owner = Trusted {
-            node: self.ticket.owner(),
-            rank: Some(Standing::OWNER.rank),
-            role: Some(Standing::OWNER.role),
-            source: "owner",
-        };
-        let own = record::trust(&self.inner.store()?, self.id)?;
-        let own: Vec<Trusted> = own
-            .into_iter()
-            .map(|(node, standing)| Trusted {
-                node,
-                rank: standing.map(|(rank, _)| rank),
-                role: standing.map(|(_, role)| role),
-                source: "own",
-            })
-            .collect();
-        let granted = self
-            .access_list()?
-            .grants()
-            .map(Trusted::granted)
-            .collect::<Vec<_>>();
-        let owner = (owner.node != NodeId::NOBODY).then_some(owner);
-        // The first row for a node wins.
-        let mut list = own;
-        for trusted in granted.into_iter().chain(owner) {
-            if list.iter().all(|it| it.node != trusted.node) {
-                list.push(trusted);
+        let mut list: Vec<Trusted> = Vec::new();
+        let mut add = |node, standing: Option<(Rank, Role)>, source| {
+            // The first row for a node wins.
+            if list.iter().all(|it| it.node != node) {
+                let (rank, role) = standing.unzip();
+                list.push(Trusted {
+                    node,
+                    rank,
+                    role,
+                    source,
+                });
             }
+        };
+        for row in self.inner.store()?.trust(self.id)? {
+            let (node, standing) = trust_entry(row);
+            add(node, standing, "own");
+        }
+        for (node, standing) in self.access_list()?.grants() {
+            add(node, Some((standing.rank, standing.role)), "grant");
+        }
+        if self.owner() != NodeId::NOBODY {
+            let owner = Standing::OWNER;
+            add(self.owner(), Some((owner.rank, owner.role)), "owner");
         }
         Ok(list)
     }

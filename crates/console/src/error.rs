@@ -1,4 +1,4 @@
-//! What a request is answered that is not carried out: a status, what failed, and what to do.
+//! Error responses: a status, what failed, and what to do.
 
 use axum::{
     Json,
@@ -7,7 +7,6 @@ use axum::{
 };
 use osier_api::ErrorBody;
 
-/// A refused or failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ApiError {
     status: StatusCode,
@@ -30,7 +29,6 @@ impl ApiError {
         }
     }
 
-    /// The request itself is wrong.
     pub(crate) fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, error, hint)
     }
@@ -38,6 +36,11 @@ impl ApiError {
     pub(crate) fn not_found(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, error, hint)
     }
+}
+
+/// Maps a parse error to status 400.
+pub(crate) fn invalid<E: ToString>(hint: &'static str) -> impl Fn(E) -> ApiError {
+    move |error| ApiError::bad(error.to_string(), hint)
 }
 
 impl From<osier::Error> for ApiError {

@@ -49,7 +49,7 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
+    #[tokio::test(flavor = "multi_thread")]
     async fn serves_an_offline_store_without_a_token() {
         let dir = tempfile::tempdir().unwrap();
         let osier = Osier::builder().data_dir(dir.path()).offline();
@@ -61,6 +61,12 @@ mod tests {
         let topic: Topic = serde_json::from_slice(response.body()).unwrap();
         assert_eq!((topic.name.as_str(), topic.phase), ("a", Phase::Offline));
 
+        // A write starts the node, so only the limit can refuse the stream.
+        let write = Request::post("/v1/topics/a/entries").header("content-type", "text/plain");
+        assert_eq!(
+            api.call(write.body("x".into()).unwrap()).await.status(),
+            201
+        );
         let stream = Request::get("/v1/topics/a/events").body(Vec::new());
         assert_eq!(api.call(stream.unwrap()).await.status(), 503);
     }

@@ -1,20 +1,7 @@
 //! The local HTTP API: topics, entries, events, status, health, metrics, and the dashboard.
 //!
-//! One listener on loopback. A request carries the bearer token of the data directory, but for
-//! health, the description and the dashboard's own files; a request from a page of another origin,
-//! or for another host, is refused.
-//!
-//! | module | what it holds |
-//! | --- | --- |
-//! | `server` | binding, serving, ending |
-//! | `auth`, `login_link` | token, `Origin` and `Host`; one-time links |
-//! | `api` | one file a group of paths |
-//! | `in_process` | the same routes without a socket |
-//! | `openapi`, `metric` | the description; the figures |
-//! | `page/` | the dashboard: HTML, CSS and scripts as they are served |
-//! | `json` | how events read as JSON |
-//! | `limit` | every bound with unit, reason and consequence |
-//! | `error` | `{ "error", "hint" }` |
+//! [`Console`] serves the routes of `api` on loopback, behind the checks of `auth`. [`InProcess`]
+//! runs them without a socket. `page/` is the dashboard, and `osier_api` has the JSON types.
 
 mod api;
 mod auth;

@@ -3,14 +3,10 @@
 //! The code is in the URL fragment, which browsers never send. The page keeps the token per tab: a
 //! cookie would also go to every other port on this machine.
 
-use std::{
-    collections::VecDeque,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 
 use osier::Osier;
+use parking_lot::Mutex;
 use subtle::ConstantTimeEq;
 use tokio::time::Instant;
 
@@ -31,7 +27,7 @@ struct Code {
 
 impl std::fmt::Debug for LoginLinks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Doors({})", self.address)
+        write!(f, "LoginLinks({})", self.address)
     }
 }
 
@@ -53,7 +49,7 @@ impl LoginLinks {
         let text = Osier::random_text()?;
         let link = format!("http://{}/#{text}", self.address);
         let until = Instant::now() + Duration::from_secs(limit::LINK_LIFETIME_S);
-        let mut codes = self.lock();
+        let mut codes = self.codes.lock();
         if codes.len() >= limit::LINKS_MAX {
             codes.pop_front();
         }
@@ -64,15 +60,11 @@ impl LoginLinks {
     /// Consumes a code. Returns whether it was valid.
     pub(crate) fn redeem(&self, given: &str) -> bool {
         let now = Instant::now();
-        let mut codes = self.lock();
+        let mut codes = self.codes.lock();
         codes.retain(|code| now < code.until);
         let before = codes.len();
         codes.retain(|code| !bool::from(code.text.as_bytes().ct_eq(given.as_bytes())));
         codes.len() < before
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Code>> {
-        self.codes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -107,7 +99,7 @@ mod tests {
         }
         assert!(!login_links.redeem(code(&first)));
         let link = login_links.link().unwrap();
-        login_links.lock().back_mut().unwrap().until = Instant::now();
+        login_links.codes.lock().back_mut().unwrap().until = Instant::now();
         assert!(!login_links.redeem(code(&link)));
     }
 }

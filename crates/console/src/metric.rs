@@ -1,24 +1,11 @@
-//! Figures in the text form that Prometheus reads.
-//!
-//! | name | unit | what |
-//! | --- | --- | --- |
-//! | `osier_build_info` | 1 | version of the node |
-//! | `osier_topic_entries`, `_authors`, `_holes` | count | what is held of a topic |
-//! | `osier_topic_synced`, `_complete` | 0 or 1 | synced to some extent; back to the beginning |
-//! | `osier_topic_behind_entries` | count | entries known to be missing |
-//! | `osier_topic_providers` | count | trusted and connected providers, by outcome |
-//! | `osier_api_requests_total` | count | answers of this API, by status |
-//! | `osier_api_streams` | count | event streams open |
-//! | `osier_node_*_total` | count | what the node has counted: connections, sessions, gossip, disk |
-//! | `osier_relay_*` | count | of the relay beside it, where one runs |
-//! | `osier_relay_refused_total` | count | refusals, by what (`event`, `request`) and reason |
+//! Prometheus metrics, as listed in `docs/reference/http-api.md`.
 
-use std::sync::{Mutex, PoisonError, atomic::AtomicU64};
+use std::sync::atomic::AtomicU64;
 
 use osier::{NodeMetrics, TopicInfo};
 use osier_api::RelayNumbers;
 use prometheus_client::{
-    encoding::{EncodeLabelSet, text},
+    encoding::text,
     metrics::{counter::Counter, family::Family, gauge::Gauge, info::Info},
     registry::Registry,
 };
@@ -26,17 +13,15 @@ use prometheus_client::{
 /// Media type of the text form.
 pub(crate) const TEXT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
+type Labels = Vec<(&'static str, String)>;
 type Count = Gauge<u64, AtomicU64>;
 
-/// The figures that last from one look to the next.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
-    requests: Family<ByStatus, Counter>,
-    /// One look at a time: what is read anew is cleared first.
-    looking: Mutex<()>,
+    requests: Family<[(&'static str, u16); 1], Counter>,
 }
 
-/// What is read anew for each look.
+/// The values sampled for one request.
 pub(crate) struct Scrape<'a> {
     pub(crate) topics: &'a [TopicInfo],
     pub(crate) streams: usize,
@@ -44,76 +29,12 @@ pub(crate) struct Scrape<'a> {
     pub(crate) relay: Option<RelayNumbers>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ByStatus {
-    status: u16,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ByTopic {
-    topic: String,
-    name: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ByOutcome {
-    topic: String,
-    name: String,
-    outcome: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ByReason {
-    what: String,
-    reason: String,
-}
-
-/// One figure of a topic: name, meaning, how it is read.
-type Reading = (&'static str, &'static str, fn(&TopicInfo) -> u64);
-
-const READINGS: &[Reading] = &[
-    ("topic_entries", "Entries held", |it| it.entries),
-    ("topic_authors", "Authors known", |it| it.authors),
-    ("topic_holes", "Entries named and not held", |it| it.holes),
-    ("topic_synced", "1 while synced to some extent", synced),
-    (
-        "topic_complete",
-        "1 while synced to the beginning",
-        complete,
-    ),
-    (
-        "topic_behind_entries",
-        "Entries known to be missing",
-        behind,
-    ),
-];
-
-fn synced(info: &TopicInfo) -> u64 {
-    let state = info.state.as_ref();
-    state.map_or(0, |state| u64::from(state.synced.is_some()))
-}
-
-fn complete(info: &TopicInfo) -> u64 {
-    let state = info.state.as_ref();
-    let synced = state.and_then(|state| state.synced.as_ref());
-    synced.map_or(0, |synced| u64::from(synced.coverage.is_complete()))
-}
-
-fn behind(info: &TopicInfo) -> u64 {
-    let state = info.state.as_ref();
-    let behind = state.and_then(|state| state.behind);
-    behind.map_or(0, |behind| behind.lag_entries)
-}
-
 impl Metrics {
-    /// Counts an answer.
     pub(crate) fn count_response(&self, status: u16) {
-        self.requests.get_or_create(&ByStatus { status }).inc();
+        self.requests.get_or_create(&[("status", status)]).inc();
     }
 
-    /// All figures now.
     pub(crate) fn render(&self, scrape: &Scrape<'_>) -> String {
-        let _one = self.looking.lock().unwrap_or_else(PoisonError::into_inner);
         let mut registry = Registry::with_prefix("osier");
         let version = vec![("version", env!("CARGO_PKG_VERSION"))];
         registry.register("build", "The node", Info::new(version));
@@ -138,35 +59,37 @@ impl Metrics {
 }
 
 fn register_topics(registry: &mut Registry, topics: &[TopicInfo]) {
-    for (name, help, read) in READINGS {
-        let family = Family::<ByTopic, Count>::default();
-        for info in topics {
-            family.get_or_create(&by_topic(info)).set(read(info));
+    let mut gauge = |name: &str, help: &str| {
+        let family = Family::<Labels, Count>::default();
+        registry.register(format!("topic_{name}"), help, family.clone());
+        family
+    };
+    let entries = gauge("entries", "Entries held");
+    let authors = gauge("authors", "Authors known");
+    let holes = gauge("holes", "Entries referenced but not held");
+    let synced = gauge("synced", "1 while synced to some extent");
+    let complete = gauge("complete", "1 while synced to the beginning");
+    let behind = gauge("behind_entries", "Entries known to be missing");
+    let providers = gauge("providers", "Trusted and connected providers");
+    for topic in topics.iter().map(osier_api::Topic::new) {
+        let labels = vec![("topic", topic.id.to_string()), ("name", topic.name)];
+        for (family, value) in [
+            (&entries, topic.entries),
+            (&authors, topic.authors),
+            (&holes, topic.holes),
+            (&synced, topic.synced.is_some().into()),
+            (&complete, topic.status.complete.into()),
+            (&behind, topic.behind.map_or(0, |it| it.lag_entries)),
+        ] {
+            family.get_or_create(&labels).set(value);
         }
-        registry.register(*name, *help, family);
-    }
-    let family = Family::<ByOutcome, Count>::default();
-    for info in topics {
-        let providers = info.state.iter().flat_map(|state| &state.providers);
-        for provider in providers.filter(|it| it.trusted && it.connected) {
-            let ByTopic { topic, name } = by_topic(info);
-            let outcome = provider.outcome.to_owned();
-            let label = ByOutcome {
-                topic,
-                name,
-                outcome,
-            };
-            family.get_or_create(&label).inc();
+        for provider in topic.providers {
+            if provider.trusted && provider.connected {
+                let mut labels = labels.clone();
+                labels.push(("outcome", provider.outcome.to_string()));
+                providers.get_or_create(&labels).inc();
+            }
         }
-    }
-    let help = "Trusted and connected providers";
-    registry.register("topic_providers", help, family);
-}
-
-fn by_topic(info: &TopicInfo) -> ByTopic {
-    ByTopic {
-        topic: info.id.to_string(),
-        name: info.name.clone(),
     }
 }
 
@@ -194,11 +117,7 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
     }
     let since_start = [
         ("relay_events_in", "Events taken", relay.events_in_total),
-        (
-            "relay_events_known",
-            "Events that had come before",
-            relay.events_known_total,
-        ),
+        ("relay_events_known", "Duplicates", relay.events_known_total),
         ("relay_events_out", "Events sent", relay.events_out_total),
     ];
     for (name, help, value) in since_start {
@@ -207,12 +126,10 @@ fn register_relay(registry: &mut Registry, relay: &RelayNumbers) {
         }
     }
     if relay.refused_total.is_some() {
-        let family = Family::<ByReason, Counter>::default();
+        let family = Family::<Labels, Counter>::default();
         for it in &relay.refused {
-            let (what, reason) = (it.what.clone(), it.reason.clone());
-            family
-                .get_or_create(&ByReason { what, reason })
-                .inc_by(it.total);
+            let labels = vec![("what", it.what.clone()), ("reason", it.reason.clone())];
+            family.get_or_create(&labels).inc_by(it.total);
         }
         registry.register("relay_refused", "Refusals", family);
     }
@@ -225,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_counted_and_the_relay_is_told_of() {
+    fn renders_response_node_and_relay_counters() {
         let metrics = Metrics::default();
         metrics.count_response(200);
         metrics.count_response(200);

@@ -1,4 +1,4 @@
-//! `/openapi.json`: what this API answers, made from the handlers and shapes themselves.
+//! `/openapi.json`, generated from the handlers and their types.
 
 use axum::{Json, extract::State};
 use osier_api::ErrorBody;
@@ -6,8 +6,8 @@ use serde_json::Value;
 use utoipa::{
     OpenApi, ToSchema,
     openapi::{
-        self, ContentBuilder, Ref, RefOr, Response, ResponseBuilder,
-        path::Operation,
+        self, ContentBuilder, Ref, RefOr, Required, Response, ResponseBuilder,
+        path::{Operation, ParameterBuilder, ParameterIn},
         security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme},
     },
 };
@@ -28,11 +28,11 @@ const TOKEN: &str = "token";
     tags(
         (name = "topics", description = "Topics and their state"),
         (name = "entries", description = "Read, write and follow history"),
-        (name = "trust", description = "Whose word counts"),
+        (name = "trust", description = "Trust lists and grants"),
         (name = "spaces", description = "Several topics as one"),
-        (name = "providers", description = "Who serves, and how they did"),
+        (name = "providers", description = "Providers and their sessions"),
         (name = "node", description = "The node itself"),
-        (name = "health", description = "For whoever looks after it"),
+        (name = "health", description = "Monitoring"),
         (name = "dashboard", description = "The page, and links to it")
     )
 )]
@@ -45,7 +45,7 @@ pub(crate) async fn document(State(shared): State<Shared>) -> Json<Value> {
     Json(Value::clone(&shared.description))
 }
 
-/// The whole description: title and scheme, the paths, and what every path can answer.
+/// Completes the handlers' descriptions with everything that they have in common.
 pub(crate) fn describe(paths: openapi::OpenApi) -> Value {
     let mut document = Frame::openapi();
     document.merge(paths);
@@ -64,6 +64,7 @@ pub(crate) fn describe(paths: openapi::OpenApi) -> Value {
         for (method, operation) in operations {
             if let Some(operation) = operation {
                 operation.operation_id = Some(name(method, path));
+                add_path_parameters(path, operation);
                 add_error_response(operation);
             }
         }
@@ -71,7 +72,7 @@ pub(crate) fn describe(paths: openapi::OpenApi) -> Value {
     serde_json::to_value(document).unwrap_or_default()
 }
 
-/// A name for an operation that no other has: `get_topics_t_trust`.
+/// A unique operation id, such as `get_topics_t_trust`.
 fn name(method: &str, path: &str) -> String {
     let words = path.split(|c: char| !c.is_ascii_alphanumeric());
     let words = words.filter(|word| !word.is_empty() && *word != "v1");
@@ -81,7 +82,6 @@ fn name(method: &str, path: &str) -> String {
         .join("_")
 }
 
-/// Every other status is a refusal, and every answer says what it is.
 fn add_error_response(operation: &mut Operation) {
     let schema = Ref::from_schema_name(ErrorBody::name());
     let content = ContentBuilder::new().schema(Some(schema)).build();
@@ -94,9 +94,30 @@ fn add_error_response(operation: &mut Operation) {
         if let RefOr::T(response) = response
             && response.description.is_empty()
         {
-            let words = if status == "201" { "Made" } else { "Done" };
+            let words = if status == "201" { "Created" } else { "Done" };
             words.clone_into(&mut response.description);
         }
     }
     responses.insert("default".to_owned(), RefOr::T(refusal));
+}
+
+/// Describes the placeholders that many routes share.
+fn add_path_parameters(path: &str, operation: &mut Operation) {
+    for segment in path.split('/') {
+        let (name, description) = match segment {
+            "{t}" => ("t", "A topic's name, id or id prefix"),
+            "{s}" => ("s", "A space's name, id or id prefix"),
+            "{node}" => ("node", "A node id"),
+            _ => continue,
+        };
+        let parameter = ParameterBuilder::new()
+            .name(name)
+            .parameter_in(ParameterIn::Path)
+            .required(Required::True)
+            .description(Some(description))
+            .schema(Some(<String as utoipa::PartialSchema>::schema()));
+        let parameters = operation.parameters.get_or_insert_default();
+        parameters.retain(|it| !matches!(it, RefOr::T(it) if it.name == name));
+        parameters.push(parameter.build().into());
+    }
 }

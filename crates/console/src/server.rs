@@ -1,4 +1,4 @@
-//! Binding the listener, serving it, ending it.
+//! The HTTP server.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use axum::{
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use osier::{Osier, Topic};
+use osier::{Osier, Topic, TopicInfo};
 use osier_api::RelayNumbers;
 use serde_json::Value;
 use tokio::{
@@ -32,31 +32,28 @@ use crate::{
     openapi,
 };
 
-/// How the API serves.
 #[derive(Clone)]
 pub struct Settings {
-    /// Where to listen; loopback.
+    /// Must be a loopback address.
     pub listen: SocketAddr,
-    /// What a request must carry.
+    /// The bearer token.
     pub token: String,
-    /// Bytes of one request; over it: refused with 413.
+    /// See [`limit::REQUEST_BYTES_MAX`].
     pub request_bytes_max: usize,
-    /// Event streams at once; over it: refused with 503.
+    /// See [`limit::STREAMS_MAX`].
     pub streams_max: usize,
-    /// Origins of pages that may ask beside the node's own, such as `http://localhost:5173`.
+    /// Additional web origins to allow, such as `http://localhost:5173`.
     pub origins: Vec<String>,
-    /// Tells what the relay beside this API is doing, where one runs.
     pub relay: Option<RelayFigures>,
-    /// What there is of a bridge to Nostr; without one its paths are refused with 501.
+    /// Without a bridge, the Nostr routes return 501.
     pub nostr: Option<Arc<dyn Nostr>>,
 }
 
-/// Reads the relay's figures; called for each look at them, so it must not block.
+/// Reads the relay's counters. Called on each request, so it must not block.
 #[derive(Clone)]
 pub struct RelayFigures(Arc<dyn Fn() -> RelayNumbers + Send + Sync>);
 
 impl RelayFigures {
-    /// Figures as `read` gives them.
     pub fn new(read: impl Fn() -> RelayNumbers + Send + Sync + 'static) -> Self {
         Self(Arc::new(read))
     }
@@ -72,14 +69,13 @@ impl std::fmt::Debug for RelayFigures {
     }
 }
 
-/// A bridge to Nostr. What it answers is JSON; what fails is a sentence on why.
+/// The Nostr operations, supplied by the binary. Errors are shown to the user.
 pub trait Nostr: Send + Sync {
-    /// Verifies the events of lines, judges them by what is held, and writes those that are new
-    /// into a topic. Durable when it is done.
+    /// Verifies one event per line and durably stores the new ones.
     fn import(&self, topic: Topic, lines: Bytes) -> BoxFuture<'static, Result<Value, String>>;
 
-    /// Pulls events from another relay into a topic, pushes them there, or both, as the order says.
-    fn mirror(&self, topic: Topic, order: Value) -> BoxFuture<'static, Result<Value, String>>;
+    /// Exchanges events with another relay.
+    fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>>;
 }
 
 impl std::fmt::Debug for Settings {
@@ -91,7 +87,6 @@ impl std::fmt::Debug for Settings {
 }
 
 impl Settings {
-    /// On `listen`, for whoever holds `token`, with the usual limits.
     pub fn new(listen: SocketAddr, token: String) -> Self {
         Self {
             listen,
@@ -105,29 +100,22 @@ impl Settings {
     }
 }
 
-/// Why the API does not serve.
 #[derive(Debug, thiserror::Error)]
 pub enum ConsoleError {
-    /// Anybody on the network could read and write.
     #[error("the local API listens on loopback only, not on {0}; use 127.0.0.1 or [::1]")]
     NotLoopback(SocketAddr),
-    /// Not what a browser calls an origin.
     #[error("{0:?} is not an origin; write one as http://localhost:5173, without a path")]
     OriginInvalid(String),
-    /// More origins than are compared with.
     #[error("{0} origins are too many; {max} can be set", max = limit::ORIGINS_MAX)]
     TooManyOrigins(usize),
-    /// The address cannot be had.
     #[error("cannot listen on {listen}: {cause}; stop what uses it, or choose another port")]
     Bind {
-        /// The address.
         listen: SocketAddr,
-        /// The system's word.
         cause: std::io::Error,
     },
 }
 
-/// What every handler can reach.
+/// The handlers' state.
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) osier: Osier,
@@ -137,11 +125,9 @@ pub(crate) struct Shared {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) relay: Option<RelayFigures>,
     pub(crate) login_links: LoginLinks,
-    /// What `/openapi.json` says.
     pub(crate) description: Arc<Value>,
-    /// Held for reading by every write, and for writing by one that depends on what was there.
+    /// Shared by ordinary writes, and exclusive for those that check `own_seq`.
     pub(crate) writes: Arc<RwLock<()>>,
-    /// The bridge to Nostr.
     pub(crate) nostr: Option<Arc<dyn Nostr>>,
     /// Cancelled when the server ends, so that streams end too.
     pub(crate) shutdown: CancellationToken,
@@ -162,6 +148,14 @@ impl Shared {
             shutdown: CancellationToken::new(),
         }
     }
+
+    pub(crate) async fn topics(&self) -> osier::Result<Vec<TopicInfo>> {
+        let mut topics = Vec::new();
+        for topic in self.osier.topics()? {
+            topics.push(topic.info().await?);
+        }
+        Ok(topics)
+    }
 }
 
 /// A running local API.
@@ -174,10 +168,7 @@ pub struct Console {
 }
 
 impl Console {
-    /// Listens and serves until [`Console::shutdown`].
-    ///
-    /// # Errors
-    /// If the address is not loopback or cannot be bound, or an origin is none.
+    /// Serves until [`Console::shutdown`].
     pub async fn start(osier: Osier, mut settings: Settings) -> Result<Self, ConsoleError> {
         let listen = settings.listen;
         if !listen.ip().is_loopback() {
@@ -203,21 +194,16 @@ impl Console {
         })
     }
 
-    /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// A link that opens the dashboard once, within an hour.
-    ///
-    /// # Errors
-    /// If the operating system gives no randomness.
+    /// Creates a single-use dashboard link.
     pub fn link(&self) -> osier::Result<String> {
         self.login_links.link()
     }
 
-    /// Takes no new request, ends the event streams, and lets the other requests finish, for as
-    /// long as [`limit::ENDS_WITHIN_S`].
+    /// Ends the streams, and gives other requests [`limit::SHUTDOWN_GRACE_S`] to finish.
     pub async fn shutdown(self) {
         self.shutdown.cancel();
         match timeout(Duration::from_secs(limit::SHUTDOWN_GRACE_S), self.task).await {
@@ -246,7 +232,7 @@ fn router(mut shared: Shared, guard: Guard, settings: &Settings) -> Router {
         .with_state(shared)
 }
 
-/// What a browser lets pages of the origins that were set ask; those of others got no further.
+/// CORS for the configured origins. `auth` has already refused all others.
 fn cors(origins: &Origins) -> CorsLayer {
     let origins: Vec<HeaderValue> = origins.headers().collect();
     CorsLayer::new()
@@ -260,9 +246,9 @@ fn cors(origins: &Origins) -> CorsLayer {
 }
 
 async fn count(State(shared): State<Shared>, request: Request, next: Next) -> Response {
-    let answer = next.run(request).await;
-    shared.metrics.count_response(answer.status().as_u16());
-    answer
+    let response = next.run(request).await;
+    shared.metrics.count_response(response.status().as_u16());
+    response
 }
 
 #[cfg(test)]

@@ -1,80 +1,78 @@
-//! What an application is told (`CMP-30` and on).
+//! The events and states that applications see (`CMP-30` and on).
 
 use osier_core::{Away, Coverage, EntryHash, Forks, NodeId, Role, SessionId, StateHash, Timestamp};
-use osier_policy::Rule;
+use osier_policy::{Phase, Rule};
 use osier_proto::{Lsn, Mode};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-/// One thing that happened to a topic, in order. Entries themselves are read from the log by each
-/// watcher, so a slow one costs no memory: see [`SyncEvent::Appended`].
+/// A change in a topic's sync state. Watchers read entries from the log, so a slow one costs no
+/// memory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum SyncEvent {
     /// The present state. Always first for a new watcher.
     State(Box<TopicState>),
-    /// Entries up to `upto` are in the log. A watcher shows those after the last that it showed.
+    /// A range of entries has become durable.
     Appended {
-        /// First place of this stretch.
+        /// The first position of the range.
         from: Lsn,
-        /// Last place of this stretch.
+        /// The last position of the range.
         upto: Lsn,
-        /// Whether they were caught up on or came live.
+        /// Whether they were backfilled or arrived live.
         phase: EntryPhase,
     },
     /// A session with a provider has begun. It has exactly one end: `SyncEnded` (`CMP-30`).
     SyncStarted {
-        /// With whom.
+        /// The provider.
         provider: NodeId,
-        /// The provider's name for it.
+        /// The session's id.
         session: SessionId,
         /// How the difference is found.
         mode: Mode,
-        /// Whether it goes on from where an earlier one with this provider ended.
+        /// Whether it resumes an earlier session.
         resumed: bool,
     },
-    /// A session is moving. Never decreases within a session.
+    /// Transfer progress, which never decreases within a session.
     Progress {
-        /// With whom.
+        /// The provider.
         provider: NodeId,
-        /// Which session.
+        /// The session's id.
         session: SessionId,
         /// Entries received.
         received: u64,
         /// Entries expected, once known.
         expected: Option<u64>,
     },
-    /// That session is over. What it means for the topic is told by the events that follow.
+    /// A session has ended. Later events report the effect on the topic.
     SyncEnded {
-        /// With whom.
+        /// The provider.
         provider: NodeId,
-        /// Which session.
+        /// The session's id.
         session: SessionId,
-        /// The provider's outcome in one word, as in [`ProviderState`]; or `overtaken`, if it
-        /// drained and there was more by then, or `superseded`, if it gave way to another session.
+        /// The name of a [`ProviderOutcome`].
         outcome: &'static str,
     },
     /// History is complete to the extent stated.
     HistorySynced(Synced),
     /// One provider cannot be counted on now.
     HistorySyncDegraded {
-        /// Which.
+        /// The provider.
         provider: NodeId,
         /// Its session, if one was granted.
         session: Option<SessionId>,
-        /// Why.
+        /// The reason.
         reason: DegradedReason,
         /// Trusted, connected providers whose outcome is still open.
         still_pending: u32,
     },
-    /// No trusted provider is left that could complete history. Recovery later begins afresh
-    /// (`POL-17`).
+    /// No trusted provider can complete the history. The node keeps retrying (`POL-17`).
     HistorySyncFailed {
         /// Why, for each provider; empty when there is none at all.
         reasons: Vec<(NodeId, DegradedReason)>,
     },
-    /// A provider's history does not reach back to the beginning: ask someone deeper.
+    /// A provider's history does not reach back to the beginning.
     HistoryTruncated {
-        /// Which provider.
+        /// The provider.
         provider: NodeId,
         /// What it covers.
         coverage: Coverage,
@@ -84,7 +82,7 @@ pub enum SyncEvent {
         /// Each state with those who hold it, the followed one first.
         camps: Vec<(StateHash, Vec<NodeId>)>,
     },
-    /// There is history that this node has not: "synced" no longer holds.
+    /// The topic is no longer known to be synced.
     Behind {
         /// How it is known.
         cause: BehindCause,
@@ -96,35 +94,33 @@ pub enum SyncEvent {
         /// The state reached.
         state_hash: StateHash,
     },
-    /// An author has signed two entries at one position. Told once an author; again only when a
-    /// revocation has taken one of the two out (`Withdrawn`) and a grant lets it in.
+    /// An author signed two entries at one position. Reported once per author, unless a revocation
+    /// removes one of them and a grant restores it.
     AuthorForked {
-        /// Who.
+        /// The author.
         author: NodeId,
         /// One of them.
         one: EntryHash,
         /// The other.
         other: EntryHash,
     },
-    /// The owner of this granted topic has revoked a node, and entries of it that were shown before
-    /// are part of the history no more (`ENT-40`): who keeps something of them looks at the log
-    /// again. A later grant shows them again, at new places.
+    /// A revocation removed entries that were already delivered (`ENT-40`), so read the log again.
+    /// A later grant delivers them again, at new positions.
     Withdrawn {
         /// How many.
         entries: u64,
     },
     /// A provider can be reached.
     ProviderUp {
-        /// Which.
+        /// The provider.
         provider: NodeId,
     },
     /// A provider cannot be reached any more.
     ProviderDown {
-        /// Which.
+        /// The provider.
         provider: NodeId,
     },
-    /// This watcher was too slow for the events between; the state that follows sums them up
-    /// (`CMP-30`).
+    /// The watcher was too slow and missed events. A fresh state follows (`CMP-30`).
     Lagged {
         /// How many events were left out. Entries never are.
         missed: u64,
@@ -132,7 +128,8 @@ pub enum SyncEvent {
 }
 
 /// When an entry came.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = When))]
 #[serde(rename_all = "snake_case")]
 pub enum EntryPhase {
     /// Caught up on in a session.
@@ -141,7 +138,7 @@ pub enum EntryPhase {
     Live,
 }
 
-/// The evidence-backed word that history is complete to an extent.
+/// A verified confirmation that the history is complete within `coverage`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Synced {
     /// Who vouches; this node itself when it is an archive that has everything.
@@ -158,14 +155,15 @@ pub struct Synced {
     pub entries: u64,
     /// State hash vouched for.
     pub state_hash: StateHash,
-    /// Entries that are named and that nobody asked holds; they block nobody.
+    /// Referenced entries that no asked provider has. They do not prevent completion.
     pub dangling: u64,
     /// Archives that cannot be reached: what they wrote since is not known to anybody here.
     pub away: Vec<Away>,
 }
 
 /// Whether this node's history and the providers' agree.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum Convergence {
     /// Same state hash as so many drained providers.
@@ -180,7 +178,8 @@ pub enum Convergence {
 }
 
 /// Why a provider does not count now.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Reason))]
 #[serde(rename_all = "snake_case", tag = "kind")]
 pub enum DegradedReason {
     /// It said nothing for too long.
@@ -192,7 +191,7 @@ pub enum DegradedReason {
     },
     /// It refused.
     Refused {
-        /// Its word.
+        /// The reason it gave.
         reason: String,
     },
     /// It vouched for more than it sent.
@@ -200,14 +199,14 @@ pub enum DegradedReason {
         /// What is missing.
         reason: String,
     },
-    /// It broke a rule of the wire.
+    /// It violated the protocol.
     Misbehaved {
-        /// Which.
+        /// The rule.
         rule: String,
     },
     /// It, or this node, ended the session for a stated reason.
     Failed {
-        /// Which.
+        /// The reason.
         reason: String,
     },
     /// This node's own disk failed.
@@ -218,7 +217,8 @@ pub enum DegradedReason {
 }
 
 /// How a node knows that it is behind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Cause))]
 #[serde(rename_all = "snake_case")]
 pub enum BehindCause {
     /// Gossip dropped messages.
@@ -233,7 +233,7 @@ pub enum BehindCause {
     Watermark,
 }
 
-/// Where a topic stands, in one word.
+/// The topic's overall sync state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TopicPhase {
@@ -249,10 +249,10 @@ pub enum TopicPhase {
     Failed,
 }
 
-/// A topic at one moment: enough for a late watcher to know everything that matters.
+/// A snapshot of a topic, which lets a new watcher start without earlier events.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TopicState {
-    /// In one word.
+    /// The topic's overall sync state.
     pub phase: TopicPhase,
     /// This node's role.
     pub role: Role,
@@ -263,27 +263,25 @@ pub struct TopicState {
     pub entries: u64,
     /// Authors known.
     pub authors: u64,
-    /// Holes: named and not held.
+    /// Entries that are referenced but not held.
     pub holes: u64,
     /// State hash of what is held.
     pub state_hash: StateHash,
     /// How far back this node itself holds history.
     pub coverage: Coverage,
-    /// The last word on completeness, while it stands.
+    /// The confirmation, while it is valid.
     pub synced: Option<Synced>,
     /// Every provider known of.
     pub providers: Vec<ProviderState>,
-    /// Whom the rule waits for, best first; empty when it waits for nobody, or for somebody to turn
-    /// up.
+    /// The providers being waited for, best first.
     pub waiting: Vec<NodeId>,
-    /// Time in milliseconds for which providers may still turn up (`POL-17`); none when the topic
-    /// does not wait for that.
+    /// Time left to find a provider (`POL-17`). `None` when not searching.
     pub search_ms: Option<u64>,
-    /// Why what was synced is in doubt, while it is.
+    /// Why the topic is behind, if it is.
     pub behind: Option<BehindState>,
     /// While trusted providers disagree: each state with those who hold it, best first.
     pub camps: Vec<(StateHash, Vec<NodeId>)>,
-    /// The last place in the log.
+    /// The end of the log.
     pub upto: Lsn,
     /// Whether this node has the whole history, as of when it was last in sync with other archives.
     pub has_everything: bool,
@@ -294,7 +292,8 @@ pub struct TopicState {
 }
 
 /// Why a topic is behind.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema), schema(as = Behind))]
 pub struct BehindState {
     /// How it is known.
     pub cause: BehindCause,
@@ -307,9 +306,9 @@ pub struct BehindState {
 /// One provider at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ProviderState {
-    /// Who.
+    /// The node.
     pub node: NodeId,
-    /// Whether its word counts.
+    /// Whether it can confirm the history.
     pub trusted: bool,
     /// Lower is better; none when it is not trusted.
     pub rank: Option<u16>,
@@ -317,11 +316,17 @@ pub struct ProviderState {
     pub role: Role,
     /// Whether it can be reached.
     pub connected: bool,
-    /// Outcome in one word: unasked, streaming, drained, cut, refused, silent, lost.
+    /// The state of the current or last session.
+    #[serde(skip)]
+    pub outcome_kind: ProviderOutcome,
+    /// How far a streaming or silent session has got.
+    #[serde(skip)]
+    pub session_phase: Option<Phase>,
+    /// The name of [`Self::outcome_kind`].
     pub outcome: &'static str,
     /// More about the outcome, for people.
     pub detail: String,
-    /// Of an archive that is incomplete itself, or away: what that means, for people.
+    /// Why an incomplete or absent archive cannot confirm the history.
     pub caveat: Option<String>,
     /// The present or last session.
     pub session: Option<SessionId>,
@@ -335,8 +340,36 @@ pub struct ProviderState {
     pub deadline_ms: Option<u64>,
     /// Time in milliseconds until it is asked again, when that is known.
     pub retry_ms: Option<u64>,
-    /// Where it was reached, the address that worked last first.
+    /// Known addresses, most recently working first.
     pub addresses: Vec<String>,
+}
+
+/// The state or result of a session with a provider.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::IntoStaticStr,
+)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum ProviderOutcome {
+    /// No session has been requested.
+    Unasked,
+    /// A session is open.
+    Streaming,
+    /// It provably sent all it holds. No other outcome can complete a topic.
+    Drained,
+    /// The transfer was incomplete.
+    Cut,
+    /// It declined the session.
+    Refused,
+    /// It timed out.
+    Silent,
+    /// The connection failed.
+    Lost,
+    /// In `SyncEnded` only: it drained, but more entries are known to exist.
+    Overtaken,
+    /// In `SyncEnded` only: another session replaced this one.
+    Superseded,
 }
 
 fn as_text<T: std::fmt::Display, S: serde::Serializer>(

@@ -48,8 +48,8 @@ mod word;
 
 pub use engine::{Engine, EngineConfig, Now};
 pub use event::{
-    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, ProviderState, SyncEvent,
-    Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, ProviderOutcome,
+    ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, RingReport, SessionEvent, SessionKey, TopicReport,

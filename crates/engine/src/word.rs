@@ -1,18 +1,30 @@
-//! Why a provider does not count, in words for people.
+//! The texts of the reasons that events carry.
 
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, RefuseReason};
 use osier_proto::{CutReason as Cut, WIRE_VERSION_1};
 
-use crate::proof::Drained;
+use crate::{event::DegradedReason, proof::Drained};
 
-/// What came between a session and its proof.
+impl std::fmt::Display for DegradedReason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Timeout => f.write_str("it did not answer in time"),
+            Self::ProviderLost { cause } => write!(f, "unreachable: {cause}"),
+            Self::Refused { reason } => write!(f, "refused: {reason}"),
+            Self::Cut { reason } | Self::Failed { reason } => f.write_str(reason),
+            Self::Misbehaved { rule } => write!(f, "protocol violation: {rule}"),
+            Self::LocalDisk { cause } => write!(f, "local disk: {cause}"),
+        }
+    }
+}
+
 pub(crate) fn cut(reason: CutReason) -> String {
     match reason {
         CutReason::Truncated { floor: Some(floor) } => {
             let time = time(floor.time);
-            format!("it no longer holds what is before {time}, and that is needed")
+            format!("it no longer holds the entries before {time}")
         }
         CutReason::Truncated { floor: None } => {
             "it no longer holds a part that is needed".to_owned()
@@ -21,10 +33,10 @@ pub(crate) fn cut(reason: CutReason) -> String {
         CutReason::Missing { entries } => {
             format!("{entries} entries that it vouched for have not come")
         }
-        CutReason::Rejected => "its word does not match what it sent".to_owned(),
-        CutReason::Closed => "it closed the stream before its word".to_owned(),
-        CutReason::Cancelled => "it gave the session up".to_owned(),
-        CutReason::Fault => "a rule of the wire was broken".to_owned(),
+        CutReason::Rejected => "its marker does not match what it sent".to_owned(),
+        CutReason::Closed => "it closed the stream before its marker".to_owned(),
+        CutReason::Cancelled => "it cancelled the session".to_owned(),
+        CutReason::Fault => "the protocol was violated".to_owned(),
         CutReason::Disk => "this node's own disk failed".to_owned(),
     }
 }
@@ -36,8 +48,8 @@ pub(crate) fn unproven(cut: Cut) -> String {
             format!("the marker counts {said} entries and {received} came")
         }
         Cut::Holes { open } => format!("{open} entries that others build on did not come"),
-        Cut::Last => "the last entry is another".to_owned(),
-        Cut::Set => "what came does not add up to what the marker vouches for".to_owned(),
+        Cut::Last => "the last entry does not match the marker".to_owned(),
+        Cut::Set => "the received entries do not match the marker".to_owned(),
         Cut::Wants => "it did not finish asking".to_owned(),
         Cut::Head => "the last entry of an author that it vouches for did not come".to_owned(),
         Cut::Withheld => "it sent entries whose authors may not write here, as far as this node \
@@ -47,10 +59,9 @@ pub(crate) fn unproven(cut: Cut) -> String {
     }
 }
 
-/// What is known of an archive that is away.
 pub(crate) fn away(in_sync_until: Option<Timestamp>) -> String {
     match in_sync_until.map(time) {
-        Some(since) => format!("it is away since {since}, and nothing was missing then"),
+        Some(since) => format!("it has been away since {since}, and nothing was missing then"),
         None => "it may hold entries that this node has not seen".to_owned(),
     }
 }
@@ -84,12 +95,11 @@ pub(crate) fn time(at: Timestamp) -> String {
     )
 }
 
-/// Why it would not serve.
 pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
     match reason {
         RefuseReason::UnknownTopic => "it does not know the topic, or will not say",
-        RefuseReason::Version => "it speaks no version of the wire that this node speaks",
-        RefuseReason::Overloaded => "it has too much to do",
+        RefuseReason::Version => "it has no protocol version in common with this node",
+        RefuseReason::Overloaded => "it is overloaded",
         RefuseReason::NotProvider => "it does not serve this topic",
         RefuseReason::Restarting => "it is starting or stopping",
         RefuseReason::StoreError => "it cannot read its store",

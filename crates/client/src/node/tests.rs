@@ -49,7 +49,7 @@ async fn a_check_does_not_hold_up_the_end() {
     let may_end = Mutex::new(may_end);
     osier.check_also(move || {
         begun.send(()).unwrap();
-        let _ = lock(&may_end).recv();
+        let _ = may_end.lock().recv();
         Ok(Vec::new())
     });
     let checked = osier.clone();

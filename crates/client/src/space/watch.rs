@@ -188,7 +188,7 @@ impl SpaceWatch {
             let SpaceEvent::Broken(error) = event else {
                 continue;
             };
-            tracing::warn!(space = self.space.name(), %error, "a space is followed anew");
+            tracing::warn!(space = self.space.name(), %error, "restarting a space's stream");
             let Some(watch) = restart(&self.space).await else {
                 return;
             };

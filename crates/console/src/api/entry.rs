@@ -4,7 +4,7 @@ mod lines;
 
 use axum::{
     Json, RequestExt, body,
-    extract::{FromRequest, Path, Request, State},
+    extract::{FromRequest, Request, State},
     http::{StatusCode, header},
 };
 use bytes::Bytes;
@@ -12,9 +12,9 @@ use osier::{CausalMark, Order, Position, TimeMark, Topic};
 use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-use super::{Body, Params, resolve};
+use super::{Body, Params, TopicParam};
 use crate::{
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, invalid},
     limit,
     server::Shared,
 };
@@ -26,23 +26,19 @@ fn decode(draft: Draft) -> ApiResult<Bytes> {
             .decode(base64.as_bytes())
             .map(Bytes::from)
             .map_err(|error| {
-                let error = format!("an entry is not base64: {error}");
-                ApiError::bad(error, "use {\"text\": ...}")
+                ApiError::bad(format!("an entry is not base64: {error}"), "use `text`")
             }),
     }
 }
 
 /// A page of history.
 #[utoipa::path(get, path = "/v1/topics/{t}/entries", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        PageQuery),
+    params(PageQuery),
     responses((status = 200, body = EntryPage)))]
 pub(crate) async fn page(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
+    TopicParam(topic): TopicParam,
     Params(page): Params<PageQuery>,
 ) -> ApiResult<Json<EntryPage>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
     let order = order(page.order.as_deref(), page.after.as_deref())?;
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
@@ -84,31 +80,29 @@ where
 {
     let hint = "use the `next` of the page before, or leave it out";
     let parsed = text.map_or(Ok(start), str::parse);
-    parsed.map_err(|error| ApiError::bad(error.to_string(), hint))
+    parsed.map_err(invalid(hint))
 }
 
-/// Appends, and answers when all of it is durable.
+/// Appends entries, and responds once they are durable.
 ///
-/// With `own_seq` it appends only if this node has written so many entries so far: a client that
-/// cannot know whether its last request arrived sends the same again, and nothing is written twice.
+/// `own_seq` makes the write conditional, and therefore safe to retry.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        PublishQuery),
+    params(PublishQuery),
     request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
         (String = "text/plain"), (Vec<u8> = "application/octet-stream"))),
     responses((status = 201, body = Written)))]
 pub(crate) async fn publish(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
-    Params(only): Params<PublishQuery>,
+    TopicParam(topic): TopicParam,
+    Params(query): Params<PublishQuery>,
     request: Request,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    // In a task of its own: a write goes on when its client goes away, and whoever writes next must
+    // Spawned so that the lock is held until the write is durable, even if the client
+    // disconnects.
     // wait until it is durable.
-    let writing = tokio::spawn(write(shared, topic, only.own_seq, request));
+    let writing = tokio::spawn(write(shared, topic, query.own_seq, request));
     let written = writing.await.unwrap_or_else(|_| {
-        let error = "the write came to no end";
+        let error = "the write was interrupted";
         let hint = "read the topic's entries to see what was written";
         Err(ApiError::new(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -125,7 +119,7 @@ async fn write(
     own_seq: Option<u64>,
     request: Request,
 ) -> ApiResult<Written> {
-    // All that is waited for comes before the lock: whoever sends slowly keeps nobody from writing.
+    // Read the body before locking, so that a slow client cannot block other writers.
     let content = Content::of(request).await?;
     let Some(expected) = own_seq else {
         return append(&topic, content, Some(&shared.writes)).await;
@@ -141,7 +135,7 @@ async fn write(
     Err(ApiError::new(StatusCode::CONFLICT, error, hint))
 }
 
-/// `writes` is held while something is written, unless the caller has it.
+/// `writes` is `None` if the caller already holds the lock.
 async fn append(
     topic: &Topic,
     content: Content,
@@ -156,7 +150,6 @@ async fn append(
     Ok(Written::Hashes { hashes })
 }
 
-/// Waits for those who write only if nobody else does.
 async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
     match writes {
         Some(writes) => Some(writes.read().await),
@@ -164,9 +157,8 @@ async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()
     }
 }
 
-/// What is to be written.
 enum Content {
-    /// An entry a line, as they come.
+    /// One entry per line, streamed.
     Lines(body::Body),
     Entries(Vec<Bytes>),
 }
@@ -191,11 +183,10 @@ impl Content {
         }
     }
 
-    /// The same once all of it has come.
     async fn buffered(self) -> ApiResult<Self> {
         match self {
             Self::Lines(body) => {
-                // It has a bound of its own.
+                // The body is already limited.
                 let all = body::to_bytes(body, usize::MAX).await;
                 let all = all.map_err(|error| lines::truncated_body(0, &error))?;
                 Ok(Self::Lines(all.into()))

@@ -1,15 +1,16 @@
-//! `/healthz`, `/readyz`, `/v1/node`, `/v1/check`, `/v1/backup`: the node itself.
+//! The node itself: health, metrics, check and backup.
 
-use axum::{Json, extract::State};
-use osier_api::{Backup, BackupMade, CheckReport, Node, hex};
+use axum::{Json, extract::State, http::header, response::IntoResponse};
+use osier_api::{Backup, BackupMade, CheckReport, Node, Relay, hex};
 
 use super::Body;
 use crate::{
     error::{ApiError, ApiResult},
-    server::Shared,
+    metric::{self, Scrape},
+    server::{RelayFigures, Shared},
 };
 
-/// The process serves.
+/// Liveness probe.
 #[utoipa::path(get, path = "/healthz", tag = "health", security(()),
     responses((status = 200, body = String, content_type = "text/plain")))]
 pub(crate) async fn alive() -> &'static str {
@@ -20,9 +21,7 @@ pub(crate) async fn alive() -> &'static str {
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()),
     responses((status = 200, body = String, content_type = "text/plain")))]
 pub(crate) async fn ready(State(shared): State<Shared>) -> ApiResult<&'static str> {
-    for topic in shared.osier.topics()? {
-        topic.info().await?;
-    }
+    shared.topics().await?;
     Ok("ready\n")
 }
 
@@ -58,11 +57,34 @@ pub(crate) async fn backup(
     Body(backup): Body<Backup>,
 ) -> ApiResult<Json<BackupMade>> {
     if !backup.path.is_absolute() {
-        let error = format!("{} is no whole path", backup.path.display());
-        let hint = "name the file from the root on: the node is in a directory of its own";
+        let error = format!("{} is not an absolute path", backup.path.display());
+        let hint = "the node has its own working directory";
         return Err(ApiError::bad(error, hint));
     }
     let bytes = shared.osier.backup(&backup.path).await?;
     let path = backup.path.display().to_string();
     Ok(Json(BackupMade { path, bytes }))
+}
+
+/// The Nostr relay's counters; null if it is off.
+#[utoipa::path(get, path = "/v1/relay", tag = "node", responses((status = 200, body = Relay)))]
+pub(crate) async fn relay(State(shared): State<Shared>) -> Json<Relay> {
+    let relay = shared.relay.as_ref().map(RelayFigures::read);
+    Json(Relay { relay })
+}
+
+/// Prometheus metrics.
+#[utoipa::path(get, path = "/metrics", tag = "health",
+    responses((status = 200, body = String, content_type = "application/openmetrics-text")))]
+pub(crate) async fn metrics(State(shared): State<Shared>) -> ApiResult<impl IntoResponse> {
+    let scrape = Scrape {
+        topics: &shared.topics().await?,
+        streams: shared
+            .streams_max
+            .saturating_sub(shared.streams.available_permits()),
+        node: shared.osier.metrics(),
+        relay: shared.relay.as_ref().map(RelayFigures::read),
+    };
+    let page = shared.metrics.render(&scrape);
+    Ok(([(header::CONTENT_TYPE, metric::TEXT)], page))
 }

@@ -19,7 +19,7 @@ pub(crate) async fn make(State(shared): State<Shared>) -> ApiResult<(StatusCode,
     Ok((StatusCode::CREATED, Json(Link { link, expires_s })))
 }
 
-/// Gives the token to whoever holds the code of a link that was not used yet.
+/// Exchanges an unused link's code for the token.
 #[utoipa::path(post, path = "/v1/links/use", tag = "dashboard", security(()),
     request_body = UseLink, responses((status = 200, body = Token)))]
 pub(crate) async fn redeem(
@@ -30,7 +30,7 @@ pub(crate) async fn redeem(
         let token = shared.login_links.token().to_owned();
         return Ok(Json(Token { token }));
     }
-    let error = "this link was used, is too old, or is of an earlier run of the node";
+    let error = "this link was used, has expired, or is from before the node restarted";
     let hint = "print another with `osier dashboard`";
     Err(ApiError::new(StatusCode::UNAUTHORIZED, error, hint))
 }

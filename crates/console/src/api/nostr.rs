@@ -1,39 +1,31 @@
-//! `/v1/topics/{t}/nostr`: Nostr events from elsewhere, a line each; and from other relays.
+//! Importing Nostr events and mirroring other relays.
 
 use std::sync::Arc;
 
-use axum::{
-    Json,
-    extract::{Path, State},
-    http::StatusCode,
-};
+use axum::{Json, extract::State, http::StatusCode};
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::{Body, resolve};
+use super::{Body, TopicParam};
 use crate::{
     error::{ApiError, ApiResult},
     server::{Nostr, Shared},
 };
 
-/// Takes Nostr events in, one a line.
-///
-/// Verifies each line, and appends the events that are new, as entries that the event index reads.
+/// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     request_body(content = String, content_type = "application/x-ndjson"),
     responses((status = 200, body = Value)))]
 pub(crate) async fn import(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
+    TopicParam(topic): TopicParam,
     lines: Bytes,
 ) -> ApiResult<Json<Value>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
     let bridge = bridge(&shared)?;
     let _writing = shared.writes.read().await;
     let imported = bridge.import(topic, lines).await;
     imported.map(Json).map_err(|error| {
-        let hint = "send the lines again: what is held is passed over";
+        let hint = "send the lines again: known events are skipped";
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error, hint)
     })
 }
@@ -45,15 +37,13 @@ pub(crate) async fn import(
 /// `{"paged_because", "complete", "incomplete_because", "resumed", "received", "stored", "held",
 /// "refused", "sent", "taken", "rejected", "reasons"}`.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr/mirror", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     request_body = Value, responses((status = 200, body = Value)))]
 pub(crate) async fn mirror(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
-    Body(order): Body<Value>,
+    TopicParam(topic): TopicParam,
+    Body(request): Body<Value>,
 ) -> ApiResult<Json<Value>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    let mirrored = bridge(&shared)?.mirror(topic, order);
+    let mirrored = bridge(&shared)?.mirror(topic, request);
     let ended = tokio::select! {
         ended = mirrored => ended,
         () = shared.shutdown.cancelled() => Err("the node stops".to_owned()),

@@ -1,8 +1,7 @@
-//! `/v1/providers` and `/v1/sessions`: who serves, and how they did.
+//! `/v1/providers` and `/v1/sessions`.
 
 use axum::{Json, extract::State};
-use osier::ProviderState;
-use osier_api::{Providers, Sessions, TopicProvider};
+use osier_api::{Provider, Providers, Sessions, TopicProvider, hex};
 
 use crate::{error::ApiResult, server::Shared};
 
@@ -10,7 +9,7 @@ use crate::{error::ApiResult, server::Shared};
 #[utoipa::path(get, path = "/v1/providers", tag = "providers",
     responses((status = 200, body = Providers)))]
 pub(crate) async fn providers(State(shared): State<Shared>) -> ApiResult<Json<Providers>> {
-    let providers = rows(&shared, |_| true).await?;
+    let providers = rows(&shared).await?;
     Ok(Json(Providers { providers }))
 }
 
@@ -18,18 +17,21 @@ pub(crate) async fn providers(State(shared): State<Shared>) -> ApiResult<Json<Pr
 #[utoipa::path(get, path = "/v1/sessions", tag = "providers",
     responses((status = 200, body = Sessions)))]
 pub(crate) async fn sessions(State(shared): State<Shared>) -> ApiResult<Json<Sessions>> {
-    let sessions = rows(&shared, |provider| provider.session.is_some()).await?;
+    let mut sessions = rows(&shared).await?;
+    sessions.retain(|row| row.provider.session.is_some());
     Ok(Json(Sessions { sessions }))
 }
 
-async fn rows(shared: &Shared, keep: fn(&ProviderState) -> bool) -> ApiResult<Vec<TopicProvider>> {
+async fn rows(shared: &Shared) -> ApiResult<Vec<TopicProvider>> {
     let mut rows = Vec::new();
-    for topic in shared.osier.topics()? {
-        let Some(state) = topic.info().await?.state else {
-            continue;
-        };
-        let kept = state.providers.iter().filter(|provider| keep(provider));
-        rows.extend(kept.map(|provider| TopicProvider::new(&topic, provider)));
+    for info in shared.topics().await? {
+        for provider in info.state.iter().flat_map(Provider::all) {
+            rows.push(TopicProvider {
+                topic: hex(info.id),
+                name: info.name.clone(),
+                provider,
+            });
+        }
     }
     Ok(rows)
 }

@@ -4,7 +4,7 @@ use osier::{Osier, Topic, TopicId, TopicLabel, Unresolved};
 
 use crate::error::{ApiError, ApiResult};
 
-/// Shortest start of an id that is looked for: fewer digits are more likely a name.
+/// Shorter id prefixes are more likely mistyped names.
 const PREFIX_DIGITS_MIN: usize = 4;
 
 pub(crate) fn topic(osier: &Osier, named: &str) -> ApiResult<Topic> {

@@ -1,25 +1,18 @@
-//! `/v1/spaces`: several topics as one.
-
-use std::{convert::Infallible, time::Duration};
+//! `/v1/spaces`: groups of topics.
 
 use axum::{
     Json,
     extract::{Path, State},
     http::StatusCode,
-    response::{
-        IntoResponse, Response,
-        sse::{self, KeepAlive, Sse},
-    },
+    response::{Response, sse},
 };
-use futures_util::{Stream, StreamExt};
-use osier::{Space, SpaceWatch, Ticket};
+use futures_util::stream::unfold;
+use osier::{Space, Ticket};
 use osier_api::{AddSpace, SpaceMessage, SpaceVersion, Spaces, hex};
-use tokio::sync::OwnedSemaphorePermit;
 
-use super::{Body, event::stream_permit, resolve, topic::check_name};
+use super::{Body, event, resolve, topic::check_name};
 use crate::{
-    error::{ApiError, ApiResult},
-    limit,
+    error::{ApiError, ApiResult, invalid},
     server::Shared,
 };
 
@@ -47,9 +40,7 @@ pub(crate) async fn add(
             shared.osier.create_space(&name).await?
         }
         (None, Some(ticket)) => {
-            let ticket: Ticket = ticket
-                .parse()
-                .map_err(|error: osier::TicketInvalid| ApiError::bad(error.to_string(), ""))?;
+            let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
             shared.osier.join_space(&ticket).await?
         }
         _ => {
@@ -57,18 +48,17 @@ pub(crate) async fn add(
             return Err(ApiError::bad("a space is either made or joined", hint));
         }
     };
-    // Offline, the node that runs next follows it.
+    // If offline, the next `osier run` follows it.
     if shared.osier.is_running() {
         space.follow().await?;
     }
-    let described = describe(&space).await?.with_ticket(&space.ticket()?);
+    let mut described = describe(&space).await?;
+    described.ticket = Some(space.ticket()?.to_string());
     Ok((StatusCode::CREATED, Json(described)))
 }
 
 /// One space with its present state.
 #[utoipa::path(get, path = "/v1/spaces/{s}", tag = "spaces",
-    params(("s" = String, Path, description = "A space: the id of its control topic, the start of \
-        one, or its name")),
     responses((status = 200, body = osier_api::Space)))]
 pub(crate) async fn show(
     State(shared): State<Shared>,
@@ -79,8 +69,6 @@ pub(crate) async fn show(
 
 /// Adds a topic of this node to a space that it owns.
 #[utoipa::path(put, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
-    params(("s" = String, Path, description = "A space"),
-        ("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn put(
     State(shared): State<Shared>,
@@ -95,15 +83,13 @@ pub(crate) async fn put(
 
 /// Takes a topic off the list of a space that this node owns.
 #[utoipa::path(delete, path = "/v1/spaces/{s}/topics/{t}", tag = "spaces",
-    params(("s" = String, Path, description = "A space"),
-        ("t" = String, Path, description = "One of its topics: an id, its start, or a name")),
     responses((status = 200, body = SpaceVersion)))]
 pub(crate) async fn remove(
     State(shared): State<Shared>,
     Path((named, topic)): Path<(String, String)>,
 ) -> ApiResult<Json<SpaceVersion>> {
     let space = space(&shared, &named)?;
-    // Of what is listed: this node may have left it.
+    // Resolve against the list, because this node may have left the topic.
     let listed = space.state().await?.topics.into_iter();
     let listed: Vec<_> = listed
         .map(|topic| osier::TopicLabel {
@@ -118,35 +104,19 @@ pub(crate) async fn remove(
     Ok(Json(SpaceVersion { space, version }))
 }
 
-/// What becomes of a space: its present state, and one word when every topic is synced.
-///
-/// Server-sent events; each `data:` is one message.
+/// Streams a space's state and sync events, one message per `data:`.
 #[utoipa::path(get, path = "/v1/spaces/{s}/events", tag = "spaces",
-    params(("s" = String, Path, description = "A space")),
     responses((status = 200, body = SpaceMessage, content_type = "text/event-stream")))]
 pub(crate) async fn stream(
     State(shared): State<Shared>,
     Path(named): Path<String>,
 ) -> ApiResult<Response> {
     let space = space(&shared, &named)?;
-    let permit = stream_permit(&shared)?;
-    let watch = space.watch().await?;
-    let shutdown = shared.shutdown.clone().cancelled_owned();
-    let messages = messages(watch, permit).take_until(shutdown);
-    let keep_alive = KeepAlive::new().interval(Duration::from_secs(limit::KEEP_ALIVE_S));
-    Ok(Sse::new(messages).keep_alive(keep_alive).into_response())
-}
-
-fn messages(
-    watch: SpaceWatch,
-    permit: OwnedSemaphorePermit,
-) -> impl Stream<Item = Result<sse::Event, Infallible>> {
-    futures_util::stream::unfold((watch, permit), |(mut watch, permit)| async move {
-        let event = watch.next().await?;
-        let data = serde_json::to_string(&SpaceMessage::new(&event));
-        let data = data.expect("a message has only text, numbers and lists");
-        Some((Ok(sse::Event::default().data(data)), (watch, permit)))
-    })
+    let events = unfold(space.watch().await?, |mut watch| async move {
+        let message = SpaceMessage::new(&watch.next().await?);
+        Some((sse::Event::default().json_data(message), watch))
+    });
+    event::respond(&shared, events)
 }
 
 fn space(shared: &Shared, named: &str) -> ApiResult<Space> {

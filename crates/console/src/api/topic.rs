@@ -1,16 +1,12 @@
-//! `/v1/topics`: list, make, join, look at, leave.
+//! `/v1/topics`: list, create, join, inspect and leave.
 
-use axum::{
-    Json,
-    extract::{Path, State},
-    http::StatusCode,
-};
+use axum::{Json, extract::State, http::StatusCode};
 use osier::{Role, Ticket, Topic, TopicInfo, Writing};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
-use super::{Body, Params, resolve};
+use super::{Body, Params, TopicParam};
 use crate::{
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, invalid},
     server::Shared,
 };
 
@@ -18,10 +14,8 @@ use crate::{
 #[utoipa::path(get, path = "/v1/topics", tag = "topics",
     responses((status = 200, body = Topics)))]
 pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Topics>> {
-    let mut topics = Vec::new();
-    for topic in shared.osier.topics()? {
-        topics.push(describe(&topic).await?);
-    }
+    let infos = shared.topics().await?;
+    let topics = infos.iter().map(osier_api::Topic::new).collect();
     Ok(Json(Topics { topics }))
 }
 
@@ -47,7 +41,8 @@ pub(crate) async fn add(
             return Err(ApiError::bad("a topic is either made or joined", hint));
         }
     };
-    let described = describe(&topic).await?.with_ticket(&topic.ticket()?);
+    let mut described = describe(&topic).await?;
+    described.ticket = Some(topic.ticket()?.to_string());
     Ok((StatusCode::CREATED, Json(described)))
 }
 
@@ -62,7 +57,7 @@ pub(super) fn check_name(name: &str) -> ApiResult<()> {
 
 fn parse_writing(writing: Option<&str>) -> ApiResult<Writing> {
     let parsed = writing.map_or(Ok(Writing::Open), str::parse);
-    parsed.map_err(|error| ApiError::bad(error, "leave it out for an open topic"))
+    parsed.map_err(invalid("leave it out for an open topic"))
 }
 
 async fn join(
@@ -71,9 +66,7 @@ async fn join(
     role: Option<&str>,
     may_delete: bool,
 ) -> ApiResult<Topic> {
-    let ticket: Ticket = ticket
-        .parse()
-        .map_err(|error: osier::TicketInvalid| ApiError::bad(error.to_string(), ""))?;
+    let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
     let Some(role) = role else {
         return Ok(shared.osier.join(&ticket).await?);
     };
@@ -90,7 +83,7 @@ async fn join(
     Ok(shared.osier.join_as(&ticket, role).await?)
 }
 
-/// What this node keeps for others goes only when that was said.
+/// Deleting history that others rely on needs explicit consent.
 fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
     let kept_for_others = info.owned || info.role == Role::Archive;
     if !kept_for_others || info.entries == 0 {
@@ -104,30 +97,20 @@ fn check_deletion(info: &TopicInfo, doing: &str) -> ApiResult<()> {
 
 pub(crate) fn parse_role(role: &str) -> ApiResult<Role> {
     role.parse()
-        .map_err(|error: String| ApiError::bad(error, "a role says what a node keeps"))
+        .map_err(invalid("a role says what a node keeps"))
 }
 
 /// One topic with its present state.
 #[utoipa::path(get, path = "/v1/topics/{t}", tag = "topics",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     responses((status = 200, body = osier_api::Topic)))]
-pub(crate) async fn show(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
-) -> ApiResult<Json<osier_api::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
+pub(crate) async fn show(TopicParam(topic): TopicParam) -> ApiResult<Json<osier_api::Topic>> {
     Ok(Json(describe(&topic).await?))
 }
 
 /// A topic's ticket, with this node's present addresses. Whoever has it can read the topic.
 #[utoipa::path(get, path = "/v1/topics/{t}/ticket", tag = "topics",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     responses((status = 200, body = TopicTicket)))]
-pub(crate) async fn ticket(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
-) -> ApiResult<Json<TopicTicket>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
+pub(crate) async fn ticket(TopicParam(topic): TopicParam) -> ApiResult<Json<TopicTicket>> {
     Ok(Json(TopicTicket {
         topic: hex(topic.id()),
         name: topic.name().to_owned(),
@@ -137,47 +120,40 @@ pub(crate) async fn ticket(
 
 /// Chooses when a topic's history counts as complete.
 #[utoipa::path(post, path = "/v1/topics/{t}/rule", tag = "topics",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     request_body = SetRule, responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn rule(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
+    TopicParam(topic): TopicParam,
     Body(set): Body<SetRule>,
 ) -> ApiResult<Json<osier_api::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    let rule = set.rule.parse().map_err(|error: osier::RuleTextInvalid| {
-        ApiError::bad(error.to_string(), "the default is storage-first")
-    })?;
+    let rule = set
+        .rule
+        .parse()
+        .map_err(invalid("the default is storage-first"))?;
     topic.set_rule(rule).await?;
-    // Without a network the rule is read from the store, and `topic` was read before.
+    // Reload: an offline handle still has the old rule.
     Ok(Json(describe(&shared.osier.topic(topic.id())?).await?))
 }
 
-/// Declares that what this node holds of a topic is all there is, for when whoever held more is gone
-/// for good. This node then says that history is complete, and others believe it.
+/// Declares the local history complete after other copies were lost. Other nodes will believe it.
 #[utoipa::path(post, path = "/v1/topics/{t}/declare-complete", tag = "topics",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn declare_complete(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
+    TopicParam(topic): TopicParam,
 ) -> ApiResult<Json<osier_api::Topic>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
     topic.declare_complete().await?;
     Ok(Json(describe(&topic).await?))
 }
 
 /// Leaves a topic and removes its history from this node.
 #[utoipa::path(delete, path = "/v1/topics/{t}", tag = "topics",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        LeaveQuery),
+    params(LeaveQuery),
     responses((status = 200, body = Left)))]
 pub(crate) async fn leave(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
+    TopicParam(topic): TopicParam,
     Params(leave): Params<LeaveQuery>,
 ) -> ApiResult<Json<Left>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
     let (id, name) = (topic.id(), topic.name().to_owned());
     if !leave.delete_history {
         check_deletion(&topic.info().await?, "leaving it")?;
@@ -187,7 +163,6 @@ pub(crate) async fn leave(
     Ok(Json(Left { left, name }))
 }
 
-/// A topic as the API shows it: what the store knows, and the present state while it runs.
 async fn describe(topic: &Topic) -> ApiResult<osier_api::Topic> {
     Ok(osier_api::Topic::new(&topic.info().await?))
 }

@@ -1,61 +1,42 @@
-//! `/v1/topics/{t}/trust`: whose word counts.
+//! This node's own trust list, and the owner's grants.
 
-use axum::{
-    Json,
-    extract::{Path, State},
-};
-use osier::{NodeId, Rank, Role};
-use osier_api::{Distrusted, SetTrust, Trust, Trusted, hex};
+use axum::Json;
+use osier::{Rank, Role};
+use osier_api::{Distrusted, RevokeQuery, SetTrust, Trust, Trusted, hex};
 
-use super::{Body, resolve, topic::parse_role};
-use crate::{
-    error::{ApiError, ApiResult},
-    server::Shared,
-};
+use super::{Body, NodeParam, Params, TopicParam, topic::parse_role};
+use crate::error::{ApiError, ApiResult, invalid};
 
-/// Whose word counts in a topic.
+/// A topic's trust list.
 #[utoipa::path(get, path = "/v1/topics/{t}/trust", tag = "trust",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name")),
     responses((status = 200, body = Trust)))]
-pub(crate) async fn list(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
-) -> ApiResult<Json<Trust>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
+pub(crate) async fn list(TopicParam(topic): TopicParam) -> ApiResult<Json<Trust>> {
     let trust = topic.trust_list()?.iter().map(Trusted::new).collect();
     let topic = hex(topic.id());
     Ok(Json(Trust { topic, trust }))
 }
 
-/// Whether one node's word counts.
+/// One row of the trust list.
 #[utoipa::path(get, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        ("node" = String, Path, description = "A node id")),
     responses((status = 200, body = Trusted)))]
 pub(crate) async fn show(
-    State(shared): State<Shared>,
-    Path((named, node)): Path<(String, String)>,
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
 ) -> ApiResult<Json<Trusted>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    let node = parse_node(&node)?;
     let found = topic.trust_list()?.into_iter().find(|it| it.node == node);
     let absent = || ApiError::not_found("this node is not on the trust list", "PUT it there");
     Ok(Json(Trusted::new(&found.ok_or_else(absent)?)))
 }
 
-/// Lets a node's word count.
+/// Trusts a provider, on this node only.
 #[utoipa::path(put, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        ("node" = String, Path, description = "A node id")),
     request_body = SetTrust, responses((status = 200, body = Trusted)))]
 pub(crate) async fn add(
-    State(shared): State<Shared>,
-    Path((named, node)): Path<(String, String)>,
-    Body(standing): Body<SetTrust>,
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetTrust>,
 ) -> ApiResult<Json<Trusted>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    let node = parse_node(&node)?;
-    let (rank, role) = rank_and_role(&standing)?;
+    let (rank, role) = rank_and_role(&request)?;
     topic.trust(node, rank, role).await?;
     Ok(Json(Trusted::new(&osier::Trusted {
         node,
@@ -65,17 +46,13 @@ pub(crate) async fn add(
     })))
 }
 
-/// Does not let a node's word count any more.
+/// Distrusts a provider, on this node only.
 #[utoipa::path(delete, path = "/v1/topics/{t}/trust/{node}", tag = "trust",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        ("node" = String, Path, description = "A node id")),
     responses((status = 200, body = Distrusted)))]
 pub(crate) async fn remove(
-    State(shared): State<Shared>,
-    Path((named, node)): Path<(String, String)>,
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
 ) -> ApiResult<Json<Distrusted>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    let node = parse_node(&node)?;
     topic.distrust(node).await?;
     let node = hex(node);
     Ok(Json(Distrusted {
@@ -84,15 +61,51 @@ pub(crate) async fn remove(
     }))
 }
 
-/// What a request says of a node's standing, with what it leaves out.
-pub(super) fn rank_and_role(standing: &SetTrust) -> ApiResult<(Rank, Role)> {
-    let rank = standing.rank.map_or(Rank::DEFAULT, Rank::new);
-    let role = standing.role.as_deref().map(parse_role).transpose()?;
-    Ok((rank, role.unwrap_or(Role::Archive)))
+/// As the owner, makes all members trust a node, and lets it write.
+#[utoipa::path(put, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    request_body = SetTrust, responses((status = 200, body = Trusted)))]
+pub(crate) async fn grant(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Body(request): Body<SetTrust>,
+) -> ApiResult<Json<Trusted>> {
+    let (rank, role) = rank_and_role(&request)?;
+    topic.grant(node, rank, role).await?;
+    Ok(Json(Trusted::new(&osier::Trusted {
+        node,
+        rank: Some(rank),
+        role: Some(role),
+        source: "grant",
+    })))
 }
 
-pub(super) fn parse_node(node: &str) -> ApiResult<NodeId> {
-    let hint = "a node id is 64 hex digits; `osier status` at that node prints it";
-    node.parse()
-        .map_err(|error: osier::IdTextInvalid| ApiError::bad(error.to_string(), hint))
+/// Revokes a grant. In a granted topic, the node's entries past `after` leave the history.
+#[utoipa::path(delete, path = "/v1/topics/{t}/grants/{node}", tag = "trust",
+    params(RevokeQuery),
+    responses((status = 200, body = Distrusted)))]
+pub(crate) async fn revoke(
+    TopicParam(topic): TopicParam,
+    NodeParam(node): NodeParam,
+    Params(query): Params<RevokeQuery>,
+) -> ApiResult<Json<Distrusted>> {
+    match query.after.as_deref() {
+        None => topic.revoke(node).await?,
+        Some("none") => topic.revoke_after(node, None).await?,
+        Some(hash) => {
+            let hash = hash
+                .parse()
+                .map_err(invalid("`osier log TOPIC --json` shows hashes"))?;
+            topic.revoke_after(node, Some(hash)).await?
+        }
+    };
+    Ok(Json(Distrusted {
+        node: hex(node),
+        trusted: false,
+    }))
+}
+
+fn rank_and_role(request: &SetTrust) -> ApiResult<(Rank, Role)> {
+    let rank = request.rank.map_or(Rank::DEFAULT, Rank::new);
+    let role = request.role.as_deref().map(parse_role).transpose()?;
+    Ok((rank, role.unwrap_or(Role::Archive)))
 }

@@ -6,10 +6,10 @@ use osier_proto::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
 
-use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status::outcome_word};
+use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status::outcome_kind};
 use crate::{
     context::Context,
-    event::{DegradedReason, SyncEvent},
+    event::{DegradedReason, ProviderOutcome, SyncEvent},
     limit::{CARRIED_RETRY, OVERLOADED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
     proof::Drained,
     schedule::TopicTimer,
@@ -55,16 +55,16 @@ impl Topic {
         let degraded = self.conclude(provider, &session, result, cx);
         let peer = self.peer_mut(provider, cx.now);
         let outcome = match peer.outcome {
-            Outcome::Unasked if has_drained => "overtaken",
-            Outcome::Unasked => "superseded",
-            _ => outcome_word(peer),
+            Outcome::Unasked if has_drained => ProviderOutcome::Overtaken,
+            Outcome::Unasked => ProviderOutcome::Superseded,
+            _ => outcome_kind(peer),
         };
         let granted = session.granted().map(|granted| granted.session);
         if let Some(session) = granted {
             let ended = SyncEvent::SyncEnded {
                 provider,
                 session,
-                outcome,
+                outcome: outcome.into(),
             };
             self.tell(ended, cx);
         }

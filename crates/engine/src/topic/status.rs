@@ -1,17 +1,16 @@
-//! A topic at one moment, for a late watcher and for `status`.
+//! Snapshots of a topic, for new watchers and `status`.
 
 use osier_core::{Instant, NodeId, StateHash};
 use osier_policy::{Convergence, Outcome, Verdict, no_provider_at, silent_at, verdict};
 
 use super::{Topic, completion::as_told, peer::Peer};
 use crate::{
-    event::{ProviderState, Synced, TopicPhase, TopicState},
+    event::{ProviderOutcome, ProviderState, Synced, TopicPhase, TopicState},
     proof::Drained,
     word,
 };
 
 impl Topic {
-    /// Where the topic stands.
     pub(crate) fn state(&self, me: NodeId, now: Instant) -> TopicState {
         let held = &self.held;
         let phase = self.completion.phase();
@@ -56,7 +55,7 @@ impl Topic {
     }
 }
 
-/// Those who disagree, also where a rule is satisfied all the same (`POL-6`).
+/// The disagreeing groups, even if the rule is satisfied (`POL-6`).
 fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeId>)> {
     match verdict {
         Verdict::Synced {
@@ -67,7 +66,7 @@ fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeI
     }
 }
 
-/// Whom the rule waits for, and for how long somebody may still turn up.
+/// The awaited providers, and the time left to find one.
 fn waited_for(
     topic: &Topic,
     verdict: Verdict<Drained>,
@@ -91,7 +90,12 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         rank: standing.map(|standing| standing.rank.get()),
         role: standing.map_or(peer.role_said, |standing| standing.role),
         connected: peer.is_reached(),
-        outcome: outcome_word(peer),
+        outcome_kind: outcome_kind(peer),
+        session_phase: match peer.outcome {
+            Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => Some(phase),
+            _ => None,
+        },
+        outcome: outcome_kind(peer).into(),
         detail: detail(peer),
         caveat: topic.caveat(node),
         session: peer.progress.session,
@@ -104,13 +108,13 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
     }
 }
 
-/// When a peer that is not being asked will be.
+/// When an idle peer will be asked again.
 fn retry_at(peer: &Peer) -> Option<Instant> {
     let is_asked = peer.session.is_some() || peer.proof().is_some();
     peer.retry_at.filter(|_| !is_asked)
 }
 
-/// The last word on completeness. A node that vouches for itself vouches for what it holds now.
+/// A node that vouches for itself vouches for what it holds now.
 fn as_of_now(topic: &Topic, synced: &Synced) -> Synced {
     let mut synced = synced.clone();
     if synced.session.is_none() {
@@ -121,16 +125,15 @@ fn as_of_now(topic: &Topic, synced: &Synced) -> Synced {
     synced
 }
 
-/// A provider's outcome in one word.
-pub(super) fn outcome_word(peer: &Peer) -> &'static str {
+pub(super) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
     match &peer.outcome {
-        Outcome::Unasked => "unasked",
-        Outcome::Streaming { .. } => "streaming",
-        Outcome::Drained(_) => "drained",
-        Outcome::Cut(_) => "cut",
-        Outcome::Refused { .. } => "refused",
-        Outcome::Silent { .. } => "silent",
-        Outcome::Lost => "lost",
+        Outcome::Unasked => ProviderOutcome::Unasked,
+        Outcome::Streaming { .. } => ProviderOutcome::Streaming,
+        Outcome::Drained(_) => ProviderOutcome::Drained,
+        Outcome::Cut(_) => ProviderOutcome::Cut,
+        Outcome::Refused { .. } => ProviderOutcome::Refused,
+        Outcome::Silent { .. } => ProviderOutcome::Silent,
+        Outcome::Lost => ProviderOutcome::Lost,
     }
 }
 

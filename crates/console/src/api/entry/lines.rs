@@ -14,9 +14,7 @@ use crate::{
     limit,
 };
 
-/// Appends every line that is not empty. A failure says how many lines were durable before it.
-/// `writes`, unless the caller has it, is held while something is written, and not while lines are
-/// waited for.
+/// Appends each non-empty line. Holds `writes` while writing, but not while waiting for input.
 pub(crate) async fn append(
     topic: &Topic,
     body: Body,
@@ -37,7 +35,7 @@ pub(crate) async fn append(
         let chunk = if let Ok(chunk) = waited {
             chunk
         } else {
-            // Whoever writes slowly is read as they write.
+            // The producer is slow: publish what it has sent so far.
             writer.flush().await?;
             body.next().await
         };
@@ -59,7 +57,6 @@ pub(crate) async fn append(
     })
 }
 
-/// What a client is told whose body did not come whole.
 pub(super) fn truncated_body(written: u64, error: &axum::Error) -> ApiError {
     let error = format!("the body broke off after {written} entries: {error}");
     let hint = "send what is missing again, at most 16 MiB a request";

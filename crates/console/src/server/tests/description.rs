@@ -1,5 +1,8 @@
 //! `/openapi.json` against the running server: each says what the other does.
 
+#[path = "../../../../api/tests/wording/fixture.rs"]
+mod fixture;
+
 use std::collections::BTreeSet;
 
 use super::*;
@@ -305,8 +308,12 @@ async fn messages_of_a_stream_are_described() {
     for (_, message) in rig.messages("/v1/topics/lobby/events", None, 3) {
         description.validate("a message", schema, &message);
     }
-    for event in osier_api::testing::every_event() {
-        let message = crate::json::event(event.0, osier::Position::START, &event.1);
+    for event in fixture::every_event() {
+        let message = json!(osier_api::Message::new(
+            event.0,
+            osier::Position::START,
+            &event.1
+        ));
         description.validate("a message", schema, &message);
         let mut odd = message.clone();
         odd["odd"] = json!(1);

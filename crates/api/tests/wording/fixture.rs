@@ -18,6 +18,8 @@ pub(crate) fn provider(n: u8) -> ProviderState {
         role: Role::Archive,
         connected: true,
         outcome: "drained",
+        outcome_kind: osier::ProviderOutcome::Drained,
+        session_phase: None,
         detail: "3 entries".to_owned(),
         session: Some(session()),
         received: 3,
@@ -74,7 +76,7 @@ fn synced() -> Synced {
 
 /// One of every event but entries, which only a store can make. A new kind does not compile before
 /// it is here.
-pub fn every_event() -> Vec<(TopicId, Event)> {
+pub(crate) fn every_event() -> Vec<(TopicId, Event)> {
     let (provider, session) = (node(1), session());
     let state_hash = StateHash::from_bytes([3; 32]);
     let at = osier::Position::START.into();
@@ -122,7 +124,7 @@ pub fn every_event() -> Vec<(TopicId, Event)> {
         },
         SyncEvent::HistoryTruncated {
             provider,
-            coverage: Coverage::Complete,
+            coverage: floor(),
         },
         SyncEvent::Diverged {
             camps: vec![(state_hash, vec![provider])],
@@ -146,4 +148,9 @@ pub fn every_event() -> Vec<(TopicId, Event)> {
     all.into_iter()
         .map(|event| (topic, Event::Sync(event)))
         .collect()
+}
+
+pub(crate) fn floor() -> Coverage {
+    let floor = serde_json::json!({ "time": 1_700_000_000_000u64, "hash": node(1) });
+    serde_json::from_value(serde_json::json!({ "from": { "floor": floor } })).unwrap()
 }

@@ -1,0 +1,74 @@
+//! Display-ready summaries. Their texts are for people and may change.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Whether a topic is complete, and if not, why.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct Status {
+    /// Whether the history is confirmed back to its beginning.
+    pub complete: bool,
+    pub badge: Badge,
+    /// A few words for a list.
+    pub brief: String,
+    /// Full sentences, with commands in backticks.
+    pub text: String,
+    /// The largest running transfer.
+    pub progress: Option<Progress>,
+    /// At least this many entries are missing; null when unknown.
+    pub missing: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
+pub struct Progress {
+    pub received: u64,
+    pub expected: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Badge {
+    pub kind: BadgeKind,
+    pub text: String,
+}
+
+/// Most urgent first. `floor` means synced, but only the recent history.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum BadgeKind {
+    Failed,
+    Diverged,
+    Degraded,
+    Behind,
+    Syncing,
+    Floor,
+    #[default]
+    Offline,
+    Synced,
+}
+
+impl BadgeKind {
+    pub fn tone(self) -> Tone {
+        match self {
+            Self::Failed | Self::Diverged => Tone::Bad,
+            Self::Degraded | Self::Behind | Self::Syncing | Self::Floor => Tone::Warn,
+            Self::Offline => Tone::Neutral,
+            Self::Synced => Tone::Good,
+        }
+    }
+
+    pub(crate) fn badge(self, text: &str) -> Badge {
+        let text = text.to_owned();
+        Badge { kind: self, text }
+    }
+}
+
+/// How to colour a text.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Tone {
+    Good,
+    Warn,
+    Bad,
+    #[default]
+    Neutral,
+}

@@ -1,0 +1,203 @@
+//! Describes a topic's state.
+
+use osier::{
+    Convergence, Coverage, NodeId, ProviderOutcome as Outcome, ProviderState, Role, Synced,
+    TopicId, TopicPhase, TopicState,
+};
+
+use super::{behind, entries, join, provider, time};
+use crate::{Badge, BadgeKind, Progress, Status};
+
+impl Status {
+    pub fn new(topic: TopicId, state: &TopicState) -> Self {
+        let (badge, mut brief, mut sentences) = match (state.phase, &state.synced) {
+            (TopicPhase::Synced, Some(confirmed)) => synced(state, confirmed),
+            (TopicPhase::Synced | TopicPhase::Syncing | TopicPhase::Behind, _) => waiting(state),
+            (TopicPhase::Diverged, _) => diverged(state),
+            (TopicPhase::Failed, _) => failed(state),
+        };
+        sentences.extend(trust_advice(topic, state));
+        let stuck = matches!(badge.kind, BadgeKind::Failed | BadgeKind::Floor);
+        if stuck && state.role == Role::Archive && state.coverage.is_complete() {
+            sentences.push(DECLARE_ADVICE.to_owned());
+        }
+        let complete = badge.kind == BadgeKind::Synced;
+        let progress = progress(state).filter(|_| !complete);
+        let mut missing = state.behind.map_or(0, |behind| behind.lag_entries);
+        if let Some(Progress { received, expected }) = progress {
+            missing = missing.max(expected - received);
+            brief = format!("{received} of {} received", entries(expected));
+        }
+        Self {
+            complete,
+            badge,
+            brief,
+            text: sentences.join(" "),
+            progress,
+            missing: (complete || missing > 0).then_some(missing),
+        }
+    }
+
+    pub(crate) fn offline() -> Self {
+        Self {
+            badge: BadgeKind::Offline.badge("offline"),
+            brief: "not syncing".to_owned(),
+            text: "The node is offline. It syncs once `osier run` starts it.".to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
+/// A status's badge, brief and sentences.
+type Wording = (Badge, String, Vec<String>);
+
+fn synced(state: &TopicState, synced: &Synced) -> Wording {
+    let held = entries(state.entries);
+    let source = match synced.session {
+        Some(_) => name(state, synced.provider),
+        None => "this node".to_owned(),
+    };
+    let (badge, brief, mut sentences) = match synced.coverage {
+        Coverage::Complete => {
+            let text = format!("All of it is here: {held}, confirmed by {source}.");
+            (BadgeKind::Synced.badge("synced"), held, vec![text])
+        }
+        Coverage::From { floor } => {
+            let since = time(floor.time.as_millis());
+            let text = format!("History since {since} is here, confirmed by {source}.");
+            let rest = match trusted(state).find(|it| it.connected && it.role == Role::Archive) {
+                _ if state.role == Role::Replay => "A replay node keeps nothing older.".to_owned(),
+                Some(archive) => format!("The rest depends on {}.", report(state, archive)),
+                None => "No trusted archive can be reached for the rest.".to_owned(),
+            };
+            let badge = BadgeKind::Floor.badge("recent history only");
+            (badge, format!("since {since}"), vec![text, rest])
+        }
+    };
+    if synced.convergence == Convergence::Diverged {
+        sentences.push("Another trusted provider holds a different history.".to_owned());
+    }
+    if synced.dangling > 0 {
+        let dangling = entries(synced.dangling);
+        sentences.push(format!("It refers to {dangling} that no provider had."));
+    }
+    sentences.extend(synced.away.iter().map(|away| {
+        let (node, since) = (away.node.short(), time(away.since.as_millis()));
+        format!("The archive {node} has been away since {since}, and may have more by now.")
+    }));
+    (badge, brief, sentences)
+}
+
+fn waiting(state: &TopicState) -> Wording {
+    let badge = if state.phase == TopicPhase::Behind {
+        BadgeKind::Behind.badge("behind")
+    } else if trusted(state).any(has_failed) {
+        BadgeKind::Degraded.badge("degraded")
+    } else {
+        BadgeKind::Syncing.badge("syncing")
+    };
+    let awaited = match state.waiting.first() {
+        Some(node) => name(state, *node),
+        None if state.search_ms.is_some() => "a trusted provider to come online".to_owned(),
+        None => "the next attempt to sync".to_owned(),
+    };
+    let mut sentences = Vec::new();
+    if let Some(lag) = state.behind {
+        let cause = behind(lag.cause, lag.lag_entries);
+        sentences.push(format!("It was synced, but {cause}."));
+    }
+    let first = state.waiting.first().and_then(|node| find(state, *node));
+    let first = first.map_or_else(|| awaited.clone(), |it| report(state, it));
+    sentences.push(match state.waiting.len() {
+        0 | 1 => format!("Waiting for {first}."),
+        all => format!("Waiting for {first}; and for {} more.", all - 1),
+    });
+    (badge, format!("waiting for {awaited}"), sentences)
+}
+
+fn diverged(state: &TopicState) -> Wording {
+    let groups = state
+        .camps
+        .iter()
+        .map(|(_, nodes)| join(nodes.iter().map(NodeId::short), " and "));
+    let brief = join(groups, " against ");
+    let text = format!("Trusted providers hold different histories: {brief}.");
+    (BadgeKind::Diverged.badge("diverged"), brief, vec![text])
+}
+
+fn failed(state: &TopicState) -> Wording {
+    let reasons = join(trusted(state).map(|it| report(state, it)), "; ");
+    let mut sentences = vec![if reasons.is_empty() {
+        "No trusted provider is known, so nobody can vouch for this history.".to_owned()
+    } else {
+        format!("No trusted provider could complete it: {reasons}.")
+    }];
+    if let Some(lag) = state.behind {
+        sentences.push(format!("Also, {}.", behind(lag.cause, lag.lag_entries)));
+    }
+    if matches!(
+        state.rule,
+        osier::Rule::Quorum { .. } | osier::Rule::StrictMajority
+    ) {
+        sentences.push(format!("Too few agree for the rule `{}`.", state.rule));
+    }
+    let brief = if trusted(state).any(|it| it.connected) {
+        "no provider can confirm all of it"
+    } else {
+        "no trusted provider can be reached"
+    };
+    (BadgeKind::Failed.badge("failed"), brief.into(), sentences)
+}
+
+/// The way forward for someone who joined through a replay node and reaches nobody they trust.
+pub(crate) fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
+    if state.phase == TopicPhase::Synced || trusted(state).any(|it| it.connected) {
+        return None;
+    }
+    let replay = state
+        .providers
+        .iter()
+        .find(|it| it.connected && it.role == Role::Replay)?;
+    // The id, not the name: a name comes from the ticket and is not safe to paste into a shell.
+    let (topic, node) = (topic.short(), replay.node);
+    Some(format!(
+        "A replay node is connected but not trusted. To rely on it for recent history, run \
+         `osier trust add {topic} {node} --role replay`."
+    ))
+}
+
+fn progress(state: &TopicState) -> Option<Progress> {
+    let largest = state
+        .providers
+        .iter()
+        .filter(|it| it.outcome_kind == Outcome::Streaming)
+        .max_by_key(|it| it.expected)?;
+    let expected = largest.expected.filter(|expected| *expected > 0)?;
+    let received = largest.received.min(expected);
+    Some(Progress { received, expected })
+}
+
+fn has_failed(provider: &ProviderState) -> bool {
+    use Outcome::{Cut, Lost, Refused, Silent};
+    matches!(provider.outcome_kind, Cut | Refused | Silent | Lost)
+}
+
+fn trusted(state: &TopicState) -> impl Iterator<Item = &ProviderState> {
+    state.providers.iter().filter(|it| it.trusted)
+}
+
+fn find(state: &TopicState, node: NodeId) -> Option<&ProviderState> {
+    state.providers.iter().find(|it| it.node == node)
+}
+
+fn name(state: &TopicState, node: NodeId) -> String {
+    find(state, node).map_or_else(|| node.short(), provider::name)
+}
+
+fn report(state: &TopicState, provider: &ProviderState) -> String {
+    let (_, why) = provider::describe(provider, state.phase);
+    format!("{}: {why}", provider::name(provider))
+}
+
+const DECLARE_ADVICE: &str =
+    "If every node that may hold more is gone for good, run `osier topic declare-complete`.";
