@@ -1,14 +1,12 @@
-//! How a topic's record in the store is written and read; the node crate owns its form.
+//! Conversion to and from a topic's stored record.
 
-use osier_core::{NodeId, Role, Ticket, TopicId};
+use osier_core::{Role, Ticket};
 use osier_engine::Rule;
-use osier_node::{topic_record, topic_rule, topic_ticket, trust_entry};
-use osier_policy::Rank;
-use osier_store::{Retention, Store, TopicRecord};
+use osier_node::{topic_record, topic_rule, topic_ticket};
+use osier_store::{Retention, TopicRecord};
 
 use crate::error::Result;
 
-/// The record of a topic.
 pub(crate) fn encode(ticket: &Ticket, role: Role, rule: Rule, replay_entries: u64) -> TopicRecord {
     let retention = match role {
         Role::Replay => Retention::Newest {
@@ -19,24 +17,15 @@ pub(crate) fn encode(ticket: &Ticket, role: Role, rule: Rule, replay_entries: u6
     topic_record(ticket, role, retention, rule)
 }
 
-/// The ticket and the rule of a record.
 pub(crate) fn decode(record: &TopicRecord) -> Result<(Ticket, Rule)> {
     let ticket = topic_ticket(record)?;
-    // One of a newer osier shows as the default until the node refuses it.
+    // A rule from a newer version reads as the default here; the node refuses it on start.
     Ok((ticket, topic_rule(record).unwrap_or_default()))
-}
-
-/// A node's standing in this node's own list; none if it is distrusted.
-type Standing = Option<(Rank, Role)>;
-
-/// This node's own trust list.
-pub(crate) fn trust(store: &Store, topic: TopicId) -> Result<Vec<(NodeId, Standing)>> {
-    Ok(store.trust(topic)?.into_iter().map(trust_entry).collect())
 }
 
 #[cfg(test)]
 mod tests {
-    use osier_core::TopicSecret;
+    use osier_core::{NodeId, TopicSecret};
 
     use super::*;
 
