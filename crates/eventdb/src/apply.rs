@@ -8,17 +8,18 @@ use std::{
     ops::Bound,
 };
 
-use osier_nostr::{Event, EventId, EventKind, Ledger, Letter, Seconds, UnverifiedEvent, effects};
+use osier_nostr::{
+    Effect, Effects, Event, EventId, EventKind, Ledger, Letter, Seconds, UnverifiedEvent, effects,
+};
 use osier_store::{Item, ItemPlace, ItemSource, LogItems, TopicNo};
 use redb::{CursorError, ReadableTable, Table, WriteTransaction};
 
 use crate::{
     cursor::Window,
     db::EventDb,
-    facet,
-    fact::{self, Concerns},
+    facet, fact,
     key::{self, Facet, FacetKey},
-    row::{EventRow, Expires, FACET_BYTES, FacetRow, damaged},
+    row::{EventRow, Expires, FACET_BYTES, damaged},
     schema::Tables,
     sets,
     sketch::SketchChanges,
@@ -74,12 +75,7 @@ impl<'a> Writer<'a> {
         let mut unknown = Vec::new();
         for (id, mut same) in by_id(arrivals) {
             same.sort_unstable_by_key(|arrival| arrival.place);
-            let held = self
-                .tables
-                .event
-                .get(id.as_bytes())?
-                .map(|row| EventRow::decode(row.value()));
-            match held.transpose()? {
+            match self.tables.event_row(&id)? {
                 Some(row) => self.again(&id, row, same.iter().map(|arrival| arrival.place))?,
                 None => unknown.push(same),
             }
@@ -123,28 +119,56 @@ impl<'a> Writer<'a> {
         suspects: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
         for effect in effects(event, &self.db.settings().urls) {
-            match fact::record(&mut self.tables, &effect)? {
-                Concerns::Nothing => {}
-                Concerns::Event(id) => {
-                    suspects.insert(id);
-                }
-                Concerns::Key {
-                    pubkey,
-                    known,
-                    until,
-                } => {
-                    let hex = pubkey.to_string();
-                    let since = known.map_or(Seconds::ZERO, |known| known.after(1));
-                    let window = Window { since, until };
-                    let wraps = |kind| kind == EventKind::GIFT_WRAP;
-                    self.within(&key::author(&pubkey), window, &|_| true, suspects)?;
-                    self.within(&key::tag(Letter::P, &hex), window, &wraps, suspects)?;
-                    self.within(&key::involved(&pubkey), window, &|_| true, suspects)?;
-                }
+            if self.find_affected(&effect, suspects)? {
+                fact::insert(&mut self.tables, &effect)?;
             }
             self.brought.record(effect);
         }
         Ok(())
+    }
+
+    /// Collects the events that an effect may hide. Returns false if a stored effect implies it.
+    fn find_affected(
+        &self,
+        effect: &Effect,
+        suspects: &mut BTreeSet<EventId>,
+    ) -> Result<bool, redb::Error> {
+        match effect {
+            Effect::Replaces { address, version } => {
+                let newest = self.tables.newest(address)?;
+                if newest.is_some_and(|newest| !version.beats(&newest)) {
+                    return Ok(false);
+                }
+                suspects.extend(newest.map(|newest| newest.id));
+            }
+            Effect::DeletesEvent { id, by } => {
+                if self.tables.deletes_event(id, by)? {
+                    return Ok(false);
+                }
+                suspects.insert(*id);
+            }
+            Effect::DeletesAddress { address, until } => {
+                if self.tables.address_deleted_until(address)? >= Some(*until) {
+                    return Ok(false);
+                }
+                // Only the newest version of an address is indexed.
+                suspects.extend(self.tables.newest(address)?.map(|newest| newest.id));
+            }
+            &Effect::Vanishes { pubkey, until } => {
+                let known = self.tables.vanished_until(&pubkey)?;
+                if known >= Some(until) {
+                    return Ok(false);
+                }
+                // An earlier request has already removed everything up to its own time.
+                let since = known.map_or(Seconds::ZERO, |known| known.after(1));
+                let window = Window { since, until };
+                let mentions = key::tag(Letter::P, &pubkey.to_string());
+                self.within(&key::author(&pubkey), window, None, suspects)?;
+                self.within(&mentions, window, Some(EventKind::GIFT_WRAP), suspects)?;
+                self.within(&key::involved(&pubkey), window, None, suspects)?;
+            }
+        }
+        Ok(true)
     }
 
     /// Events with a facet in a stretch of time.
@@ -152,14 +176,13 @@ impl<'a> Writer<'a> {
         &self,
         facet: &Facet,
         window: Window,
-        kinds: &dyn Fn(EventKind) -> bool,
+        kind: Option<EventKind>,
         found: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
-        let (from, to) = window.keys(facet);
-        for row in self.tables.facet.range::<&FacetKey>(&from..=&to)? {
+        for row in self.tables.facet_rows(window.keys(facet))? {
             let (key, row) = row?;
-            if kinds(FacetRow::decode(row.value()).kind) {
-                let (_, id) = key::of_facet(key.value()).ok_or_else(|| damaged("a facet row"))?;
+            if kind.is_none_or(|kind| kind == row.kind) {
+                let (_, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
                 found.insert(id);
             }
         }
@@ -191,7 +214,9 @@ impl<'a> Writer<'a> {
             let mut same = same.into_iter();
             let Some(first) = same.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
-                self.doom_at(&first.event, hidden, &places)?;
+                if self.is_hidden_here(&first.event, hidden)? {
+                    self.note_doomed(&first.event, hidden, &places)?;
+                }
                 continue;
             }
             for other in same {
@@ -207,25 +232,19 @@ impl<'a> Writer<'a> {
 
     /// The text of an event that is in the index.
     pub(crate) fn load(&self, id: &EventId) -> Result<Option<Event>, redb::Error> {
-        let Some(row) = self.tables.event.get(id.as_bytes())? else {
+        let Some(row) = self.tables.event_row(id)? else {
             return Ok(None);
         };
         if let Some(event) = self.db.cache.get(id) {
             return Ok(Some(event));
         }
-        let place = EventRow::decode(row.value())?.place;
-        read_text(self.items, place).map(Some)
+        read_text(self.items, row.place).map(Some)
     }
 
     /// An entry's item has left the log.
     pub(crate) fn dropped(&mut self, event: &Event, place: &ItemPlace) -> Result<(), redb::Error> {
         let id = event.id();
-        let row = self
-            .tables
-            .event
-            .get(id.as_bytes())?
-            .map(|row| EventRow::decode(row.value()));
-        let Some(mut row) = row.transpose()? else {
+        let Some(mut row) = self.tables.event_row(&id)? else {
             return Ok(());
         };
         if row.place != *place {
@@ -243,14 +262,9 @@ impl<'a> Writer<'a> {
     }
 
     fn first_copy(&self, id: &EventId) -> Result<Option<ItemPlace>, redb::Error> {
-        let (from, to) = copies(id);
-        let first = self
-            .tables
-            .copy
-            .range::<&[u8; 45]>(&from..=&to)?
-            .next()
-            .transpose()?;
-        Ok(first.map(|(key, _)| key::of_copy(key.value())))
+        let (from, to) = key::copies(id);
+        let first = self.tables.copy.range::<&[u8; 45]>(&from..=&to)?.next();
+        Ok(first.transpose()?.map(|(key, _)| key::of_copy(key.value())))
     }
 
     /// Writes the rows of events that come and removes those of events that go, table by table in
@@ -280,14 +294,14 @@ impl<'a> Writer<'a> {
             if let Some(at) = Expires::of(event).get() {
                 self.tables.expiry.remove(&key::expiry(at, &id))?;
             }
-            let (from, to) = copies(&id);
+            let (from, to) = key::copies(&id);
             self.tables
                 .copy
                 .retain_in::<&[u8; 45], _>(&from..=&to, |_, ()| false)?;
         }
         let mut rows: Vec<_> = come
             .iter()
-            .map(|it| (it.event.id(), event_row(it)))
+            .map(|it| (it.event.id(), EventRow::new(&it.event, it.place)))
             .collect();
         rows.sort_unstable_by_key(|(id, _)| *id);
         for (id, row) in rows {
@@ -311,11 +325,9 @@ impl<'a> Writer<'a> {
             let facets = facet::of(settings, event);
             sketches.go(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
-            gone.extend(
-                facets
-                    .iter()
-                    .map(|(of, _)| key::facet(of, time, id.as_bytes())),
-            );
+            for (facet, _) in &facets {
+                gone.push(key::facet(facet, time, id.as_bytes()));
+            }
         }
         gone.sort_unstable();
         for key in &gone {
@@ -326,9 +338,9 @@ impl<'a> Writer<'a> {
             let facets = facet::of(settings, event);
             sketches.come(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
-            let row =
-                |(of, row): &(Facet, FacetRow)| (key::facet(of, time, id.as_bytes()), row.encode());
-            rows.extend(facets.iter().map(row));
+            for (facet, row) in &facets {
+                rows.push((key::facet(facet, time, id.as_bytes()), row.encode()));
+            }
         }
         rows.sort_unstable();
         for run in rows.chunk_by(|(one, _), (two, _)| one[..16] == two[..16]) {
@@ -362,11 +374,7 @@ impl<'a> Writer<'a> {
             added.sort_unstable();
             removed.sort_unstable();
             let key = set.to_be_bytes();
-            let version = self
-                .tables
-                .set
-                .get(&key)?
-                .map_or(0, |row| u64::from_be_bytes(*row.value()));
+            let version = self.tables.version_of_set(set)?;
             self.db
                 .sets
                 .edit(self.txn, set, version, &added, &removed)?;
@@ -412,21 +420,4 @@ fn by_id(arrivals: Vec<Arrival>) -> BTreeMap<EventId, Vec<Arrival>> {
         by_id.entry(arrival.event.id()).or_default().push(arrival);
     }
     by_id
-}
-
-fn event_row(arrival: &Arrival) -> EventRow {
-    EventRow {
-        time: arrival.event.created_at(),
-        kind: arrival.event.kind(),
-        expires: Expires::of(&arrival.event),
-        place: arrival.place,
-    }
-}
-
-/// All copies of an event.
-pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
-    let (mut from, mut to) = ([0; 45], [0xff; 45]);
-    from[..32].copy_from_slice(id.as_bytes());
-    to[..32].copy_from_slice(id.as_bytes());
-    (from, to)
 }

@@ -5,13 +5,14 @@
 
 use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
 use osier_store::{ItemReader, LogItems, Lsn, TopicNo};
-use redb::{ReadableTableMetadata, TableHandle, WriteTransaction};
+use redb::{ReadTransaction, ReadableTableMetadata, TableHandle, WriteTransaction};
 
 use crate::{
     db::looked_at,
-    error::EventDbError,
+    error::{Cause, Context, EventDbError},
     index::EventIndex,
-    limit, meta,
+    limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
+    meta,
     row::damaged,
     schema::{self, Tables},
 };
@@ -47,37 +48,44 @@ impl EventIndex {
         &self,
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<RebuildReport, EventDbError> {
-        let topics = self.topics()?;
-        self.clear(&topics, true)?;
-        let entries = self.catch_up(&topics, progress)?;
-        let view = self.view()?;
-        let events = view.inner().tables.event.len();
-        let events = events.map_err(|cause| fail(redb::Error::from(cause)))?;
+        let entries = self.bring_up(true, progress).context("build")?;
+        let events = self.view()?.inner().tables.event.len().context("build")?;
         Ok(RebuildReport { entries, events })
     }
 
-    /// Makes the index current: drops what is not, and adds what the log has and it lacks.
-    pub(crate) fn bring_up(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<(), EventDbError> {
-        let topics = self.topics()?;
-        self.clear(&topics, false)?;
-        self.catch_up(&topics, progress)?;
-        Ok(())
+    /// Indexes the entries that the index lacks, and returns their number.
+    pub(crate) fn bring_up(
+        &self,
+        from_scratch: bool,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<u64, Cause> {
+        let topics = self.topics(&self.store.begin_read()?)?;
+        self.prepare(&topics, from_scratch)?;
+        let total = self.entries_of(&topics)?;
+        let mut done = 0;
+        progress(done, total);
+        for topic in topics {
+            while let step @ 1.. = self.catch_up_step(topic)? {
+                done += step;
+                progress(done, total.max(done));
+            }
+        }
+        self.store.project("finish the event index of", |txn, _| {
+            meta::set_behind(&mut txn.open_table(schema::meta)?, false)
+        })?;
+        Ok(done)
     }
 
-    /// The topics that are served.
-    fn topics(&self) -> Result<Topics, EventDbError> {
-        let txn = self.store.begin_read().map_err(fail)?;
-        let all = self.store.topic_numbers(&txn).map_err(fail)?;
-        Ok(all
-            .into_iter()
-            .filter(|(topic, _)| self.db.serves(topic))
-            .collect())
+    /// The served topics.
+    pub(crate) fn topics(&self, txn: &ReadTransaction) -> Result<Topics, Cause> {
+        let all = self.store.topic_numbers(txn)?.into_iter();
+        Ok(all.filter(|(topic, _)| self.db.serves(topic)).collect())
     }
 
-    /// Empties the index if it is not current, or if told to; says whether it is behind the log.
-    fn clear(&self, topics: &Topics, always: bool) -> Result<(), EventDbError> {
+    /// Clears an outdated index, and records whether it is behind the log.
+    fn prepare(&self, topics: &Topics, from_scratch: bool) -> Result<(), Cause> {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
-            if always || !meta::is_current(txn, &self.db.state)? {
+            if from_scratch || !meta::is_current(txn, &self.db.state)? {
                 let mut pruned = meta::forgets(&txn.open_table(schema::meta)?)?;
                 for (_, number) in topics {
                     pruned |= items.log_end(*number)?.pruned > 0;
@@ -91,81 +99,36 @@ impl EventIndex {
             }
             meta::set_behind(&mut tables.meta, behind)
         };
-        self.store
-            .project("prepare the event index of", run)
-            .map_err(fail)
+        Ok(self.store.project("prepare the event index of", run)?)
     }
 
-    /// Looks at all entries that have not been looked at; how many there were.
-    fn catch_up(
-        &self,
-        topics: &Topics,
-        progress: &mut dyn FnMut(u64, u64),
-    ) -> Result<u64, EventDbError> {
-        let total = self.entries_of(topics)?;
-        let mut done = 0;
-        progress(done, total);
-        for topic in topics {
-            loop {
-                let step = self.catch_up_step(*topic)?;
-                if step == 0 {
-                    break;
-                }
-                done += step;
-                progress(done, total.max(done));
-            }
+    fn entries_of(&self, topics: &Topics) -> Result<u64, Cause> {
+        let items = ItemReader::open(&self.store.begin_read()?)?;
+        topics
+            .iter()
+            .map(|(_, number)| Ok(items.log_end(*number)?.entries))
+            .sum()
+    }
+
+    /// Verifies the next page outside the write transaction, so that writers don't wait for it.
+    fn verify_ahead(&self, number: TopicNo) -> Result<(), Cause> {
+        let txn = self.store.begin_read()?;
+        let after = looked_at(&txn.open_table(schema::topic)?, number)?;
+        let items = ItemReader::open(&txn)?;
+        let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
+        for arrival in self.db.arrivals(number, &read_entries(&page)?) {
+            self.db.vouch(&arrival.event);
         }
-        self.store
-            .project("finish the event index of", |txn, _| {
-                meta::set_behind(&mut txn.open_table(schema::meta)?, false)
-            })
-            .map_err(fail)?;
-        Ok(done)
+        Ok(())
     }
 
-    fn entries_of(&self, topics: &Topics) -> Result<u64, EventDbError> {
-        let txn = self.store.begin_read().map_err(fail)?;
-        let read = || -> Result<u64, redb::Error> {
-            let items = ItemReader::open(&txn)?;
-            let ends = topics
-                .iter()
-                .map(|(_, number)| Ok(items.log_end(*number)?.entries));
-            ends.sum()
-        };
-        read().map_err(fail)
-    }
-
-    /// One step of one topic; 0 when there is nothing left. Signatures are checked before the
-    /// transaction, so that others do not wait for them.
-    fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, EventDbError> {
-        let txn = self.store.begin_read().map_err(fail)?;
-        let verify_ahead = || -> Result<(), redb::Error> {
-            let after = looked_at(&txn.open_table(schema::topic)?, number)?;
-            let entries = read_entries(&ItemReader::open(&txn)?.entries(
-                number,
-                after,
-                limit::CATCH_UP_ENTRIES,
-                limit::CATCH_UP_BYTES,
-            )?)?;
-            let named = entries.iter().map(|(lsn, entry)| (*lsn, &**entry));
-            for arrival in self.db.arrivals(number, named) {
-                self.db.vouch(&arrival.event);
-            }
-            Ok(())
-        };
-        verify_ahead().map_err(fail)?;
-        drop(txn);
+    /// Indexes the next page of a topic's log, and returns its length.
+    fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, Cause> {
+        self.verify_ahead(number)?;
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             let after = looked_at(&txn.open_table(schema::topic)?, number)?;
-            let page = items.entries(
-                number,
-                after,
-                limit::CATCH_UP_ENTRIES,
-                limit::CATCH_UP_BYTES,
-            )?;
-            let entries = read_entries(&page)?;
-            let named = entries.iter().map(|(lsn, entry)| (*lsn, &**entry));
-            let arrivals = self.db.arrivals(number, named);
+            let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
+            let arrivals = self.db.arrivals(number, &read_entries(&page)?);
             self.db.take_in(txn, items, (topic, number), arrivals)?;
             let last = match page.last() {
                 Some((last, _)) => *last,
@@ -175,14 +138,8 @@ impl EventIndex {
             table.insert(&number.get().to_be_bytes(), &last.get().to_be_bytes())?;
             Ok(page.len() as u64)
         };
-        self.store
-            .project("build the event index of", run)
-            .map_err(fail)
+        Ok(self.store.project("build the event index of", run)?)
     }
-}
-
-fn fail(cause: impl Into<crate::error::Cause>) -> EventDbError {
-    EventDbError::new("build", cause)
 }
 
 pub(crate) type Entries = Vec<(Lsn, Verified<Entry>)>;
@@ -199,17 +156,15 @@ pub(crate) fn read_entries(page: &[(Lsn, WireEntry)]) -> Result<Entries, redb::E
 /// Removes all tables but those that say how far batches and sets have been counted; also but the
 /// facts, if the log cannot give them again.
 fn empty(index: &EventIndex, txn: &WriteTransaction, keep_facts: bool) -> Result<(), redb::Error> {
-    let names: Vec<_> = txn
-        .list_tables()?
-        .filter(|table| {
-            let name = table.name();
-            let counts = name == schema::meta.name() || name == schema::set.name();
-            name.starts_with(schema::PREFIX) && !counts && !(keep_facts && FACTS.contains(&name))
-        })
-        .collect();
-    for table in names {
-        txn.delete_table(table)?;
+    for table in txn.list_tables()?.collect::<Vec<_>>() {
+        let name = table.name();
+        let has_counters = name == schema::meta.name() || name == schema::set.name();
+        let keep = has_counters || keep_facts && FACTS.contains(&name);
+        if name.starts_with(schema::PREFIX) && !keep {
+            txn.delete_table(table)?;
+        }
     }
+    // New versions invalidate the sets cached in memory.
     let mut tables = Tables::open(txn)?;
     let mut versions = Vec::new();
     for row in redb::ReadableTable::iter(&tables.set)? {

@@ -10,18 +10,18 @@ mod sum;
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::TopicId;
-use osier_nostr::{ENTRY_KIND, Event, hidden_from_all, read_item};
-use osier_store::{Item, ItemPlace, Lsn, RangeSet, RangeSets, TopicNo};
+use osier_nostr::{Event, Ledger, hidden_from_all, read_item};
+use osier_store::{ItemPlace, Lsn, RangeSet, RangeSets, TopicNo};
 use redb::ReadableTableMetadata;
 
 use crate::{
     build::{Entries, read_entries},
-    db::looked_at,
-    error::EventDbError,
+    db::{items, looked_at},
+    error::{Context, EventDbError},
     facet,
     index::EventIndex,
     key, limit, meta,
-    row::{EventRow, Expires, FacetRow},
+    row::{EventRow, FacetRow},
     schema, sets,
     view::{EventView, Inner},
 };
@@ -69,10 +69,8 @@ impl CheckReport {
         right: &T,
     ) {
         if stored != right {
-            self.find(
-                table,
-                format!("{what}: {stored:?} is stored, {right:?} is right"),
-            );
+            let what = format!("{what}: found {stored:?}, expected {right:?}");
+            self.find(table, what);
         }
     }
 }
@@ -85,20 +83,11 @@ impl EventIndex {
     /// # Errors
     /// Our disk is at fault; what can be read and is wrong is a finding.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, EventDbError> {
-        let fail = |cause| EventDbError::new("check", cause);
         let view = self.view()?;
-        let topics = self.store.topic_numbers(&view.inner().txn);
-        let topics = topics.map_err(|cause| EventDbError::new("check", cause))?;
-        let topics = topics
-            .into_iter()
-            .filter(|(topic, _)| self.db.serves(topic))
-            .collect();
-        let run = || -> Result<CheckReport, redb::Error> {
-            let mut checking = Checking::new(&view, topics, progress)?;
-            checking.run()?;
-            Ok(checking.report)
-        };
-        run().map_err(fail)
+        let topics = self.topics(&view.inner().txn).context("check")?;
+        let mut checking = Checking::new(&view, topics, progress).context("check")?;
+        checking.run().context("check")?;
+        Ok(checking.report)
     }
 }
 
@@ -113,7 +102,7 @@ struct Checking<'a> {
     done: u64,
     /// Items of entries that are no events.
     invalid: BTreeSet<ItemPlace>,
-    facts: fact::Right,
+    facts: Ledger,
     /// Whether the log has lost some of what it held.
     pruned: bool,
     sets: BTreeMap<u32, RangeSet>,
@@ -157,7 +146,7 @@ impl<'a> Checking<'a> {
             total,
             done: 0,
             invalid: BTreeSet::new(),
-            facts: fact::Right::default(),
+            facts: Ledger::default(),
             pruned,
             sets,
             right: Totals::default(),
@@ -169,8 +158,8 @@ impl<'a> Checking<'a> {
             own.learn(topic, entries);
             Ok(())
         })?;
-        self.facts
-            .compare(self.inner, self.pruned, &mut self.report)?;
+        let ledger = std::mem::take(&mut self.facts);
+        fact::compare(ledger, &self.inner.tables, self.pruned, &mut self.report)?;
         self.report.entries = self.done;
         self.each_page(Self::compare)?;
         self.check_totals()?;
@@ -203,8 +192,8 @@ impl<'a> Checking<'a> {
 
     /// The first time: which items are events, and what they do to others.
     fn learn(&mut self, topic: TopicNo, entries: &Entries) {
-        let named = entries.iter().map(|(lsn, entry)| (*lsn, &**entry));
-        let arrivals = self.inner.db.judged_anew(topic, named);
+        // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
+        let arrivals = self.inner.db.verifier.events(None, items(topic, entries));
         let mut valid = arrivals.iter().map(|arrival| arrival.place).peekable();
         for (place, _) in items(topic, entries) {
             if valid.next_if_eq(&place).is_none() {
@@ -216,7 +205,7 @@ impl<'a> Checking<'a> {
         self.pruned |= items.any(|item| item.bytes().is_none());
         for arrival in &arrivals {
             self.facts
-                .record(&arrival.event, &self.inner.db.settings().urls);
+                .record_event(&arrival.event, &self.inner.db.settings().urls);
         }
     }
 
@@ -228,10 +217,11 @@ impl<'a> Checking<'a> {
                 continue;
             }
             // It was read the first time.
-            let Ok(event) = read_item(text) else { continue };
+            let Ok(event) = read_item(&text) else {
+                continue;
+            };
             let event = event.trust_stored();
-            let facts = crate::fact::read(&self.inner.tables);
-            let hidden = hidden_from_all(&event, &facts, purged)?;
+            let hidden = hidden_from_all(&event, &self.inner.tables, purged)?;
             let row = self.inner.row(&event.id())?;
             match (hidden, row) {
                 (Some(_), None) => {}
@@ -255,68 +245,40 @@ impl<'a> Checking<'a> {
         place: ItemPlace,
         row: &EventRow,
     ) -> Result<(), redb::Error> {
-        let id = event.id();
+        let (tables, settings) = (&self.inner.tables, self.inner.db.settings());
+        let (id, time, report) = (event.id(), event.created_at(), &mut self.report);
         if row.place != place {
             self.right.copies += 1;
-            let held = self
-                .inner
-                .tables
-                .copy
-                .get(&key::copy(&id, &place))?
-                .is_some();
-            if !held || place < row.place {
-                self.report
-                    .find("nostr_copy", format!("{id:?} at {place:?} is not known"));
+            if tables.copy.get(&key::copy(&id, &place))?.is_none() || place < row.place {
+                report.find("nostr_copy", format!("{id:?} at {place:?} is not known"));
             }
             return Ok(());
         }
         self.right.events += 1;
-        let expires = Expires::of(event);
-        let right = EventRow {
-            time: event.created_at(),
-            kind: event.kind(),
-            expires,
-            place,
-        };
-        self.report
-            .expect("nostr_event", &format!("{id:?}"), row, &right);
-        if let Some(at) = expires.get() {
+        let what = format!("a row of {id:?}");
+        let right = EventRow::new(event, place);
+        report.expect("nostr_event", &what, row, &right);
+        if let Some(at) = right.expires.get() {
             self.right.expiries += 1;
-            let held = self
-                .inner
-                .tables
-                .expiry
-                .get(&key::expiry(at, &id))?
-                .is_some();
-            self.report
-                .expect("nostr_expiry", &format!("a row of {id:?}"), &held, &true);
+            let found = tables.expiry.get(&key::expiry(at, &id))?.is_some();
+            report.expect("nostr_expiry", &what, &found, &true);
         }
-        self.compare_facets(event)?;
-        for set in sets::of(self.inner.db.settings(), event) {
-            *self.right.sets.entry(set).or_default() += 1;
-            let item: Item = key::item(event.created_at(), &id);
-            let held = match self.sets.get(&set) {
-                Some(items) => items.from(&item, 1)?.first() == Some(&item),
-                None => false,
-            };
-            self.report
-                .expect(schema::ORDER, &format!("{id:?} in set {set}"), &held, &true);
-        }
-        Ok(())
-    }
-
-    fn compare_facets(&mut self, event: &Event) -> Result<(), redb::Error> {
-        for (of, right) in facet::of(self.inner.db.settings(), event) {
+        for (facet, right) in facet::of(settings, event) {
             self.right.facets += 1;
-            let key = key::facet(&of, event.created_at(), event.id().as_bytes());
-            let row = self
-                .inner
-                .tables
-                .facet
-                .get(&key)?
-                .map(|row| FacetRow::decode(row.value()));
-            let what = format!("a row of {:?}", event.id());
-            self.report.expect("nostr_facet", &what, &row, &Some(right));
+            let row = tables.facet.get(&key::facet(&facet, time, id.as_bytes()))?;
+            let found = row.map(|row| FacetRow::decode(row.value()));
+            report.expect("nostr_facet", &what, &found, &Some(right));
+        }
+        for set in sets::of(settings, event) {
+            *self.right.sets.entry(set).or_default() += 1;
+            let item = key::item(time, &id);
+            let found = self.sets[&set].from(&item, 1)?.first() == Some(&item);
+            report.expect(
+                schema::ORDER,
+                &format!("{id:?} in set {set}"),
+                &found,
+                &true,
+            );
         }
         Ok(())
     }
@@ -326,26 +288,14 @@ impl<'a> Checking<'a> {
         let tables = &self.inner.tables;
         let report = &mut self.report;
         report.events = tables.event.len()?;
-        let rows = "number of rows";
-        report.expect(
-            "nostr_event",
-            rows,
-            &tables.event.len()?,
-            &self.right.events,
-        );
-        report.expect("nostr_copy", rows, &tables.copy.len()?, &self.right.copies);
-        report.expect(
-            "nostr_facet",
-            rows,
-            &tables.facet.len()?,
-            &self.right.facets,
-        );
-        report.expect(
-            "nostr_expiry",
-            rows,
-            &tables.expiry.len()?,
-            &self.right.expiries,
-        );
+        for (table, found, right) in [
+            ("nostr_event", tables.event.len()?, self.right.events),
+            ("nostr_copy", tables.copy.len()?, self.right.copies),
+            ("nostr_facet", tables.facet.len()?, self.right.facets),
+            ("nostr_expiry", tables.expiry.len()?, self.right.expiries),
+        ] {
+            report.expect(table, "number of rows", &found, &right);
+        }
         Ok(())
     }
 
@@ -359,22 +309,4 @@ impl<'a> Checking<'a> {
         }
         Ok(())
     }
-}
-
-/// The items of entries that may hold events, with their places, in order.
-fn items(topic: TopicNo, entries: &Entries) -> impl Iterator<Item = (ItemPlace, &[u8])> {
-    let carriers = entries
-        .iter()
-        .filter(|(_, entry)| entry.header().kind() == ENTRY_KIND);
-    carriers.flat_map(move |(lsn, entry)| {
-        let numbered = entry.items().iter().zip(0_u16..);
-        numbered.filter_map(move |(item, number)| {
-            let place = ItemPlace {
-                topic,
-                lsn: *lsn,
-                item: number,
-            };
-            item.bytes().map(|bytes| (place, &**bytes))
-        })
-    })
 }

@@ -10,7 +10,10 @@ use osier_nostr::{CountAnswer, Filter, Seconds, nip::nip17::Viewer};
 
 use self::{one::One, union::Union};
 use crate::{
-    error::EventDbError, query_context::QueryContext, view::EventView, work_budget::WorkBudget,
+    error::{Context, EventDbError},
+    query_context::QueryContext,
+    view::EventView,
+    work_budget::WorkBudget,
 };
 
 /// A count under way, as of one snapshot. It can be kept for as long as others take their turns,
@@ -57,13 +60,11 @@ impl Count {
             Of::One(one) => one.count(&mut self.asker, turn),
             Of::Union(union) => union.count(&mut self.asker, turn),
         };
-        match counted {
-            Poll::Pending => Ok(None),
-            Poll::Ready(Ok(answer)) => Ok(Some(CountAnswer {
-                approximate: answer.approximate || !self.asker.view.is_whole(),
-                ..answer
-            })),
-            Poll::Ready(Err(cause)) => Err(EventDbError::new("count in", cause)),
-        }
+        let Poll::Ready(result) = counted else {
+            return Ok(None);
+        };
+        let mut answer = result.context("count in")?;
+        answer.approximate |= !self.asker.view.is_whole();
+        Ok(Some(answer))
     }
 }

@@ -8,7 +8,13 @@ use osier_core::TopicId;
 use osier_nostr::{Coverage, Filter, PublicKey, Seconds, Span};
 use redb::{ReadableTable, TableDefinition, TableError};
 
-use crate::{error::EventDbError, index::EventIndex, limit::COVERED_SPANS_MAX, row::damaged};
+use crate::{
+    error::{Context, EventDbError},
+    index::EventIndex,
+    key::{concat, part},
+    limit::COVERED_SPANS_MAX,
+    row::damaged,
+};
 
 /// Digest of what was asked for, and the first second of a stretch, to the last second of it. Made
 /// when it is first written, so it is in no list of tables.
@@ -35,16 +41,11 @@ impl CoveredKey {
             hasher.update(&(part.len() as u64).to_be_bytes());
             hasher.update(part);
         }
-        let mut key = [0; 16];
-        key.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-        Self(key)
+        Self(part(hasher.finalize().as_bytes(), 0))
     }
 
     fn row(self, since: u64) -> [u8; 24] {
-        let mut row = [0; 24];
-        row[..16].copy_from_slice(&self.0);
-        row[16..].copy_from_slice(&since.to_be_bytes());
-        row
+        concat(&[&self.0, &since.to_be_bytes()])
     }
 }
 
@@ -54,11 +55,11 @@ impl EventIndex {
     /// # Errors
     /// Our disk is at fault.
     pub fn logs(&self, topics: &[TopicId]) -> Result<Logs, EventDbError> {
-        let fail = |cause| EventDbError::new("look up a topic in", cause);
-        let txn = self.store.begin_read().map_err(fail)?;
+        let doing = "look up a topic in";
+        let txn = self.store.begin_read().context(doing)?;
         let mut bytes = Vec::new();
         for topic in BTreeSet::from_iter(topics) {
-            let number = self.store.topic_number(&txn, topic).map_err(fail)?;
+            let number = self.store.topic_number(&txn, topic).context(doing)?;
             bytes.extend(number.iter().flat_map(|number| number.get().to_be_bytes()));
         }
         Ok(Logs(bytes))
@@ -69,13 +70,10 @@ impl EventIndex {
     /// # Errors
     /// Our disk is at fault.
     pub fn coverage(&self, key: CoveredKey) -> Result<Coverage, EventDbError> {
-        let fail = |cause| EventDbError::new("look up what was read in", cause);
-        let txn = self.store.begin_read();
-        let txn = txn.map_err(|cause| EventDbError::new("look up what was read in", cause))?;
-        match txn.open_table(COVERED) {
-            Ok(table) => read(&table, key).map_err(fail),
+        let doing = "read mirror progress from";
+        match self.store.begin_read().context(doing)?.open_table(COVERED) {
             Err(TableError::TableDoesNotExist(_)) => Ok(Coverage::none()),
-            Err(error) => Err(fail(error.into())),
+            table => read(&table.context(doing)?, key).context(doing),
         }
     }
 
@@ -85,16 +83,15 @@ impl EventIndex {
     /// # Errors
     /// Our disk is at fault.
     pub fn cover(&self, keys: &[CoveredKey], span: Span) -> Result<(), EventDbError> {
-        let written = self.store.project("note what was read in", |txn, _| {
+        let written = self.store.project("record mirror progress in", |txn, _| {
             let mut table = txn.open_table(COVERED)?;
             for key in keys {
                 let mut coverage = read(&table, *key)?;
-                let held = coverage.clone();
-                coverage.add(span);
-                coverage.keep(COVERED_SPANS_MAX);
-                for span in held.spans() {
+                for span in coverage.spans() {
                     table.remove(&key.row(span.since.get()))?;
                 }
+                coverage.add(span);
+                coverage.keep(COVERED_SPANS_MAX);
                 for span in coverage.spans() {
                     let until = span.until.get().to_be_bytes();
                     table.insert(&key.row(span.since.get()), &until)?;
@@ -102,7 +99,7 @@ impl EventIndex {
             }
             Ok(())
         });
-        written.map_err(|cause| EventDbError::new("note what was read in", cause))
+        written.context("record mirror progress in")
     }
 }
 
@@ -114,11 +111,7 @@ fn read(
     let mut coverage = Coverage::none();
     for row in table.range::<&[u8; 24]>(&from..=&to)? {
         let (since, until) = row?;
-        let (_, since) = since
-            .value()
-            .split_last_chunk()
-            .ok_or_else(|| damaged("a span"))?;
-        let since = Seconds::new(u64::from_be_bytes(*since));
+        let since = Seconds::new(u64::from_be_bytes(part(since.value(), 16)));
         let until = Seconds::new(u64::from_be_bytes(*until.value()));
         let span = since
             .zip(until)

@@ -34,6 +34,11 @@ pub(crate) struct Window {
 }
 
 impl Window {
+    pub(crate) const ALL: Self = Self {
+        since: Seconds::ZERO,
+        until: Seconds::MAX,
+    };
+
     pub(crate) fn holds(&self, time: Seconds) -> bool {
         self.since <= time && time <= self.until
     }
@@ -128,29 +133,21 @@ impl FacetCursor {
 
     fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut rows = 0;
-        let mut last = self.from;
-        let mut is_end = true;
-        for row in inner
-            .tables
-            .facet
-            .range::<&FacetKey>(&self.from..=&self.to)?
-        {
+        // Finished, unless the loop stops at a row to resume from.
+        let mut resume = None;
+        for row in inner.tables.facet_rows((self.from, self.to))? {
+            let (key, row) = row?;
             if rows == self.step || self.ahead.len() == self.room {
-                is_end = false;
+                resume = Some(key);
                 break;
             }
-            let (key, row) = row?;
-            let row = FacetRow::decode(row.value());
-            last = *key.value();
             rows += 1;
-            if self
-                .kinds
-                .as_ref()
-                .is_some_and(|kinds| kinds.binary_search(&row.kind).is_err())
+            if let Some(kinds) = &self.kinds
+                && kinds.binary_search(&row.kind).is_err()
             {
                 continue;
             }
-            let (created_at, id) = key::of_facet(&last).ok_or_else(|| damaged("a facet row"))?;
+            let (created_at, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
             self.ahead.push_back(Candidate {
                 version: Version { created_at, id },
                 row: Some(row),
@@ -159,26 +156,16 @@ impl FacetCursor {
         }
         // Finding the range costs something, too.
         turn.rows(rows + 1);
-        self.is_done = is_end || !increment(&mut last);
-        self.from = last;
+        match resume {
+            Some(key) => self.from = key,
+            None => self.is_done = true,
+        }
         self.step = (2 * self.step).min(limit::CURSOR_ROWS_MAX);
         if !self.ahead.is_empty() {
             self.room = (2 * self.room).min(limit::CURSOR_ROWS_MAX);
         }
         Ok(())
     }
-}
-
-/// The next key; false if there is none.
-fn increment(key: &mut FacetKey) -> bool {
-    for byte in key.iter_mut().rev() {
-        let (next, over) = byte.overflowing_add(1);
-        *byte = next;
-        if !over {
-            return true;
-        }
-    }
-    false
 }
 
 /// A set, which is ordered the other way round: read from its end, second by second.
@@ -223,18 +210,15 @@ impl SetCursor {
         let Some(item) = self.ahead.pop_front() else {
             return Poll::Ready(Ok(None));
         };
-        let time = Seconds::new(item.time).ok_or_else(|| damaged("an item's time"))?;
-        if time < self.since {
+        let created_at = Seconds::new(item.time).ok_or_else(|| damaged("an item's time"))?;
+        if created_at < self.since {
             self.is_done = true;
             self.ahead.clear();
             return Poll::Ready(Ok(None));
         }
         let id = EventId::from_bytes(item.id);
         Poll::Ready(Ok(Some(Candidate {
-            version: Version {
-                created_at: time,
-                id,
-            },
+            version: Version { created_at, id },
             row: None,
             is_certain: self.is_certain,
         })))

@@ -1,27 +1,30 @@
 //! The projection: what the store calls in each of its transactions.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use bytes::Bytes;
-use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
+use osier_core::{Entry, TopicId, Verified, WireEntry};
 use osier_nostr::{Commit, ENTRY_KIND, Event};
 use osier_store::{ItemPlace, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
+use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 
 use crate::{
     apply::Writer,
-    error::EventDbError,
+    build::read_entries,
+    error::{Context, EventDbError},
     fact,
-    index::EventIndex,
+    index::{EventIndex, Fresh},
     key, limit, meta,
     recent::Recent,
-    row::{EntryRow, damaged},
+    row::EntryRow,
     schema,
     settings::Settings,
     verify::{Arrival, Verifier},
@@ -36,18 +39,12 @@ pub struct EventDb {
     pub(crate) state: Vec<u8>,
     pub(crate) sets: RangeSets,
     pub(crate) cache: Recent,
-    verifier: Verifier,
-    fresh: Mutex<BTreeMap<(TopicId, Lsn), FreshEvents>>,
+    pub(crate) verifier: Verifier,
+    /// The new events of recent entries, until the fan-out takes them.
+    pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     // The last batch of the transaction under way, if it has one, and the last that is durable.
     pub(crate) pending: AtomicU64,
     durable: AtomicU64,
-}
-
-/// The fresh events of an entry, until they are asked for.
-#[derive(Debug, Clone)]
-pub(crate) struct FreshEvents {
-    pub(crate) commit: Commit,
-    pub(crate) events: Vec<Event>,
 }
 
 impl EventDb {
@@ -91,8 +88,11 @@ impl EventDb {
         store: &Store,
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<EventIndex, EventDbError> {
-        let index = EventIndex::new(Arc::clone(self), store.clone());
-        index.bring_up(progress)?;
+        let index = EventIndex {
+            db: Arc::clone(self),
+            store: store.clone(),
+        };
+        index.bring_up(false, progress).context("build")?;
         // A batch that has become durable meanwhile is later.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
@@ -108,22 +108,13 @@ impl EventDb {
     }
 
     /// The events among the items of entries.
-    pub(crate) fn arrivals<'e>(
+    pub(crate) fn arrivals(
         &self,
         topic: TopicNo,
-        entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Vec<Arrival> {
         self.verifier
             .events(Some(&self.cache), items(topic, entries))
-    }
-
-    /// The same, judged anew also where an equal text was read from the disk before (`NOS-101`).
-    pub(crate) fn judged_anew<'e>(
-        &self,
-        topic: TopicNo,
-        entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
-    ) -> Vec<Arrival> {
-        self.verifier.events(None, items(topic, entries))
     }
 
     /// Takes in the events of entries, in the transaction of the log or in one of our own.
@@ -167,26 +158,17 @@ impl EventDb {
     }
 
     fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, arrivals: Vec<Arrival>) {
-        let mut fresh = self.lock_fresh();
+        let mut fresh = self.fresh.lock();
         while fresh.len() >= limit::FRESH_ENTRIES_MAX {
             fresh.pop_first();
         }
         let events = arrivals.into_iter().map(|arrival| arrival.event).collect();
-        fresh.insert((topic, lsn), FreshEvents { commit, events });
+        fresh.insert((topic, lsn), Fresh { commit, events });
     }
 
     /// The last batch that is durable.
     pub(crate) fn durable(&self) -> Commit {
         Commit(self.durable.load(Ordering::SeqCst))
-    }
-
-    /// The fresh events of an entry, if they are in memory; they are forgotten.
-    pub(crate) fn take_fresh(&self, topic: TopicId, lsn: Lsn) -> Option<FreshEvents> {
-        self.lock_fresh().remove(&(topic, lsn))
-    }
-
-    fn lock_fresh(&self) -> MutexGuard<'_, BTreeMap<(TopicId, Lsn), FreshEvents>> {
-        self.fresh.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -209,16 +191,11 @@ impl Projection for EventDb {
         if !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        let named = entries.iter().map(|(lsn, entry)| (*lsn, &***entry));
-        let arrivals = self.arrivals(change.number(), named);
+        let arrivals = self.arrivals(change.number(), entries);
         let topic = (change.topic(), change.number());
         self.take_in(change.txn(), change.items(), topic, arrivals)?;
-        advance(
-            change.txn(),
-            change.number(),
-            *first,
-            entries.last().map_or(*first, |last| last.0),
-        )
+        let last = entries.last().map_or(*first, |last| last.0);
+        advance(change.txn(), change.number(), *first, last)
     }
 
     fn dropped(
@@ -231,29 +208,14 @@ impl Projection for EventDb {
         }
         let mut writer = Writer::new(self, change.txn(), change.items(), None)?;
         meta::set_forgets(&mut writer.tables.meta)?;
-        for (lsn, wire) in entries {
-            writer
-                .tables
-                .entry
-                .remove(&key::entry(change.number(), *lsn))?;
-            let entry = SignedEntry::parse(wire.clone()).map_err(|_| damaged("a dropped entry"))?;
-            let entry = entry.trust_stored();
-            if entry.header().kind() != ENTRY_KIND {
-                continue;
-            }
-            for (item, number) in entry.items().iter().zip(0_u16..) {
-                let place = ItemPlace {
-                    topic: change.number(),
-                    lsn: *lsn,
-                    item: number,
-                };
-                // What is no event is at no place of the index.
-                let text = item
-                    .bytes()
-                    .and_then(|bytes| osier_nostr::read_item(bytes).ok());
-                if let Some(event) = text {
-                    writer.dropped(&event.trust_stored(), &place)?;
-                }
+        for (lsn, _) in entries {
+            let key = key::entry(change.number(), *lsn);
+            writer.tables.entry.remove(&key)?;
+        }
+        for (place, item) in items(change.number(), &read_entries(entries)?) {
+            // No need to verify: no row points at the position of a forged event.
+            if let Ok(event) = osier_nostr::read_item(&item) {
+                writer.dropped(&event.trust_stored(), &place)?;
             }
         }
         Ok(())
@@ -270,22 +232,19 @@ impl Projection for EventDb {
 }
 
 /// The items that may be events, with their places.
-fn items<'e>(
+pub(crate) fn items(
     topic: TopicNo,
-    entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
+    entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
 ) -> Vec<(ItemPlace, Bytes)> {
     let mut items: Vec<(ItemPlace, Bytes)> = Vec::new();
     for (lsn, entry) in entries {
+        let (lsn, entry) = (*lsn, entry.borrow());
         if entry.header().kind() != ENTRY_KIND {
             continue;
         }
-        for (item, number) in entry.items().iter().zip(0_u16..) {
-            let place = ItemPlace {
-                topic,
-                lsn,
-                item: number,
-            };
-            items.extend(item.bytes().map(|bytes| (place, bytes.clone())));
+        for (body, item) in entry.items().iter().zip(0_u16..) {
+            let place = ItemPlace { topic, lsn, item };
+            items.extend(body.bytes().map(|bytes| (place, bytes.clone())));
         }
     }
     items

@@ -24,14 +24,20 @@ pub(crate) enum Cause {
     TooMuch,
 }
 
-impl EventDbError {
-    pub(crate) fn new(doing: &'static str, cause: impl Into<Cause>) -> Self {
-        Self {
-            doing,
-            cause: cause.into(),
-        }
-    }
+/// Adds the failed operation to an error.
+pub(crate) trait Context<T> {
+    /// `doing` completes the sentence "cannot ... the event index".
+    fn context(self, doing: &'static str) -> Result<T, EventDbError>;
+}
 
+impl<T, E: Into<Cause>> Context<T> for Result<T, E> {
+    fn context(self, doing: &'static str) -> Result<T, EventDbError> {
+        self.map_err(E::into)
+            .map_err(|cause| EventDbError { doing, cause })
+    }
+}
+
+impl EventDbError {
     /// Whether the question was refused: for it, more events would have to be read than
     /// [`crate::Settings::read_events_max`].
     pub fn is_too_much(&self) -> bool {
@@ -53,6 +59,12 @@ impl EventDbError {
 
 impl From<redb::StorageError> for Cause {
     fn from(error: redb::StorageError) -> Self {
+        Self::Redb(error.into())
+    }
+}
+
+impl From<redb::TableError> for Cause {
+    fn from(error: redb::TableError) -> Self {
         Self::Redb(error.into())
     }
 }

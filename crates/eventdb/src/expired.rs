@@ -55,7 +55,7 @@ impl Expired {
             return Ok(());
         };
         for row in inner.tables.expiry.range::<&[u8; 40]>(&from..=&self.to)? {
-            let (key, ()) = row.map(|(key, row)| (key, row.value()))?;
+            let (key, _) = row?;
             if self.ahead.len() == limit::CURSOR_ROWS_MAX {
                 self.from = Some(*key.value());
                 break;

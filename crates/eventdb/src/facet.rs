@@ -1,6 +1,6 @@
 //! Under what an event is found (`NOS-101`).
 
-use osier_nostr::{Event, Letter, PublicKey, nip::nip45::HllRule};
+use osier_nostr::{Event, Letter, PublicKey, Tag};
 
 use crate::{
     key::{self, Facet},
@@ -35,15 +35,16 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
             (key::author(&event.pubkey()), plain),
             (key::kind(event.kind()), plain),
         ];
-        let indexed = event.tags().iter().filter_map(|tag| tag.indexed());
-        facets.extend(
-            indexed
-                .filter(|(letter, value)| can_be_asked(*letter, value))
-                .map(|(letter, value)| {
-                    let row = with_sketch(settings.hll_rule, plain, value, &event.pubkey());
-                    (key::tag(letter, value), row)
-                }),
-        );
+        let rule = settings.hll_rule;
+        for (letter, value) in event.tags().iter().filter_map(Tag::indexed) {
+            if can_be_asked(letter, value) {
+                // Storing the signer's contribution lets a count sketch without loading events.
+                let mut row = plain;
+                (row.register, row.rank) =
+                    rule.contribution(rule.offset_of_value(value), &event.pubkey());
+                facets.push((key::tag(letter, value), row));
+            }
+        }
         facets
     };
     facets.sort_unstable_by_key(|(facet, _)| *facet);
@@ -54,14 +55,4 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
 /// Filters ask for ids and keys in hex only (`NOS-10`): other values would be rows in vain.
 pub(crate) fn can_be_asked(letter: Letter, value: &str) -> bool {
     !letter.holds_hex() || PublicKey::from_hex(value).is_some()
-}
-
-/// What the signer adds to the sketch of a filter whose first tag has this value first.
-fn with_sketch(rule: HllRule, plain: FacetRow, value: &str, signer: &PublicKey) -> FacetRow {
-    let (register, rank) = rule.contribution(rule.offset_of_value(value), signer);
-    FacetRow {
-        register,
-        rank,
-        ..plain
-    }
 }

@@ -10,15 +10,15 @@ use osier_store::{Item, ViewError};
 
 use crate::{
     cursor::Candidate,
-    error::{Cause, EventDbError},
+    error::{Cause, Context, EventDbError},
     expired::Expired,
-    key::{self, FacetKey},
+    key,
     merge::Merge,
     overlay::Overlay,
-    plan::{self, AccessPath, Plan},
+    plan::{self, Plan},
     query_context::QueryContext,
     records::Records,
-    row::{FacetRow, damaged, unreadable},
+    row::{damaged, unreadable},
     sets,
     view::EventView,
     walk::Walk,
@@ -54,7 +54,7 @@ enum Source {
 #[derive(Debug)]
 struct Rows {
     /// Rows that are records as they are.
-    walks: Vec<Walk>,
+    walk: Walk,
     /// Rows to be looked at one by one, from the newest.
     merge: Merge,
     /// Records that are enough.
@@ -71,12 +71,6 @@ struct Set {
     plus: BTreeSet<Item>,
     minus: BTreeSet<Item>,
     overlay: Overlay,
-}
-
-/// What came of a turn.
-enum Step {
-    Done(Records),
-    More(Source),
 }
 
 impl Gathering {
@@ -104,8 +98,8 @@ impl Gathering {
     /// # Errors
     /// Our disk is at fault, or too many events would have to be read.
     pub fn next(&mut self, rows: usize) -> Result<Option<Records>, EventDbError> {
-        let gathered = self.gather(&mut WorkBudget::of(rows));
-        gathered.map_err(|cause| EventDbError::new("gather records of", cause))
+        self.gather(&mut WorkBudget::of(rows))
+            .context("gather records of")
     }
 
     /// Records that it holds in memory by now, 40 bytes each.
@@ -120,17 +114,22 @@ impl Gathering {
     }
 
     fn gather(&mut self, turn: &mut WorkBudget) -> Result<Option<Records>, Cause> {
-        let source = match self.source.take() {
+        let mut source = match self.source.take() {
             Some(source) => source,
             None => Source::of(&self.asked, turn)?,
         };
-        match source.gather(&mut self.asked, turn)? {
-            Step::Done(records) => Ok(Some(records)),
-            Step::More(source) => {
-                self.source = Some(source);
-                Ok(None)
-            }
+        let progress = match &mut source {
+            Source::Rows(rows) => rows.gather(&mut self.asked, turn)?,
+            Source::Set(set) => set.gather(&mut self.asked, turn)?,
+        };
+        if progress.is_pending() {
+            self.source = Some(source);
+            return Ok(None);
         }
+        Ok(Some(match source {
+            Source::Rows(rows) => rows.records(self.asked.cap),
+            Source::Set(set) => set.records(),
+        }))
     }
 }
 
@@ -151,66 +150,31 @@ impl Source {
                 overlay: overlay.map_err(|error| unreadable(&error))?,
             })));
         }
-        let (mut walks, mut slow) = (Vec::new(), Vec::new());
-        for way in plan.open {
-            match way {
-                // Without a limit of the client's the order does not matter.
-                AccessPath::Facets(facets) if facets.is_whole() && filter.limit().is_none() => {
-                    walks.push(Walk::new(facets));
-                }
-                way => slow.push(way),
-            }
-        }
-        plan.open = slow;
         let enough = asked.cap.saturating_add(1);
         Ok(Self::Rows(Rows {
-            walks,
+            // Order only matters when the client asks for the newest few.
+            walk: plan.take_walk(|_| filter.limit().is_none()),
             merge: Merge::new(plan.cursors(inner)?),
             most: filter.limit().unwrap_or(u64::MAX).min(enough),
             items: Vec::new(),
         }))
     }
-
-    fn gather(self, asked: &mut Asked, turn: &mut WorkBudget) -> Result<Step, Cause> {
-        Ok(match self {
-            Self::Rows(mut rows) => match rows.gather(asked, turn)? {
-                Poll::Pending => Step::More(Self::Rows(rows)),
-                Poll::Ready(()) => Step::Done(rows.records(asked.cap)),
-            },
-            Self::Set(mut set) => match set.gather(asked, turn)? {
-                Poll::Pending => Step::More(Self::Set(set)),
-                Poll::Ready(()) => Step::Done(set.records()),
-            },
-        })
-    }
 }
 
 impl Rows {
     fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        ready!(self.walk(&asked.asker, turn))?;
+        ready!(self.walk.each(&asked.asker, turn, |key, _| {
+            let (time, id) = key::of_facet(key).ok_or_else(|| damaged("a facet row"))?;
+            self.items.push(key::item(time, &id));
+            Ok((self.items.len() as u64) < self.most)
+        }))?;
         while (self.items.len() as u64) < self.most {
             let Some(candidate) = ready!(self.merge.next(asked.asker.inner(), turn))? else {
                 break;
             };
-            if asked.gets(&candidate, turn)? {
+            if asked.asker.gets(&asked.filter, &candidate, turn)? {
                 self.items.push(item(&candidate));
             }
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    fn walk(&mut self, asker: &QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        let (items, most) = (&mut self.items, self.most);
-        let mut each = |key: &FacetKey, row: &FacetRow| -> Result<bool, Cause> {
-            if !row.expires.is_over(asker.now) {
-                let (time, id) = key::of_facet(key).ok_or_else(|| damaged("a facet row"))?;
-                items.push(key::item(time, &id));
-            }
-            Ok((items.len() as u64) < most)
-        };
-        while let Some(walk) = self.walks.last_mut() {
-            ready!(walk.each(asker.inner(), turn, &mut each))?;
-            self.walks.pop();
         }
         Poll::Ready(Ok(()))
     }
@@ -229,7 +193,7 @@ impl Rows {
 impl Set {
     fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         while let Some(candidate) = ready!(self.gated.next(asked.asker.inner(), turn))? {
-            if asked.gets(&candidate, turn)? {
+            if asked.asker.gets(&asked.filter, &candidate, turn)? {
                 self.plus.insert(item(&candidate));
             }
             if self.plus.len() as u64 > asked.cap {
@@ -268,13 +232,6 @@ impl Set {
             // It was given up when there were too many.
             count => Records::too_many(count as u64),
         }
-    }
-}
-
-impl Asked {
-    /// Whether a candidate is compared: whether who asks could fetch it.
-    fn gets(&mut self, candidate: &Candidate, turn: &mut WorkBudget) -> Result<bool, Cause> {
-        self.asker.gets(&self.filter, candidate, turn)
     }
 }
 

@@ -3,11 +3,16 @@
 use std::sync::Arc;
 
 use osier_core::TopicId;
-use osier_nostr::{Commit, Event, Seconds};
-use osier_store::{ItemPlace, Lsn, Store};
+use osier_nostr::{Commit, Event, EventId, Hidden, Seconds};
+use osier_store::{ItemPlace, ItemSource, LogItems, Lsn, Store};
+use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
-    apply::Writer, db::EventDb, error::EventDbError, key, limit, meta, row::EntryRow,
+    apply::{Writer, read_text},
+    db::EventDb,
+    error::{Cause, Context, EventDbError},
+    key, limit, meta,
+    row::EntryRow,
     view::EventView,
 };
 
@@ -29,10 +34,6 @@ pub struct Fresh {
 }
 
 impl EventIndex {
-    pub(crate) fn new(db: Arc<EventDb>, store: Store) -> Self {
-        Self { db, store }
-    }
-
     /// The index itself, for [`EventDb::vouch`].
     pub fn db(&self) -> &Arc<EventDb> {
         &self.db
@@ -47,7 +48,7 @@ impl EventIndex {
     /// # Errors
     /// Our disk is at fault.
     pub fn view(&self) -> Result<EventView, EventDbError> {
-        EventView::open(&self.db, &self.store)
+        EventView::open(&self.db, &self.store).context("open")
     }
 
     /// What an entry that is durable brought, for the live fan-out (`NOS-101`). None if the index
@@ -62,47 +63,42 @@ impl EventIndex {
         lsn: Lsn,
         now: Seconds,
     ) -> Result<Option<Fresh>, EventDbError> {
-        let view = self.view()?;
+        self.read_fresh(topic, lsn, now)
+            .context("read new events from")
+    }
+
+    fn read_fresh(&self, id: TopicId, lsn: Lsn, now: Seconds) -> Result<Option<Fresh>, Cause> {
+        let view = EventView::open(&self.db, &self.store)?;
         let inner = view.inner();
-        let fail = |cause| EventDbError::new("read what is new in", cause);
-        let Some(number) = self
-            .store
-            .topic_number(&inner.txn, &topic)
-            .map_err(|cause| EventDbError::new("read what is new in", cause))?
-        else {
+        let Some(topic) = self.store.topic_number(&inner.txn, &id)? else {
             return Ok(None);
         };
-        let read = || -> Result<Option<Fresh>, redb::Error> {
-            let Some(row) = inner.tables.entry.get(&key::entry(number, lsn))? else {
-                return Ok(None);
-            };
-            let row = EntryRow::decode(row.value())?;
-            let kept = self.db.take_fresh(topic, lsn);
-            let kept = kept.filter(|kept| kept.commit == row.commit);
-            let events = if let Some(kept) = kept {
-                kept.events
-            } else {
-                let place = |item: &u8| ItemPlace {
-                    topic: number,
-                    lsn,
-                    item: u16::from(*item),
-                };
-                inner.events_at(row.first.iter().map(place))?
-            };
-            let mut shown = Vec::with_capacity(events.len());
-            for event in events {
-                if let Some(row) = inner.row(&event.id())?
-                    && !row.expires.is_over(now)
-                {
-                    shown.push(event);
+        let Some(row) = inner.tables.entry.get(&key::entry(topic, lsn))? else {
+            return Ok(None);
+        };
+        let EntryRow { commit, first } = EntryRow::decode(row.value())?;
+        let cached = self.db.fresh.lock().remove(&(id, lsn));
+        let mut added = Vec::new();
+        if let Some(cached) = cached.filter(|cached| cached.commit == commit) {
+            added = cached.events;
+        } else {
+            for item in first.into_iter().map(u16::from) {
+                let place = ItemPlace { topic, lsn, item };
+                // The body may have been dropped since.
+                if inner.items.item(place)?.is_some() {
+                    added.push(read_text(&inner.items, place)?);
                 }
             }
-            Ok(Some(Fresh {
-                commit: row.commit,
-                events: shown,
-            }))
-        };
-        read().map_err(fail)
+        }
+        let mut events = Vec::with_capacity(added.len());
+        for event in added {
+            if let Some(row) = inner.row(&event.id())?
+                && !row.expires.is_over(now)
+            {
+                events.push(event);
+            }
+        }
+        Ok(Some(Fresh { commit, events }))
     }
 
     /// The last batch that is durable. Costs nothing, unlike [`EventView::commit`] of a new view,
@@ -119,7 +115,7 @@ impl EventIndex {
     pub fn purge(&self, now: Seconds) -> Result<u64, EventDbError> {
         let mut purged = 0;
         loop {
-            let step = self.purge_step(now)?;
+            let step = self.purge_step(now).context("purge")?;
             purged += step;
             if step < limit::PURGE_STEP_EVENTS as u64 {
                 return Ok(purged);
@@ -127,44 +123,39 @@ impl EventIndex {
         }
     }
 
-    fn purge_step(&self, now: Seconds) -> Result<u64, EventDbError> {
-        let view = self.view()?;
-        let nothing = view
+    fn purge_step(&self, now: Seconds) -> Result<u64, Cause> {
+        let last = key::expiry(now, &EventId::from_bytes([0xff; 32]));
+        // Usually nothing is due: find out without a write transaction.
+        let view = EventView::open(&self.db, &self.store)?;
+        let next = view
             .inner()
-            .next_expiry()
-            .map_err(|cause| EventDbError::new("purge", cause))?;
-        if nothing.is_none_or(|at| at > now) {
+            .tables
+            .expiry
+            .first()?
+            .map(|row| *row.0.value());
+        if next.is_none_or(|next| next > last) {
             return Ok(0);
         }
         drop(view);
-        let step = self
-            .store
-            .project("purge the event index of", |txn, items| {
-                if !meta::is_current(txn, &self.db.state)? {
-                    return Ok(0);
-                }
-                let mut writer = Writer::new(&self.db, txn, items, None)?;
-                let to = key::expiry(now, &osier_nostr::EventId::from_bytes([0xff; 32]));
-                let mut ids = Vec::new();
-                for row in redb::ReadableTable::range::<&[u8; 40]>(&writer.tables.expiry, ..=&to)?
-                    .take(limit::PURGE_STEP_EVENTS)
-                {
-                    ids.push(key::of_expiry(row?.0.value()));
-                }
-                let mut gone = Vec::with_capacity(ids.len());
-                for id in &ids {
-                    gone.extend(writer.load(id)?);
-                }
-                for event in &gone {
-                    writer.purge_hidden(event, osier_nostr::Hidden::Expired)?;
-                }
-                writer.change(&[], &gone)?;
-                if ids.len() < limit::PURGE_STEP_EVENTS {
-                    let until = meta::purged(&writer.tables.meta)?.max(now);
-                    meta::set_purged(&mut writer.tables.meta, until)?;
-                }
-                Ok(ids.len() as u64)
-            });
-        step.map_err(|cause| EventDbError::new("purge", cause))
+        let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
+            if !meta::is_current(txn, &self.db.state)? {
+                return Ok(0);
+            }
+            let mut writer = Writer::new(&self.db, txn, items, None)?;
+            let due = writer.tables.expiry.range::<&[u8; 40]>(..=&last)?;
+            let mut gone = Vec::new();
+            for row in due.take(limit::PURGE_STEP_EVENTS) {
+                gone.extend(writer.load(&key::of_expiry(row?.0.value()))?);
+            }
+            for event in &gone {
+                writer.purge_hidden(event, Hidden::Expired)?;
+            }
+            writer.change(&[], &gone)?;
+            if gone.len() < limit::PURGE_STEP_EVENTS {
+                meta::set_purged(&mut writer.tables.meta, writer.purged.max(now))?;
+            }
+            Ok(gone.len() as u64)
+        };
+        Ok(self.store.project("purge the event index of", run)?)
     }
 }

@@ -26,9 +26,7 @@ fn hash(what: u8, parts: &[&[u8]]) -> Facet {
     for part in parts {
         hasher.update(part);
     }
-    let mut facet = [0; 16];
-    facet.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-    facet
+    part(hasher.finalize().as_bytes(), 0)
 }
 
 /// Events that a key signed.
@@ -65,11 +63,7 @@ pub(crate) fn deletion(id: &EventId, by: &PublicKey) -> Facet {
 
 /// The place of an event among those with a facet: the newest first, then the lowest id.
 pub(crate) fn facet(facet: &Facet, time: Seconds, id: &[u8; 32]) -> FacetKey {
-    let mut key = [0; 56];
-    key[..16].copy_from_slice(facet);
-    key[16..24].copy_from_slice(&(!time.get()).to_be_bytes());
-    key[24..].copy_from_slice(id);
-    key
+    concat(&[facet, &(!time.get()).to_be_bytes(), id])
 }
 
 /// Time and id of a facet row; none if the time is out of range.
@@ -80,10 +74,7 @@ pub(crate) fn of_facet(key: &FacetKey) -> Option<(Seconds, EventId)> {
 
 /// Expiration and id.
 pub(crate) fn expiry(at: Seconds, id: &EventId) -> [u8; 40] {
-    let mut key = [0; 40];
-    key[..8].copy_from_slice(&at.get().to_be_bytes());
-    key[8..].copy_from_slice(id.as_bytes());
-    key
+    concat(&[&at.get().to_be_bytes(), id.as_bytes()])
 }
 
 /// The id of an expiry row.
@@ -93,12 +84,9 @@ pub(crate) fn of_expiry(key: &[u8; 40]) -> EventId {
 
 /// An item's place, in order.
 pub(crate) fn place(place: &ItemPlace) -> [u8; 13] {
-    let mut key = [0; 13];
-    key[..4].copy_from_slice(&place.topic.get().to_be_bytes());
-    key[4..12].copy_from_slice(&place.lsn.get().to_be_bytes());
-    // Entries have at most 256 items; what is beyond is never given a place.
-    key[12] = u8::try_from(place.item).unwrap_or(u8::MAX);
-    key
+    // An entry has at most 256 items, so this never saturates.
+    let item = u8::try_from(place.item).unwrap_or(u8::MAX);
+    concat(&[&entry(place.topic, place.lsn), &[item]])
 }
 
 /// The place that bytes spell.
@@ -112,10 +100,13 @@ pub(crate) fn of_place(key: &[u8; 13]) -> ItemPlace {
 
 /// Another place of an event that is held twice.
 pub(crate) fn copy(id: &EventId, at: &ItemPlace) -> [u8; 45] {
-    let mut key = [0; 45];
-    key[..32].copy_from_slice(id.as_bytes());
-    key[32..].copy_from_slice(&place(at));
-    key
+    concat(&[id.as_bytes(), &place(at)])
+}
+
+/// The first and last possible copy key of an event.
+pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
+    let bound = |fill| concat(&[id.as_bytes(), &[fill; 13]]);
+    (bound(0), bound(0xff))
 }
 
 /// The place of a copy row.
@@ -125,17 +116,12 @@ pub(crate) fn of_copy(key: &[u8; 45]) -> ItemPlace {
 
 /// An entry.
 pub(crate) fn entry(topic: TopicNo, lsn: Lsn) -> [u8; 12] {
-    let mut key = [0; 12];
-    key[..4].copy_from_slice(&topic.get().to_be_bytes());
-    key[4..].copy_from_slice(&lsn.get().to_be_bytes());
-    key
+    concat(&[&topic.get().to_be_bytes(), &lsn.get().to_be_bytes()])
 }
 
 /// A question that a sketch is kept for.
 pub(crate) fn sketch(question: u8, facet: &Facet) -> [u8; 17] {
-    let mut key = [question; 17];
-    key[1..].copy_from_slice(facet);
-    key
+    concat(&[&[question], facet])
 }
 
 /// An event as reconciliation has it.
@@ -143,8 +129,20 @@ pub(crate) fn item(time: Seconds, id: &EventId) -> Item {
     Item::new(time.get(), *id.as_bytes())
 }
 
-/// The bytes of a key from `at` on. The caller's `N` is within the key.
-fn part<const N: usize>(key: &[u8], at: usize) -> [u8; N] {
+/// Joins fields whose lengths add up to `N`.
+#[inline]
+pub(crate) fn concat<const N: usize>(fields: &[&[u8]]) -> [u8; N] {
+    let (mut out, mut at) = ([0; N], 0);
+    for field in fields {
+        out[at..at + field.len()].copy_from_slice(field);
+        at += field.len();
+    }
+    assert_eq!(at, N, "the fields fill the array");
+    out
+}
+
+/// The `N` bytes at offset `at`, which must be in bounds.
+pub(crate) fn part<const N: usize>(key: &[u8], at: usize) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(&key[at..at + N]);
     out

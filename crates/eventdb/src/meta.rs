@@ -1,6 +1,5 @@
 //! What the index is: whether it is of this version and these settings, and how far it is.
 
-use osier_core::TopicId;
 use osier_nostr::{Commit, Seconds, nip::nip45::HllRule};
 use redb::{ReadableTable, Table, WriteTransaction};
 
@@ -8,6 +7,7 @@ use crate::{row::damaged, schema, settings::Settings};
 
 type Text = &'static str;
 type Bytes = &'static [u8];
+type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
 /// The format of the tables. An index of another one is built anew (`NOS-101`).
 pub(crate) const FORMAT: u32 = 2;
@@ -28,36 +28,28 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
             hasher.update(text.as_bytes());
         }
     };
-    settings
-        .urls
-        .iter()
-        .for_each(|url| add("url", url.as_str()));
-    settings
-        .gate
-        .kinds()
-        .for_each(|kind| add("gate", &kind.get().to_string()));
+    for url in settings.urls.iter() {
+        add("url", url.as_str());
+    }
+    for kind in settings.gate.kinds() {
+        add("gate", &kind.get().to_string());
+    }
     let rule = match settings.hll_rule {
         HllRule::Merged => "merged",
         HllRule::Draft => "draft",
     };
     add("hll", rule);
     for topic in settings.topics.iter().flatten() {
-        add("topic", &TopicId::to_string(topic));
+        add("topic", &topic.to_string());
     }
-    add(
-        "topics",
-        if settings.topics.is_some() {
-            "these"
-        } else {
-            "all"
-        },
-    );
+    match settings.topics {
+        Some(_) => add("topics", "these"),
+        None => add("topics", "all"),
+    }
     for filter in &settings.compared {
         add("compared", &filter.to_json());
     }
-    let mut state = FORMAT.to_be_bytes().to_vec();
-    state.extend_from_slice(hasher.finalize().as_bytes());
-    state
+    [&FORMAT.to_be_bytes()[..], hasher.finalize().as_bytes()].concat()
 }
 
 /// Whether the index is what it should be; the other tables may be opened only then.
@@ -68,10 +60,7 @@ pub(crate) fn is_current(txn: &WriteTransaction, state: &[u8]) -> Result<bool, r
 }
 
 /// Says that it is.
-pub(crate) fn set_state(
-    meta: &mut Table<'_, Text, Bytes>,
-    state: &[u8],
-) -> Result<(), redb::Error> {
+pub(crate) fn set_state(meta: &mut MetaTable<'_>, state: &[u8]) -> Result<(), redb::Error> {
     meta.insert(STATE, state)?;
     Ok(())
 }
@@ -82,7 +71,7 @@ pub(crate) fn commit(meta: &impl ReadableTable<Text, Bytes>) -> Result<Commit, r
 }
 
 /// Counts a batch.
-pub(crate) fn next_commit(meta: &mut Table<'_, Text, Bytes>) -> Result<Commit, redb::Error> {
+pub(crate) fn next_commit(meta: &mut MetaTable<'_>) -> Result<Commit, redb::Error> {
     let next = commit(meta)?.0 + 1;
     meta.insert(COMMIT, next.to_be_bytes().as_slice())?;
     Ok(Commit(next))
@@ -94,10 +83,7 @@ pub(crate) fn is_behind(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, 
 }
 
 /// Says whether it does.
-pub(crate) fn set_behind(
-    meta: &mut Table<'_, Text, Bytes>,
-    behind: bool,
-) -> Result<(), redb::Error> {
+pub(crate) fn set_behind(meta: &mut MetaTable<'_>, behind: bool) -> Result<(), redb::Error> {
     if behind {
         meta.insert(BEHIND, [].as_slice())?;
     } else {
@@ -113,7 +99,7 @@ pub(crate) fn forgets(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, re
 }
 
 /// Says that they have, for good.
-pub(crate) fn set_forgets(meta: &mut Table<'_, Text, Bytes>) -> Result<(), redb::Error> {
+pub(crate) fn set_forgets(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
     if !forgets(meta)? {
         meta.insert(FORGETS, [].as_slice())?;
     }
@@ -127,10 +113,7 @@ pub(crate) fn purged(meta: &impl ReadableTable<Text, Bytes>) -> Result<Seconds, 
 }
 
 /// Expired events up to here are out.
-pub(crate) fn set_purged(
-    meta: &mut Table<'_, Text, Bytes>,
-    until: Seconds,
-) -> Result<(), redb::Error> {
+pub(crate) fn set_purged(meta: &mut MetaTable<'_>, until: Seconds) -> Result<(), redb::Error> {
     meta.insert(PURGED, until.get().to_be_bytes().as_slice())?;
     Ok(())
 }

@@ -15,17 +15,17 @@
 use std::sync::Arc;
 
 use osier_nostr::{
-    Address, Class, EventId, EventKind, Filter, Letter, PublicKey, Seconds, nip::nip17::Viewer,
+    Address, Class, Effects, EventId, EventKind, Filter, Letter, PublicKey, Seconds,
+    nip::nip17::Viewer,
 };
 
 use crate::{
     cursor::{Candidate, Cursor, FacetCursor, Kinds, SetCursor, Window, looked_up},
     facet,
-    key::{self, Facet, FacetKey},
-    limit,
-    row::decode_version,
-    sets, sketch,
+    key::{self, Facet},
+    limit, sets, sketch,
     view::Inner,
+    walk::Walk,
     work_budget::WorkBudget,
 };
 
@@ -64,11 +64,6 @@ pub(crate) struct Facets {
 }
 
 impl Facets {
-    /// Whether all their rows together are the answer, each event once.
-    pub(crate) fn is_whole(&self) -> bool {
-        self.is_certain && self.is_disjoint
-    }
-
     /// Whether rows of this kind are asked for.
     pub(crate) fn lets(&self, kind: EventKind) -> bool {
         let kinds = self.kinds.as_ref();
@@ -119,6 +114,22 @@ impl Plan {
         })
     }
 
+    /// Splits off the facet path for an unordered read, if its rows are exactly its matches and the
+    /// caller `accepts` it. A plan has at most one such path, which comes last.
+    pub(crate) fn take_walk(&mut self, accepts: impl FnOnce(&Facets) -> bool) -> Walk {
+        match self.open.pop() {
+            Some(AccessPath::Facets(facets))
+                if facets.is_certain && facets.is_disjoint && accepts(&facets) =>
+            {
+                Walk::new(facets)
+            }
+            other => {
+                self.open.extend(other);
+                Walk::default()
+            }
+        }
+    }
+
     pub(crate) fn cursors(self, inner: &Inner) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
         for way in self.open {
@@ -159,31 +170,25 @@ fn open(
     turn: &mut WorkBudget,
 ) -> Result<Vec<AccessPath>, redb::Error> {
     let gate = &inner.db.settings().gate;
-    let kinds: Option<Vec<EventKind>> = filter.kinds().map(|kinds| {
-        kinds
-            .iter()
-            .copied()
-            .filter(|kind| !gate.covers(*kind))
-            .collect()
-    });
-    let mut ways = Vec::new();
-    let rest = match (filter.authors(), kinds) {
-        (Some(authors), Some(kinds)) => {
-            let (single, rest): (Vec<_>, Vec<_>) = kinds
-                .iter()
-                .partition(|kind| kind.class() == Class::Replaceable);
-            if single.len().saturating_mul(authors.len()) > limit::ADDRESSES_MAX {
-                Some(kinds)
-            } else {
-                turn.rows(2 * single.len() * authors.len());
-                ways.push(by_address(inner, filter, authors, &single)?);
-                Some(rest)
-            }
-        }
-        (_, kinds) => kinds,
+    let Some(kinds) = filter.kinds() else {
+        return Ok(vec![by_facet(inner, filter, None, turn)?]);
     };
-    if rest.as_ref().is_none_or(|kinds| !kinds.is_empty()) {
-        ways.push(by_facet(inner, filter, rest, turn)?);
+    let mut kinds = kinds.to_vec();
+    kinds.retain(|kind| !gate.covers(*kind));
+    let mut ways = Vec::new();
+    if let Some(authors) = filter.authors() {
+        let (replaceable, rest): (Vec<_>, Vec<_>) = kinds
+            .iter()
+            .partition(|kind| kind.class() == Class::Replaceable);
+        let addresses = replaceable.len().saturating_mul(authors.len());
+        if addresses <= limit::ADDRESSES_MAX {
+            turn.rows(2 * addresses);
+            ways.push(by_address(inner, filter, authors, &replaceable)?);
+            kinds = rest;
+        }
+    }
+    if !kinds.is_empty() {
+        ways.push(by_facet(inner, filter, Some(kinds), turn)?);
     }
     Ok(ways)
 }
@@ -231,11 +236,8 @@ fn by_address(
                 pubkey: *pubkey,
                 d: "".into(),
             };
-            let Some(newest) = inner.tables.newest.get(&key::address(&address))? else {
-                continue;
-            };
-            let version = decode_version(newest.value());
-            if let Some(row) = inner.row(&version.id)?
+            if let Some(version) = inner.tables.newest(&address)?
+                && let Some(row) = inner.row(&version.id)?
                 && window(filter).holds(row.time)
             {
                 found.push(looked_up(version.id, &row, is_certain));
@@ -351,17 +353,9 @@ fn probe_one(
     window: Window,
     turn: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
-    let (from, to) = window.keys(facet);
-    if from > to {
-        return Ok(0);
-    }
+    let range = inner.tables.facet_rows(window.keys(facet))?;
     let mut rows = 0;
-    for row in inner
-        .tables
-        .facet
-        .range::<&FacetKey>(&from..=&to)?
-        .take(limit::PROBE_ROWS_MAX)
-    {
+    for row in range.take(limit::PROBE_ROWS_MAX) {
         row?;
         rows += 1;
     }

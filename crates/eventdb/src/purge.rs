@@ -2,8 +2,7 @@
 
 use osier_core::DropReason;
 use osier_nostr::{
-    Effects, Event, EventId, EventKind, Hidden, Letter, Seconds, hidden_from_all,
-    nip::nip01::Version,
+    Effects, Event, EventId, EventKind, Hidden, Letter, hidden_from_all, nip::nip01::Version,
 };
 use osier_store::ItemPlace;
 use redb::{ReadableTable, ReadableTableMetadata};
@@ -11,12 +10,11 @@ use redb::{ReadableTable, ReadableTableMetadata};
 use crate::{
     apply::Writer,
     cursor::Window,
-    error::EventDbError,
-    fact,
+    error::{Context, EventDbError},
     index::EventIndex,
     key::{self, Facet},
     limit, meta,
-    row::{EventRow, FacetRow, damaged},
+    row::damaged,
     schema,
 };
 
@@ -42,16 +40,11 @@ fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error>
     let Some(address) = event.address() else {
         return Ok(true);
     };
-    let at = event.created_at();
+    let at = Some(event.created_at());
     let newest = facts.newest(&address)?;
-    let newer = newest.is_some_and(|newest| newest != Version::of(event));
-    Ok(newer
-        || facts
-            .address_deleted_until(&address)?
-            .is_some_and(|until| until >= at)
-        || facts
-            .vanished_until(&event.pubkey())?
-            .is_some_and(|until| until >= at))
+    Ok(newest.is_some_and(|newest| newest != Version::of(event))
+        || facts.address_deleted_until(&address)? >= at
+        || facts.vanished_until(&event.pubkey())? >= at)
 }
 
 impl Writer<'_> {
@@ -62,35 +55,19 @@ impl Writer<'_> {
         event: &Event,
         hidden: Hidden,
     ) -> Result<(), redb::Error> {
-        let row = self.tables.event.get(event.id().as_bytes())?;
-        let row = row.map(|row| EventRow::decode(row.value())).transpose()?;
-        let first = row.map(|row| row.place);
-        let places = first.into_iter().chain(self.copies(&event.id())?);
-        let is_here = |place: &ItemPlace| self.topic.is_none_or(|topic| place.topic == topic);
-        let places: Vec<ItemPlace> = places.filter(is_here).collect();
+        let mut places = self.tables.places(&event.id())?;
+        places.retain(|place| self.topic.is_none_or(|topic| place.topic == topic));
         self.note_doomed(event, hidden, &places)
     }
 
-    /// The same for one that never came in.
-    pub(crate) fn doom_at(
+    /// Queues these copies for [`EventIndex::drop_hidden`], unless peers still need the event.
+    pub(crate) fn note_doomed(
         &mut self,
         event: &Event,
         hidden: Hidden,
         places: &[ItemPlace],
     ) -> Result<(), redb::Error> {
-        if !self.is_hidden_here(event, hidden)? {
-            return Ok(());
-        }
-        self.note_doomed(event, hidden, places)
-    }
-
-    fn note_doomed(
-        &mut self,
-        event: &Event,
-        hidden: Hidden,
-        places: &[ItemPlace],
-    ) -> Result<(), redb::Error> {
-        let spoken_for = is_spoken_for(event, &fact::written(&self.tables))?;
+        let spoken_for = is_spoken_for(event, &self.tables)?;
         let Some(reason) = reason(hidden).filter(|_| spoken_for) else {
             return Ok(());
         };
@@ -103,7 +80,11 @@ impl Writer<'_> {
 
     /// Whether what hides an event stands in the topic that brings it, as far as a short look
     /// tells: whoever gets one of the two from there then gets the other.
-    fn is_hidden_here(&self, event: &Event, hidden: Hidden) -> Result<bool, redb::Error> {
+    pub(crate) fn is_hidden_here(
+        &self,
+        event: &Event,
+        hidden: Hidden,
+    ) -> Result<bool, redb::Error> {
         let Ok(by_batch) = hidden_from_all(event, &self.brought, self.purged);
         if by_batch.is_some() {
             return Ok(true);
@@ -115,9 +96,8 @@ impl Writer<'_> {
             Hidden::Gated => Ok(false),
             Hidden::Vanished => self.is_said_here(&author, EventKind::VANISH, event),
             Hidden::Replaced => {
-                let facts = fact::written(&self.tables);
-                let newest = address.map(|address| facts.newest(&address)).transpose()?;
-                match newest.flatten() {
+                let newest = address.map(|address| self.tables.newest(&address));
+                match newest.transpose()?.flatten() {
                     Some(newest) => self.stands_here(&newest.id),
                     None => Ok(false),
                 }
@@ -144,18 +124,13 @@ impl Writer<'_> {
         kind: EventKind,
         of: &Event,
     ) -> Result<bool, redb::Error> {
-        let all = Window {
-            since: Seconds::ZERO,
-            until: Seconds::MAX,
-        };
-        let (from, to) = all.keys(facet);
-        let rows = self.tables.facet.range::<&key::FacetKey>(&from..=&to)?;
+        let rows = self.tables.facet_rows(Window::ALL.keys(facet))?;
         for row in rows.take(limit::HIDING_ROWS_MAX) {
             let (key, row) = row?;
-            if FacetRow::decode(row.value()).kind != kind {
+            if row.kind != kind {
                 continue;
             }
-            let (_, id) = key::of_facet(key.value()).ok_or_else(|| damaged("a facet row"))?;
+            let (_, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
             let said = self.load(&id)?;
             if said.is_some_and(|said| said.pubkey() == of.pubkey()) && self.stands_here(&id)? {
                 return Ok(true);
@@ -168,28 +143,12 @@ impl Writer<'_> {
         let Some(topic) = self.topic else {
             return Ok(true);
         };
-        let row = self.tables.event.get(id.as_bytes())?;
-        let row = row.map(|row| EventRow::decode(row.value())).transpose()?;
-        let mut places = row.map(|row| row.place).into_iter().chain(self.copies(id)?);
-        Ok(places.any(|place| place.topic == topic))
-    }
-
-    fn copies(&self, id: &EventId) -> Result<Vec<ItemPlace>, redb::Error> {
-        let (from, to) = crate::apply::copies(id);
-        let mut places = Vec::new();
-        for row in self.tables.copy.range::<&[u8; 45]>(&from..=&to)? {
-            places.push(key::of_copy(row?.0.value()));
-        }
-        Ok(places)
+        Ok(self.tables.places(id)?.iter().any(|it| it.topic == topic))
     }
 
     /// Why an event is hidden for good, if it is.
     pub(crate) fn hidden(&self, event: &Event) -> Result<Option<Hidden>, redb::Error> {
-        Ok(hidden_from_all(
-            event,
-            &fact::written(&self.tables),
-            self.purged,
-        )?)
+        Ok(hidden_from_all(event, &self.tables, self.purged)?)
     }
 }
 
@@ -204,8 +163,7 @@ impl EventIndex {
         let mut dropped = 0;
         loop {
             let view = self.view()?;
-            let nothing = view.inner().tables.doomed.is_empty();
-            if nothing.map_err(|cause| EventDbError::new(doing, redb::Error::from(cause)))? {
+            if view.inner().tables.doomed.is_empty().context(doing)? {
                 return Ok(dropped);
             }
             drop(view);
@@ -227,7 +185,7 @@ impl EventIndex {
                 }
                 Ok(chosen)
             });
-            dropped += step.map_err(|cause| EventDbError::new(doing, cause))?;
+            dropped += step.context(doing)?;
         }
     }
 }

@@ -6,7 +6,10 @@ use osier_nostr::{
 };
 use osier_store::{ItemPlace, ViewError};
 
-use crate::{key, limit};
+use crate::{
+    key::{self, concat, part},
+    limit,
+};
 
 /// Bytes of an event row.
 pub(crate) const EVENT_BYTES: usize = 28;
@@ -30,14 +33,8 @@ pub(crate) fn unreadable(error: &ViewError) -> redb::Error {
 pub(crate) struct Expires(Option<Seconds>);
 
 impl Expires {
-    /// What lies too far ahead is never.
-    fn at(at: Option<Seconds>) -> Self {
-        Self(at.filter(|at| at.get() <= limit::EXPIRATION_MAX))
-    }
-
-    /// As an event says.
     pub(crate) fn of(event: &Event) -> Self {
-        Self::at(nip40::expiration(event))
+        Self(nip40::expiration(event).filter(|at| at.get() <= limit::EXPIRATION_MAX))
     }
 
     /// When, if ever.
@@ -53,15 +50,11 @@ impl Expires {
     // 0 is never, others are one more than they say: an event may expire in 1970.
     fn encode(self) -> [u8; 5] {
         let number = self.0.map_or(0, |at| at.get() + 1);
-        let mut bytes = [0; 5];
-        bytes.copy_from_slice(&number.to_be_bytes()[3..]);
-        bytes
+        part(&number.to_be_bytes(), 3)
     }
 
     fn decode(bytes: [u8; 5]) -> Self {
-        let mut number = [0; 8];
-        number[3..].copy_from_slice(&bytes);
-        let number = u64::from_be_bytes(number);
+        let number = u64::from_be_bytes(concat(&[&[0; 3], &bytes]));
         Self(number.checked_sub(1).and_then(Seconds::new))
     }
 }
@@ -77,13 +70,22 @@ pub(crate) struct EventRow {
 }
 
 impl EventRow {
+    pub(crate) fn new(event: &Event, place: ItemPlace) -> Self {
+        Self {
+            time: event.created_at(),
+            kind: event.kind(),
+            expires: Expires::of(event),
+            place,
+        }
+    }
+
     pub(crate) fn encode(&self) -> [u8; EVENT_BYTES] {
-        let mut row = [0; EVENT_BYTES];
-        row[..8].copy_from_slice(&self.time.get().to_be_bytes());
-        row[8..10].copy_from_slice(&self.kind.get().to_be_bytes());
-        row[10..15].copy_from_slice(&self.expires.encode());
-        row[15..].copy_from_slice(&key::place(&self.place));
-        row
+        concat(&[
+            &self.time.get().to_be_bytes(),
+            &self.kind.get().to_be_bytes(),
+            &self.expires.encode(),
+            &key::place(&self.place),
+        ])
     }
 
     pub(crate) fn decode(row: &[u8; EVENT_BYTES]) -> Result<Self, redb::Error> {
@@ -110,12 +112,8 @@ pub(crate) struct FacetRow {
 
 impl FacetRow {
     pub(crate) fn encode(&self) -> [u8; FACET_BYTES] {
-        let mut row = [0; FACET_BYTES];
-        row[..2].copy_from_slice(&self.kind.get().to_be_bytes());
-        row[2..7].copy_from_slice(&self.expires.encode());
-        row[7] = self.register;
-        row[8] = self.rank;
-        row
+        let kind = self.kind.get().to_be_bytes();
+        concat(&[&kind, &self.expires.encode(), &[self.register, self.rank]])
     }
 
     pub(crate) fn decode(row: &[u8; FACET_BYTES]) -> Self {
@@ -130,10 +128,8 @@ impl FacetRow {
 
 /// A version of an address.
 pub(crate) fn encode_version(version: &Version) -> [u8; 40] {
-    let mut row = [0; 40];
-    row[..8].copy_from_slice(&version.created_at.get().to_be_bytes());
-    row[8..].copy_from_slice(version.id.as_bytes());
-    row
+    let time = version.created_at.get().to_be_bytes();
+    concat(&[&time, version.id.as_bytes()])
 }
 
 /// The version that a row spells.
@@ -159,9 +155,7 @@ pub(crate) struct EntryRow {
 
 impl EntryRow {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut row = self.commit.0.to_be_bytes().to_vec();
-        row.extend_from_slice(&self.first);
-        row
+        [&self.commit.0.to_be_bytes()[..], &self.first].concat()
     }
 
     pub(crate) fn decode(row: &[u8]) -> Result<Self, redb::Error> {
@@ -187,11 +181,8 @@ pub(crate) struct SketchRow {
 
 impl SketchRow {
     pub(crate) fn encode(&self) -> [u8; SKETCH_BYTES] {
-        let mut row = [0; SKETCH_BYTES];
-        row[..8].copy_from_slice(&self.count.to_be_bytes());
-        row[8..16].copy_from_slice(&self.lowered.to_be_bytes());
-        row[16..].copy_from_slice(self.sketch.registers());
-        row
+        let (count, lowered) = (self.count.to_be_bytes(), self.lowered.to_be_bytes());
+        concat(&[&count, &lowered, self.sketch.registers()])
     }
 
     pub(crate) fn decode(row: &[u8; SKETCH_BYTES]) -> Self {
@@ -201,11 +192,4 @@ impl SketchRow {
             sketch: Sketch::from_registers(part(row, 16)),
         }
     }
-}
-
-/// The bytes of a row from `at` on. The caller's `N` is within the row.
-fn part<const N: usize>(row: &[u8], at: usize) -> [u8; N] {
-    let mut out = [0; N];
-    out.copy_from_slice(&row[at..at + N]);
-    out
 }

@@ -1,17 +1,17 @@
 //! Stored events for a request, in chunks.
 
-use std::{
-    sync::Arc,
-    task::{Poll, ready},
-};
+use std::task::{Poll, ready};
 
 use osier_nostr::{
-    Event, EventId, EventKind, Filter, Page, Seconds, limit as nostr_limit,
+    Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
     nip::{nip01::Version, nip17::Viewer},
 };
 
 use crate::{
-    error::EventDbError, query_context::QueryContext, search::Search, view::EventView,
+    error::{Context, EventDbError},
+    query_context::QueryContext,
+    search::Search,
+    view::EventView,
     work_budget::WorkBudget,
 };
 
@@ -45,20 +45,6 @@ pub struct Hit {
 impl Hit {
     pub fn id(&self) -> EventId {
         self.event.id()
-    }
-
-    /// Its time.
-    pub fn created_at(&self) -> Seconds {
-        self.event.created_at()
-    }
-
-    pub fn kind(&self) -> EventKind {
-        self.event.kind()
-    }
-
-    /// Its canonical JSON: what a frame carries. Shared, not copied.
-    pub fn json(&self) -> Arc<str> {
-        self.event.shared_json()
     }
 
     pub fn event(&self) -> &Event {
@@ -148,34 +134,28 @@ impl Scan {
     /// # Errors
     /// Our disk is at fault.
     pub fn next(&mut self, budget: Budget) -> Result<ScanChunk, EventDbError> {
-        self.read(budget)
-            .map_err(|cause| EventDbError::new("scan", cause))
+        self.read(budget).context("scan")
     }
 
     fn read(&mut self, budget: Budget) -> Result<ScanChunk, redb::Error> {
         let mut chunk = ScanChunk::default();
         let (mut bytes, mut turn) = (0, WorkBudget::of(budget.rows));
         while !self.is_over && chunk.events.len() < budget.events.max(1) {
-            let mut first: Option<Version> = None;
             for page in &mut self.pages {
                 if page.look(&self.asker, &mut turn)?.is_pending() {
                     return Ok(chunk);
                 }
-                first = match (first, page.version()) {
-                    (Some(one), Some(two)) => Some(one.min(two)),
-                    (one, two) => one.or(two),
-                };
             }
-            let Some(first) = first else {
+            let Some(first) = self.pages.iter().filter_map(PageScan::version).min() else {
                 chunk.end = self.outcome(&mut turn)?;
                 self.is_over = chunk.end.is_some();
                 break;
             };
-            let taken = self
-                .pages
-                .iter_mut()
-                .filter_map(|page| page.take(&first))
-                .last();
+            // Every page with this event advances, but it is returned only once.
+            let mut taken = None;
+            for page in &mut self.pages {
+                taken = page.take(&first).or(taken);
+            }
             if let Some(event) = taken {
                 bytes += event.json().len();
                 chunk.events.push(Hit { event });
@@ -252,13 +232,8 @@ impl PageScan {
         if let Some(last) = last {
             let (filter, search) = self.rest.get_or_insert_with(|| {
                 let second = Some(last.created_at);
-                let filter = self
-                    .page
-                    .filter
-                    .clone()
-                    .with_since(second)
-                    .with_until(second);
-                (filter, Search::default())
+                let filter = self.page.filter.clone().with_since(second);
+                (filter.with_until(second), Search::default())
             });
             while let Some(candidate) = ready!(search.next(asker, filter, turn))? {
                 if candidate.version <= last {
@@ -315,11 +290,8 @@ impl PageScan {
 
     /// Gives out what comes next, if it is this one.
     fn take(&mut self, version: &Version) -> Option<Event> {
-        if self.version() != Some(*version) {
-            return None;
-        }
         match std::mem::replace(&mut self.head, Head::Unknown) {
-            Head::Event(event) => {
+            Head::Event(event) if Version::of(&event) == *version => {
                 self.given += 1;
                 self.given_to = Some(*version);
                 Some(event)

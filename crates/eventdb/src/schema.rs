@@ -1,12 +1,36 @@
 //! The tables (`NOS-101`). Their names begin with `nostr_`; those of the log are beside them in
 //! the same file.
 
-use redb::{ReadOnlyTable, ReadTransaction, Table, TableDefinition, TableError, WriteTransaction};
+use osier_nostr::EventId;
+use osier_store::ItemPlace;
+use redb::{
+    Key, ReadOnlyTable, ReadTransaction, ReadableTable, StorageError, Table, TableDefinition,
+    TableError, Value, WriteTransaction,
+};
 
-use crate::row::{EVENT_BYTES, FACET_BYTES, SKETCH_BYTES};
+use crate::{
+    key::{self, FacetKey},
+    row::{EVENT_BYTES, EventRow, FACET_BYTES, FacetRow, SKETCH_BYTES},
+};
 
 type Fixed<const N: usize> = &'static [u8; N];
 type Bytes = &'static [u8];
+
+pub(crate) type Tables<'txn> = TableSet<&'txn WriteTransaction>;
+pub(crate) type ReadTables = TableSet<ReadTransaction>;
+
+/// Lets read and write transactions share lookups.
+pub(crate) trait Transaction {
+    type Table<K: Key + 'static, V: Value + 'static>: ReadableTable<K, V>;
+}
+
+impl Transaction for ReadTransaction {
+    type Table<K: Key + 'static, V: Value + 'static> = ReadOnlyTable<K, V>;
+}
+
+impl<'txn> Transaction for &'txn WriteTransaction {
+    type Table<K: Key + 'static, V: Value + 'static> = Table<'txn, K, V>;
+}
 
 macro_rules! tables {
     ($($(#[$doc:meta])* $name:ident = $text:literal: $key:ty => $value:ty;)+) => {
@@ -17,9 +41,8 @@ macro_rules! tables {
                 TableDefinition::new($text);
         )+
 
-        /// All tables, open for writing.
-        pub(crate) struct Tables<'txn> {
-            $(pub(crate) $name: Table<'txn, $key, $value>,)+
+        pub(crate) struct TableSet<T: Transaction> {
+            $(pub(crate) $name: T::Table<$key, $value>,)+
         }
 
         impl<'txn> Tables<'txn> {
@@ -27,11 +50,6 @@ macro_rules! tables {
             pub(crate) fn open(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
                 Ok(Self { $($name: txn.open_table($name)?,)+ })
             }
-        }
-
-        /// All tables of one snapshot.
-        pub(crate) struct ReadTables {
-            $(pub(crate) $name: ReadOnlyTable<$key, $value>,)+
         }
 
         impl ReadTables {
@@ -72,6 +90,37 @@ tables! {
     doomed = "nostr_doomed": Fixed<13> => Fixed<1>;
     /// Question and facet to how many match, and a sketch of who signed them.
     sketch = "nostr_sketch": Fixed<17> => Fixed<SKETCH_BYTES>;
+}
+
+impl<T: Transaction> TableSet<T> {
+    pub(crate) fn event_row(&self, id: &EventId) -> Result<Option<EventRow>, redb::Error> {
+        let row = self.event.get(id.as_bytes())?;
+        row.map(|row| EventRow::decode(row.value())).transpose()
+    }
+
+    /// Every log position of an indexed event, in order.
+    pub(crate) fn places(&self, id: &EventId) -> Result<Vec<ItemPlace>, redb::Error> {
+        let mut places = Vec::from_iter(self.event_row(id)?.map(|row| row.place));
+        let (from, to) = key::copies(id);
+        for row in self.copy.range::<&[u8; 45]>(&from..=&to)? {
+            places.push(key::of_copy(row?.0.value()));
+        }
+        Ok(places)
+    }
+
+    /// The facet rows between two keys, inclusive.
+    pub(crate) fn facet_rows(
+        &self,
+        (from, to): (FacetKey, FacetKey),
+    ) -> Result<impl Iterator<Item = redb::Result<(FacetKey, FacetRow)>>, StorageError> {
+        let rows = self.facet.range::<&FacetKey>(&from..=&to)?;
+        Ok(rows.map(|row| row.map(|(key, row)| (*key.value(), FacetRow::decode(row.value())))))
+    }
+
+    pub(crate) fn version_of_set(&self, number: u32) -> Result<u64, StorageError> {
+        let row = self.set.get(&number.to_be_bytes())?;
+        Ok(row.map_or(0, |row| u64::from_be_bytes(*row.value())))
+    }
 }
 
 /// What the names of all tables begin with.

@@ -11,10 +11,11 @@ use osier_nostr::{CanonicalQuestion, Event, EventKind, Filter, Letter, Sketch};
 use redb::ReadableTable;
 
 use crate::{
+    cursor::Window,
     facet,
-    key::{self, Facet, FacetKey},
+    key::{self, Facet},
     limit,
-    row::{FACET_BYTES, FacetRow, SKETCH_BYTES, SketchRow},
+    row::{FacetRow, SKETCH_BYTES, SketchRow},
     schema::Tables,
     settings::Settings,
 };
@@ -28,7 +29,7 @@ const WALK_HITS_MIN: u64 = 128;
 #[derive(Debug, Default)]
 pub(crate) struct SketchChanges(BTreeMap<[u8; 17], Change>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Change {
     /// None for all events with the facet.
     question: Option<CanonicalQuestion>,
@@ -50,13 +51,6 @@ const fn number(question: Option<CanonicalQuestion>) -> u8 {
         Some(CanonicalQuestion::Comments) => 5,
         Some(CanonicalQuestion::Followers) => 6,
     }
-}
-
-/// The number of a question, and the facet, of a key.
-pub(crate) fn of_key(key: &[u8; 17]) -> (u8, Facet) {
-    let mut facet = [0; 16];
-    facet.copy_from_slice(&key[1..]);
-    (key[0], facet)
 }
 
 /// Whether the question with a number is about a kind.
@@ -136,27 +130,20 @@ impl SketchChanges {
         if facet::is_gated(settings, event) {
             return;
         }
-        let asked =
-            CanonicalQuestion::of_event(event)
-                .into_iter()
-                .filter_map(|(question, value)| {
-                    let facet = facet_of(question, &value)?;
-                    let at = facets.binary_search_by_key(&facet, |(of, _)| *of).ok()?;
-                    Some((Some(question), facets[at]))
-                });
+        let questions = CanonicalQuestion::of_event(event).into_iter();
+        let asked = questions.filter_map(|(question, value)| {
+            let facet = facet_of(question, &value)?;
+            let at = facets.binary_search_by_key(&facet, |(of, _)| *of).ok()?;
+            Some((Some(question), facets[at]))
+        });
         for (question, (facet, row)) in facets.iter().map(|it| (None, *it)).chain(asked) {
-            let empty = || Change {
+            let key = key::sketch(number(question), &facet);
+            let entry = self.0.entry(key).or_insert_with(|| Change {
                 question,
                 facet,
-                come: Vec::new(),
-                gone: Vec::new(),
-                look: false,
-            };
-            let key = key::sketch(number(question), &facet);
-            change(
-                self.0.entry(key).or_insert_with(empty),
-                (row.register, row.rank),
-            );
+                ..Change::default()
+            });
+            change(entry, (row.register, row.rank));
         }
     }
 
@@ -167,23 +154,18 @@ impl SketchChanges {
         settings: &Settings,
     ) -> Result<(), redb::Error> {
         let events_min = settings.kept_events_min;
+        // Hysteresis: a row near the threshold must not come and go with every event.
+        let keep_min = events_min / 2;
         for (key, change) in self.0 {
-            let row = tables
-                .sketch
-                .get(&key)?
-                .map(|row| SketchRow::decode(row.value()));
-            let row = match row {
-                Some(row) => change.apply(row, events_min),
-                None if change.look => After::Make { least: events_min },
-                None => continue,
-            };
-            let row = match row {
-                After::Row(row) => Some(row),
-                After::Nothing => None,
-                After::Make { least } => {
-                    let kinds = kinds_of(change.question);
-                    make(&tables.facet, &change.facet, kinds, least)?
+            let stored = kept(&tables.sketch, change.question, &change.facet)?;
+            let row = match stored.map(|row| change.apply(row)) {
+                Some(row) if row.count < keep_min => None,
+                Some(row) if row.lowered * limit::SKETCH_STALE_PART > row.count => {
+                    change.recount(tables, keep_min)?
                 }
+                Some(row) => Some(row),
+                None if change.look => change.recount(tables, events_min)?,
+                None => continue,
             };
             match row {
                 Some(row) => tables.sketch.insert(&key, &row.encode())?.map(drop),
@@ -194,19 +176,8 @@ impl SketchChanges {
     }
 }
 
-/// What becomes of a row.
-enum After {
-    Row(SketchRow),
-    /// Few match by now.
-    Nothing,
-    /// It has to be made from the facet rows, if so many match.
-    Make {
-        least: u64,
-    },
-}
-
 impl Change {
-    fn apply(&self, mut row: SketchRow, events_min: u64) -> After {
+    fn apply(&self, mut row: SketchRow) -> SketchRow {
         let registers = *row.sketch.registers();
         let top =
             |(register, rank): &&(u8, u8)| *rank > 0 && registers[usize::from(*register)] == *rank;
@@ -216,52 +187,29 @@ impl Change {
         for (register, rank) in &self.come {
             row.sketch.raise(*register, *rank);
         }
-        // Half of what makes a row, so that none comes and goes with each event.
-        let least = events_min / 2;
-        if row.count < least {
-            After::Nothing
-        } else if row.lowered * limit::SKETCH_STALE_PART > row.count {
-            After::Make { least }
-        } else {
-            After::Row(row)
-        }
+        row
     }
-}
 
-/// Counts and sketches from the facet rows; none if few match.
-fn make(
-    table: &impl ReadableTable<&'static FacetKey, &'static [u8; FACET_BYTES]>,
-    facet: &Facet,
-    kinds: Option<&[EventKind]>,
-    least: u64,
-) -> Result<Option<SketchRow>, redb::Error> {
-    let mut made = SketchRow {
-        count: 0,
-        lowered: 0,
-        sketch: Sketch::empty(),
-    };
-    let (from, to) = all_of(facet);
-    let mut rows = 0;
-    for row in table.range::<&FacetKey>(&from..=&to)? {
-        let row = FacetRow::decode(row?.1.value());
-        rows += 1;
-        if kinds.is_none_or(|kinds| kinds.contains(&row.kind)) {
-            made.count += 1;
-            made.sketch.raise(row.register, row.rank);
+    /// Computes the row from the facet rows; `None` if fewer than `least` match.
+    fn recount(&self, tables: &Tables<'_>, least: u64) -> Result<Option<SketchRow>, redb::Error> {
+        let kinds = kinds_of(self.question);
+        let mut made = SketchRow {
+            count: 0,
+            lowered: 0,
+            sketch: Sketch::empty(),
+        };
+        for (rows, row) in (1..).zip(tables.facet_rows(Window::ALL.keys(&self.facet))?) {
+            let (_, row) = row?;
+            if kinds.is_none_or(|kinds| kinds.contains(&row.kind)) {
+                made.count += 1;
+                made.sketch.raise(row.register, row.rank);
+            }
+            if rows == WALK_ROWS_MAX && made.count < WALK_HITS_MIN {
+                return Ok(None);
+            }
         }
-        if rows == WALK_ROWS_MAX && made.count < WALK_HITS_MIN {
-            return Ok(None);
-        }
+        Ok((made.count >= least).then_some(made))
     }
-    Ok((made.count >= least).then_some(made))
-}
-
-/// All rows of a facet.
-pub(crate) fn all_of(facet: &Facet) -> (FacetKey, FacetKey) {
-    let (mut from, mut to) = ([0; 56], [0xff; 56]);
-    from[..16].copy_from_slice(facet);
-    to[..16].copy_from_slice(facet);
-    (from, to)
 }
 
 /// The row of a question, if one is kept.

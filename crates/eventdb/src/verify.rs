@@ -15,6 +15,7 @@ pub(crate) struct Arrival {
 }
 
 /// Tells events from other items.
+#[derive(Debug)]
 pub(crate) struct Verifier {
     secp: Secp256k1<VerifyOnly>,
     /// Verified by this node, and still to come.
@@ -88,12 +89,6 @@ impl Verifier {
     }
 }
 
-impl std::fmt::Debug for Verifier {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Verifier")
-    }
-}
-
 /// The id that canonical text claims: it comes first.
 fn claimed_id(item: &[u8]) -> Option<EventId> {
     let hex = item.strip_prefix(b"{\"id\":\"")?.get(..64)?;
@@ -126,7 +121,7 @@ mod tests {
     /// NOS-1: a vouched event is taken as it is; its id with other bytes is not.
     #[test]
     fn only_what_is_verified_is_an_event() {
-        let (verifier, known) = (Verifier::new(), Recent::of_events(10));
+        let (verifier, known) = (Verifier::new(), Recent::of_bytes(1 << 16));
         let signed = testing::note(1, 1, "signed");
         let unsigned = testing::draft(1, 1, &[], "unsigned").unsigned(&testing::pubkey(1));
         let vouched = testing::draft(1, 1, &[], "vouched").unsigned(&testing::pubkey(1));
@@ -154,7 +149,7 @@ mod tests {
 
     #[test]
     fn many_are_verified_like_one() {
-        let (verifier, known) = (Verifier::new(), Recent::of_events(10));
+        let (verifier, known) = (Verifier::new(), Recent::of_bytes(1 << 16));
         let events: Vec<Event> = (0..200).map(|n| testing::note(1, n, "")).collect();
         let found = verifier.events(
             Some(&known),

@@ -6,19 +6,18 @@ use osier_nostr::{
     Commit, CountAnswer, Event, EventId, Filter, Hidden, Page, Published, Seconds, hidden_from_all,
     nip::nip17::Viewer,
 };
-use osier_store::{ItemPlace, ItemReader, ItemSource, RangeSet, Store};
-use redb::{ReadTransaction, ReadableTable};
+use osier_store::{ItemReader, RangeSet, Store};
+use redb::ReadTransaction;
 
 use crate::{
     apply::read_text,
     count::Count,
     db::EventDb,
-    error::EventDbError,
-    fact,
+    error::{Cause, Context, EventDbError},
     gather::Gathering,
-    key, meta,
+    meta,
     records::Records,
-    row::{EventRow, Expires, damaged},
+    row::{EventRow, damaged},
     scan::Scan,
     schema::ReadTables,
 };
@@ -64,23 +63,17 @@ impl Admission {
 }
 
 impl EventView {
-    pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, EventDbError> {
-        let fail = |cause| EventDbError::new("open", cause);
-        let txn = store
-            .begin_read()
-            .map_err(|cause| EventDbError::new("open", cause))?;
-        let open = || -> Result<Inner, redb::Error> {
-            let tables = ReadTables::open(&txn)?;
-            Ok(Inner {
-                db: Arc::clone(db),
-                items: ItemReader::open(&txn)?,
-                commit: meta::commit(&tables.meta)?,
-                is_whole: !meta::is_behind(&tables.meta)?,
-                tables,
-                txn,
-            })
-        };
-        let inner = Arc::new(open().map_err(fail)?);
+    pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, Cause> {
+        let txn = store.begin_read()?;
+        let tables = ReadTables::open(&txn)?;
+        let inner = Arc::new(Inner {
+            db: Arc::clone(db),
+            items: ItemReader::open(&txn)?,
+            commit: meta::commit(&tables.meta)?,
+            is_whole: !meta::is_behind(&tables.meta)?,
+            tables,
+            txn,
+        });
         Ok(Self { inner })
     }
 
@@ -105,24 +98,12 @@ impl EventView {
     /// # Errors
     /// Our disk is at fault.
     pub fn admit(&self, event: &Event, now: Seconds) -> Result<Admission, EventDbError> {
-        let admit = || -> Result<Admission, redb::Error> {
-            let facts = fact::read(&self.inner.tables);
-            if let Some(hidden) = hidden_from_all(event, &facts, now)? {
-                return Ok(Admission::Hidden(hidden));
-            }
-            let held = self
-                .inner
-                .tables
-                .event
-                .get(event.id().as_bytes())?
-                .is_some();
-            Ok(if held {
-                Admission::Held
-            } else {
-                Admission::New
-            })
-        };
-        admit().map_err(|cause| EventDbError::new("look an event up in", cause))
+        let doing = "look an event up in";
+        if let Some(hidden) = hidden_from_all(event, &self.inner.tables, now).context(doing)? {
+            return Ok(Admission::Hidden(hidden));
+        }
+        let row = self.inner.row(&event.id()).context(doing)?;
+        Ok(row.map_or(Admission::New, |_| Admission::Held))
     }
 
     /// The event with an id, if it is held and this viewer may see it.
@@ -135,16 +116,13 @@ impl EventView {
         viewer: &Viewer,
         now: Seconds,
     ) -> Result<Option<Event>, EventDbError> {
-        let get = || -> Result<Option<Event>, redb::Error> {
-            match self.inner.row(id)? {
-                Some(row) if !row.expires.is_over(now) => {
-                    let event = self.inner.load(id)?;
-                    Ok(Some(event).filter(|event| viewer.sees(event)))
-                }
-                _ => Ok(None),
-            }
-        };
-        get().map_err(|cause| EventDbError::new("read an event of", cause))
+        let doing = "read an event of";
+        let row = self.inner.row(id).context(doing)?;
+        if row.is_none_or(|row| row.expires.is_over(now)) {
+            return Ok(None);
+        }
+        let event = self.inner.load(id).context(doing)?;
+        Ok(viewer.sees(&event).then_some(event))
     }
 
     /// The stored events for a request: newest first, in one second the lowest id first (`NOS-10`),
@@ -218,8 +196,7 @@ impl EventView {
 impl Inner {
     /// What is known of an event without its text; none if it is not in the index.
     pub(crate) fn row(&self, id: &EventId) -> Result<Option<EventRow>, redb::Error> {
-        let row = self.tables.event.get(id.as_bytes())?;
-        row.map(|row| EventRow::decode(row.value())).transpose()
+        self.tables.event_row(id)
     }
 
     /// The text of an event that is in the index.
@@ -235,34 +212,10 @@ impl Inner {
         Ok(event)
     }
 
-    /// The events at some places; what is there no longer is left out.
-    pub(crate) fn events_at(
-        &self,
-        places: impl Iterator<Item = ItemPlace>,
-    ) -> Result<Vec<Event>, redb::Error> {
-        let mut events = Vec::new();
-        for place in places {
-            if self.items.item(place)?.is_some() {
-                events.push(read_text(&self.items, place)?);
-            }
-        }
-        Ok(events)
-    }
-
     /// A set that can be reconciled.
     pub(crate) fn set(&self, set: u32) -> Result<RangeSet, redb::Error> {
-        let version = self.tables.set.get(&set.to_be_bytes())?;
-        let version = version.map_or(0, |row| u64::from_be_bytes(*row.value()));
+        let version = self.tables.version_of_set(set)?;
         self.db.sets.open(&self.txn, set, version)
-    }
-
-    /// When the next event expires.
-    pub(crate) fn next_expiry(&self) -> Result<Option<Seconds>, redb::Error> {
-        let Some((key, _)) = self.tables.expiry.first()? else {
-            return Ok(None);
-        };
-        let id = key::of_expiry(key.value());
-        Ok(self.row(&id)?.and_then(|row| Expires::get(row.expires)))
     }
 }
 

@@ -1,82 +1,62 @@
 //! All rows of some facets, range by range: the fastest way where the order does not matter.
 
-use std::task::{Poll, ready};
+use std::task::Poll;
 
 use crate::{
-    error::Cause, key::FacetKey, plan::Facets, row::FacetRow, view::Inner, work_budget::WorkBudget,
+    error::Cause, key::FacetKey, plan::Facets, query_context::QueryContext, row::FacetRow,
+    work_budget::WorkBudget,
 };
 
-/// How far the ranges have been read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Walk {
-    facets: Facets,
-    /// Which facet is read now.
+    /// `None` if there is nothing to read.
+    facets: Option<Facets>,
+    /// Index of the current facet.
     at: usize,
-    /// Where its range goes on; none from its beginning.
+    /// Where to resume within it.
     from: Option<FacetKey>,
 }
-
-/// Takes a row; false if no more are wanted.
-pub(crate) type Each<'a> = &'a mut dyn FnMut(&FacetKey, &FacetRow) -> Result<bool, Cause>;
 
 impl Walk {
     pub(crate) fn new(facets: Facets) -> Self {
         Self {
-            facets,
-            at: 0,
-            from: None,
+            facets: Some(facets),
+            ..Self::default()
         }
     }
 
-    /// Hands out the rows of the kinds that are asked for, until `each` has enough or the turn is
-    /// over.
+    /// Visits the unexpired rows of the requested kinds until `visit` returns false.
     pub(crate) fn each(
         &mut self,
-        inner: &Inner,
+        asker: &QueryContext,
         turn: &mut WorkBudget,
-        each: Each<'_>,
+        mut visit: impl FnMut(&FacetKey, &FacetRow) -> Result<bool, Cause>,
     ) -> Poll<Result<(), Cause>> {
-        while let Some(facet) = self.facets.any.get(self.at) {
-            let (first, last) = self.facets.window.keys(facet);
-            let range = (self.from.unwrap_or(first), last);
-            let wants_more = ready!(self.range(inner, turn, range, each))?;
-            self.from = None;
-            self.at = if wants_more {
-                self.at + 1
-            } else {
-                self.facets.any.len()
-            };
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    fn range(
-        &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
-        (from, last): (FacetKey, FacetKey),
-        each: Each<'_>,
-    ) -> Poll<Result<bool, Cause>> {
-        if turn.is_over() {
-            return Poll::Pending;
-        }
-        if from > last {
-            return Poll::Ready(Ok(true));
-        }
-        for row in inner.tables.facet.range::<&FacetKey>(&from..=&last)? {
-            let (key, row) = row?;
+        while let Some(facets) = &self.facets
+            && let Some(facet) = facets.any.get(self.at)
+        {
             if turn.is_over() {
-                self.from = Some(*key.value());
                 return Poll::Pending;
             }
-            turn.rows(1);
-            let row = FacetRow::decode(row.value());
-            if self.facets.lets(row.kind) && !each(key.value(), &row)? {
-                return Poll::Ready(Ok(false));
+            let (first, last) = facets.window.keys(facet);
+            let from = self.from.take().unwrap_or(first);
+            for row in asker.inner().tables.facet_rows((from, last))? {
+                let (key, row) = row?;
+                if turn.is_over() {
+                    self.from = Some(key);
+                    return Poll::Pending;
+                }
+                turn.rows(1);
+                let matches = facets.lets(row.kind) && !row.expires.is_over(asker.now);
+                if matches && !visit(&key, &row)? {
+                    self.facets = None;
+                    return Poll::Ready(Ok(()));
+                }
             }
+            // Charge for the seek, so that empty ranges are not free.
+            turn.rows(1);
+            self.at += 1;
         }
-        // Finding the range has cost something, too.
-        turn.rows(1);
-        Poll::Ready(Ok(true))
+        Poll::Ready(Ok(()))
     }
 }

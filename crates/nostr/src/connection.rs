@@ -19,7 +19,7 @@ mod publish;
 mod query;
 mod settings;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 pub use input::{Commit, Input, Now, Published, Purpose, Reach, ScanEnd};
 use osier_core::{Bucket, Instant};
@@ -80,12 +80,12 @@ impl Connection {
         challenge: &str,
         out: &mut Vec<Output>,
     ) -> Self {
-        let challenge: String = challenge.chars().take(limit::CHALLENGE_CHARS_MAX).collect();
+        let challenge: Box<str> = challenge.chars().take(limit::CHALLENGE_CHARS_MAX).collect();
         let connection = Self {
             id,
             viewer: Viewer::new(settings.gate.clone()),
             settings,
-            challenge: challenge.into(),
+            challenge: challenge.clone(),
             last: Generation(0),
             subscriptions: BTreeMap::new(),
             by_id: BTreeMap::new(),
@@ -95,12 +95,7 @@ impl Connection {
             authenticating: Vec::new(),
             requests: Bucket::default(),
         };
-        send(
-            &RelayMessage::Auth {
-                challenge: connection.challenge.clone(),
-            },
-            out,
-        );
+        send(&RelayMessage::Auth { challenge }, out);
         connection
     }
 
@@ -142,10 +137,13 @@ impl Connection {
     /// Takes in what happened; appends what is to be done.
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
         match input {
-            Input::Text(text) => match ClientMessage::parse(text) {
-                Ok(message) => self.message(now, message, out),
-                Err(refusal) => self.refuse(refusal, out),
-            },
+            Input::Text(text) => {
+                let result =
+                    ClientMessage::parse(text).and_then(|message| self.message(now, message, out));
+                if let Err(refusal) = result {
+                    self.refuse(refusal, out);
+                }
+            }
             Input::Binary => {
                 let sentence = "messages are text, not binary";
                 self.refuse(Refusal::new(Target::Frame, Prefix::Invalid, sentence), out);
@@ -154,9 +152,7 @@ impl Connection {
                 purpose,
                 id,
                 outcome,
-            } => {
-                self.verified(now, purpose, id, outcome, out);
-            }
+            } => self.verified(now, purpose, id, outcome, out),
             Input::Published { id, outcome } => self.published(id, outcome, out),
             Input::Stored { generation, event } => self.stored(generation, event, out),
             Input::ScanEnded { generation, end } => self.scan_ended(now, generation, end, out),
@@ -164,9 +160,7 @@ impl Connection {
                 generation,
                 event,
                 commit,
-            } => {
-                self.live(now, generation, event, commit, out);
-            }
+            } => self.live(now, generation, event, commit, out),
             Input::Lagged { generation } => self.lagged(generation, out),
             Input::Counted {
                 generation,
@@ -175,9 +169,7 @@ impl Connection {
             Input::NegAnswered {
                 generation,
                 outcome,
-            } => {
-                self.neg_answered(now, generation, outcome, out);
-            }
+            } => self.neg_answered(now, generation, outcome, out),
             Input::Tick => {
                 self.end_old_reads(now, out);
                 self.end_old_counts(now, out);
@@ -187,25 +179,31 @@ impl Connection {
         }
     }
 
-    fn message(&mut self, now: Now, message: ClientMessage, out: &mut Vec<Output>) {
+    fn message(
+        &mut self,
+        now: Now,
+        message: ClientMessage,
+        out: &mut Vec<Output>,
+    ) -> Result<(), Refusal> {
         if let Some(target) = message.asks()
             && !self.may_ask(now)
         {
             let sentence = "too many requests in a minute; see NIP-11";
-            return self.refuse(Refusal::new(target, Prefix::RateLimited, sentence), out);
+            return Err(Refusal::new(target, Prefix::RateLimited, sentence));
         }
         match message {
             ClientMessage::Event(event) => self.verify(Purpose::Publish, event, out),
             ClientMessage::Auth(event) => self.verify(Purpose::Authenticate, event, out),
-            ClientMessage::Req { id, filters } => self.req(now, id, filters, out),
+            ClientMessage::Req { id, filters } => self.req(now, id, filters, out)?,
             ClientMessage::Close { id } => self.end_all(&id, out),
-            ClientMessage::Count { id, filters } => self.count(now, id, filters, out),
+            ClientMessage::Count { id, filters } => self.count(now, id, filters, out)?,
             ClientMessage::NegOpen { id, filter, frame } => {
-                self.neg_open(now, id, filter, frame, out);
+                self.neg_open(now, id, filter, frame, out)?;
             }
-            ClientMessage::NegMsg { id, frame } => self.neg_msg(id, frame, out),
+            ClientMessage::NegMsg { id, frame } => self.neg_msg(id, frame, out)?,
             ClientMessage::NegClose { id } => self.neg_close(&id, out),
         }
+        Ok(())
     }
 
     /// Refuses something. Whatever is open under the id is over: the client takes `CLOSED` and
@@ -248,23 +246,17 @@ impl Connection {
 
     /// A new request.
     fn next_generation(&mut self) -> Generation {
-        self.last = self.last.next();
+        self.last.0 += 1;
         self.last
     }
 
     fn stop_all(&mut self, out: &mut Vec<Output>) {
-        let all = self
-            .subscriptions
-            .keys()
-            .chain(self.counts.keys())
-            .chain(self.sessions.keys());
-        out.extend(all.map(|generation| Output::Stop {
-            generation: *generation,
-        }));
-        self.subscriptions.clear();
+        let open = take(&mut self.subscriptions)
+            .into_keys()
+            .chain(take(&mut self.counts).into_keys())
+            .chain(take(&mut self.sessions).into_keys());
+        out.extend(open.map(|generation| Output::Stop { generation }));
         self.by_id.clear();
-        self.counts.clear();
-        self.sessions.clear();
     }
 }
 

@@ -54,25 +54,21 @@ pub enum Effect {
 /// Everything that an event does to others, on a relay with these URLs.
 pub fn effects(event: &Event, urls: &RelayUrls) -> Vec<Effect> {
     let by = event.pubkey();
-    let version = Version::of(event);
-    let replaces = event
-        .address()
-        .map(|address| Effect::Replaces { address, version });
-    let deletes = nip09::deletions(event)
-        .into_iter()
-        .map(|deletion| match deletion {
+    let mut effects = Vec::new();
+    if let Some(address) = event.address() {
+        let version = Version::of(event);
+        effects.push(Effect::Replaces { address, version });
+    }
+    for deletion in nip09::deletions(event) {
+        effects.push(match deletion {
             Deletion::Event(id) => Effect::DeletesEvent { id, by },
             Deletion::Address { address, until } => Effect::DeletesAddress { address, until },
         });
-    let vanishes = nip62::vanish(event, urls).map(|vanish| Effect::Vanishes {
-        pubkey: vanish.pubkey,
-        until: vanish.until,
-    });
-    replaces
-        .into_iter()
-        .chain(deletes)
-        .chain(vanishes)
-        .collect()
+    }
+    if let Some(nip62::Vanish { pubkey, until }) = nip62::vanish(event, urls) {
+        effects.push(Effect::Vanishes { pubkey, until });
+    }
+    effects
 }
 
 /// The effects of all events of a set, as far as an event's fate depends on them.
@@ -145,36 +141,18 @@ impl Ledger {
         }
     }
 
-    /// Takes in what another ledger knows.
-    pub fn join(&mut self, other: &Self) {
-        let replaces = other
-            .newest
-            .iter()
-            .map(|(address, version)| Effect::Replaces {
-                address: address.clone(),
-                version: *version,
-            });
-        let events = other
-            .deleted_events
-            .iter()
-            .map(|(id, by)| Effect::DeletesEvent { id: *id, by: *by });
-        let addresses =
-            other
-                .deleted_addresses
-                .iter()
-                .map(|(address, until)| Effect::DeletesAddress {
-                    address: address.clone(),
-                    until: *until,
-                });
-        let vanished = other
-            .vanished
-            .iter()
-            .map(|(pubkey, until)| Effect::Vanishes {
-                pubkey: *pubkey,
-                until: *until,
-            });
-        let all = replaces.chain(events).chain(addresses).chain(vanished);
-        all.for_each(|effect| self.record(effect));
+    /// The recorded effects, without those that a stronger one superseded.
+    pub fn into_effects(self) -> impl Iterator<Item = Effect> {
+        let replaces = |(address, version)| Effect::Replaces { address, version };
+        let deletes_event = |(id, by)| Effect::DeletesEvent { id, by };
+        let deletes_address = |(address, until)| Effect::DeletesAddress { address, until };
+        let vanishes = |(pubkey, until)| Effect::Vanishes { pubkey, until };
+        self.newest
+            .into_iter()
+            .map(replaces)
+            .chain(self.deleted_events.into_iter().map(deletes_event))
+            .chain(self.deleted_addresses.into_iter().map(deletes_address))
+            .chain(self.vanished.into_iter().map(vanishes))
     }
 }
 

@@ -126,16 +126,11 @@ impl UnverifiedEvent {
     /// # Errors
     /// If either does not hold; whoever sent it is at fault.
     pub fn verify<C: Verification>(self, secp: &Secp256k1<C>) -> Result<Event, EventForged> {
-        let Event {
-            id,
-            pubkey,
-            signature,
-            ..
-        } = &self.0;
-        if self.0.fields().hash() != *id {
+        let event = &self.0;
+        if event.fields().hash() != event.id {
             return Err(EventForged::Id);
         }
-        verify_signature(secp, signature, id.as_bytes(), pubkey)?;
+        verify_signature(secp, &event.signature, event.id.as_bytes(), &event.pubkey)?;
         Ok(self.0)
     }
 
@@ -153,10 +148,9 @@ pub(crate) fn verify_signature<C: Verification>(
     pubkey: &PublicKey,
 ) -> Result<(), EventForged> {
     let key = XOnlyPublicKey::from_slice(pubkey.as_bytes()).map_err(|_| EventForged::Signature)?;
-    let signature = schnorr::Signature::from_slice(signature.as_bytes());
-    let signature = signature.map_err(|_| EventForged::Signature)?;
-    let outcome = secp.verify_schnorr(&signature, message, &key);
-    outcome.map_err(|_| EventForged::Signature)
+    schnorr::Signature::from_slice(signature.as_bytes())
+        .and_then(|signature| secp.verify_schnorr(&signature, message, &key))
+        .map_err(|_| EventForged::Signature)
 }
 
 impl From<Event> for UnverifiedEvent {
@@ -210,13 +204,7 @@ impl Event {
 
     /// The canonical JSON as bytes, shared: what an entry's item holds.
     pub fn to_bytes(&self) -> Bytes {
-        struct Owner(Arc<str>);
-        impl AsRef<[u8]> for Owner {
-            fn as_ref(&self) -> &[u8] {
-                self.0.as_bytes()
-            }
-        }
-        Bytes::from_owner(Owner(self.shared_json()))
+        Bytes::from_owner(Arc::<[u8]>::from(self.shared_json()))
     }
 
     /// The values of all tags with this name.

@@ -40,13 +40,9 @@ pub struct TagCondition {
 }
 
 impl TagCondition {
-    fn new(letter: Letter, mut values: Vec<Box<str>>) -> Self {
-        values.sort_unstable();
-        values.dedup();
-        Self {
-            letter,
-            values: values.into(),
-        }
+    fn new(letter: Letter, values: Vec<Box<str>>) -> Self {
+        let values = sorted(values);
+        Self { letter, values }
     }
 
     /// The letter behind `#`.
@@ -182,21 +178,16 @@ impl Filter {
 
     /// Whether no event at all can match (`NOS-10`).
     pub fn matches_nothing(&self) -> bool {
-        let empty = |length: Option<usize>| length == Some(0);
-        empty(self.ids().map(<[_]>::len))
-            || empty(self.authors().map(<[_]>::len))
-            || empty(self.kinds().map(<[_]>::len))
-            || self
-                .tags
-                .iter()
-                .any(|condition| condition.values.is_empty())
+        self.ids() == Some(&[])
+            || self.authors() == Some(&[])
+            || self.kinds() == Some(&[])
+            || self.tags.iter().any(|tag| tag.values.is_empty())
             || matches!((self.since, self.until), (Some(since), Some(until)) if since > until)
     }
 
     /// Whether events of this kind can match.
     pub fn reaches(&self, kind: EventKind) -> bool {
-        self.kinds()
-            .is_none_or(|kinds| kinds.binary_search(&kind).is_ok())
+        allows(self.kinds(), &kind)
     }
 
     /// The one predicate, for stored and live events alike (`NOS-10`). It does not look at the
@@ -211,14 +202,15 @@ impl Filter {
         self.since.is_none_or(|since| since <= event.created_at())
             && self.until.is_none_or(|until| event.created_at() <= until)
             && self.reaches(event.kind())
-            && self
-                .authors()
-                .is_none_or(|own| own.binary_search(&event.pubkey()).is_ok())
-            && self
-                .ids()
-                .is_none_or(|own| own.binary_search(&event.id()).is_ok())
+            && allows(self.authors(), &event.pubkey())
+            && allows(self.ids(), &event.id())
             && self.tags.iter().all(has)
     }
+}
+
+/// Whether a sorted list contains `value`. An absent list allows everything.
+fn allows<T: Ord>(list: Option<&[T]>, value: &T) -> bool {
+    list.is_none_or(|list| list.binary_search(value).is_ok())
 }
 
 fn sorted<T: Ord>(mut values: Vec<T>) -> Box<[T]> {

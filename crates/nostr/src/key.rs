@@ -11,9 +11,6 @@ macro_rules! bytes {
         pub struct $name([u8; $bytes]);
 
         impl $name {
-            /// Length in bytes.
-            pub const BYTES: usize = $bytes;
-
             /// With these bytes; every value is legal.
             pub const fn from_bytes(bytes: [u8; $bytes]) -> Self {
                 Self(bytes)

@@ -19,8 +19,6 @@ pub enum Class {
 }
 
 impl EventKind {
-    /// User metadata.
-    pub const METADATA: Self = Self(0);
     /// A short text note.
     pub const TEXT: Self = Self(1);
     /// A follow list.

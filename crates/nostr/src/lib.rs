@@ -45,7 +45,6 @@ mod key;
 mod kind;
 pub mod limit;
 mod mapping;
-mod matcher;
 mod message;
 pub mod nip;
 mod outgoing;
@@ -58,7 +57,6 @@ pub mod testing;
 mod time;
 mod visible;
 
-// The relay counts by these, and depends on nothing below.
 pub use connection::{
     Commit, Connection, Frame, Input, Now, Output, Page, Published, Purpose, Quotas, Reach,
     ScanEnd, Settings, Verdict,
@@ -72,8 +70,8 @@ pub use json::{Fault, Malformed};
 pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};
 pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item};
-pub use matcher::Matcher;
 pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessageInvalid, Target};
+// Re-exported because the relay crate does not depend on `osier_core`.
 pub use osier_core::{Bucket, Rate};
 pub use outgoing::{Asking, Ending, Step};
 pub use reason::{Prefix, Reason};

@@ -85,23 +85,21 @@ fn read_text(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
 pub fn bodies<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<Vec<Bytes>> {
     let mut bodies: Vec<Vec<Bytes>> = Vec::new();
     let mut room = 0;
-    for event in events
-        .into_iter()
-        .filter(|event| !event.kind().is_ephemeral())
-    {
-        let item = event.to_bytes();
-        let full = bodies
-            .last()
-            .is_none_or(|body| body.len() == core_limit::ENTRY_ITEMS_MAX);
-        if full || item.len() > room {
-            bodies.push(Vec::new());
-            room = core_limit::ENTRY_BODY_BYTES_MAX;
+    for event in events {
+        if event.kind().is_ephemeral() {
+            continue;
         }
-        room -= item.len();
-        bodies
-            .last_mut()
-            .expect("one was just pushed if there was none")
-            .push(item);
+        let item = event.to_bytes();
+        match bodies.last_mut() {
+            Some(body) if body.len() < core_limit::ENTRY_ITEMS_MAX && item.len() <= room => {
+                room -= item.len();
+                body.push(item);
+            }
+            _ => {
+                room = core_limit::ENTRY_BODY_BYTES_MAX - item.len();
+                bodies.push(vec![item]);
+            }
+        }
     }
     bodies
 }

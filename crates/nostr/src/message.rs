@@ -23,8 +23,15 @@ pub use client::{Refusal, Target};
 pub use relay::RelayMessageInvalid;
 
 use crate::{
-    escape, event::UnverifiedEvent, filter::Filter, key::EventId, nip::nip67::Hints,
-    reason::Reason, sketch::Sketch, subscription::SubscriptionId,
+    escape,
+    event::UnverifiedEvent,
+    filter::Filter,
+    json::{Malformed, Reader},
+    key::EventId,
+    nip::nip67::Hints,
+    reason::Reason,
+    sketch::Sketch,
+    subscription::SubscriptionId,
 };
 
 /// What a client sends.
@@ -160,21 +167,27 @@ impl Writer {
         Self(out)
     }
 
-    #[must_use]
+    fn with_id(verb: &str, id: &SubscriptionId) -> Self {
+        Self::new(verb).string(id.as_str())
+    }
+
+    /// Appends any number of elements that are JSON already.
+    fn extend(self, elements: impl IntoIterator<Item = String>) -> Self {
+        elements.into_iter().fold(self, |out, json| out.json(&json))
+    }
+
     fn string(mut self, text: &str) -> Self {
         self.0.push(',');
         escape::push_string(&mut self.0, text);
         self
     }
 
-    #[must_use]
     fn json(mut self, json: &str) -> Self {
         self.0.push(',');
         self.0.push_str(json);
         self
     }
 
-    #[must_use]
     fn hex(self, bytes: &[u8]) -> Self {
         self.string(&data_encoding::HEXLOWER.encode(bytes))
     }
@@ -183,6 +196,10 @@ impl Writer {
         self.0.push(']');
         self.0
     }
+}
+
+fn next(reader: &mut Reader<'_>) -> Result<(), Malformed> {
+    reader.expect(b',', "a comma and another element")
 }
 
 #[cfg(test)]

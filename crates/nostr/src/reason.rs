@@ -1,9 +1,12 @@
 //! Why something was refused: a machine-readable prefix and a sentence for people (NIP-01).
 
+use strum::{IntoStaticStr, VariantArray};
+
 use crate::limit;
 
 /// The standardised first word of a reason, and what a client may do about it (`NOS-40`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Prefix {
     /// It is held already: done.
     Duplicate,
@@ -30,23 +33,8 @@ pub enum Prefix {
 }
 
 impl Prefix {
-    /// How many there are.
-    pub const COUNT: usize = 11;
-
-    /// All of them, each at its [`Prefix::index`].
-    pub const ALL: [Self; Self::COUNT] = [
-        Self::Duplicate,
-        Self::Pow,
-        Self::Blocked,
-        Self::RateLimited,
-        Self::Invalid,
-        Self::Restricted,
-        Self::Mute,
-        Self::Error,
-        Self::AuthRequired,
-        Self::Unsupported,
-        Self::Closed,
-    ];
+    pub const COUNT: usize = Self::VARIANTS.len();
+    pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("same length");
 
     /// Its place in [`Prefix::ALL`].
     pub const fn index(self) -> usize {
@@ -54,20 +42,8 @@ impl Prefix {
     }
 
     /// The word before the colon.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Duplicate => "duplicate",
-            Self::Pow => "pow",
-            Self::Blocked => "blocked",
-            Self::RateLimited => "rate-limited",
-            Self::Invalid => "invalid",
-            Self::Restricted => "restricted",
-            Self::Mute => "mute",
-            Self::Error => "error",
-            Self::AuthRequired => "auth-required",
-            Self::Unsupported => "unsupported",
-            Self::Closed => "closed",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The prefix of a reason that a peer gave; none if it has none that we know.
@@ -93,12 +69,7 @@ impl Reason {
 
     /// What a peer gave as its reason, or nothing at all.
     pub fn from_peer(text: &str) -> Self {
-        Self(
-            text.chars()
-                .take(REASON_CHARS_MAX)
-                .collect::<String>()
-                .into(),
-        )
+        Self(text.chars().take(REASON_CHARS_MAX).collect())
     }
 
     /// A sentence without a prefix: for what was done, and may be of interest.

@@ -5,7 +5,12 @@ use std::fmt;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use crate::{event::Event, filter::Filter, kind::EventKind, tag::Letter};
+use crate::{
+    event::Event,
+    filter::Filter,
+    kind::EventKind,
+    tag::{Letter, Tag},
+};
 
 /// Registers of a sketch; NIP-45 fixes their number.
 pub const REGISTERS: usize = 256;
@@ -154,32 +159,27 @@ impl CanonicalQuestion {
 
     /// Which sketches an event belongs in, each once (`NOS-60`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
-        let of = |question: Self| {
+        let mut all = Vec::new();
+        for question in Self::ALL {
             let (letter, kinds) = question.shape();
-            let tags = event
-                .tags()
-                .iter()
-                .filter(|_| kinds.contains(&event.kind()));
-            let indexed = tags.filter_map(|tag| tag.indexed());
-            let named = indexed.filter(move |(own, _)| own.get() == letter);
-            named.map(move |(_, value)| (question, value.into()))
-        };
-        let mut all: Vec<_> = Self::ALL.into_iter().flat_map(of).collect();
+            if kinds.contains(&event.kind()) {
+                let tags = event.tags().iter().filter_map(Tag::indexed);
+                let named = tags.filter(|(name, _)| name.get() == letter);
+                all.extend(named.map(|(_, value)| (question, value.into())));
+            }
+        }
         all.sort_unstable();
         all.dedup();
         all
     }
 
     /// The filter that asks it of this value.
+    #[cfg(any(test, feature = "testing"))]
     pub fn filter_text(self, value: &str) -> String {
         let (letter, kinds) = self.shape();
-        let letter = char::from(letter);
-        let kinds: Vec<String> = kinds.iter().map(|kind| kind.get().to_string()).collect();
-        let value = crate::escape::string(value);
-        format!(
-            "{{\"kinds\":[{}],\"#{letter}\":[{value}]}}",
-            kinds.join(",")
-        )
+        let letter = Letter::new(letter).expect("an ASCII letter");
+        let filter = Filter::default().with_kinds(kinds.iter().copied());
+        filter.with_tag(letter, [value]).to_json()
     }
 }
 

@@ -11,21 +11,14 @@ pub struct SubscriptionId(Box<str>);
 impl SubscriptionId {
     /// The id, if it has a legal length.
     pub fn new(text: &str) -> Option<Self> {
-        let characters = text
-            .chars()
-            .take(limit::SUBSCRIPTION_ID_CHARS_MAX + 1)
-            .count();
-        let legal = (1..=limit::SUBSCRIPTION_ID_CHARS_MAX).contains(&characters);
-        legal.then(|| Self(text.into()))
+        let too_long = text.chars().nth(limit::SUBSCRIPTION_ID_CHARS_MAX).is_some();
+        (!text.is_empty() && !too_long).then(|| Self(text.into()))
     }
 
     /// An id that only appears in a refusal: whatever the client wrote, cut to a legal length.
     pub(crate) fn cut(text: &str) -> Self {
-        let cut: String = text
-            .chars()
-            .take(limit::SUBSCRIPTION_ID_CHARS_MAX)
-            .collect();
-        Self(cut.into())
+        let chars = text.chars().take(limit::SUBSCRIPTION_ID_CHARS_MAX);
+        Self(chars.collect())
     }
 
     /// As the client wrote it.
@@ -53,14 +46,6 @@ pub struct ConnectionId(pub u64);
 /// that what still comes for the earlier one is told apart (`NOS-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u64);
-
-impl Generation {
-    /// The one after.
-    #[must_use]
-    pub const fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-}
 
 /// Names one request of one connection for good: what drivers key their work by.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,8 +1,10 @@
 //! Fixed keys and events, and a slow relay in memory (feature `testing`).
 
+mod matcher;
 mod oracle;
 mod world;
 
+pub use matcher::Matcher;
 pub use oracle::{Answer, Oracle};
 pub use world::World;
 

@@ -88,10 +88,7 @@ fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
         return Ok(false);
     }
     for key in std::iter::once(event.pubkey()).chain(nip09::recipients(event)) {
-        if effects
-            .vanished_until(&key)?
-            .is_some_and(|until| event.created_at() <= until)
-        {
+        if effects.vanished_until(&key)? >= Some(event.created_at()) {
             return Ok(true);
         }
     }
@@ -108,8 +105,7 @@ fn deleted<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
     let Some(address) = event.address() else {
         return Ok(false);
     };
-    let until = effects.address_deleted_until(&address)?;
-    Ok(until.is_some_and(|until| event.created_at() <= until))
+    Ok(effects.address_deleted_until(&address)? >= Some(event.created_at()))
 }
 
 fn replaced<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {

@@ -7,12 +7,7 @@ use osier_store::{RangeSet, Storage, Summary, ViewError};
 use redb::ReadableTable;
 
 use super::CheckReport;
-use crate::{
-    key::FacetKey,
-    row::{FacetRow, SketchRow},
-    schema, sketch,
-    view::Inner,
-};
+use crate::{cursor::Window, row::SketchRow, schema, sketch, view::Inner};
 
 /// Items of a set whose sum is compared at once: several chunks.
 const STRETCH: u64 = 2_048;
@@ -38,12 +33,8 @@ fn check_set(
     report: &mut CheckReport,
 ) -> Result<(), ViewError> {
     let length = items.len()?;
-    report.expect(
-        schema::ORDER,
-        &format!("items of set {set}"),
-        &length,
-        &right,
-    );
+    let what = format!("items of set {set}");
+    report.expect(schema::ORDER, &what, &length, &right);
     let mut start = 0;
     while start < length {
         let end = (start + STRETCH).min(length);
@@ -62,12 +53,11 @@ pub(super) fn check_sketches(inner: &Inner, report: &mut CheckReport) -> Result<
     for row in inner.tables.sketch.iter()? {
         let (key, stored) = row?;
         let stored = SketchRow::decode(stored.value());
-        let (number, facet) = sketch::of_key(key.value());
-        let (from, to) = sketch::all_of(&facet);
+        let [number, facet @ ..] = *key.value();
         let mut count = 0;
         let mut right = Sketch::empty();
-        for row in inner.tables.facet.range::<&FacetKey>(&from..=&to)? {
-            let row = FacetRow::decode(row?.1.value());
+        for row in inner.tables.facet_rows(Window::ALL.keys(&facet))? {
+            let (_, row) = row?;
             if sketch::is_about(number, row.kind) {
                 count += 1;
                 right.raise(row.register, row.rank);
@@ -78,12 +68,7 @@ pub(super) fn check_sketches(inner: &Inner, report: &mut CheckReport) -> Result<
         let mut both = right.clone();
         both.merge(&stored.sketch);
         let is_right = both == stored.sketch && (stored.lowered > 0 || stored.sketch == right);
-        report.expect(
-            table,
-            "a sketch holds what its events add",
-            &is_right,
-            &true,
-        );
+        report.expect(table, "a sketch matches its events", &is_right, &true);
     }
     Ok(())
 }

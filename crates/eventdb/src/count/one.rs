@@ -12,9 +12,9 @@ use crate::{
     cursor::{Candidate, Window},
     error::Cause,
     expired::Expired,
-    key::{self, Facet, FacetKey},
+    key::{self, Facet},
     merge::Merge,
-    plan::{self, AccessPath, Facets, Plan},
+    plan::{self, AccessPath, Plan},
     query_context::QueryContext,
     row::{EventRow, FacetRow, unreadable},
     sets, sketch,
@@ -46,7 +46,7 @@ struct Left {
     /// What has expired is taken away from a count that was kept.
     kept: Option<(Kept, Expired)>,
     /// Rows that count as they are.
-    walks: Vec<Walk>,
+    walk: Walk,
     /// Rows to be looked at one by one.
     merge: Merge,
     /// Whether these rows hold the parts of the sketch.
@@ -76,18 +76,19 @@ impl One {
         asker: &mut QueryContext,
         turn: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
-        let Self {
-            filter,
-            tally,
-            left,
-        } = self;
-        let left = match left {
+        let (filter, tally) = (&self.filter, &mut self.tally);
+        let left = match &mut self.left {
             Some(left) => left,
             none => none.insert(Left::of(asker, filter, tally, turn)?),
         };
         ready!(left.take_expired(asker, filter, tally, turn))?;
-        ready!(left.walk(asker, tally, turn))?;
-        ready!(left.merge(asker, filter, tally, turn))?;
+        ready!(left.walk.each(asker, turn, |_, row| {
+            tally.add(row);
+            Ok(true)
+        }))?;
+        while let Some(candidate) = ready!(left.merge.next(asker.inner(), turn))? {
+            tally.look(asker, filter, &candidate, left.has_sketch, turn)?;
+        }
         let sketch = tally.sketch.as_ref().map(|(_, _, sketch)| sketch.clone());
         Poll::Ready(Ok(CountAnswer {
             sketch,
@@ -114,24 +115,15 @@ impl Left {
             // What is left is gated, and in nothing that is kept.
             plan.open.clear();
         }
-        let (mut walks, mut slow) = (Vec::new(), Vec::new());
-        for way in plan.open {
-            match way {
-                AccessPath::Facets(facets) if counts_as_it_is(&facets, tally) => {
-                    walks.push(Walk::new(facets));
-                }
-                way => slow.push(way),
-            }
-        }
-        // What is left has other kinds: nothing is counted twice.
-        plan.open = slow;
+        // The paths left in the plan cover other kinds, so nothing is counted twice.
+        let walk = plan.take_walk(|facets| tally.sketch.is_none() || facets.has_sketch);
         let has_sketch = plan.open.iter().all(|way| match way {
             AccessPath::Facets(facets) => facets.has_sketch && facets.is_disjoint,
             AccessPath::List(_) | AccessPath::Set(..) => false,
         });
         Ok(Self {
             kept: kept.map(|kept| (kept, Expired::by(asker.now))),
-            walks,
+            walk,
             merge: Merge::new(plan.cursors(inner)?),
             has_sketch,
         })
@@ -157,43 +149,6 @@ impl Left {
         self.kept = None;
         Poll::Ready(Ok(()))
     }
-
-    fn walk(
-        &mut self,
-        asker: &QueryContext,
-        tally: &mut Tally,
-        turn: &mut WorkBudget,
-    ) -> Poll<Result<(), Cause>> {
-        let mut each = |_: &FacetKey, row: &FacetRow| -> Result<bool, Cause> {
-            if !row.expires.is_over(asker.now) {
-                tally.add(row);
-            }
-            Ok(true)
-        };
-        while let Some(walk) = self.walks.last_mut() {
-            ready!(walk.each(asker.inner(), turn, &mut each))?;
-            self.walks.pop();
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    fn merge(
-        &mut self,
-        asker: &mut QueryContext,
-        filter: &Filter,
-        tally: &mut Tally,
-        turn: &mut WorkBudget,
-    ) -> Poll<Result<(), Cause>> {
-        while let Some(candidate) = ready!(self.merge.next(asker.inner(), turn))? {
-            tally.look(asker, filter, &candidate, self.has_sketch, turn)?;
-        }
-        Poll::Ready(Ok(()))
-    }
-}
-
-/// Whether all rows of some facets count, each event once, and tell all that is asked for.
-fn counts_as_it_is(facets: &Facets, tally: &Tally) -> bool {
-    facets.is_whole() && (tally.sketch.is_none() || facets.has_sketch)
 }
 
 impl Tally {

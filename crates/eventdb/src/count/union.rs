@@ -19,17 +19,8 @@ struct Stream {
     filter: Filter,
     search: Search,
     left: u64,
-    head: Head,
-}
-
-/// What comes next of a filter.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Head {
-    /// It is not known yet.
-    Unknown,
-    Version(Version),
-    /// Nothing.
-    End,
+    /// The next match, once it has been read.
+    head: Option<Version>,
 }
 
 impl Union {
@@ -37,7 +28,7 @@ impl Union {
         let stream = |filter: Filter| Stream {
             search: Search::default(),
             left: filter.limit().unwrap_or(u64::MAX),
-            head: Head::Unknown,
+            head: None,
             filter,
         };
         Self {
@@ -55,18 +46,13 @@ impl Union {
             for stream in &mut self.streams {
                 ready!(stream.look(asker, turn))?;
             }
-            let heads = self.streams.iter().filter_map(|stream| match stream.head {
-                Head::Version(version) => Some(version),
-                Head::Unknown | Head::End => None,
-            });
+            let heads = self.streams.iter().filter_map(|stream| stream.head);
             let Some(first) = heads.min() else {
                 return Poll::Ready(Ok(CountAnswer::exact(self.count)));
             };
             self.count += 1;
             for stream in &mut self.streams {
-                if stream.head == Head::Version(first) {
-                    stream.head = Head::Unknown;
-                }
+                stream.head.take_if(|head| *head == first);
             }
         }
     }
@@ -75,21 +61,16 @@ impl Union {
 impl Stream {
     /// Finds out what comes next.
     fn look(&mut self, asker: &mut QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        if self.head != Head::Unknown {
-            return Poll::Ready(Ok(()));
-        }
-        if self.left == 0 {
-            self.head = Head::End;
-            return Poll::Ready(Ok(()));
-        }
-        while let Some(candidate) = ready!(self.search.next(asker, &self.filter, turn))? {
-            if asker.gets(&self.filter, &candidate, turn)? {
-                self.left -= 1;
-                self.head = Head::Version(candidate.version);
-                return Poll::Ready(Ok(()));
+        while self.head.is_none() && self.left > 0 {
+            match ready!(self.search.next(asker, &self.filter, turn))? {
+                Some(candidate) if asker.gets(&self.filter, &candidate, turn)? => {
+                    self.left -= 1;
+                    self.head = Some(candidate.version);
+                }
+                Some(_) => {}
+                None => self.left = 0,
             }
         }
-        self.head = Head::End;
         Poll::Ready(Ok(()))
     }
 }

@@ -21,15 +21,10 @@ impl Connection {
         filter: Filter,
         frame: Vec<u8>,
         out: &mut Vec<Output>,
-    ) {
+    ) -> Result<(), Refusal> {
         self.neg_close(&id, out);
-        let weight = match self.may_compare(&filter) {
-            Ok(weight) => weight,
-            Err(reason) => {
-                let target = Target::Negentropy(id);
-                return self.refuse(Refusal { target, reason }, out);
-            }
-        };
+        let refuse = |reason| Target::Negentropy(id.clone()).refuse(reason);
+        let weight = self.may_compare(&filter).map_err(refuse)?;
         let generation = self.next_generation();
         let session = Session {
             id,
@@ -46,6 +41,7 @@ impl Connection {
             viewer,
             frame,
         });
+        Ok(())
     }
 
     /// How much the filter of a session takes, or why there is none.
@@ -65,22 +61,24 @@ impl Connection {
     }
 
     /// A session goes on. The two ends take turns.
-    pub(super) fn neg_msg(&mut self, id: SubscriptionId, frame: Vec<u8>, out: &mut Vec<Output>) {
-        let found = self
-            .sessions
-            .iter_mut()
-            .find(|(_, session)| session.id == id);
-        let Some((&generation, session)) = found else {
-            let sentence = "no such session is open";
-            let refusal = Refusal::new(Target::Negentropy(id), Prefix::Closed, sentence);
-            return self.refuse(refusal, out);
+    pub(super) fn neg_msg(
+        &mut self,
+        id: SubscriptionId,
+        frame: Vec<u8>,
+        out: &mut Vec<Output>,
+    ) -> Result<(), Refusal> {
+        let (prefix, sentence) = match self.sessions.iter_mut().find(|(_, it)| it.id == id) {
+            None => (Prefix::Closed, "no such session is open"),
+            Some((_, session)) if session.is_busy => {
+                (Prefix::Invalid, "a message came before its turn")
+            }
+            Some((&generation, session)) => {
+                session.is_busy = true;
+                out.push(Output::NegFrame { generation, frame });
+                return Ok(());
+            }
         };
-        if session.is_busy {
-            let reason = Reason::new(Prefix::Invalid, "a message came before its turn");
-            return self.end_session(generation, reason, None, out);
-        }
-        session.is_busy = true;
-        out.push(Output::NegFrame { generation, frame });
+        Err(Refusal::new(Target::Negentropy(id), prefix, sentence))
     }
 
     /// A session is over because the client says so; an unknown one is over already.
@@ -107,15 +105,10 @@ impl Connection {
             Ok(frame) => {
                 session.is_busy = false;
                 session.progress_at = now.instant;
-                send(
-                    &RelayMessage::NegMsg {
-                        id: session.id.clone(),
-                        frame,
-                    },
-                    out,
-                );
+                let id = session.id.clone();
+                send(&RelayMessage::NegMsg { id, frame }, out);
             }
-            Err(end) => self.end_session(generation, end.reason, end.cap, out),
+            Err(end) => self.end_session(generation, end, out),
         }
     }
 
@@ -124,37 +117,24 @@ impl Connection {
     pub(super) fn end_old_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
         let idle_after = self.settings.neg_idle;
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
-        let end = |session: &Session| {
+        let mut ended = Vec::new();
+        for (&generation, session) in &self.sessions {
             if now.instant.since(session.opened_at) >= old_after {
-                return Some(NegEnd::too_long());
+                ended.push((generation, NegEnd::too_long()));
+            } else if !session.is_busy && now.instant.since(session.progress_at) >= idle_after {
+                ended.push((generation, NegEnd::idle()));
             }
-            let idle = now.instant.since(session.progress_at) >= idle_after;
-            (idle && !session.is_busy).then(NegEnd::idle)
-        };
-        let ended = self.sessions.iter();
-        let ended = ended.filter_map(|(generation, session)| Some((*generation, end(session)?)));
-        for (generation, end) in ended.collect::<Vec<_>>() {
-            self.end_session(generation, end.reason, None, out);
+        }
+        for (generation, end) in ended {
+            self.end_session(generation, end, out);
         }
     }
 
-    fn end_session(
-        &mut self,
-        generation: Generation,
-        reason: Reason,
-        cap: Option<u64>,
-        out: &mut Vec<Output>,
-    ) {
-        if let Some(session) = self.sessions.remove(&generation) {
+    fn end_session(&mut self, generation: Generation, end: NegEnd, out: &mut Vec<Output>) {
+        if let Some(Session { id, .. }) = self.sessions.remove(&generation) {
+            let NegEnd { reason, cap, .. } = end;
             out.push(Output::Stop { generation });
-            send(
-                &RelayMessage::NegErr {
-                    id: session.id,
-                    reason,
-                    cap,
-                },
-                out,
-            );
+            send(&RelayMessage::NegErr { id, reason, cap }, out);
         }
     }
 }

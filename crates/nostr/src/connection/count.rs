@@ -31,14 +31,9 @@ impl Connection {
         id: SubscriptionId,
         filters: Vec<Filter>,
         out: &mut Vec<Output>,
-    ) {
-        let weight = match self.may_count(&filters) {
-            Ok(weight) => weight,
-            Err(reason) => {
-                let target = Target::Request(id);
-                return self.refuse(Refusal { target, reason }, out);
-            }
-        };
+    ) -> Result<(), Refusal> {
+        let refuse = |reason| Target::Request(id.clone()).refuse(reason);
+        let weight = self.may_count(&filters).map_err(refuse)?;
         let generation = self.next_generation();
         let counting = Counting {
             id,
@@ -52,6 +47,7 @@ impl Connection {
             filters,
             viewer,
         });
+        Ok(())
     }
 
     /// How much the filters of a count take, or why it is not made.
@@ -83,24 +79,14 @@ impl Connection {
         };
         match outcome {
             Ok(answer) => send(&RelayMessage::Count { id, answer }, out),
-            Err(reason) => {
-                let target = Target::Request(id);
-                self.refuse(Refusal { target, reason }, out);
-            }
+            Err(reason) => self.refuse(Target::Request(id).refuse(reason), out),
         }
     }
 
     /// Nobody waits for the counts under an id any more (`NOS-40`).
     pub(super) fn stop_counts(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
-        self.counts.retain(|generation, count| {
-            let stays = count.id != *id;
-            if !stays {
-                out.push(Output::Stop {
-                    generation: *generation,
-                });
-            }
-            stays
-        });
+        let stopped = self.counts.extract_if(.., |_, count| count.id == *id);
+        out.extend(stopped.map(|(generation, _)| Output::Stop { generation }));
     }
 
     /// Counts that have been made for so long that their snapshots cost too much (`NOS-47`).

@@ -161,20 +161,6 @@ impl Frame {
         }
     }
 
-    /// Appends the frame to a buffer that is written at once.
-    pub fn write_to(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Text(text) | Self::Answer { text, .. } => {
-                out.extend_from_slice(text.as_bytes());
-            }
-            Self::Event { head, json } => {
-                out.extend_from_slice(head.as_bytes());
-                out.extend_from_slice(json.as_bytes());
-                out.push(b']');
-            }
-        }
-    }
-
     /// The whole text.
     pub fn to_text(&self) -> String {
         match self {

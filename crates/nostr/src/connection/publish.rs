@@ -21,7 +21,7 @@ impl Connection {
     ) {
         if self.unanswered >= limit::UNANSWERED_EVENTS_MAX {
             let reason = Reason::new(Prefix::RateLimited, "too many events wait for their OK");
-            return ok(event.claimed_id(), Err(reason), out);
+            return send(&ok_message(event.claimed_id(), Err(reason)), out);
         }
         self.unanswered += 1;
         if purpose == Purpose::Authenticate {
@@ -90,13 +90,7 @@ impl Connection {
 
     /// The signer of a verified event may be whom this connection speaks for (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
-        let urls = &self.settings.urls;
-        let expected = nip42::Expected {
-            challenge: &self.challenge,
-            urls,
-            now: now.wall,
-        };
-        nip42::check(event, &expected)?;
+        nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
         let known = self.viewer.keys().contains(&event.pubkey());
         if !known && self.viewer.keys().len() >= limit::AUTH_KEYS_MAX {
             let sentence = "this connection has authenticated too many keys";
@@ -134,7 +128,7 @@ impl Connection {
 
     fn answer(&mut self, id: EventId, said: Result<Reason, Reason>, out: &mut Vec<Output>) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        ok(id, said, out);
+        send(&ok_message(id, said), out);
     }
 }
 
@@ -155,10 +149,6 @@ fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
 }
 
 const NOBODY: &str = "nobody listens to this ephemeral event here";
-
-fn ok(id: EventId, said: Result<Reason, Reason>, out: &mut Vec<Output>) {
-    send(&ok_message(id, said), out);
-}
 
 fn ok_message(id: EventId, said: Result<Reason, Reason>) -> RelayMessage {
     let accepted = said.is_ok();

@@ -28,47 +28,30 @@ pub(super) struct Subscription {
     head: Arc<str>,
     /// How much its filters take.
     pub(super) weight: usize,
+    /// All filters, if only some are scanned. The snapshot is newer than the request, so an event
+    /// committed in between still has to be sent if it only matches a `limit: 0` filter.
+    mixed: Option<Arc<[Filter]>>,
     state: State,
 }
 
 #[derive(Debug)]
 enum State {
-    /// Stored events are being read; live ones wait.
-    Reading {
-        /// Since when.
-        begun_at: Instant,
-        /// In order of arrival.
-        held: Vec<Held>,
-        /// Bytes of their texts.
-        held_bytes: usize,
-        /// What the filters themselves say of the end.
-        outlook: Outlook,
-        /// All filters, if only some of them are read.
-        mixed: Option<Arc<[Filter]>>,
-    },
-    /// `EOSE` has been sent.
+    Scanning(Scanning),
+    /// `EOSE` has been sent, for a snapshot that ends with this commit.
     Live {
-        /// The last batch of the snapshot that was read: what is told late and was in it has been
-        /// sent, or was there before a request that wants nothing that was.
         after: Commit,
-        /// All filters, if only some of them were read: the snapshot is younger than the request,
-        /// and what came between the two for the others has not been sent.
-        mixed: Option<Arc<[Filter]>>,
     },
 }
 
 #[derive(Debug)]
-struct Held {
-    event: Event,
-    commit: Option<Commit>,
-}
-
-/// What is known of an answer before it is looked up.
-#[derive(Debug, Clone, Copy)]
-struct Outlook {
-    /// A filter asks for live events only: what is stored stays unknown.
+struct Scanning {
+    begun_at: Instant,
+    /// Live events that wait for `EOSE`, in arrival order.
+    buffered: Vec<(Event, Option<Commit>)>,
+    buffered_bytes: usize,
+    /// A filter has `limit: 0`, so its stored events are not read.
     unread: bool,
-    /// Something may be withheld from this viewer.
+    /// Gated events may be withheld from this viewer.
     withheld: bool,
 }
 
@@ -80,49 +63,45 @@ impl Connection {
         id: SubscriptionId,
         filters: Vec<Filter>,
         out: &mut Vec<Output>,
-    ) {
+    ) -> Result<(), Refusal> {
         self.close(&id, out);
-        let target = Target::Request(id.clone());
+        let refuse = |reason| Target::Request(id.clone()).refuse(reason);
         let access = filters.iter().map(|filter| self.viewer.access(filter));
         if let Some(reason) = Access::of_any(access).refusal() {
-            return self.refuse(Refusal { target, reason }, out);
+            return Err(refuse(reason));
         }
         if self.subscriptions.len() >= self.settings.subscriptions_max {
             let sentence = "too many subscriptions are open";
-            return self.refuse(Refusal::new(target, Prefix::RateLimited, sentence), out);
+            return Err(refuse(Reason::new(Prefix::RateLimited, sentence)));
         }
-        let weight = match self.weigh(&filters) {
-            Ok(weight) => weight,
-            Err(reason) => return self.refuse(Refusal { target, reason }, out),
-        };
+        let weight = self.weigh(&filters).map_err(refuse)?;
         let withheld = filters.iter().any(|filter| self.viewer.may_miss(filter));
         // Those that are not served yet may be once a key is authenticated: what is new goes by who
         // may see it (`NOS-40`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
-        let served = filters
+        let filters: Arc<[Filter]> = filters
             .into_iter()
-            .filter(|it| self.viewer.access(it) == Access::Served);
-        let filters: Arc<[Filter]> = served.collect();
+            .filter(|filter| self.viewer.access(filter) == Access::Served)
+            .collect();
         let generation = self.next_generation();
         let unread = !filters.iter().all(is_read);
-        let pages = filters
+        let pages: Vec<Page> = filters
             .iter()
-            .filter(|it| is_read(it) && !it.matches_nothing());
-        let pages: Vec<Page> = pages.map(|filter| self.page(filter)).collect();
-        let mixed = (unread && !pages.is_empty()).then(|| Arc::clone(&filters));
-        let state = State::Reading {
-            begun_at: now.instant,
-            held: Vec::new(),
-            held_bytes: 0,
-            outlook: Outlook { unread, withheld },
-            mixed,
-        };
-        let head = format!("[\"EVENT\",{},", id.to_json()).into();
+            .filter(|filter| is_read(filter) && !filter.matches_nothing())
+            .map(|filter| self.page(filter))
+            .collect();
         let subscription = Subscription {
             id: id.clone(),
-            head,
+            head: format!("[\"EVENT\",{},", id.to_json()).into(),
             weight,
-            state,
+            mixed: (unread && !pages.is_empty()).then_some(filters),
+            state: State::Scanning(Scanning {
+                begun_at: now.instant,
+                buffered: Vec::new(),
+                buffered_bytes: 0,
+                unread,
+                withheld,
+            }),
         };
         self.subscriptions.insert(generation, subscription);
         self.by_id.insert(id, generation);
@@ -141,6 +120,7 @@ impl Connection {
                 viewer,
             }
         });
+        Ok(())
     }
 
     fn page(&self, filter: &Filter) -> Page {
@@ -167,7 +147,7 @@ impl Connection {
         let Some(subscription) = self.subscriptions.get(&generation) else {
             return;
         };
-        if matches!(subscription.state, State::Reading { .. }) && self.viewer.sees(event) {
+        if matches!(subscription.state, State::Scanning(_)) && self.viewer.sees(event) {
             out.push(Output::Send(subscription.frame(event)));
         }
     }
@@ -180,58 +160,38 @@ impl Connection {
         end: ScanEnd,
         out: &mut Vec<Output>,
     ) {
-        if let ScanEnd::Failed(reason) = end {
-            return self.end(generation, reason, out);
-        }
-        let held = self.eose(generation, &end, out);
-        for it in held {
-            self.live(now, generation, &it.event, it.commit, out);
-        }
-    }
-
-    /// Sends `EOSE`; returns what waited for it (`NOS-40`).
-    fn eose(&mut self, generation: Generation, end: &ScanEnd, out: &mut Vec<Output>) -> Vec<Held> {
-        let (says_hints, needs_sync) = (self.settings.hints, self.settings.finish_needs_sync);
-        let (
-            Some(subscription),
+        let (drained, more, synced, after) = match end {
             ScanEnd::Done {
                 drained,
                 more,
                 synced,
                 commit,
-            },
-        ) = (self.subscriptions.get_mut(&generation), end)
-        else {
-            return Vec::new();
+            } => (drained, more, synced, commit),
+            ScanEnd::Failed(reason) => return self.end(generation, reason, out),
         };
-        let State::Reading {
-            held,
-            outlook,
-            mixed,
-            ..
-        } = &mut subscription.state
-        else {
-            return Vec::new();
+        let Some(subscription) = self.subscriptions.get_mut(&generation) else {
+            return;
         };
-        let known = Hints::decide(ScanFacts {
-            drained: *drained && !outlook.unread,
-            more: *more,
-            withheld: outlook.withheld,
-            challenged: true,
-            synced: *synced || !needs_sync,
-        });
-        let hints = if says_hints { known } else { Hints::default() };
-        let (held, mixed) = (std::mem::take(held), mixed.take());
-        let after = *commit;
-        subscription.state = State::Live { after, mixed };
-        send(
-            &RelayMessage::Eose {
-                id: subscription.id.clone(),
-                hints,
-            },
-            out,
-        );
-        held
+        let State::Scanning(scan) = &mut subscription.state else {
+            return;
+        };
+        let mut hints = Hints::default();
+        if self.settings.hints {
+            hints = Hints::decide(ScanFacts {
+                drained: drained && !scan.unread,
+                more,
+                withheld: scan.withheld,
+                challenged: true,
+                synced: synced || !self.settings.finish_needs_sync,
+            });
+        }
+        let buffered = std::mem::take(&mut scan.buffered);
+        subscription.state = State::Live { after };
+        let id = subscription.id.clone();
+        send(&RelayMessage::Eose { id, hints }, out);
+        for (event, commit) in buffered {
+            self.live(now, generation, &event, commit, out);
+        }
     }
 
     /// An event has come in.
@@ -250,21 +210,21 @@ impl Connection {
         if !shown || !self.viewer.sees(event) {
             return;
         }
+        let mixed = subscription.mixed.as_ref();
         match &mut subscription.state {
-            State::Live { after, mixed }
-                if commit.is_some_and(|own| own <= *after)
-                    && mixed.as_ref().is_none_or(|all| is_read_by(all, event)) => {}
+            // A late notification of an event that the scan has covered.
+            State::Live { after }
+                if commit.is_some_and(|commit| commit <= *after)
+                    && mixed.is_none_or(|filters| is_read_by(filters, event)) => {}
             State::Live { .. } => out.push(Output::Send(subscription.frame(event))),
-            State::Reading {
-                held, held_bytes, ..
-            } if held.len() < limit::HELD_EVENTS_MAX && *held_bytes < limit::HELD_BYTES_MAX => {
-                *held_bytes += event.json().len();
-                held.push(Held {
-                    event: event.clone(),
-                    commit,
-                });
+            State::Scanning(scan)
+                if scan.buffered.len() < limit::HELD_EVENTS_MAX
+                    && scan.buffered_bytes < limit::HELD_BYTES_MAX =>
+            {
+                scan.buffered_bytes += event.json().len();
+                scan.buffered.push((event.clone(), commit));
             }
-            State::Reading { .. } => self.lagged(generation, out),
+            State::Scanning(_) => self.lagged(generation, out),
         }
     }
 
@@ -277,8 +237,8 @@ impl Connection {
     /// Answers that have been read for so long that their snapshots cost too much (`NOS-47`).
     pub(super) fn end_old_reads(&mut self, now: Now, out: &mut Vec<Output>) {
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
-        let is_old = |subscription: &Subscription| match subscription.state {
-            State::Reading { begun_at, .. } => now.instant.since(begun_at) >= old_after,
+        let is_old = |subscription: &Subscription| match &subscription.state {
+            State::Scanning(scan) => now.instant.since(scan.begun_at) >= old_after,
             State::Live { .. } => false,
         };
         let old = self.subscriptions.iter().filter(|(_, it)| is_old(it));
@@ -290,18 +250,9 @@ impl Connection {
 
     /// A subscription is over because we say so.
     fn end(&mut self, generation: Generation, reason: Reason, out: &mut Vec<Output>) {
-        let Some(subscription) = self.subscriptions.remove(&generation) else {
-            return;
-        };
-        self.by_id.remove(&subscription.id);
-        out.push(Output::Stop { generation });
-        self.refuse(
-            Refusal {
-                target: Target::Request(subscription.id),
-                reason,
-            },
-            out,
-        );
+        if let Some(subscription) = self.subscriptions.get(&generation) {
+            self.refuse(Target::Request(subscription.id.clone()).refuse(reason), out);
+        }
     }
 }
 

@@ -80,17 +80,9 @@ impl UnverifiedEvent {
 impl Parts {
     fn field(&mut self, reader: &mut Reader<'_>, key: &str) -> Result<(), EventMalformed> {
         match key {
-            "id" => once(&mut self.id, "id", hex(reader, "id", EventId::from_hex)?),
-            "pubkey" => once(
-                &mut self.pubkey,
-                "pubkey",
-                hex(reader, "pubkey", PublicKey::from_hex)?,
-            ),
-            "sig" => once(
-                &mut self.signature,
-                "sig",
-                hex(reader, "sig", Signature::from_hex)?,
-            ),
+            "id" => hex(&mut self.id, "id", reader, EventId::from_hex),
+            "pubkey" => hex(&mut self.pubkey, "pubkey", reader, PublicKey::from_hex),
+            "sig" => hex(&mut self.signature, "sig", reader, Signature::from_hex),
             "created_at" => {
                 let seconds = number(reader, "created_at")?;
                 let seconds = Seconds::new(seconds).ok_or(EventMalformed::OutOfRange("created_at"));
@@ -130,11 +122,13 @@ fn once<T>(place: &mut Option<T>, name: &'static str, value: T) -> Result<(), Ev
 }
 
 fn hex<T>(
-    reader: &mut Reader<'_>,
+    place: &mut Option<T>,
     name: &'static str,
-    read: fn(&str) -> Option<T>,
-) -> Result<T, EventMalformed> {
-    read(&reader.string()?).ok_or(EventMalformed::NotHex(name))
+    reader: &mut Reader<'_>,
+    decode: fn(&str) -> Option<T>,
+) -> Result<(), EventMalformed> {
+    let value = decode(&reader.string()?).ok_or(EventMalformed::NotHex(name))?;
+    once(place, name, value)
 }
 
 fn number(reader: &mut Reader<'_>, name: &'static str) -> Result<u64, EventMalformed> {

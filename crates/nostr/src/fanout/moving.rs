@@ -33,24 +33,16 @@ impl Moving {
         let left = values.get(self.done..).unwrap_or_default();
         let (now, later) = left.split_at(values_max.min(left.len()));
         for value in now {
-            if self.leaves {
-                forget(buckets, value, self.slot);
-            } else {
+            if !self.leaves {
                 buckets.entry(value.clone()).or_default().insert(self.slot);
+            } else if let Some(bucket) = buckets.get_mut(value) {
+                bucket.remove(&self.slot);
+                if bucket.is_empty() {
+                    buckets.remove(value);
+                }
             }
         }
         self.done += now.len();
         !later.is_empty()
-    }
-}
-
-/// Takes the slot out of the bucket of a value; an empty bucket goes too.
-fn forget<V: Ord>(buckets: &mut BTreeMap<V, Bucket>, value: &V, slot: Slot) {
-    let is_empty = buckets.get_mut(value).is_some_and(|bucket| {
-        bucket.remove(&slot);
-        bucket.is_empty()
-    });
-    if is_empty {
-        buckets.remove(value);
     }
 }

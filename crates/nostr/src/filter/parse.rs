@@ -187,44 +187,26 @@ impl Filter {
     /// A bound outside the range of times is none where every event is on its right side, and
     /// matches nothing where none is (`NOS-10`).
     fn set_time(&mut self, since: Option<Int>, until: Option<Int>) {
-        let mut nothing = false;
-        self.since = match since.map(seconds) {
-            None | Some(Int::Negative) => None,
-            Some(Int::Value(value)) => Seconds::new(value),
-            Some(Int::TooLarge) => {
-                nothing = true;
-                None
-            }
+        let in_range = |int| match int {
+            Int::Value(value) => Seconds::new(value),
+            Int::Negative | Int::TooLarge => None,
         };
-        self.until = match until.map(seconds) {
-            None | Some(Int::TooLarge) => None,
-            Some(Int::Value(value)) => Seconds::new(value),
-            Some(Int::Negative) => {
-                nothing = true;
-                None
-            }
-        };
-        if nothing {
+        self.since = since.and_then(in_range);
+        self.until = until.and_then(in_range);
+        let since_too_large = self.since.is_none() && since.is_some_and(|it| it != Int::Negative);
+        if since_too_large || until == Some(Int::Negative) {
             self.ids = Some(Box::default());
         }
     }
 
     fn set_tags(&mut self, tags: Vec<(Letter, Vec<Box<str>>)>) {
         self.first_value = tags.first().and_then(|(_, values)| values.first().cloned());
-        let tags = tags
-            .into_iter()
-            .map(|(letter, values)| TagCondition::new(letter, values));
-        self.tags = tags.collect();
+        for (letter, values) in tags {
+            self.tags.push(TagCondition::new(letter, values));
+        }
         if let Some((_, others)) = self.tags.split_first_mut() {
             others.sort_unstable_by_key(|condition| condition.letter);
         }
-    }
-}
-
-fn seconds(int: Int) -> Int {
-    match int {
-        Int::Value(value) if Seconds::new(value).is_none() => Int::TooLarge,
-        other => other,
     }
 }
 

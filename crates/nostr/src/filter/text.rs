@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{Filter, TagCondition};
-use crate::escape;
+use crate::{escape, time::Seconds};
 
 impl Filter {
     /// Its canonical JSON: `ids`, `authors`, `kinds`, tags, `since`, `until`, `limit`, without
@@ -30,8 +30,8 @@ impl Filter {
             push_tag(&mut out, condition, first);
         }
         let numbers = [
-            ("since", self.since.map(super::super::time::Seconds::get)),
-            ("until", self.until.map(super::super::time::Seconds::get)),
+            ("since", self.since.map(Seconds::get)),
+            ("until", self.until.map(Seconds::get)),
             ("limit", self.limit),
         ];
         for (key, number) in numbers {

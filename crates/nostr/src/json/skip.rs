@@ -6,57 +6,15 @@ use crate::limit;
 impl Reader<'_> {
     /// Reads any value and forgets it.
     pub(crate) fn skip(&mut self) -> Result<(), Malformed> {
-        // What is open: true for an object.
-        let mut open: Vec<bool> = Vec::new();
-        loop {
-            let opened = match self.peek() {
-                Some(b'{') => Some(true),
-                Some(b'[') => Some(false),
-                _ => None,
-            };
-            match opened {
-                Some(is_object) => {
-                    self.at += 1;
-                    if open.len() == limit::SKIP_DEPTH_MAX {
-                        return self.fail(Fault::TooDeep);
-                    }
-                    open.push(is_object);
-                    if !self.take(if is_object { b'}' } else { b']' }) {
-                        self.key_if(is_object)?;
-                        continue;
-                    }
-                    open.pop();
-                }
-                None => self.scalar()?,
-            }
-            if self.close(&mut open)? {
-                return Ok(());
-            }
-        }
+        self.skip_nested(0)
     }
 
-    /// After a value: closes what ends here; true when nothing is open, else a value follows.
-    fn close(&mut self, open: &mut Vec<bool>) -> Result<bool, Malformed> {
-        while let Some(&is_object) = open.last() {
-            if self.take(b',') {
-                return self.key_if(is_object).map(|()| false);
-            }
-            self.expect(if is_object { b'}' } else { b']' }, "a comma or the end")?;
-            open.pop();
-        }
-        Ok(true)
-    }
-
-    fn key_if(&mut self, is_object: bool) -> Result<(), Malformed> {
-        if is_object {
-            self.string()?;
-            self.expect(b':', "a colon")?;
-        }
-        Ok(())
-    }
-
-    fn scalar(&mut self) -> Result<(), Malformed> {
+    fn skip_nested(&mut self, depth: usize) -> Result<(), Malformed> {
         match self.peek() {
+            // This bounds the recursion.
+            Some(b'{' | b'[') if depth == limit::SKIP_DEPTH_MAX => self.fail(Fault::TooDeep),
+            Some(b'{') => self.object(|reader, _| reader.skip_nested(depth + 1)),
+            Some(b'[') => self.array(|reader| reader.skip_nested(depth + 1)),
             Some(b'"') => self.string().map(|_| ()),
             Some(b't' | b'f') => self.boolean().map(|_| ()),
             Some(b'n') if self.rest().starts_with("null") => {

@@ -2,10 +2,10 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use super::{ClientMessage, RelayMessage, Writer};
+use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
     event::{EventMalformed, UnverifiedEvent, rescue_id},
-    filter::{Filter, FilterInvalid},
+    filter::Filter,
     json::{Malformed, Reader},
     key::EventId,
     limit,
@@ -26,6 +26,15 @@ pub enum Target {
     Frame,
 }
 
+impl Target {
+    pub(crate) fn refuse(self, reason: Reason) -> Refusal {
+        Refusal {
+            target: self,
+            reason,
+        }
+    }
+}
+
 /// What was refused, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
@@ -38,10 +47,7 @@ pub struct Refusal {
 impl Refusal {
     /// A refusal.
     pub fn new(target: Target, prefix: Prefix, sentence: &str) -> Self {
-        Self {
-            target,
-            reason: Reason::new(prefix, sentence),
-        }
+        target.refuse(Reason::new(prefix, sentence))
     }
 
     fn invalid(target: Target, why: &impl ToString) -> Self {
@@ -122,29 +128,22 @@ impl ClientMessage {
 
     /// As it is sent.
     pub fn to_json(&self) -> String {
-        let request = |verb: &str, id: &SubscriptionId, filters: &[Filter]| {
-            let start = Writer::new(verb).string(id.as_str());
-            let all = filters
-                .iter()
-                .fold(start, |out, filter| out.json(&filter.to_json()));
-            all.finish()
+        let request = |verb, id, filters: &[Filter]| {
+            Writer::with_id(verb, id).extend(filters.iter().map(Filter::to_json))
         };
-        match self {
-            Self::Event(event) => Writer::new("EVENT").json(event.json()).finish(),
-            Self::Auth(event) => Writer::new("AUTH").json(event.json()).finish(),
+        let writer = match self {
+            Self::Event(event) => Writer::new("EVENT").json(event.json()),
+            Self::Auth(event) => Writer::new("AUTH").json(event.json()),
             Self::Req { id, filters } => request("REQ", id, filters),
             Self::Count { id, filters } => request("COUNT", id, filters),
-            Self::Close { id } => Writer::new("CLOSE").string(id.as_str()).finish(),
-            Self::NegClose { id } => Writer::new("NEG-CLOSE").string(id.as_str()).finish(),
-            Self::NegMsg { id, frame } => Writer::new("NEG-MSG")
-                .string(id.as_str())
-                .hex(frame)
-                .finish(),
-            Self::NegOpen { id, filter, frame } => {
-                let start = Writer::new("NEG-OPEN").string(id.as_str());
-                start.json(&filter.to_json()).hex(frame).finish()
-            }
-        }
+            Self::Close { id } => Writer::with_id("CLOSE", id),
+            Self::NegClose { id } => Writer::with_id("NEG-CLOSE", id),
+            Self::NegMsg { id, frame } => Writer::with_id("NEG-MSG", id).hex(frame),
+            Self::NegOpen { id, filter, frame } => Writer::with_id("NEG-OPEN", id)
+                .json(&filter.to_json())
+                .hex(frame),
+        };
+        writer.finish()
     }
 }
 
@@ -190,21 +189,13 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
             let why = format!("more than {} filters", limit::FILTERS_MAX);
             return Err(Refusal::invalid(target(), &why));
         }
-        filters.push(filter(reader, target())?);
+        filters.push(Filter::read(reader).map_err(|why| target().refuse(why.reason()))?);
     }
     end(reader, target())?;
     if filters.is_empty() {
         return Err(Refusal::invalid(target(), &"there is no filter"));
     }
     Ok(filters)
-}
-
-fn filter(reader: &mut Reader<'_>, target: Target) -> Result<Filter, Refusal> {
-    let read = Filter::read(reader);
-    read.map_err(|why: FilterInvalid| Refusal {
-        target,
-        reason: why.reason(),
-    })
 }
 
 /// The rest of `["NEG-OPEN", id, filter, frame]`; the filter may be the only one of a list
@@ -214,7 +205,7 @@ fn neg_open(reader: &mut Reader<'_>) -> Result<ClientMessage, Refusal> {
     let target = || Target::Negentropy(id.clone());
     next(reader).map_err(|why| Refusal::invalid(target(), &why))?;
     let is_listed = reader.take(b'[');
-    let filter = filter(reader, target())?;
+    let filter = Filter::read(reader).map_err(|why| target().refuse(why.reason()))?;
     if is_listed {
         let listed = reader.expect(b']', "the end of a list of one filter");
         listed.map_err(|why| Refusal::invalid(target(), &why))?;
@@ -231,10 +222,6 @@ fn frame(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<u8>, Refusa
     end(reader, target())?;
     let bytes = HEXLOWER_PERMISSIVE.decode(hex.as_bytes());
     bytes.map_err(|_| Refusal::invalid(target(), &"the frame is not hex"))
-}
-
-fn next(reader: &mut Reader<'_>) -> Result<(), Malformed> {
-    reader.expect(b',', "a comma and another element")
 }
 
 fn end(reader: &mut Reader<'_>, target: Target) -> Result<(), Refusal> {

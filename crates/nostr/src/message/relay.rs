@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use super::{CountAnswer, RelayMessage, Writer};
+use super::{CountAnswer, RelayMessage, Writer, next};
 use crate::{
     escape,
     event::{EventMalformed, UnverifiedEvent, rescue_id},
@@ -39,53 +39,27 @@ pub enum RelayMessageInvalid {
 impl RelayMessage {
     /// As it is sent.
     pub fn to_json(&self) -> String {
-        match self {
-            Self::Event { id, event } => Writer::new("EVENT")
-                .string(id.as_str())
-                .json(event.json())
-                .finish(),
+        let writer = match self {
+            Self::Event { id, event } => Writer::with_id("EVENT", id).json(event.json()),
             Self::Ok {
                 id,
                 accepted,
                 reason,
-            } => {
-                let start = Writer::new("OK").string(&id.to_string());
-                start
-                    .json(if *accepted { "true" } else { "false" })
-                    .string(reason.text())
-                    .finish()
-            }
-            Self::Eose { id, hints } => {
-                let start = Writer::new("EOSE").string(id.as_str());
-                hints
-                    .to_json()
-                    .map_or(start.0.clone(), |hints| format!("{},{hints}", start.0))
-                    + "]"
-            }
-            Self::Closed { id, reason } => Writer::new("CLOSED")
-                .string(id.as_str())
+            } => Writer::new("OK")
+                .hex(id.as_bytes())
+                .json(if *accepted { "true" } else { "false" })
+                .string(reason.text()),
+            Self::Eose { id, hints } => Writer::with_id("EOSE", id).extend(hints.to_json()),
+            Self::Closed { id, reason } => Writer::with_id("CLOSED", id).string(reason.text()),
+            Self::Notice(reason) => Writer::new("NOTICE").string(reason.text()),
+            Self::Count { id, answer } => Writer::with_id("COUNT", id).json(&count_json(answer)),
+            Self::Auth { challenge } => Writer::new("AUTH").string(challenge),
+            Self::NegMsg { id, frame } => Writer::with_id("NEG-MSG", id).hex(frame),
+            Self::NegErr { id, reason, cap } => Writer::with_id("NEG-ERR", id)
                 .string(reason.text())
-                .finish(),
-            Self::Notice(reason) => Writer::new("NOTICE").string(reason.text()).finish(),
-            Self::Count { id, answer } => Writer::new("COUNT")
-                .string(id.as_str())
-                .json(&count_json(answer))
-                .finish(),
-            Self::Auth { challenge } => Writer::new("AUTH").string(challenge).finish(),
-            Self::NegMsg { id, frame } => Writer::new("NEG-MSG")
-                .string(id.as_str())
-                .hex(frame)
-                .finish(),
-            Self::NegErr { id, reason, cap } => {
-                let start = Writer::new("NEG-ERR")
-                    .string(id.as_str())
-                    .string(reason.text());
-                cap.map(|cap| cap.to_string())
-                    .iter()
-                    .fold(start, |out, cap| out.json(cap))
-                    .finish()
-            }
-        }
+                .extend(cap.map(|cap| cap.to_string())),
+        };
+        writer.finish()
     }
 
     /// Reads a text frame of a relay. What follows the known elements is ignored, and so are
@@ -158,10 +132,6 @@ fn count_json(answer: &CountAnswer) -> String {
     }
     out.push('}');
     out
-}
-
-fn next(reader: &mut Reader<'_>) -> Result<(), Malformed> {
-    reader.expect(b',', "a comma and another element")
 }
 
 fn string(reader: &mut Reader<'_>) -> Result<String, Malformed> {

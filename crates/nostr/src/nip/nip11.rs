@@ -4,12 +4,9 @@
 //! What is written here is taken from the settings that are enforced, so that the document cannot
 //! promise anything else (`NOS-47`).
 
-use crate::{
-    connection::Settings,
-    escape::{push_list, push_number, push_string},
-    key::PublicKey,
-    limit,
-};
+use serde_json::{Value, json};
+
+use crate::{connection::Settings, key::PublicKey, limit};
 
 /// The media type by which a client asks for the document.
 pub const MEDIA_TYPE: &str = "application/nostr+json";
@@ -89,141 +86,75 @@ pub fn document(
     retention: &[Retention],
     topics: &[TopicState],
 ) -> String {
-    let mut object = Object::new();
-    object.text("name", Some(&identity.name));
-    object.text("description", Some(&identity.description));
-    object.text("icon", identity.icon.as_deref());
-    object.text("banner", identity.banner.as_deref());
-    object.text(
-        "pubkey",
-        identity.pubkey.map(|key| key.to_string()).as_deref(),
-    );
-    object.text("contact", identity.contact.as_deref());
-    object.text("terms_of_service", identity.terms_of_service.as_deref());
-    object.text("software", identity.software.as_deref());
-    object.text("version", Some(env!("CARGO_PKG_VERSION")));
-    let mut nips = String::new();
-    push_list(&mut nips, supported_nips(settings), |out, nip| {
-        push_number(out, u64::from(nip));
+    let topics = topics
+        .iter()
+        .map(|it| json!({ "name": it.name, "state": it.state }));
+    let document = json!({
+        "name": identity.name,
+        "description": identity.description,
+        "icon": identity.icon,
+        "banner": identity.banner,
+        "pubkey": identity.pubkey.map(|key| key.to_string()),
+        "contact": identity.contact,
+        "terms_of_service": identity.terms_of_service,
+        "software": identity.software,
+        "version": env!("CARGO_PKG_VERSION"),
+        "supported_nips": supported_nips(settings),
+        "limitation": limitation(settings),
+        "retention": retention.iter().map(retention_json).collect::<Value>(),
+        "topics": topics.collect::<Value>(),
     });
-    object.json("supported_nips", &nips);
-    object.json("limitation", &limitation(settings));
-    let mut list = String::new();
-    push_list(&mut list, retention, |out, it| {
-        out.push_str(&retention_json(it));
-    });
-    object.json("retention", &list);
-    let mut list = String::new();
-    push_list(&mut list, topics, |out, topic| {
-        let mut object = Object::new();
-        object.text("name", Some(&topic.name));
-        object.text("state", Some(&topic.state));
-        out.push_str(&object.finish());
-    });
-    object.json("topics", &list);
-    object.finish()
+    without_nulls(document).to_string()
 }
 
-/// The limits that are enforced.
-fn limitation(settings: &Settings) -> String {
-    let size = |value: usize| u64::try_from(value).unwrap_or(u64::MAX);
-    let mut object = Object::new();
-    object.number("max_message_length", size(limit::MESSAGE_BYTES_MAX));
-    object.number("max_subscriptions", size(settings.subscriptions_max));
-    object.number("max_filters", size(limit::FILTERS_MAX));
-    object.number("max_open_values", size(limit::OPEN_VALUES_MAX));
-    object.number("max_limit", settings.page_events_max);
-    object.number("default_limit", settings.page_events_max);
-    object.number("max_page", limit::PAGE_EVENTS_HARD_MAX);
-    object.number("max_subid_length", size(limit::SUBSCRIPTION_ID_CHARS_MAX));
-    object.number("max_event_tags", size(limit::EVENT_TAGS_MAX));
-    object.number("max_content_length", size(settings.content_chars_max));
-    object.number("min_pow_difficulty", u64::from(settings.min_pow));
-    if let Some(oldest_s) = settings.oldest_s {
-        object.number("created_at_lower_limit", oldest_s);
-    }
-    object.number("created_at_upper_limit", settings.newest_s);
-    let quotas = &settings.quotas;
-    let each = [
-        ("max_events_per_minute_per_key", quotas.events_per_key),
-        ("max_events_per_minute_per_ip", quotas.events_per_address),
-        ("max_requests_per_minute", quotas.requests),
-        ("max_connections", quotas.connections),
-        ("max_connections_per_ip", quotas.connections_per_address),
-    ];
-    for (name, bound) in each {
-        if let Some(bound) = bound {
-            object.number(name, u64::from(bound));
-        }
-    }
-    object.json("auth_required", "false");
-    object.json("payment_required", "false");
-    object.json(
-        "restricted_writes",
-        if settings.min_pow > 0 {
-            "true"
-        } else {
-            "false"
-        },
-    );
-    object.finish()
+fn limitation(settings: &Settings) -> Value {
+    without_nulls(json!({
+        "max_message_length": limit::MESSAGE_BYTES_MAX,
+        "max_subscriptions": settings.subscriptions_max,
+        "max_filters": limit::FILTERS_MAX,
+        "max_open_values": limit::OPEN_VALUES_MAX,
+        "max_limit": settings.page_events_max,
+        "default_limit": settings.page_events_max,
+        "max_page": limit::PAGE_EVENTS_HARD_MAX,
+        "max_subid_length": limit::SUBSCRIPTION_ID_CHARS_MAX,
+        "max_event_tags": limit::EVENT_TAGS_MAX,
+        "max_content_length": settings.content_chars_max,
+        "min_pow_difficulty": settings.min_pow,
+        "created_at_lower_limit": settings.oldest_s,
+        "created_at_upper_limit": settings.newest_s,
+        "max_events_per_minute_per_key": settings.quotas.events_per_key,
+        "max_events_per_minute_per_ip": settings.quotas.events_per_address,
+        "max_requests_per_minute": settings.quotas.requests,
+        "max_connections": settings.quotas.connections,
+        "max_connections_per_ip": settings.quotas.connections_per_address,
+        "auth_required": false,
+        "payment_required": false,
+        "restricted_writes": settings.min_pow > 0,
+    }))
 }
 
-fn retention_json(retention: &Retention) -> String {
-    let mut object = Object::new();
+fn retention_json(retention: &Retention) -> Value {
+    // A null time means forever, so it stays.
+    let mut object = json!({ "time": retention.time_s });
     if !retention.kinds.is_empty() {
-        let mut kinds = String::new();
-        push_list(&mut kinds, &retention.kinds, |out, (first, last)| {
-            let text = if first == last {
-                first.to_string()
+        let range = |&(first, last): &(u16, u16)| {
+            if first == last {
+                json!(first)
             } else {
-                format!("[{first},{last}]")
-            };
-            out.push_str(&text);
-        });
-        object.json("kinds", &kinds);
-    }
-    match retention.time_s {
-        Some(time) => object.number("time", time),
-        None => object.json("time", "null"),
+                json!([first, last])
+            }
+        };
+        object["kinds"] = retention.kinds.iter().map(range).collect();
     }
     if let Some(count) = retention.count {
-        object.number("count", count);
+        object["count"] = count.into();
     }
-    object.finish()
+    object
 }
 
-/// An object that is being written.
-struct Object(String);
-
-impl Object {
-    fn new() -> Self {
-        Self(String::from("{"))
+fn without_nulls(mut value: Value) -> Value {
+    if let Value::Object(fields) = &mut value {
+        fields.retain(|_, field| !field.is_null());
     }
-
-    fn json(&mut self, key: &str, json: &str) {
-        if self.0.len() > 1 {
-            self.0.push(',');
-        }
-        push_string(&mut self.0, key);
-        self.0.push(':');
-        self.0.push_str(json);
-    }
-
-    fn text(&mut self, key: &str, text: Option<&str>) {
-        if let Some(text) = text {
-            let mut json = String::new();
-            push_string(&mut json, text);
-            self.json(key, &json);
-        }
-    }
-
-    fn number(&mut self, key: &str, number: u64) {
-        self.json(key, &number.to_string());
-    }
-
-    fn finish(mut self) -> String {
-        self.0.push('}');
-        self.0
-    }
+    value
 }

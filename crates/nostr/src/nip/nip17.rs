@@ -58,7 +58,7 @@ pub struct Viewer {
 }
 
 /// What a viewer gets for a filter.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
     /// What matches and may be seen.
     Served,
@@ -97,8 +97,11 @@ impl Viewer {
         if self.keys.is_empty() {
             return false;
         }
-        let mut named = event.values("p").filter_map(PublicKey::from_hex);
-        self.keys.contains(&event.pubkey()) || named.any(|key| self.keys.contains(&key))
+        self.keys.contains(&event.pubkey()) || event.values("p").any(|hex| self.has_key(hex))
+    }
+
+    fn has_key(&self, hex: &str) -> bool {
+        PublicKey::from_hex(hex).is_some_and(|key| self.keys.contains(&key))
     }
 
     /// What this viewer gets for a filter, known before anything is looked up (`NOS-27`).
@@ -118,20 +121,12 @@ impl Viewer {
 
     /// Whether gated events may match that this viewer does not see (`NOS-27`).
     pub fn may_miss(&self, filter: &Filter) -> bool {
-        let all_own = |mut named: Box<dyn Iterator<Item = Option<PublicKey>> + '_>| {
-            named.all(|key| key.is_some_and(|key| self.keys.contains(&key)))
-        };
         let own_authors = filter
             .authors()
-            .is_some_and(|authors| all_own(Box::new(authors.iter().copied().map(Some))));
-        let own_named = filter.tag(Letter::P).is_some_and(|condition| {
-            all_own(Box::new(
-                condition
-                    .values()
-                    .iter()
-                    .map(|key| PublicKey::from_hex(key)),
-            ))
-        });
+            .is_some_and(|authors| authors.iter().all(|key| self.keys.contains(key)));
+        let own_named = filter
+            .tag(Letter::P)
+            .is_some_and(|tag| tag.values().iter().all(|hex| self.has_key(hex)));
         let reaches = self.gate.kinds().any(|kind| filter.reaches(kind));
         reaches && !own_authors && !own_named && !filter.matches_nothing()
     }
@@ -142,16 +137,12 @@ impl Viewer {
         let Some(named) = filter.tag(Letter::P) else {
             return false;
         };
-        let mut named = named
-            .values()
-            .iter()
-            .filter_map(|key| PublicKey::from_hex(key));
         let wraps = [EventKind::GIFT_WRAP, EventKind::EPHEMERAL_GIFT_WRAP];
         let only_wraps = kinds.iter().all(|kind| wraps.contains(kind));
         let others_sign = filter
             .authors()
             .is_some_and(|authors| !authors.iter().any(|author| self.keys.contains(author)));
-        !named.any(|key| self.keys.contains(&key)) && (only_wraps || others_sign)
+        !named.values().iter().any(|hex| self.has_key(hex)) && (only_wraps || others_sign)
     }
 }
 
@@ -173,24 +164,12 @@ impl Access {
 
     /// What a request of several filters gets: it is refused when each of them is (`NOS-27`).
     pub fn of_any(all: impl IntoIterator<Item = Self>) -> Self {
-        all.into_iter()
-            .min_by_key(|access| access.severity())
-            .unwrap_or(Self::Served)
+        all.into_iter().min().unwrap_or(Self::Served)
     }
 
     /// What a count of several filters gets: one number speaks for all, so one refusal refuses it.
     pub fn of_all(all: impl IntoIterator<Item = Self>) -> Self {
-        all.into_iter()
-            .max_by_key(|access| access.severity())
-            .unwrap_or(Self::Served)
-    }
-
-    const fn severity(self) -> u8 {
-        match self {
-            Self::Served => 0,
-            Self::AuthRequired => 1,
-            Self::Restricted => 2,
-        }
+        all.into_iter().max().unwrap_or(Self::Served)
     }
 }
 

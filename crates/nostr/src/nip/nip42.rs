@@ -100,41 +100,24 @@ impl FromIterator<RelayUrl> for RelayUrls {
     }
 }
 
-/// What a client signs to authenticate, and what we compare it with.
-#[derive(Debug, Clone, Copy)]
-pub struct Expected<'a> {
-    /// The challenge of this connection.
-    pub challenge: &'a str,
-    /// Our URLs.
-    pub urls: &'a RelayUrls,
-    /// The present time.
-    pub now: Seconds,
-}
-
 /// Whether a verified event authenticates its signer on this connection (`NOS-40`).
 ///
 /// # Errors
 /// The reason to give.
-pub fn check(event: &Event, expected: &Expected<'_>) -> Result<(), Reason> {
-    let fail = |prefix, sentence| Err(Reason::new(prefix, sentence));
+pub fn check(event: &Event, challenge: &str, urls: &RelayUrls, now: Seconds) -> Result<(), Reason> {
+    let invalid = |sentence| Err(Reason::new(Prefix::Invalid, sentence));
     if event.kind() != EventKind::AUTH {
-        return fail(Prefix::Invalid, "an authentication event has kind 22242");
+        return invalid("an authentication event has kind 22242");
     }
-    if event.created_at().distance(expected.now) > limit::AUTH_WINDOW_S {
-        return fail(
-            Prefix::Invalid,
-            "the event is more than ten minutes off our clock",
-        );
+    if event.created_at().distance(now) > limit::AUTH_WINDOW_S {
+        return invalid("the event is more than ten minutes off our clock");
     }
-    if event.values("challenge").next() != Some(expected.challenge) {
-        return fail(
-            Prefix::Invalid,
-            "the challenge is not the one of this connection",
-        );
+    if event.values("challenge").next() != Some(challenge) {
+        return invalid("the challenge is not the one of this connection");
     }
     let relay = event.values("relay").next();
-    if !relay.is_some_and(|url| expected.urls.contain(url)) {
-        return fail(Prefix::Invalid, "the event is meant for another relay");
+    if !relay.is_some_and(|url| urls.contain(url)) {
+        return invalid("the event is meant for another relay");
     }
     Ok(())
 }

@@ -118,35 +118,25 @@ pub struct Total {
 
 /// Adds up the answers of several relays (`NOS-60`). None if no relay answered.
 pub fn total(answers: &[RelayCount]) -> Option<Total> {
-    let mut total: Option<Total> = None;
-    let mut differs = false;
-    for answer in answers {
-        let RelayCount::Answered(answer) = answer else {
-            continue;
-        };
-        let so_far = total.get_or_insert(Total {
-            count: answer.count,
-            approximate: false,
-            partial: false,
-            sketch: None,
-        });
-        differs |= so_far.count != answer.count;
-        so_far.count = so_far.count.max(answer.count);
-        so_far.approximate |= answer.approximate;
-        merge_sketch(&mut so_far.sketch, answer.sketch.as_ref());
+    let answered = answers.iter().filter_map(|answer| match answer {
+        RelayCount::Answered(answer) => Some(answer),
+        RelayCount::Missing => None,
+    });
+    let largest = answered.clone().map(|answer| answer.count).max()?;
+    let (mut approximate, mut sketch) = (false, None);
+    for answer in answered {
+        approximate |= answer.approximate || answer.count != largest;
+        if let Some(other) = &answer.sketch {
+            sketch.get_or_insert_with(Sketch::empty).merge(other);
+        }
     }
-    let mut total = total?;
-    let estimate = total.sketch.as_ref().map_or(0, Sketch::estimate);
-    total.approximate |= differs || estimate > total.count;
-    total.count = total.count.max(estimate);
-    total.partial = answers.contains(&RelayCount::Missing);
-    Some(total)
-}
-
-fn merge_sketch(own: &mut Option<Sketch>, other: Option<&Sketch>) {
-    if let Some(other) = other {
-        own.get_or_insert_with(Sketch::empty).merge(other);
-    }
+    let estimate = sketch.as_ref().map_or(0, Sketch::estimate);
+    Some(Total {
+        count: largest.max(estimate),
+        approximate: approximate || estimate > largest,
+        partial: answers.contains(&RelayCount::Missing),
+        sketch,
+    })
 }
 
 #[cfg(test)]

@@ -1,9 +1,6 @@
 //! A relay in memory: connections, the fan-out index and the oracle, driven one input at a time.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::Instant;
 use osier_reconcile::VectorStorage;
@@ -11,13 +8,14 @@ use secp256k1::{Secp256k1, VerifyOnly};
 
 use super::Oracle;
 use crate::{
-    connection::{
-        Commit, Connection, Input, Now, Output, Published, Purpose, Reach, ScanEnd, Settings,
-    },
+    connection::{Commit, Connection, Input, Now, Output, Published, Reach, ScanEnd, Settings},
     event::Event,
     fanout::Fanout,
     message::CountAnswer,
-    nip::{nip42::RelayUrl, nip77::NegSession},
+    nip::{
+        nip42::RelayUrl,
+        nip77::{NegEnd, NegSession},
+    },
     subscription::{ConnectionId, Generation, RequestKey},
     time::Seconds,
 };
@@ -121,8 +119,7 @@ impl World {
     }
 
     fn drive(&mut self, id: ConnectionId, out: Vec<Output>) {
-        let mut queue: VecDeque<Output> = out.into();
-        while let Some(output) = queue.pop_front() {
+        for output in out {
             self.work(id, output);
         }
     }
@@ -138,20 +135,29 @@ impl World {
         self.input(id, Input::ScanEnded { generation, end });
     }
 
-    fn work(&mut self, id: ConnectionId, output: Output) {
+    fn work(&mut self, connection: ConnectionId, output: Output) {
+        let key = |generation| RequestKey {
+            connection,
+            generation,
+        };
         match output {
-            Output::Send(frame) => self.frames.entry(id).or_default().push(frame.to_text()),
-            Output::Verify { purpose, event } => self.verify(id, purpose, event),
+            Output::Send(frame) => self
+                .frames
+                .entry(connection)
+                .or_default()
+                .push(frame.to_text()),
+            Output::Verify { purpose, event } => {
+                let input = Input::Verified {
+                    purpose,
+                    id: event.claimed_id(),
+                    outcome: event.verify(&self.secp),
+                };
+                self.input(connection, input);
+            }
             Output::Append(event) => {
-                let outcome = self.oracle.publish(&event, self.now.wall);
+                let (id, outcome) = (event.id(), self.oracle.publish(&event, self.now.wall));
                 let stored = outcome == Published::Stored;
-                self.input(
-                    id,
-                    Input::Published {
-                        id: event.id(),
-                        outcome,
-                    },
-                );
+                self.input(connection, Input::Published { id, outcome });
                 if stored {
                     self.commit.0 += 1;
                     self.fan_out(&event, Some(self.commit));
@@ -159,26 +165,14 @@ impl World {
             }
             Output::Broadcast(event) => {
                 let listeners = self.fan_out(&event, None);
-                let reach = Reach::Alone;
+                let (id, reach) = (event.id(), Reach::Alone);
                 let outcome = Published::Broadcast { listeners, reach };
-                self.input(
-                    id,
-                    Input::Published {
-                        id: event.id(),
-                        outcome,
-                    },
-                );
+                self.input(connection, Input::Published { id, outcome });
             }
             Output::Subscribe {
                 generation,
                 filters,
-            } => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
-                self.fanout.insert(key, filters.iter().cloned());
-            }
+            } => self.fanout.insert(key(generation), filters.iter().cloned()),
             Output::Scan {
                 generation,
                 pages,
@@ -186,25 +180,22 @@ impl World {
             } => {
                 let answer = self.oracle.answer(&pages, &viewer, self.now.wall);
                 for event in &answer.events {
-                    self.input(id, Input::Stored { generation, event });
+                    self.input(connection, Input::Stored { generation, event });
                 }
-                self.scanned(id, generation, answer.drained);
+                self.scanned(connection, generation, answer.drained);
             }
-            Output::Mark { generation } => self.scanned(id, generation, true),
+            Output::Mark { generation } => self.scanned(connection, generation, true),
             Output::Count {
                 generation,
                 filters,
                 viewer,
             } => {
                 let count = self.oracle.count(&filters, &viewer, self.now.wall);
-                let outcome = Ok(CountAnswer::exact(count));
-                self.input(
-                    id,
-                    Input::Counted {
-                        generation,
-                        outcome,
-                    },
-                );
+                let input = Input::Counted {
+                    generation,
+                    outcome: Ok(CountAnswer::exact(count)),
+                };
+                self.input(connection, input);
             }
             Output::NegOpen {
                 generation,
@@ -213,31 +204,14 @@ impl World {
                 frame,
             } => {
                 let records = self.oracle.records(&filter, &viewer, self.now.wall);
-                self.open_session(id, generation, records, &frame);
+                self.open_session(key(generation), records, &frame);
             }
-            Output::NegFrame { generation, frame } => self.answer_session(id, generation, &frame),
+            Output::NegFrame { generation, frame } => self.answer_session(key(generation), &frame),
             Output::Stop { generation } => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
-                self.fanout.remove(&key);
-                self.sessions.remove(&key);
+                self.fanout.remove(&key(generation));
+                self.sessions.remove(&key(generation));
             }
         }
-    }
-
-    fn verify(&mut self, id: ConnectionId, purpose: Purpose, event: crate::UnverifiedEvent) {
-        let claimed = event.claimed_id();
-        let outcome = event.verify(&self.secp);
-        self.input(
-            id,
-            Input::Verified {
-                purpose,
-                id: claimed,
-                outcome,
-            },
-        );
     }
 
     fn fan_out(&mut self, event: &Event, commit: Option<Commit>) -> usize {
@@ -247,62 +221,39 @@ impl World {
             connection.is_some_and(|it| it.viewer().sees(event))
         });
         for key in &keys {
-            let generation = key.generation;
-            self.input(
-                key.connection,
-                Input::Live {
-                    generation,
-                    event,
-                    commit,
-                },
-            );
+            let input = Input::Live {
+                generation: key.generation,
+                event,
+                commit,
+            };
+            self.input(key.connection, input);
         }
         keys.len()
     }
 
-    fn open_session(
-        &mut self,
-        id: ConnectionId,
-        generation: Generation,
-        records: VectorStorage,
-        frame: &[u8],
-    ) {
-        let opened = NegSession::open(&records, self.settings.neg_items_max);
-        match opened {
+    fn open_session(&mut self, key: RequestKey, records: VectorStorage, frame: &[u8]) {
+        match NegSession::open(&records, self.settings.neg_items_max) {
             Ok(session) => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
                 self.sessions.insert(key, (session, records));
-                self.answer_session(id, generation, frame);
+                self.answer_session(key, frame);
             }
-            Err(end) => self.input(
-                id,
-                Input::NegAnswered {
-                    generation,
-                    outcome: Err(end),
-                },
-            ),
+            Err(end) => self.session_answered(key, Err(end)),
         }
     }
 
-    fn answer_session(&mut self, id: ConnectionId, generation: Generation, frame: &[u8]) {
-        let key = RequestKey {
-            connection: id,
-            generation,
+    fn answer_session(&mut self, key: RequestKey, frame: &[u8]) {
+        if let Some((session, records)) = self.sessions.get_mut(&key) {
+            let outcome = session.answer(records, frame);
+            self.session_answered(key, outcome);
+        }
+    }
+
+    fn session_answered(&mut self, key: RequestKey, outcome: Result<Vec<u8>, NegEnd>) {
+        let input = Input::NegAnswered {
+            generation: key.generation,
+            outcome,
         };
-        let Some((session, records)) = self.sessions.get_mut(&key) else {
-            return;
-        };
-        let outcome = session.answer(records, frame);
-        self.input(
-            id,
-            Input::NegAnswered {
-                generation,
-                outcome,
-            },
-        );
+        self.input(key.connection, input);
     }
 }
 

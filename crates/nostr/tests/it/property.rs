@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use osier_nostr::{
-    Event, EventId, Fanout, Filter, Ledger, Matcher, PublicKey, Seconds, Sketch,
+    Event, EventId, Fanout, Filter, Ledger, PublicKey, Seconds, Sketch,
     nip::{
         nip17::{Gate, Viewer},
         nip42::RelayUrls,
         nip45::HllRule,
     },
-    testing::{self, Oracle},
+    testing::{self, Matcher, Oracle},
 };
 use proptest::prelude::*;
 
@@ -219,7 +219,7 @@ proptest! {
         };
         let (left, right) = shuffled.split_at(cut.index(shuffled.len()));
         let mut joined = ledger(right);
-        joined.join(&ledger(left));
+        ledger(left).into_effects().for_each(|effect| joined.record(effect));
         prop_assert_eq!(joined, ledger(&events));
     }
 
