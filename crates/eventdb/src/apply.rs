@@ -1,7 +1,7 @@
-//! The write path: what events that come and entries that go change in the index.
+//! The write path: updates the index as events enter and leave the log.
 //!
-//! Everything here is a function of the set of events (`NOS-27`, `NOS-101`): which of them came
-//! first, and how they were cut into batches, leaves no trace but in `entry`.
+//! The result depends only on the set of events (`NOS-27`, `NOS-101`). Arrival order and batching
+//! show only in the `entry` table.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,10 +26,10 @@ use crate::{
     verify::Arrival,
 };
 
-/// Events that are removed at once: what is loaded in memory.
+/// Events removed per step, to bound memory.
 const REMOVE_STEP: usize = 1_024;
 
-/// Rows of one facet from which on they are inserted as a run.
+/// The number of rows of one facet from which a cursor beats single inserts.
 const RUN_MIN: usize = 8;
 
 type FacetPair = (FacetKey, [u8; FACET_BYTES]);
@@ -41,11 +41,11 @@ pub(crate) struct Writer<'a> {
     pub(crate) txn: &'a WriteTransaction,
     pub(crate) tables: Tables<'a>,
     items: &'a LogItems<'a>,
-    /// The topic whose events are taken in; none if there are none.
+    /// The topic of the batch; `None` when only removing events.
     pub(crate) topic: Option<TopicNo>,
-    /// What they do to others.
+    /// The effects of this batch alone.
     pub(crate) brought: Ledger,
-    /// Up to when expired events have been taken out; they do not come in again.
+    /// Events that expired by this time have been purged and must not return.
     pub(crate) purged: Seconds,
 }
 
@@ -69,8 +69,7 @@ impl<'a> Writer<'a> {
         })
     }
 
-    /// Takes in events; returns those that were not held before and are shown, with the first of
-    /// their places.
+    /// Indexes a batch. Returns the new visible events, each at its first position.
     pub(crate) fn arrive(&mut self, arrivals: Vec<Arrival>) -> Result<Vec<Arrival>, redb::Error> {
         let mut unknown = Vec::new();
         for (id, mut same) in by_id(arrivals) {
@@ -88,8 +87,8 @@ impl<'a> Writer<'a> {
         self.insert_shown(unknown)
     }
 
-    /// An event that is held has come again: the first of its places is the one it is read from,
-    /// so that the order of arrival leaves no trace.
+    /// Records more copies of an indexed event. The lowest position becomes the primary one, so
+    /// arrival order does not matter.
     fn again(
         &mut self,
         id: &EventId,
@@ -112,7 +111,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Records what an event does to others; collects which events it may hide.
+    /// Stores an event's effects and collects the events they may hide.
     fn record(
         &mut self,
         event: &Event,
@@ -171,7 +170,7 @@ impl<'a> Writer<'a> {
         Ok(true)
     }
 
-    /// Events with a facet in a stretch of time.
+    /// Collects a facet's events within a window, optionally of one kind.
     fn within(
         &self,
         facet: &Facet,
@@ -189,7 +188,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Takes out those of some events that are hidden for good by now.
+    /// Removes the given events if they are now permanently hidden.
     fn remove_hidden(&mut self, suspects: &BTreeSet<EventId>) -> Result<(), redb::Error> {
         let mut gone = Vec::new();
         for id in suspects {
@@ -230,7 +229,7 @@ impl<'a> Writer<'a> {
         Ok(shown)
     }
 
-    /// The text of an event that is in the index.
+    /// Loads an event if it is indexed.
     pub(crate) fn load(&self, id: &EventId) -> Result<Option<Event>, redb::Error> {
         let Some(row) = self.tables.event_row(id)? else {
             return Ok(None);
@@ -241,7 +240,7 @@ impl<'a> Writer<'a> {
         read_text(self.items, row.place).map(Some)
     }
 
-    /// An entry's item has left the log.
+    /// Forgets a copy that has left the log, and the event with its last copy.
     pub(crate) fn dropped(&mut self, event: &Event, place: &ItemPlace) -> Result<(), redb::Error> {
         let id = event.id();
         let Some(mut row) = self.tables.event_row(&id)? else {
@@ -267,8 +266,7 @@ impl<'a> Writer<'a> {
         Ok(first.transpose()?.map(|(key, _)| key::of_copy(key.value())))
     }
 
-    /// Writes the rows of events that come and removes those of events that go, table by table in
-    /// key order.
+    /// Inserts and removes the events' rows, table by table and in key order for locality.
     pub(crate) fn change(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
         if come.is_empty() && go.is_empty() {
             return Ok(());
@@ -384,7 +382,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Reads an event that this node has verified before it was put in the index.
+/// Reads an indexed event from the log. It was verified before it was indexed.
 pub(crate) fn read_text(items: &impl ItemSource, place: ItemPlace) -> Result<Event, redb::Error> {
     let item = items
         .item(place)?
@@ -394,8 +392,8 @@ pub(crate) fn read_text(items: &impl ItemSource, place: ItemPlace) -> Result<Eve
     Ok(event.trust_stored())
 }
 
-/// Inserts sorted rows of one facet. What is new is mostly newer than what is there: then all of
-/// them fall into one gap of the table, and its pages are filled once.
+/// Inserts sorted rows of one facet. New events are usually the newest, so the rows tend to fall
+/// into one gap and each page is written once.
 fn insert_run(table: &mut FacetTable<'_>, run: &[FacetPair]) -> Result<(), redb::Error> {
     let mut rest = run;
     while let Some((first, _)) = rest.first() {

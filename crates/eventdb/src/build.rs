@@ -1,7 +1,6 @@
-//! Bringing the index up to the log: when it is attached, and when it is built anew (`NOS-101`).
+//! Builds the index from the log, or catches up with it (`NOS-101`).
 //!
-//! Events may come in while that goes on: the order does not matter (`NOS-101`), and what is looked
-//! at twice is the same.
+//! Writes may continue meanwhile, because indexing is idempotent and order-independent.
 
 use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
 use osier_store::{ItemReader, LogItems, Lsn, TopicNo};
@@ -17,7 +16,7 @@ use crate::{
     schema::{self, Tables},
 };
 
-/// Tables whose rows a log that has been pruned cannot give again.
+/// The tables that cannot be recomputed from a pruned log.
 const FACTS: [&str; 4] = [
     "nostr_newest",
     "nostr_deleted",
@@ -25,25 +24,19 @@ const FACTS: [&str; 4] = [
     "nostr_vanished",
 ];
 
-/// What building anew did.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RebuildReport {
-    /// Entries looked at.
+    /// Log entries read.
     pub entries: u64,
-    /// Events that are in the index now.
+    /// Events in the new index.
     pub events: u64,
 }
 
 type Topics = Vec<(TopicId, TopicNo)>;
 
 impl EventIndex {
-    /// Drops the index and builds it from the log. Queries are answered from what there is
-    /// meanwhile, and do not say that they are complete.
-    ///
-    /// What events that the log no longer holds have done to others is kept (`NOS-27`).
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Rebuilds the index from the log, keeping the effects of pruned events (`NOS-27`). Meanwhile,
+    /// queries get partial results and never claim to be complete.
     pub fn rebuild(
         &self,
         progress: &mut dyn FnMut(u64, u64),
@@ -144,7 +137,7 @@ impl EventIndex {
 
 pub(crate) type Entries = Vec<(Lsn, Verified<Entry>)>;
 
-/// Entries as they were when they were verified.
+/// Parses stored entries without verifying them again.
 pub(crate) fn read_entries(page: &[(Lsn, WireEntry)]) -> Result<Entries, redb::Error> {
     let read = |(lsn, wire): &(Lsn, WireEntry)| {
         let entry = SignedEntry::parse(wire.clone()).map_err(|_| damaged("an entry of the log"))?;
@@ -153,8 +146,7 @@ pub(crate) fn read_entries(page: &[(Lsn, WireEntry)]) -> Result<Entries, redb::E
     page.iter().map(read).collect()
 }
 
-/// Removes all tables but those that say how far batches and sets have been counted; also but the
-/// facts, if the log cannot give them again.
+/// Deletes all tables except the counters and, optionally, the effects.
 fn empty(index: &EventIndex, txn: &WriteTransaction, keep_facts: bool) -> Result<(), redb::Error> {
     for table in txn.list_tables()?.collect::<Vec<_>>() {
         let name = table.name();

@@ -1,8 +1,6 @@
-//! Is the index what the log says (`NOS-101`): every table is computed again from the log and
-//! compared.
+//! Recomputes every table from the log and compares it with the index (`NOS-101`).
 //!
-//! Reads one snapshot, twice. Memory grows with what events have done to others (addresses,
-//! deletions), not with events.
+//! Makes two passes over one snapshot. Memory grows with the number of effects, not of events.
 
 mod fact;
 mod sum;
@@ -26,21 +24,19 @@ use crate::{
     view::{EventView, Inner},
 };
 
-/// What a check found.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CheckReport {
-    /// Entries looked at.
+    /// Log entries read.
     pub entries: u64,
     /// Events in the index.
     pub events: u64,
-    /// What is wrong, at most [`crate::limit::FINDINGS_MAX`]. Building the index anew mends it;
-    /// that it was wrong is a fault of ours, or of the disk.
+    /// At most [`crate::limit::FINDINGS_MAX`] mismatches. Each is a bug or disk damage, which a
+    /// rebuild repairs.
     pub findings: Vec<Finding>,
-    /// How many more there are.
+    /// The number of mismatches beyond that limit.
     pub more: u64,
 }
 
-/// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     pub table: &'static str,
@@ -48,7 +44,6 @@ pub struct Finding {
 }
 
 impl CheckReport {
-    /// Whether nothing is wrong.
     pub fn is_clean(&self) -> bool {
         self.findings.is_empty()
     }
@@ -76,12 +71,9 @@ impl CheckReport {
 }
 
 impl EventIndex {
-    /// Computes every table again from the log and compares. Each signature is checked again: some
-    /// 30 microseconds an event, on all cores. `progress` is told how many entries have been looked
-    /// at, and of how many; each is looked at twice.
-    ///
-    /// # Errors
-    /// Our disk is at fault; what can be read and is wrong is a finding.
+    /// Checks the index and verifies every signature, at about 30 microseconds each on all cores.
+    /// `progress` gets the entries done and the total, counting both passes. Mismatches are
+    /// findings, not errors.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, EventDbError> {
         let view = self.view()?;
         let topics = self.topics(&view.inner().txn).context("check")?;
@@ -91,25 +83,24 @@ impl EventIndex {
     }
 }
 
-/// A check under way.
 struct Checking<'a> {
     inner: &'a Inner,
     topics: Vec<(TopicId, TopicNo)>,
     report: CheckReport,
     progress: &'a mut dyn FnMut(u64, u64),
-    /// Entries to look at, both times together.
+    /// Entries to read in both passes together.
     total: u64,
     done: u64,
-    /// Items of entries that are no events.
+    /// Items that are not valid events.
     invalid: BTreeSet<ItemPlace>,
     facts: Ledger,
-    /// Whether the log has lost some of what it held.
+    /// Whether entries or bodies have left the log.
     pruned: bool,
     sets: BTreeMap<u32, RangeSet>,
     right: Totals,
 }
 
-/// Rows that there must be.
+/// Expected row counts.
 #[derive(Debug, Default)]
 struct Totals {
     events: u64,
@@ -126,7 +117,7 @@ impl<'a> Checking<'a> {
         progress: &'a mut dyn FnMut(u64, u64),
     ) -> Result<Self, redb::Error> {
         let inner = view.inner();
-        // Sets of their own: those that are kept in memory would hide damage on the disk.
+        // Bypass the cached sets, which would mask damage on disk.
         let from_disk = RangeSets::new(schema::ORDER, schema::CHUNK);
         let mut sets = BTreeMap::new();
         for set in sets::all(inner.db.settings()) {
@@ -190,7 +181,7 @@ impl<'a> Checking<'a> {
         Ok(())
     }
 
-    /// The first time: which items are events, and what they do to others.
+    /// First pass: finds the valid events and their effects.
     fn learn(&mut self, topic: TopicNo, entries: &Entries) {
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
         let arrivals = self.inner.db.verifier.events(None, items(topic, entries));
@@ -200,7 +191,7 @@ impl<'a> Checking<'a> {
                 self.invalid.insert(place);
             }
         }
-        // What was dropped cannot say again what it did.
+        // The effects of a dropped body cannot be recomputed.
         let mut items = entries.iter().flat_map(|(_, entry)| entry.items());
         self.pruned |= items.any(|item| item.bytes().is_none());
         for arrival in &arrivals {
@@ -209,14 +200,14 @@ impl<'a> Checking<'a> {
         }
     }
 
-    /// The second time: which rows each event must have.
+    /// Second pass: checks each event's rows.
     fn compare(&mut self, topic: TopicNo, entries: &Entries) -> Result<(), redb::Error> {
         let purged = meta::purged(&self.inner.tables.meta)?;
         for (place, text) in items(topic, entries) {
             if self.invalid.contains(&place) {
                 continue;
             }
-            // It was read the first time.
+            // The first pass verified it.
             let Ok(event) = read_item(&text) else {
                 continue;
             };
@@ -283,7 +274,7 @@ impl<'a> Checking<'a> {
         Ok(())
     }
 
-    /// Each table has the rows that were found above, and no more.
+    /// Detects extra rows.
     fn check_totals(&mut self) -> Result<(), redb::Error> {
         let tables = &self.inner.tables;
         let report = &mut self.report;
@@ -299,12 +290,12 @@ impl<'a> Checking<'a> {
         Ok(())
     }
 
-    /// How far the log has been looked at.
+    /// Checks that each topic is indexed to the end of its log.
     fn check_progress(&mut self) -> Result<(), redb::Error> {
         for (topic, number) in &self.topics {
             let last = self.inner.items.log_end(*number)?.last;
             let looked_at = looked_at(&self.inner.tables.topic, *number)?;
-            let what = format!("the last entry of {topic:?} that was looked at");
+            let what = format!("the last indexed entry of {topic:?}");
             self.report.expect("nostr_topic", &what, &looked_at, &last);
         }
         Ok(())

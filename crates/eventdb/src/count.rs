@@ -1,5 +1,4 @@
-//! Counts (`NOS-60`): from index rows, and from kept rows where there are any, a turn at
-//! a time.
+//! Incremental counting from index rows and cached counts (`NOS-60`).
 
 mod one;
 mod union;
@@ -16,8 +15,7 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// A count under way, as of one snapshot. It can be kept for as long as others take their turns,
-/// and be sent between threads.
+/// A resumable count over one snapshot.
 #[derive(Debug)]
 pub struct Count {
     asker: QueryContext,
@@ -28,7 +26,6 @@ pub struct Count {
 enum Of {
     /// One filter without a limit.
     One(Box<One>),
-    /// Others.
     Union(Union),
 }
 
@@ -49,11 +46,8 @@ impl Count {
         }
     }
 
-    /// Looks at about so many more index rows. The answer, once it is known; the count is over
-    /// then.
-    ///
-    /// # Errors
-    /// Our disk is at fault, or too many events would have to be read.
+    /// Reads about `rows` more index rows, and returns the answer once it is complete. Fails if it
+    /// has to load more than [`crate::Settings::read_events_max`] events.
     pub fn next(&mut self, rows: usize) -> Result<Option<CountAnswer>, EventDbError> {
         let turn = &mut WorkBudget::of(rows);
         let counted = match &mut self.of {

@@ -1,6 +1,7 @@
-//! What of other relays has been read to its end (`NOS-72`). It lies beside the log that the events
-//! went to, so it never says more than the log holds: a backup is without it, and an index that is
-//! built anew begins with nothing. Whatever is not there is read again.
+//! Mirror progress: the time spans fully read from other relays (`NOS-72`).
+//!
+//! It shares the log's file, so it never claims more than the log holds. Backups and rebuilds omit
+//! it, and the spans are then read again.
 
 use std::collections::BTreeSet;
 
@@ -16,22 +17,21 @@ use crate::{
     row::damaged,
 };
 
-/// Digest of what was asked for, and the first second of a stretch, to the last second of it. Made
-/// when it is first written, so it is in no list of tables.
+/// Source digest and first second to last second. Created on first write, so not in `schema`.
 const COVERED: TableDefinition<'static, &[u8; 24], &[u8; 8]> =
     TableDefinition::new("nostr_covered");
 
-/// Names what is read: of which relay, into which logs, which events, and as whom.
+/// A digest of the relay, destination logs, filter and authenticated key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CoveredKey([u8; 16]);
 
-/// The logs of topics, by the numbers that the store gives them. A topic that was left and is
-/// joined again has another: what was known of the one that is gone is not known of the new one.
+/// The store's numbers for some topics. A rejoined topic gets a new number, and so inherits no
+/// coverage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logs(Vec<u8>);
 
 impl CoveredKey {
-    /// The name of what these say; times and limit of the filter take no part.
+    /// Ignores the filter's times and limit.
     pub fn new(relay: &str, logs: &Logs, filter: &Filter, who: Option<PublicKey>) -> Self {
         let filter = filter.clone().with_since(None).with_until(None);
         let filter = filter.with_limit(None).to_json();
@@ -50,10 +50,7 @@ impl CoveredKey {
 }
 
 impl EventIndex {
-    /// The logs of these topics; of one that this node does not take part in there is none.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Identifies the logs of these topics, skipping those that are not joined.
     pub fn logs(&self, topics: &[TopicId]) -> Result<Logs, EventDbError> {
         let doing = "look up a topic in";
         let txn = self.store.begin_read().context(doing)?;
@@ -65,10 +62,7 @@ impl EventIndex {
         Ok(Logs(bytes))
     }
 
-    /// What has been read to its end.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The spans that have been fully read.
     pub fn coverage(&self, key: CoveredKey) -> Result<Coverage, EventDbError> {
         let doing = "read mirror progress from";
         match self.store.begin_read().context(doing)?.open_table(COVERED) {
@@ -77,11 +71,7 @@ impl EventIndex {
         }
     }
 
-    /// Notes that a stretch has been read to its end, under each of these names. Durable when this
-    /// returns; what it speaks of must be durable before.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Durably marks a span as read under each key. Its events must already be durable.
     pub fn cover(&self, keys: &[CoveredKey], span: Span) -> Result<(), EventDbError> {
         let written = self.store.project("record mirror progress in", |txn, _| {
             let mut table = txn.open_table(COVERED)?;
@@ -116,7 +106,7 @@ fn read(
         let span = since
             .zip(until)
             .and_then(|(since, until)| Span::between(since, until));
-        coverage.add(span.ok_or_else(|| damaged("a row of what was read"))?);
+        coverage.add(span.ok_or_else(|| damaged("a coverage row"))?);
     }
     Ok(coverage)
 }

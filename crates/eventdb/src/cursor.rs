@@ -1,7 +1,6 @@
-//! One ordered stream of candidates: the newest first, in one second the lowest id (`NOS-10`).
+//! Streams of candidates, newest first, then lowest id (`NOS-10`).
 //!
-//! A cursor keeps no page of the disk between calls, only the rows that it has read ahead, so that
-//! thousands of them cost little.
+//! Between calls a cursor holds only its read-ahead rows and no disk pages, so thousands are cheap.
 
 use std::{collections::VecDeque, sync::Arc, task::Poll};
 
@@ -20,13 +19,13 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) version: Version,
-    /// What its row says; none where there is no row but the id.
+    /// `None` if it comes from a set, which stores only time and id.
     pub(crate) row: Option<FacetRow>,
-    /// Whether all conditions of the filter are known to hold, and the viewer to see it.
+    /// Whether it is known to match and be visible without loading the event.
     pub(crate) is_certain: bool,
 }
 
-/// The seconds that are asked for, both inclusive.
+/// An inclusive time range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Window {
     pub(crate) since: Seconds,
@@ -43,35 +42,31 @@ impl Window {
         self.since <= time && time <= self.until
     }
 
-    /// The keys of a facet within it: first, last.
+    /// The first and last key of a facet in this window.
     pub(crate) fn keys(&self, facet: &Facet) -> (FacetKey, FacetKey) {
         let from = key::facet(facet, self.until, &[0; 32]);
         (from, key::facet(facet, self.since, &[0xff; 32]))
     }
 }
 
-/// Kinds that are let through; none lets all.
+/// The sorted kinds to accept; `None` accepts all.
 pub(crate) type Kinds = Option<Arc<[EventKind]>>;
 
-/// One stream.
 #[derive(Debug)]
 pub(crate) enum Cursor {
-    /// Events with a facet.
     Facet(FacetCursor),
-    /// A set, without rows.
     Set(Box<SetCursor>),
-    /// What has been looked up, the last first.
+    /// Results of point lookups, in reverse order.
     List(Vec<Candidate>),
 }
 
 impl Cursor {
-    /// A list, in whatever order.
+    /// Sorts `candidates` into a cursor.
     pub(crate) fn list(mut candidates: Vec<Candidate>) -> Self {
         candidates.sort_unstable_by_key(|candidate| std::cmp::Reverse(candidate.version));
         Self::List(candidates)
     }
 
-    /// The next one; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
         inner: &Inner,
@@ -85,7 +80,6 @@ impl Cursor {
     }
 }
 
-/// Events with a facet.
 #[derive(Debug)]
 pub(crate) struct FacetCursor {
     from: FacetKey,
@@ -93,10 +87,10 @@ pub(crate) struct FacetCursor {
     kinds: Kinds,
     is_certain: bool,
     ahead: VecDeque<Candidate>,
-    /// Rows that are read at once.
+    /// Rows per read.
     step: usize,
-    /// Candidates that are held at once: as many more as have been asked for. A request may have
-    /// thousands of cursors, and most of them give little.
+    /// Read-ahead capacity. It grows with use, because a request may have thousands of cursors that
+    /// yield little.
     room: usize,
     is_done: bool,
 }
@@ -121,7 +115,7 @@ impl FacetCursor {
         inner: &Inner,
         turn: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
-        // Where few rows are of the kinds that are asked for, this may go on for long.
+        // This can take long if few rows have the requested kinds.
         while self.ahead.is_empty() && !self.is_done {
             if turn.is_over() {
                 return Poll::Pending;
@@ -154,7 +148,7 @@ impl FacetCursor {
                 is_certain: self.is_certain,
             });
         }
-        // Finding the range costs something, too.
+        // One more for the seek.
         turn.rows(rows + 1);
         match resume {
             Some(key) => self.from = key,
@@ -168,15 +162,15 @@ impl FacetCursor {
     }
 }
 
-/// A set, which is ordered the other way round: read from its end, second by second.
+/// Reads a set backwards by second, but forwards within each second.
 #[derive(Debug)]
 pub(crate) struct SetCursor {
     set: RangeSet,
     since: Seconds,
     is_certain: bool,
-    /// What lies before it has not been read.
+    /// Items before this one are unread.
     before: Item,
-    /// Where to go on in a second that has more items than are read at once.
+    /// Where to resume in a second that exceeds one read.
     within: Option<Item>,
     ahead: VecDeque<Item>,
     step: usize,
@@ -224,7 +218,7 @@ impl SetCursor {
         })))
     }
 
-    /// Reads on towards the past; a second that may not be whole is left for the next time.
+    /// Reads older items. The oldest second may be incomplete, and is left for the next read.
     fn read_before(&mut self, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut items = self.set.before(&self.before, self.step)?;
         turn.rows(items.len() + 1);
@@ -246,7 +240,7 @@ impl SetCursor {
         Ok(())
     }
 
-    /// Reads on in a second.
+    /// Continues within one second.
     fn read_within(&mut self, from: Item, turn: &mut WorkBudget) -> Result<(), redb::Error> {
         let items = self.set.from(&from, self.step)?;
         turn.rows(items.len() + 1);
@@ -263,7 +257,7 @@ impl SetCursor {
     }
 }
 
-/// The next item of the same second; none after the last.
+/// The next possible item in the same second.
 fn successor(item: &Item) -> Option<Item> {
     let mut next = *item;
     for byte in next.id.iter_mut().rev() {
@@ -276,7 +270,7 @@ fn successor(item: &Item) -> Option<Item> {
     None
 }
 
-/// A candidate that has been looked up by its id.
+/// A candidate from a point lookup.
 pub(crate) fn looked_up(id: EventId, row: &EventRow, is_certain: bool) -> Candidate {
     Candidate {
         version: Version {

@@ -1,4 +1,4 @@
-//! The projection: what the store calls in each of its transactions.
+//! The projection that the store calls in each write transaction.
 
 use std::{
     borrow::Borrow,
@@ -35,21 +35,20 @@ use crate::{
 #[derive(Debug)]
 pub struct EventDb {
     settings: Settings,
-    /// What the state row must say.
+    /// The expected state row: format and settings digest.
     pub(crate) state: Vec<u8>,
     pub(crate) sets: RangeSets,
     pub(crate) cache: Recent,
     pub(crate) verifier: Verifier,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
-    // The last batch of the transaction under way, if it has one, and the last that is durable.
+    // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
     durable: AtomicU64,
 }
 
 impl EventDb {
-    /// An index with these settings, of no store yet. Settings that make no difference to what is
-    /// indexed (limits in filters) are left out.
+    /// Creates an unattached index. Limits in [`Settings::compared`] are ignored.
     pub fn new(mut settings: Settings) -> Arc<Self> {
         let unlimited = |filter: osier_nostr::Filter| filter.with_limit(None);
         settings.compared = settings.compared.into_iter().map(unlimited).collect();
@@ -69,20 +68,14 @@ impl EventDb {
         &self.settings
     }
 
-    /// This event has been verified, moments ago and by this node: when it comes with an entry,
-    /// byte for byte, it is neither parsed nor verified again. Kept until it comes; of more than
-    /// [`limit::VOUCHED_BYTES_MAX`] the oldest are forgotten, and verified when they come.
+    /// Marks an event as verified, so that the identical bytes are not parsed or verified again
+    /// when they reach the log. Bounded by [`limit::VOUCHED_BYTES_MAX`].
     pub fn vouch(&self, event: &Event) {
         self.verifier.vouched.insert(event);
     }
 
-    /// Brings the index up to what the store holds, and returns what reads it. `progress` is told
-    /// how many entries have been looked at, and of how many. An index that another version or
-    /// other settings made is built anew (`NOS-101`). Until this has returned once, nothing is
-    /// indexed, and what comes in meanwhile is indexed by it.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Catches up with the store and returns the handle for queries (`NOS-101`). Rebuilds the index
+    /// if its format or settings differ. `progress` gets the entries done and the total.
     pub fn attach(
         self: &Arc<Self>,
         store: &Store,
@@ -93,7 +86,7 @@ impl EventDb {
             store: store.clone(),
         };
         index.bring_up(false, progress).context("build")?;
-        // A batch that has become durable meanwhile is later.
+        // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
         Ok(index)
@@ -107,7 +100,7 @@ impl EventDb {
             .is_none_or(|topics| topics.contains(topic))
     }
 
-    /// The events among the items of entries.
+    /// The valid events in these entries.
     pub(crate) fn arrivals(
         &self,
         topic: TopicNo,
@@ -117,7 +110,7 @@ impl EventDb {
             .events(Some(&self.cache), items(topic, entries))
     }
 
-    /// Takes in the events of entries, in the transaction of the log or in one of our own.
+    /// Indexes a batch and records which events each entry added.
     pub(crate) fn take_in(
         &self,
         txn: &WriteTransaction,
@@ -141,7 +134,7 @@ impl EventDb {
             let mut fresh = first.remove(&lsn).unwrap_or_default();
             fresh.sort_unstable_by_key(|arrival| arrival.place.item);
             let key = key::entry(topic.1, lsn);
-            // One that is looked at again keeps what it said.
+            // An entry that is indexed twice keeps its first row.
             if writer.tables.entry.get(&key)?.is_none() {
                 let numbers = fresh
                     .iter()
@@ -166,7 +159,7 @@ impl EventDb {
         fresh.insert((topic, lsn), Fresh { commit, events });
     }
 
-    /// The last batch that is durable.
+    /// The last durable commit.
     pub(crate) fn durable(&self) -> Commit {
         Commit(self.durable.load(Ordering::SeqCst))
     }
@@ -221,7 +214,7 @@ impl Projection for EventDb {
         Ok(())
     }
 
-    /// What events that have left the log did to others (`NOS-101`).
+    /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
         let rows = fact::copy(from, to)?;
         if rows > 0 {
@@ -231,7 +224,7 @@ impl Projection for EventDb {
     }
 }
 
-/// The items that may be events, with their places.
+/// The bodies in Nostr entries, with their positions, in order.
 pub(crate) fn items(
     topic: TopicNo,
     entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
@@ -250,7 +243,7 @@ pub(crate) fn items(
     items
 }
 
-/// Remembers how far the log has been looked at, where nothing was left out before.
+/// Advances a topic's indexed position, unless that would skip entries.
 fn advance(
     txn: &WriteTransaction,
     topic: TopicNo,
@@ -264,7 +257,7 @@ fn advance(
     Ok(())
 }
 
-/// The last place of a topic's log that has been looked at.
+/// The position through which a topic's log is indexed.
 pub(crate) fn looked_at(
     table: &impl ReadableTable<&'static [u8; 4], &'static [u8; 8]>,
     topic: TopicNo,

@@ -1,10 +1,9 @@
-//! What can go wrong: our own disk, or a question that costs too much.
+//! Errors of the event index.
 
 use osier_nostr::{Prefix, Reason};
 use osier_store::{StoreError, ViewError};
 
-/// A read or a write of the index that failed. Our disk is at fault, or a client has asked for too
-/// much ([`EventDbError::is_too_much`]); a peer never is.
+/// A storage failure, or a query that is too expensive ([`EventDbError::is_too_much`]).
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {doing} the event index: {cause}")]
 pub struct EventDbError {
@@ -38,13 +37,12 @@ impl<T, E: Into<Cause>> Context<T> for Result<T, E> {
 }
 
 impl EventDbError {
-    /// Whether the question was refused: for it, more events would have to be read than
-    /// [`crate::Settings::read_events_max`].
+    /// Whether the query exceeded [`crate::Settings::read_events_max`].
     pub fn is_too_much(&self) -> bool {
         matches!(self.cause, Cause::TooMuch)
     }
 
-    /// What the client who asked is told: of our own trouble no more than that it is ours.
+    /// The refusal for the client, without internal details.
     pub fn reason(&self) -> Reason {
         match self.cause {
             Cause::TooMuch => Reason::new(

@@ -1,4 +1,4 @@
-//! Events that have expired and have not been purged: kept counts and sets still hold them.
+//! Expired events that are not purged yet, and so remain in cached counts and sets.
 
 use std::{collections::VecDeque, task::Poll};
 
@@ -11,7 +11,7 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// Reads them in the order in which they expired.
+/// A cursor in order of expiration.
 #[derive(Debug)]
 pub(crate) struct Expired {
     from: Option<[u8; 40]>,
@@ -20,7 +20,6 @@ pub(crate) struct Expired {
 }
 
 impl Expired {
-    /// Those that have by now.
     pub(crate) fn by(now: Seconds) -> Self {
         Self {
             from: Some([0; 40]),
@@ -29,7 +28,6 @@ impl Expired {
         }
     }
 
-    /// The next one; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
         inner: &Inner,

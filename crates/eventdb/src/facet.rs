@@ -1,4 +1,4 @@
-//! Under what an event is found (`NOS-101`).
+//! The facets under which an event is indexed (`NOS-101`).
 
 use osier_nostr::{Event, Letter, PublicKey, Tag};
 
@@ -8,15 +8,15 @@ use crate::{
     settings::Settings,
 };
 
-/// Whether nobody but those involved may see the event.
+/// Whether only the signer and recipients may see the event.
 pub(crate) fn is_gated(settings: &Settings, event: &Event) -> bool {
     settings.gate.covers(event.kind())
 }
 
-/// The facets of an event, sorted, each once, with the row that it has there.
+/// An event's facets and their rows, sorted and deduplicated.
 ///
-/// What is gated is found under those involved and nowhere else: no query of others comes across
-/// it (`NOS-27`).
+/// Gated events are indexed only under the keys involved, so other queries never meet them
+/// (`NOS-27`).
 pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     let plain = FacetRow {
         kind: event.kind(),
@@ -52,7 +52,7 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     facets
 }
 
-/// Filters ask for ids and keys in hex only (`NOS-10`): other values would be rows in vain.
+/// Filters accept only hex for `#e` and `#p`, so other values need no rows (`NOS-10`).
 pub(crate) fn can_be_asked(letter: Letter, value: &str) -> bool {
     !letter.holds_hex() || PublicKey::from_hex(value).is_some()
 }

@@ -1,5 +1,4 @@
-//! What events have done to others, on disk (`NOS-27`, `NOS-101`): the facts of
-//! [`osier_nostr::Effects`].
+//! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-101`).
 
 use osier_nostr::{Address, Effect, Effects, EventId, PublicKey, Seconds, nip::nip01::Version};
 use redb::{
@@ -21,7 +20,7 @@ impl<T: Transaction> Effects for TableSet<T> {
     }
 
     fn deletes_event(&self, id: &EventId, by: &PublicKey) -> Result<bool, StorageError> {
-        // Most relays see few deletions: the hash is the larger part.
+        // Many relays have no deletions, and hashing the key is the main cost.
         if self.deleted.is_empty()? {
             return Ok(false);
         }
@@ -61,7 +60,7 @@ pub(crate) fn insert(tables: &mut Tables<'_>, effect: &Effect) -> Result<(), Sto
     Ok(())
 }
 
-/// Copies all facts to another file; how many.
+/// Copies all effects to another database and returns the number of rows.
 pub(crate) fn copy(from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
     Ok(copy_table(from, to, schema::newest)?
         + copy_table(from, to, schema::deleted)?

@@ -1,4 +1,4 @@
-//! Gathering what a NIP-77 session compares, a turn at a time (`NOS-80`).
+//! Incrementally collects the records for a NIP-77 session (`NOS-80`).
 
 use std::{
     collections::BTreeSet,
@@ -25,49 +25,46 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// Records that are being gathered, as of one snapshot. It can be kept for as long as others take
-/// their turns, and be sent between threads.
+/// A resumable collection of records from one snapshot.
 #[derive(Debug)]
 pub struct Gathering {
     asked: Asked,
-    /// None until its turn has come.
+    /// Planned on the first call.
     source: Option<Source>,
 }
 
-/// What is asked for, by whom.
 #[derive(Debug)]
 struct Asked {
     asker: QueryContext,
     filter: Filter,
-    /// Records that may be gathered.
+    /// The maximum number of records in memory.
     cap: u64,
 }
 
-/// Where the records come from.
 #[derive(Debug)]
 enum Source {
-    Rows(Rows),
+    Rows(Box<Rows>),
     Set(Box<Set>),
 }
 
-/// Index rows: the newest so many of what matches.
+/// The newest matches, read from index rows.
 #[derive(Debug)]
 struct Rows {
-    /// Rows that are records as they are.
+    /// Rows that are known to match.
     walk: Walk,
-    /// Rows to be looked at one by one, from the newest.
+    /// Candidates to check one by one, newest first.
     merge: Merge,
-    /// Records that are enough.
+    /// The filter's limit, or one more than the cap.
     most: u64,
     items: Vec<Item>,
 }
 
-/// A set with an order index, without what has expired, and with what is gated and shown.
+/// An indexed set, minus expired events, plus visible gated ones.
 #[derive(Debug)]
 struct Set {
     gated: Merge,
     expired: Expired,
-    /// What is found, until it is in the overlay.
+    /// Changes not yet applied to the overlay, which needs them in order.
     plus: BTreeSet<Item>,
     minus: BTreeSet<Item>,
     overlay: Overlay,
@@ -92,17 +89,14 @@ impl Gathering {
         }
     }
 
-    /// Looks at about so many more index rows. The records, once they are complete; the gathering
-    /// is over then.
-    ///
-    /// # Errors
-    /// Our disk is at fault, or too many events would have to be read.
+    /// Reads about `rows` more index rows, and returns the records once they are complete. Fails if
+    /// it has to load more than [`crate::Settings::read_events_max`] events.
     pub fn next(&mut self, rows: usize) -> Result<Option<Records>, EventDbError> {
         self.gather(&mut WorkBudget::of(rows))
             .context("gather records of")
     }
 
-    /// Records that it holds in memory by now, 40 bytes each.
+    /// The number of records in memory so far, at 40 bytes each.
     pub fn held(&self) -> u64 {
         match &self.source {
             None => 0,
@@ -151,13 +145,13 @@ impl Source {
             })));
         }
         let enough = asked.cap.saturating_add(1);
-        Ok(Self::Rows(Rows {
+        Ok(Self::Rows(Box::new(Rows {
             // Order only matters when the client asks for the newest few.
             walk: plan.take_walk(|_| filter.limit().is_none()),
             merge: Merge::new(plan.cursors(inner)?),
             most: filter.limit().unwrap_or(u64::MAX).min(enough),
             items: Vec::new(),
-        }))
+        })))
     }
 }
 
@@ -184,7 +178,7 @@ impl Rows {
         if count > cap {
             return Records::too_many(count);
         }
-        // Nearly sorted, the other way round.
+        // Rows come newest first, so this leaves little to sort.
         self.items.reverse();
         Records::of_items(self.items)
     }
@@ -211,7 +205,7 @@ impl Set {
         self.lay(turn).map_err(|error| unreadable(&error).into())
     }
 
-    /// Puts what was found into the overlay: each place costs a look into the set.
+    /// Applies the changes to the overlay. Each costs a rank lookup.
     fn lay(&mut self, turn: &mut WorkBudget) -> Poll<Result<(), ViewError>> {
         while !turn.is_over() {
             turn.rows(2);
@@ -229,7 +223,7 @@ impl Set {
     fn records(self) -> Records {
         match self.plus.len() {
             0 => Records::indexed(self.overlay),
-            // It was given up when there were too many.
+            // Leftovers mean that collection stopped at the cap.
             count => Records::too_many(count as u64),
         }
     }

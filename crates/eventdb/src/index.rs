@@ -16,20 +16,19 @@ use crate::{
     view::EventView,
 };
 
-/// The index of an open store. Clones are the same index.
+/// A shared handle to the index of an open store.
 #[derive(Debug, Clone)]
 pub struct EventIndex {
     pub(crate) db: Arc<EventDb>,
     pub(crate) store: Store,
 }
 
-/// What an entry brought.
+/// The events that an entry added to the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fresh {
-    /// The batch that made it durable; to compare with [`EventView::commit`].
+    /// Comparable with [`EventView::commit`].
     pub commit: Commit,
-    /// The events that came with it first and that nothing hides from all now, in the entry's
-    /// order. Who may see them is for the fan-out to look at.
+    /// In entry order, without those hidden since. The caller must still apply gating.
     pub events: Vec<Event>,
 }
 
@@ -43,20 +42,13 @@ impl EventIndex {
         &self.store
     }
 
-    /// A snapshot of the last durable batch.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// A snapshot at the last durable commit.
     pub fn view(&self) -> Result<EventView, EventDbError> {
         EventView::open(&self.db, &self.store).context("open")
     }
 
-    /// What an entry that is durable brought, for the live fan-out (`NOS-101`). None if the index
-    /// knows no such entry, or it carries no events. An entry that is told of twice brings the
-    /// same again.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The new events of a durable entry, for live delivery (`NOS-101`). Returns `None` if the
+    /// entry is unknown or has no events. May be called more than once.
     pub fn fresh(
         &self,
         topic: TopicId,
@@ -101,17 +93,13 @@ impl EventIndex {
         Ok(Some(Fresh { commit, events }))
     }
 
-    /// The last batch that is durable. Costs nothing, unlike [`EventView::commit`] of a new view,
-    /// which may be later by what has become durable since.
+    /// The last durable commit, without the cost of opening a view.
     pub fn commit(&self) -> Commit {
         self.db.durable()
     }
 
-    /// Takes expired events out of the index, in steps of one transaction each; how many. They
-    /// were hidden before, and do not come in again: this frees room.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Removes expired events in bounded transactions and returns their number. They are already
+    /// hidden, so this only frees space.
     pub fn purge(&self, now: Seconds) -> Result<u64, EventDbError> {
         let mut purged = 0;
         loop {

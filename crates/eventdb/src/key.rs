@@ -1,19 +1,18 @@
-//! Keys: our own fixed-width big-endian bytes (`NOS-101`), so that byte order is the order of
-//! answers.
+//! Fixed-width big-endian keys, whose byte order is the result order (`NOS-101`).
 //!
-//! Times are stored inverted where the newest comes first. Values of any length are hashed to 16
-//! bytes: finding two that collide takes 2^64 steps.
+//! Times are inverted to sort newest first. Variable-length values are hashed to 16 bytes, so a
+//! collision takes 2^64 steps to find.
 
 use osier_nostr::{Address, EventId, EventKind, Letter, PublicKey, Seconds};
 use osier_store::{Item, ItemPlace, Lsn, TopicNo};
 
-/// What events have in common: an author, a kind, a tag with a value, those involved.
+/// A hashed attribute of events: an author, a kind, a tag value or an involved key.
 pub(crate) type Facet = [u8; 16];
 
-/// Key of a facet row.
+/// Facet, inverted time, event id.
 pub(crate) type FacetKey = [u8; 56];
 
-// What a hash is of. Tags have their letter.
+// Hash domains. Tags use their letter.
 const AUTHOR: u8 = 0;
 const KIND: u8 = 1;
 const INVOLVED: u8 = 2;
@@ -29,17 +28,14 @@ fn hash(what: u8, parts: &[&[u8]]) -> Facet {
     part(hasher.finalize().as_bytes(), 0)
 }
 
-/// Events that a key signed.
 pub(crate) fn author(key: &PublicKey) -> Facet {
     hash(AUTHOR, &[key.as_bytes()])
 }
 
-/// Events of a kind.
 pub(crate) fn kind(kind: EventKind) -> Facet {
     hash(KIND, &[&kind.get().to_be_bytes()])
 }
 
-/// Events with a tag.
 pub(crate) fn tag(letter: Letter, value: &str) -> Facet {
     hash(letter.get(), &[value.as_bytes()])
 }
@@ -49,7 +45,7 @@ pub(crate) fn involved(key: &PublicKey) -> Facet {
     hash(INVOLVED, &[key.as_bytes()])
 }
 
-/// An address. The `d` part comes last, so that no two addresses are spelled alike.
+/// The variable-length `d` comes last, which keeps the encoding unambiguous.
 pub(crate) fn address(address: &Address) -> Facet {
     let kind = address.kind.get().to_be_bytes();
     let parts: [&[u8]; 3] = [&kind, address.pubkey.as_bytes(), address.d.as_bytes()];
@@ -61,35 +57,32 @@ pub(crate) fn deletion(id: &EventId, by: &PublicKey) -> Facet {
     hash(DELETION, &[id.as_bytes(), by.as_bytes()])
 }
 
-/// The place of an event among those with a facet: the newest first, then the lowest id.
+/// Sorts by facet, then newest first, then lowest id.
 pub(crate) fn facet(facet: &Facet, time: Seconds, id: &[u8; 32]) -> FacetKey {
     concat(&[facet, &(!time.get()).to_be_bytes(), id])
 }
 
-/// Time and id of a facet row; none if the time is out of range.
+/// Returns `None` if the time is out of range.
 pub(crate) fn of_facet(key: &FacetKey) -> Option<(Seconds, EventId)> {
     let time = Seconds::new(!u64::from_be_bytes(part(key, 16)))?;
     Some((time, EventId::from_bytes(part(key, 24))))
 }
 
-/// Expiration and id.
 pub(crate) fn expiry(at: Seconds, id: &EventId) -> [u8; 40] {
     concat(&[&at.get().to_be_bytes(), id.as_bytes()])
 }
 
-/// The id of an expiry row.
 pub(crate) fn of_expiry(key: &[u8; 40]) -> EventId {
     EventId::from_bytes(part(key, 8))
 }
 
-/// An item's place, in order.
+/// A log position, sorted in log order.
 pub(crate) fn place(place: &ItemPlace) -> [u8; 13] {
     // An entry has at most 256 items, so this never saturates.
     let item = u8::try_from(place.item).unwrap_or(u8::MAX);
     concat(&[&entry(place.topic, place.lsn), &[item]])
 }
 
-/// The place that bytes spell.
 pub(crate) fn of_place(key: &[u8; 13]) -> ItemPlace {
     ItemPlace {
         topic: TopicNo::new(u32::from_be_bytes(part(key, 0))),
@@ -98,7 +91,7 @@ pub(crate) fn of_place(key: &[u8; 13]) -> ItemPlace {
     }
 }
 
-/// Another place of an event that is held twice.
+/// An additional position of an event that the log holds more than once.
 pub(crate) fn copy(id: &EventId, at: &ItemPlace) -> [u8; 45] {
     concat(&[id.as_bytes(), &place(at)])
 }
@@ -109,22 +102,19 @@ pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
     (bound(0), bound(0xff))
 }
 
-/// The place of a copy row.
 pub(crate) fn of_copy(key: &[u8; 45]) -> ItemPlace {
     of_place(&part(key, 32))
 }
 
-/// An entry.
 pub(crate) fn entry(topic: TopicNo, lsn: Lsn) -> [u8; 12] {
     concat(&[&topic.get().to_be_bytes(), &lsn.get().to_be_bytes()])
 }
 
-/// A question that a sketch is kept for.
 pub(crate) fn sketch(question: u8, facet: &Facet) -> [u8; 17] {
     concat(&[&[question], facet])
 }
 
-/// An event as reconciliation has it.
+/// An event as a reconciliation item.
 pub(crate) fn item(time: Seconds, id: &EventId) -> Item {
     Item::new(time.get(), *id.as_bytes())
 }

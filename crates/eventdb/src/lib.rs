@@ -2,48 +2,43 @@
 //!
 //! ```text
 //!  EventDb::new(Settings) --> StoreOptions::projection --> store opened
-//!  EventDb::attach(&Store) --> EventIndex          what the log has and the index lacks is added
+//!  EventDb::attach(&Store) --> EventIndex          catches up with the log
 //!       vouch(&Event)                              before a batch: no second Schnorr check
-//!  EventIndex::fresh(topic, lsn, now)              after a batch: what is to be fanned out
+//!  EventIndex::fresh(topic, lsn, now)              after a batch: the events to fan out
 //!  EventIndex::view() --> EventView                a snapshot, for REQ, COUNT and NIP-77:
-//!       admit(&event, now)                         may it be appended: new, held, hidden
+//!       admit(&event, now)                         new, duplicate or hidden
 //!       scan(pages, viewer, now) --> Scan          newest first, in chunks
 //!       count(filters, viewer, now)                from index rows
 //!       records(filter, viewer, now, cap)          a `Storage` to reconcile over
 //! ```
 //!
-//! An event is found under its *facets*: its author, its kind, each tag with its value. A facet is
-//! hashed to 16 bytes, and its rows are in the order of answers:
+//! An event is indexed under its *facets*: its author, its kind and each tag value. A facet is
+//! hashed to 16 bytes, and its rows are in result order:
 //!
 //! ```text
-//!  facet 16 | inverted time 8 | id 32  ->  kind 2, expiration 5, its part of a sketch 2
+//!  facet 16 | inverted time 8 | id 32  ->  kind 2, expiration 5, sketch contribution 2
 //! ```
 //!
-//! So any condition is one range, pages and counts and reconciliation read keys alone, and the text
-//! is copied from the log. `specs/07-nostr.md` has the tables byte by byte.
+//! Each condition is therefore a key range, and a query plan is a merge of ranges (`NOS-10`). Event
+//! bodies stay in the log. `specs/07-nostr.md` defines the tables (`NOS-101`).
 //!
-//! Every row is a function of the set of events (`NOS-101`); what they did to others outlasts them
-//! (`NOS-101`); a plan is a range or a merge of ranges (`NOS-10`).
-//!
-//! | module | what it holds |
+//! | module | contents |
 //! | --- | --- |
-//! | `settings`, [`limit`] | what an operator sets; every bound |
-//! | `db`, `index`, `build` | the projection; its handle; bringing it up to the log |
-//! | `schema`, `key`, `row`, `meta` | tables, keys, values; what the index is |
-//! | `verify`, `recent` | which items are events; what was used lately |
-//! | `fact` | what events did to others, on disk |
-//! | `facet`, `sets`, `sketch` | under what an event is found, compared and counted |
-//! | `apply`, `purge` | the write path; which texts may leave the log |
-//! | `plan`, `cursor`, `merge`, `walk` | from a filter to candidates, in order or not |
-//! | `search`, `query_context` | the candidates of a filter; which of them who asks gets |
-//! | `view`, `scan`, `count`, `gather` | the read path |
-//! | `work_budget` | how much is read before others have their turn |
-//! | `records`, `overlay`, `expired` | what is compared; what sets and kept counts still hold |
-//! | `check` | is it what the log says |
-//! | `error` | what went wrong |
+//! | `settings`, [`limit`], `error` | configuration, limits, errors |
+//! | `db`, `index`, `build` | the projection, its handle, catching up with the log |
+//! | `schema`, `key`, `row`, `meta` | tables and their encodings |
+//! | `verify`, `cache` | signature checks, the event cache |
+//! | `effect` | stored replacements, deletions and vanish requests |
+//! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
+//! | `apply`, `purge` | the write path, dropping hidden bodies |
+//! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
+//! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
+//! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
+//! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
+//! | `covered` | mirror progress |
+//! | `check` | comparing the index with the log |
 //!
-//! Deliberately absent: clocks (each question brings its `now`), threads but for signatures, and a
-//! copy of any event's text on disk.
+//! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
 
 mod apply;
 mod build;

@@ -1,4 +1,4 @@
-//! Several cursors as one: in order, each event once.
+//! An ordered, deduplicating merge of cursors.
 
 use std::{
     cmp::Reverse,
@@ -14,13 +14,12 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// The streams of one filter, merged.
 #[derive(Debug)]
 pub(crate) struct Merge {
     cursors: Vec<Cursor>,
     heads: Vec<Option<Candidate>>,
     order: BinaryHeap<Reverse<(Version, usize)>>,
-    /// Cursors of which it is not known what comes next. Until it is, nobody knows what is first.
+    /// Cursors whose head must be read before the next candidate can be chosen.
     unknown: Vec<usize>,
     last: Option<Version>,
 }
@@ -36,7 +35,6 @@ impl Merge {
         }
     }
 
-    /// The next candidate; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
         inner: &Inner,

@@ -1,4 +1,4 @@
-//! What the index is: whether it is of this version and these settings, and how far it is.
+//! The meta table: format, settings digest and progress.
 
 use osier_nostr::{Commit, Seconds, nip::nip45::HllRule};
 use redb::{ReadableTable, Table, WriteTransaction};
@@ -9,7 +9,7 @@ type Text = &'static str;
 type Bytes = &'static [u8];
 type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
-/// The format of the tables. An index of another one is built anew (`NOS-101`).
+/// An index of another format is rebuilt (`NOS-101`).
 pub(crate) const FORMAT: u32 = 2;
 
 const STATE: &str = "state";
@@ -18,8 +18,7 @@ const PURGED: &str = "purged";
 const BEHIND: &str = "behind";
 const FORGETS: &str = "forgets";
 
-/// The state row of an index of this format with these settings: an index that says otherwise
-/// holds something else.
+/// The state row: the format, and a digest of the settings that affect the index.
 pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     let mut add = |name: &str, value: &str| {
@@ -52,37 +51,35 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     [&FORMAT.to_be_bytes()[..], hasher.finalize().as_bytes()].concat()
 }
 
-/// Whether the index is what it should be; the other tables may be opened only then.
+/// Whether the stored state matches. Only then may the other tables be opened.
 pub(crate) fn is_current(txn: &WriteTransaction, state: &[u8]) -> Result<bool, redb::Error> {
     let meta = txn.open_table(schema::meta)?;
     let row = meta.get(STATE)?;
     Ok(row.is_some_and(|row| row.value() == state))
 }
 
-/// Says that it is.
 pub(crate) fn set_state(meta: &mut MetaTable<'_>, state: &[u8]) -> Result<(), redb::Error> {
     meta.insert(STATE, state)?;
     Ok(())
 }
 
-/// The last batch that the index holds.
+/// The last indexed commit.
 pub(crate) fn commit(meta: &impl ReadableTable<Text, Bytes>) -> Result<Commit, redb::Error> {
     number(meta, COMMIT).map(Commit)
 }
 
-/// Counts a batch.
+/// Allocates the next commit number.
 pub(crate) fn next_commit(meta: &mut MetaTable<'_>) -> Result<Commit, redb::Error> {
     let next = commit(meta)?.0 + 1;
     meta.insert(COMMIT, next.to_be_bytes().as_slice())?;
     Ok(Commit(next))
 }
 
-/// Whether the log holds more than the index: then nothing is known to be drained (`NOS-60`).
+/// Whether the index lags the log, in which case no scan is drained (`NOS-60`).
 pub(crate) fn is_behind(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
     Ok(meta.get(BEHIND)?.is_some())
 }
 
-/// Says whether it does.
 pub(crate) fn set_behind(meta: &mut MetaTable<'_>, behind: bool) -> Result<(), redb::Error> {
     if behind {
         meta.insert(BEHIND, [].as_slice())?;
@@ -92,13 +89,11 @@ pub(crate) fn set_behind(meta: &mut MetaTable<'_>, behind: bool) -> Result<(), r
     Ok(())
 }
 
-/// Whether events have left the log, or with a topic that was left: what they did to others cannot
-/// be learnt again.
+/// Whether events ever left the log, so that their effects cannot be recomputed.
 pub(crate) fn forgets(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
     Ok(meta.get(FORGETS)?.is_some())
 }
 
-/// Says that they have, for good.
 pub(crate) fn set_forgets(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
     if !forgets(meta)? {
         meta.insert(FORGETS, [].as_slice())?;
@@ -106,13 +101,12 @@ pub(crate) fn set_forgets(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
     Ok(())
 }
 
-/// Up to when expired events have been taken out.
+/// The time through which expired events have been purged.
 pub(crate) fn purged(meta: &impl ReadableTable<Text, Bytes>) -> Result<Seconds, redb::Error> {
     let until = number(meta, PURGED)?;
-    Seconds::new(until).ok_or_else(|| damaged("when it was purged"))
+    Seconds::new(until).ok_or_else(|| damaged("the purge time"))
 }
 
-/// Expired events up to here are out.
 pub(crate) fn set_purged(meta: &mut MetaTable<'_>, until: Seconds) -> Result<(), redb::Error> {
     meta.insert(PURGED, until.get().to_be_bytes().as_slice())?;
     Ok(())

@@ -1,5 +1,4 @@
-//! A part of a set that has an order index, without a few of its items and with a few others
-//! (`NOS-80`).
+//! A time window of an indexed set, with a few items removed and added in memory (`NOS-80`).
 
 use std::ops::Range;
 
@@ -7,19 +6,18 @@ use osier_store::{Bound, Item, RangeSet, Storage, Summary, ViewError};
 
 use crate::cursor::Window;
 
-/// A part of a set, without a few of its items and with a few others.
 #[derive(Debug)]
 pub(crate) struct Overlay {
     base: RangeSet,
-    /// Ranks of the base.
+    /// A range of ranks in `base`.
     window: Range<u64>,
-    /// Items that are left out, with their ranks in the window, and the sum of those before.
+    /// Removed items, each with its rank in the window and the summary of its predecessors here.
     minus: Vec<(u64, Item, Summary)>,
-    /// Items that are put in, with their ranks in the result, and the sum of those before.
+    /// Added items, each with its rank in the result and the summary of its predecessors here.
     plus: Vec<(u64, Item, Summary)>,
 }
 
-/// A place in the result: how many items of each list lie before it.
+/// A position in the result, as the number of preceding items from each source.
 struct Cut {
     base: u64,
     minus: usize,
@@ -27,7 +25,6 @@ struct Cut {
 }
 
 impl Overlay {
-    /// The part of a set in a stretch of time, as it is.
     pub(crate) fn of(base: RangeSet, window: Window) -> Result<Self, ViewError> {
         let start = base.rank(&Bound::at_time(window.since.get()))?;
         let end = base
@@ -41,12 +38,11 @@ impl Overlay {
         })
     }
 
-    /// Whether the set has an item.
     pub(crate) fn is_over(&self, item: &Item) -> Result<bool, redb::Error> {
         Ok(self.base.from(item, 1)?.first() == Some(item))
     }
 
-    /// Leaves an item of this part out. They come in order, before all that are put in.
+    /// Removes an item of the window. Call in ascending order, before any insertion.
     pub(crate) fn leave_out(&mut self, item: Item) -> Result<(), ViewError> {
         let rank = self.base.rank(&Bound::at_item(&item))? - self.window.start;
         let before = sum(&self.minus, self.minus.len());
@@ -54,7 +50,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// Puts an item in that the set has not. They come in order.
+    /// Adds an item that `base` lacks. Call in ascending order.
     pub(crate) fn put_in(&mut self, item: Item) -> Result<(), ViewError> {
         let rank = self.rank(&Bound::at_item(&item))?;
         let before = sum(&self.plus, self.plus.len());
@@ -62,7 +58,7 @@ impl Overlay {
         Ok(())
     }
 
-    /// How many items are held in memory.
+    /// The number of items in memory.
     pub(crate) fn held(&self) -> u64 {
         (self.minus.len() + self.plus.len()) as u64
     }
@@ -71,7 +67,7 @@ impl Overlay {
         let plus = self.plus.partition_point(|(own, ..)| *own < rank);
         let kept = rank - plus as u64;
         let is_before = |(at, (own, ..)): (usize, &(u64, Item, Summary))| own - (at as u64) < kept;
-        // Ranks among what is kept never go down, so this is a prefix.
+        // Ranks among the remaining items never decrease, so this is a prefix.
         let minus = self
             .minus
             .iter()
@@ -85,7 +81,7 @@ impl Overlay {
         }
     }
 
-    /// The rank of a bound that has this one in the base.
+    /// Converts a bound's rank in the base to its rank in the result.
     fn shifted(&self, base: u64, bound: &Bound) -> u64 {
         let Range { start, end } = self.window;
         let below = |list: &[(u64, Item, Summary)]| {
@@ -104,7 +100,7 @@ impl Overlay {
     }
 }
 
-/// The sum of the first items of a list.
+/// The summary of the first `count` items.
 fn sum(list: &[(u64, Item, Summary)], count: usize) -> Summary {
     let Some((_, item, before)) = count.checked_sub(1).and_then(|last| list.get(last)) else {
         return Summary::EMPTY;

@@ -1,16 +1,15 @@
-//! From a filter to the cursors that find what may match (`NOS-10`).
+//! The query planner: turns a filter into cursors over candidates (`NOS-10`).
 //!
-//! | asked for | read |
+//! | filter | access path |
 //! | --- | --- |
-//! | ids | their rows |
+//! | ids | their event rows |
 //! | authors and replaceable kinds | the newest version of each address |
-//! | several of authors, tags, kinds | the one with the fewest events, by a short look |
+//! | several of authors, tags, kinds | the most selective, found by probing |
 //! | one of them | its facet rows |
-//! | nothing but times | the set of everything |
-//! | gated kinds, some or no kinds | besides, what those involve who have authenticated |
+//! | only times | the set of all events |
+//! | may match gated kinds | also the facets of the viewer's keys |
 //!
-//! A condition that the rows do not show (one of two tags, say) is judged by the event itself, with
-//! the one predicate (`NOS-10`).
+//! Conditions that the rows cannot decide, such as a second tag, are checked on the loaded event.
 
 use std::sync::Arc;
 
@@ -29,27 +28,24 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// How a filter is answered.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
-    /// What is not gated.
+    /// Paths to ungated events.
     pub(crate) open: Vec<AccessPath>,
-    /// What is gated and involves the viewer; never certain.
+    /// Gated events that involve the viewer. These are always loaded and checked.
     pub(crate) gated: Vec<Cursor>,
 }
 
 /// One way to find candidates.
 #[derive(Debug)]
 pub(crate) enum AccessPath {
-    /// What has been looked up.
+    /// Results of point lookups.
     List(Vec<Candidate>),
-    /// Events with any of these facets.
     Facets(Facets),
-    /// A whole set.
     Set(u32, Window),
 }
 
-/// Events with any of some facets.
+/// The union of some facets.
 #[derive(Debug)]
 pub(crate) struct Facets {
     pub(crate) any: Vec<Facet>,
@@ -57,21 +53,20 @@ pub(crate) struct Facets {
     pub(crate) kinds: Kinds,
     /// Whether all conditions of the filter are known to hold.
     pub(crate) is_certain: bool,
-    /// Whether no event has two of them.
+    /// Whether no event has more than one of the facets.
     pub(crate) is_disjoint: bool,
-    /// Whether the rows hold the parts of the filter's sketch.
+    /// Whether the rows carry the contributions to this filter's sketch.
     pub(crate) has_sketch: bool,
 }
 
 impl Facets {
-    /// Whether rows of this kind are asked for.
     pub(crate) fn lets(&self, kind: EventKind) -> bool {
         let kinds = self.kinds.as_ref();
         kinds.is_none_or(|kinds| kinds.binary_search(&kind).is_ok())
     }
 }
 
-/// A condition that an index exists for.
+/// An indexed condition.
 struct Dimension {
     facets: Vec<Facet>,
     is_disjoint: bool,
@@ -85,7 +80,6 @@ enum ConditionKind {
     Kinds,
 }
 
-/// The seconds that a filter asks for.
 pub(crate) fn window(filter: &Filter) -> Window {
     Window {
         since: filter.since().unwrap_or(Seconds::ZERO),
@@ -94,7 +88,7 @@ pub(crate) fn window(filter: &Filter) -> Window {
 }
 
 impl Plan {
-    /// Works out how to answer a filter. Reads a few rows, or one for each id or address.
+    /// Plans a filter. Reads a few rows, or one per id or address.
     pub(crate) fn of(
         inner: &Inner,
         filter: &Filter,
@@ -149,7 +143,7 @@ impl Plan {
     }
 }
 
-/// Cursors over what is gated and involves who asks.
+/// Cursors over the gated events that involve the viewer.
 fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
     let gate = &inner.db.settings().gate;
     let kinds: Arc<[EventKind]> = gate.kinds().filter(|kind| filter.reaches(*kind)).collect();
@@ -193,7 +187,6 @@ fn open(
     Ok(ways)
 }
 
-/// The events with some ids: what is gated is looked at one by one.
 fn by_id(
     inner: &Inner,
     filter: &Filter,
@@ -220,7 +213,7 @@ fn by_id(
     })
 }
 
-/// The newest versions of replaceable events. Where one is hidden there is none (`NOS-27`).
+/// Looks up the newest version of each address (`NOS-27`). If that is hidden, none is served.
 fn by_address(
     inner: &Inner,
     filter: &Filter,
@@ -303,7 +296,7 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
     authors.into_iter().chain(tags).collect()
 }
 
-/// The condition that the fewest events meet, as far as a short look tells.
+/// Picks the condition with the lowest estimated cost.
 fn choose(
     inner: &Inner,
     mut dimensions: Vec<Dimension>,
@@ -315,8 +308,8 @@ fn choose(
     }
     let mut best: Option<(u64, Dimension)> = None;
     for dimension in dimensions {
-        // Rows of authors and tags show the kind; rows of a kind show nothing else, so that each
-        // of its events has to be read.
+        // Author and tag rows include the kind. Kind rows decide no other condition, so each of
+        // their events has to be loaded.
         let weight = if dimension.what == ConditionKind::Kinds {
             16
         } else {
@@ -330,7 +323,7 @@ fn choose(
     Ok(best.map(|(_, dimension)| dimension))
 }
 
-/// About how many events have one of these facets.
+/// Estimates the number of events with any of these facets.
 fn probe(
     inner: &Inner,
     facets: &[Facet],
@@ -346,7 +339,7 @@ fn probe(
     Ok(events.saturating_mul(values as u64))
 }
 
-/// About how many events have a facet: what is few is counted, of what is many the count is kept.
+/// Counts a small facet's rows, or uses a large facet's cached count.
 fn probe_one(
     inner: &Inner,
     facet: &Facet,

@@ -1,4 +1,4 @@
-//! What of the log may go: texts of events that are hidden for good (`NOS-27`).
+//! Drops the bodies of permanently hidden events from the log (`NOS-27`).
 
 use osier_core::DropReason;
 use osier_nostr::{
@@ -18,21 +18,19 @@ use crate::{
     schema,
 };
 
-/// Why the text of a hidden event is let go.
 fn reason(hidden: Hidden) -> Option<DropReason> {
     match hidden {
         Hidden::Vanished => Some(DropReason::Vanished),
         Hidden::Deleted => Some(DropReason::Deleted),
         Hidden::Replaced => Some(DropReason::Replaced),
         Hidden::Expired => Some(DropReason::Expired),
-        // Hidden from some, and not for good.
+        // Still visible to the keys involved.
         Hidden::Gated => None,
     }
 }
 
-/// Whether a node that never sees the text of this hidden event knows all the same what it does to
-/// others: then every node comes to the same set. What is kept says it: a newer version, or a
-/// request that takes all versions as old as this one.
+/// Whether a peer that never sees this event still reaches the same state, because a newer version,
+/// an address deletion or a vanish request implies its effects.
 fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error> {
     if matches!(event.kind(), EventKind::DELETION | EventKind::VANISH) {
         return Ok(false);
@@ -48,8 +46,7 @@ fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error>
 }
 
 impl Writer<'_> {
-    /// An event that is in the index is hidden, and is about to leave it: so may its text, wherever
-    /// it stands beside what hides it.
+    /// Queues the body of a newly hidden event for dropping, in the topic that hides it.
     pub(crate) fn purge_hidden(
         &mut self,
         event: &Event,
@@ -78,8 +75,8 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Whether what hides an event stands in the topic that brings it, as far as a short look
-    /// tells: whoever gets one of the two from there then gets the other.
+    /// Whether a bounded search finds the cause of hiding in the batch's topic. Only then do that
+    /// topic's peers learn why the body is missing.
     pub(crate) fn is_hidden_here(
         &self,
         event: &Event,
@@ -116,8 +113,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Whether the author of an event has said something of this kind in the topic that is taken
-    /// in, among the newest events with a facet.
+    /// Whether the facet's newest events include a request of this kind, by the same author and in
+    /// the batch's topic.
     fn is_said_here(
         &self,
         facet: &Facet,
@@ -146,18 +143,15 @@ impl Writer<'_> {
         Ok(self.tables.places(id)?.iter().any(|it| it.topic == topic))
     }
 
-    /// Why an event is hidden for good, if it is.
+    /// Why the event is permanently hidden, if it is.
     pub(crate) fn hidden(&self, event: &Event) -> Result<Option<Hidden>, redb::Error> {
         Ok(hidden_from_all(event, &self.tables, self.purged)?)
     }
 }
 
 impl EventIndex {
-    /// Lets the texts of events that are hidden for good leave the log, in steps of one transaction
-    /// each; how many went. Their hashes stay, and why they went.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Drops the queued bodies in bounded transactions and returns their number. The log keeps each
+    /// one's hash and the reason.
     pub fn drop_hidden(&self) -> Result<u64, EventDbError> {
         let doing = "drop hidden events of";
         let mut dropped = 0;
@@ -177,7 +171,7 @@ impl EventIndex {
                     let (place, why) = row?;
                     let [why] = *why.value();
                     let why = DropReason::from_byte(why);
-                    let why = why.ok_or_else(|| damaged("why an event goes"))?;
+                    let why = why.ok_or_else(|| damaged("a drop reason"))?;
                     chosen.push((key::of_place(place.value()), why));
                 }
                 for (place, _) in &chosen {

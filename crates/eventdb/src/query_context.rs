@@ -1,4 +1,4 @@
-//! Who asks, and whether what the index has found is part of the answer.
+//! Decides whether a candidate belongs in a query's result.
 
 use osier_nostr::{
     Event, Filter, Seconds,
@@ -12,13 +12,13 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// Who asks, when, and of which snapshot.
+/// The snapshot, viewer and time of a query.
 #[derive(Debug)]
 pub(crate) struct QueryContext {
     pub(crate) view: EventView,
     pub(crate) viewer: Viewer,
     pub(crate) now: Seconds,
-    /// Events that were read because no row told whether they match.
+    /// Events loaded because their rows could not decide the match.
     read: u64,
 }
 
@@ -36,8 +36,8 @@ impl QueryContext {
         self.view.inner()
     }
 
-    /// The event of a candidate, if it is part of the answer: by the one predicate and the one rule
-    /// of visibility (`NOS-10`). What others have hidden is not in the index.
+    /// Loads a candidate if it matches and is visible (`NOS-10`). Deleted, replaced and vanished
+    /// events are not indexed, which leaves gating and expiration to check.
     pub(crate) fn event(
         &self,
         filter: &Filter,
@@ -58,7 +58,7 @@ impl QueryContext {
         Ok(is_shown.then_some(event))
     }
 
-    /// The same, of not too many where rows do not tell (`NOS-60`).
+    /// Like [`Self::event`], but counts towards the limit on loaded events (`NOS-60`).
     pub(crate) fn read(
         &mut self,
         filter: &Filter,
@@ -72,7 +72,7 @@ impl QueryContext {
         Ok(self.event(filter, candidate, turn)?)
     }
 
-    /// Whether a candidate is part of the answer: by its row, where that tells.
+    /// Whether a candidate belongs in the result. Loads the event only if necessary.
     pub(crate) fn gets(
         &mut self,
         filter: &Filter,
@@ -92,7 +92,6 @@ impl QueryContext {
         Ok(expires.is_some_and(|expires| !expires.is_over(self.now)))
     }
 
-    /// Events that may be read for one answer.
     pub(crate) fn read_max(&self) -> u64 {
         self.inner().db.settings().read_events_max
     }

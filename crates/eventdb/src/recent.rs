@@ -1,12 +1,12 @@
-//! What was used lately, bounded: events by id, for reading and for vouching.
+//! A size-bounded cache of events by id.
 
 use std::collections::HashMap;
 
 use osier_nostr::{Event, EventId};
 use parking_lot::{Mutex, MutexGuard};
 
-/// Events in two generations: what is used moves to the young one; when that is half full the old
-/// one is forgotten. Nothing here says that an event may be shown; the index does.
+/// Approximates LRU with two generations. Used events move to the young one, and when that reaches
+/// half the budget the old one is evicted. A cached event is not necessarily visible.
 #[derive(Debug)]
 pub(crate) struct Recent {
     halves: Mutex<Halves>,
@@ -29,7 +29,6 @@ impl Recent {
         }
     }
 
-    /// Keeps an event; one of the same id is replaced.
     pub(crate) fn insert(&self, event: &Event) {
         let cost = bytes_of(event);
         if cost <= self.bytes_max / 2 {
@@ -37,7 +36,6 @@ impl Recent {
         }
     }
 
-    /// The event with an id, if it is kept.
     pub(crate) fn get(&self, id: &EventId) -> Option<Event> {
         let mut halves = self.halves.lock();
         if let Some(event) = halves.young.get(id) {
@@ -48,7 +46,6 @@ impl Recent {
         Some(event)
     }
 
-    /// Forgets an event.
     pub(crate) fn take(&self, id: &EventId) -> Option<Event> {
         let mut halves = self.halves.lock();
         match halves.young.remove(id) {
@@ -76,8 +73,7 @@ impl Recent {
     }
 }
 
-/// Memory that an event takes, about: its text, its parts once more, and what allocators and the
-/// map add for it and for each string.
+/// Estimates memory use: the JSON, the parsed fields, and allocation overhead.
 fn bytes_of(event: &Event) -> usize {
     let strings: usize = event.tags().iter().map(|tag| tag.strings().count()).sum();
     2 * event.json().len() + 512 + 48 * strings

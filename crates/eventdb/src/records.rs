@@ -1,4 +1,4 @@
-//! What a NIP-77 session compares (`NOS-80`).
+//! The set that a NIP-77 session reconciles (`NOS-80`).
 
 use std::ops::Range;
 
@@ -6,11 +6,10 @@ use osier_store::{Bound, Item, Storage, Summary, VectorStorage, ViewError};
 
 use crate::overlay::Overlay;
 
-/// A set of (time, id) as of one snapshot; it owns what it needs, and can be sent between threads.
+/// A set of (time, id) from one snapshot.
 ///
-/// Of everything, and of the filters in [`crate::Settings::compared`], it is read from an order
-/// index at a cost that does not grow with the set. Of other filters it is gathered from index
-/// rows: 40 bytes an event.
+/// `{}` and the filters in [`crate::Settings::compared`] are served from an order index, at a cost
+/// independent of their size. Other sets are collected in memory, at 40 bytes per event.
 #[derive(Debug)]
 pub struct Records(Kind);
 
@@ -18,28 +17,24 @@ pub struct Records(Kind);
 enum Kind {
     Gathered(VectorStorage),
     Indexed(Box<Overlay>),
-    /// More than may be gathered.
+    /// At least this many, which exceeds the cap.
     TooMany(u64),
 }
 
 impl Records {
-    /// What was gathered, in whatever order.
     pub(crate) fn of_items(items: Vec<Item>) -> Self {
         Self(Kind::Gathered(VectorStorage::new(items)))
     }
 
-    /// What an order index holds.
     pub(crate) fn indexed(items: Overlay) -> Self {
         Self(Kind::Indexed(Box::new(items)))
     }
 
-    /// At least so many, which is more than may be gathered.
     pub(crate) fn too_many(items: u64) -> Self {
         Self(Kind::TooMany(items))
     }
 
-    /// How many items are held in memory: those that were gathered, and what an order index is
-    /// without and with. None if there are more than may be gathered, and nothing is held.
+    /// The number of items in memory, or `None` if the set exceeded the cap.
     pub fn gathered(&self) -> Option<u64> {
         match &self.0 {
             Kind::Gathered(items) => Some(infallible(items.len())),

@@ -1,4 +1,4 @@
-//! Values (`NOS-101`). All but one have a fixed length; what cannot be is damage.
+//! Row encodings (`NOS-101`). All but [`EntryRow`] have a fixed length.
 
 use osier_nostr::{
     Commit, Event, EventId, EventKind, REGISTERS, Seconds, Sketch,
@@ -11,24 +11,20 @@ use crate::{
     limit,
 };
 
-/// Bytes of an event row.
 pub(crate) const EVENT_BYTES: usize = 28;
-/// Bytes of a facet row.
 pub(crate) const FACET_BYTES: usize = 9;
-/// Bytes of a sketch row.
 pub(crate) const SKETCH_BYTES: usize = 16 + REGISTERS;
 
-/// A row that does not say what it must.
+/// The error for a missing or undecodable row.
 pub(crate) fn damaged(what: &str) -> redb::Error {
     redb::Error::Corrupted(format!("the event index: {what} cannot be read"))
 }
 
-/// A set that cannot be read.
 pub(crate) fn unreadable(error: &ViewError) -> redb::Error {
     redb::Error::Corrupted(error.to_string())
 }
 
-/// When an event expires; never is none.
+/// An event's expiration time, if any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Expires(Option<Seconds>);
 
@@ -37,17 +33,16 @@ impl Expires {
         Self(nip40::expiration(event).filter(|at| at.get() <= limit::EXPIRATION_MAX))
     }
 
-    /// When, if ever.
     pub(crate) fn get(self) -> Option<Seconds> {
         self.0
     }
 
-    /// Whether it has (`NOS-27`).
+    /// Whether the event has expired (`NOS-27`).
     pub(crate) fn is_over(self, now: Seconds) -> bool {
         self.0.is_some_and(|at| at <= now)
     }
 
-    // 0 is never, others are one more than they say: an event may expire in 1970.
+    // Offset by one: 0 means never, but an event may expire at time 0.
     fn encode(self) -> [u8; 5] {
         let number = self.0.map_or(0, |at| at.get() + 1);
         part(&number.to_be_bytes(), 3)
@@ -59,13 +54,13 @@ impl Expires {
     }
 }
 
-/// What is known of an event without its text.
+/// An event's metadata and position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EventRow {
     pub(crate) time: Seconds,
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
-    /// The first of the places where the log holds it.
+    /// The lowest log position that holds the event.
     pub(crate) place: ItemPlace,
 }
 
@@ -99,13 +94,12 @@ impl EventRow {
     }
 }
 
-/// What is known of an event from one of its facet rows.
+/// The metadata repeated under each facet, so that most queries need no second lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FacetRow {
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
-    /// For a tag: which register its signer raises in a sketch for the tag, and to what. A rank of
-    /// 0 for other facets.
+    /// The signer's contribution to a tag's sketch. The rank is 0 for other facets.
     pub(crate) register: u8,
     pub(crate) rank: u8,
 }
@@ -126,27 +120,25 @@ impl FacetRow {
     }
 }
 
-/// A version of an address.
 pub(crate) fn encode_version(version: &Version) -> [u8; 40] {
     let time = version.created_at.get().to_be_bytes();
     concat(&[&time, version.id.as_bytes()])
 }
 
-/// The version that a row spells.
 pub(crate) fn decode_version(row: &[u8; 40]) -> Version {
     Version {
-        // Out of range is later than all.
+        // Saturate rather than fail.
         created_at: Seconds::new(u64::from_be_bytes(part(row, 0))).unwrap_or(Seconds::MAX),
         id: EventId::from_bytes(part(row, 8)),
     }
 }
 
-/// A second up to which something is gone.
+/// Decodes the cutoff of a deletion or vanish request.
 pub(crate) fn decode_until(row: [u8; 8]) -> Seconds {
     Seconds::new(u64::from_be_bytes(row)).unwrap_or(Seconds::MAX)
 }
 
-/// What an entry brought: its batch, and which of its items were not held before.
+/// An entry's commit, and the indexes of the items that were new events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EntryRow {
     pub(crate) commit: Commit,
@@ -169,12 +161,12 @@ impl EntryRow {
     }
 }
 
-/// A sketch that is kept for a question.
+/// A cached count and sketch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SketchRow {
-    /// Events that match, exactly.
+    /// Always exact.
     pub(crate) count: u64,
-    /// How often one has gone that may have raised a register: the sketch is of some more.
+    /// Removed events that may have set a register, making the sketch an overestimate.
     pub(crate) lowered: u64,
     pub(crate) sketch: Sketch,
 }

@@ -15,13 +15,13 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// How much one call of [`Scan::next`] gives.
+/// Limits for one call of [`Scan::next`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     pub events: usize,
-    /// Bytes of event text; the event that reaches it is the last.
+    /// Bytes of JSON, which the last event may overshoot.
     pub bytes: usize,
-    /// Index rows looked at, whether they match or not: what a call costs.
+    /// Index rows read, whether or not they match.
     pub rows: usize,
 }
 
@@ -36,7 +36,6 @@ impl Default for Budget {
     }
 }
 
-/// One event of an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hit {
     event: Event,
@@ -52,57 +51,54 @@ impl Hit {
     }
 }
 
-/// Some events of an answer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ScanChunk {
-    /// In order, following those of the chunk before; possibly none though there are more.
+    /// Continues the previous chunk. May be empty before the end.
     pub events: Vec<Hit>,
     /// Set in the last chunk.
     pub end: Option<ScanOutcome>,
 }
 
-/// How a scan ended: what `osier_nostr::ScanEnd` asks of the index.
+/// The index's part of [`osier_nostr::ScanEnd`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScanOutcome {
-    /// Everything that matches was given, and the index holds all that the log holds.
+    /// Every match was returned, and the index is up to date with the log.
     pub drained: bool,
-    /// There is more that matches than was given. Neither is set where a short look behind full
-    /// pages did not tell.
+    /// An unreturned match exists. Both flags are false if the look-ahead was inconclusive.
     pub more: bool,
 }
 
-/// A scan under way. It can be kept for as long as its reader takes, and be sent between threads.
+/// A resumable scan of one snapshot.
 #[derive(Debug)]
 pub struct Scan {
     asker: QueryContext,
     pages: Vec<PageScan>,
-    /// Whether a turn has ended while it was looked for what is behind full pages.
+    /// Whether the look-ahead has already exhausted one budget.
     has_looked: bool,
     is_over: bool,
 }
 
-/// One page of a request.
 #[derive(Debug)]
 struct PageScan {
     page: Page,
     search: Search,
     given: u64,
-    /// The last event that it gave out: of all that match it gave those up to here.
+    /// The last event returned. All matches up to it have been returned.
     given_to: Option<Version>,
     head: Head,
-    /// What is left of the page's last second, where that is given out whole.
+    /// The search for the rest of the page's last second.
     rest: Option<(Filter, Search)>,
 }
 
-/// What comes next of a page.
+/// The next event of a page.
 #[derive(Debug)]
 enum Head {
-    /// It is not known yet.
+    /// Not read yet.
     Unknown,
     Event(Event),
-    /// Nothing: the page is full.
+    /// The page is full.
     Full,
-    /// Nothing: no more events match.
+    /// No more events match.
     End,
 }
 
@@ -124,15 +120,11 @@ impl Scan {
         }
     }
 
-    /// The snapshot that is read.
     pub fn view(&self) -> &EventView {
         &self.asker.view
     }
 
-    /// The next events. After the chunk with an end there are none.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Reads the next chunk. Returns no events after the one with `end` set.
     pub fn next(&mut self, budget: Budget) -> Result<ScanChunk, EventDbError> {
         self.read(budget).context("scan")
     }
@@ -167,8 +159,8 @@ impl Scan {
         Ok(chunk)
     }
 
-    /// How it ended. Who waits for the end waits for one whole turn of looking ahead at most: a few
-    /// matches may be hidden among any number of events that have to be read.
+    /// Decides the outcome. The look-ahead gets at most one full budget, because the next match may
+    /// lie behind any number of events.
     fn outcome(&mut self, turn: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
         let more = match self.look_ahead(turn)? {
             Poll::Ready(more) => Some(more),
@@ -184,7 +176,7 @@ impl Scan {
         }))
     }
 
-    /// Whether there is something behind the full pages that no other page gave out.
+    /// Whether a full page has a further match that no other page returned.
     fn look_ahead(&mut self, turn: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
         for at in 0..self.pages.len() {
             while let Some(event) = ready!(self.pages[at].next_behind(&self.asker, turn))? {
@@ -198,7 +190,7 @@ impl Scan {
 }
 
 impl PageScan {
-    /// Finds out what comes next; not yet if the turn is over before.
+    /// Fills `head`.
     fn look(
         &mut self,
         asker: &QueryContext,
@@ -207,7 +199,7 @@ impl PageScan {
         if !matches!(self.head, Head::Unknown) {
             return Poll::Ready(Ok(()));
         }
-        // What other pages give does not wait for what is behind this one.
+        // Postpone the look-ahead, so that it does not delay other pages.
         if self.given >= self.page.events_max {
             return self.look_at_rest(asker, turn);
         }
@@ -221,8 +213,8 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// The same for a full page: only its last second may still have something. It is searched by
-    /// itself, since the next match of another second may be far.
+    /// Fills `head` from the last second of a full page. This is a separate search because the next
+    /// match in an earlier second may be far away.
     fn look_at_rest(
         &mut self,
         asker: &QueryContext,
@@ -249,7 +241,7 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// The next event that matches and has no room in the page.
+    /// The next match beyond a full page.
     fn next_behind(
         &mut self,
         asker: &QueryContext,
@@ -269,13 +261,13 @@ impl PageScan {
         Poll::Ready(Ok(None))
     }
 
-    /// Whether the page gave out an event that another one has found.
+    /// Whether this page has returned the event.
     fn gave(&self, event: &Event) -> bool {
         let is_within = self.given_to.is_some_and(|last| Version::of(event) <= last);
         is_within && self.page.filter.matches(event)
     }
 
-    /// Whether a full page holds another event of its last second.
+    /// Whether a full page may grow by another event of its last second.
     fn has_room_in_second(&self) -> bool {
         let asked = self.page.filter.limit().unwrap_or(u64::MAX);
         self.page.whole_second && self.given < asked.min(nostr_limit::PAGE_EVENTS_HARD_MAX)
@@ -288,7 +280,7 @@ impl PageScan {
         }
     }
 
-    /// Gives out what comes next, if it is this one.
+    /// Takes the head if it has this version.
     fn take(&mut self, version: &Version) -> Option<Event> {
         match std::mem::replace(&mut self.head, Head::Unknown) {
             Head::Event(event) if Version::of(&event) == *version => {

@@ -1,5 +1,4 @@
-//! The tables (`NOS-101`). Their names begin with `nostr_`; those of the log are beside them in
-//! the same file.
+//! The index's tables, which share the log's file (`NOS-101`).
 
 use osier_nostr::EventId;
 use osier_store::ItemPlace;
@@ -46,14 +45,13 @@ macro_rules! tables {
         }
 
         impl<'txn> Tables<'txn> {
-            /// Opens all tables; makes those that are missing.
+            /// Creates missing tables.
             pub(crate) fn open(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
                 Ok(Self { $($name: txn.open_table($name)?,)+ })
             }
         }
 
         impl ReadTables {
-            /// Opens all tables.
             pub(crate) fn open(txn: &ReadTransaction) -> Result<Self, TableError> {
                 Ok(Self { $($name: txn.open_table($name)?,)+ })
             }
@@ -62,23 +60,23 @@ macro_rules! tables {
 }
 
 tables! {
-    /// What the index is: format, digest of the settings, commits so far, up to when it is purged.
+    /// See [`crate::meta`].
     meta = "nostr_meta": &'static str => Bytes;
-    /// Topic number to the last place of its log that has been looked at.
+    /// Topic number to the last indexed lsn.
     topic = "nostr_topic": Fixed<4> => Fixed<8>;
-    /// Topic number and lsn to the batch, and the items that were new with it.
+    /// Topic number and lsn to the commit and the items that were new.
     entry = "nostr_entry": Fixed<12> => Bytes;
     /// Event id to time, kind, expiration, place.
     event = "nostr_event": Fixed<32> => Fixed<EVENT_BYTES>;
-    /// Event id and other places where the log holds it.
+    /// Event id and each additional log position.
     copy = "nostr_copy": Fixed<45> => ();
-    /// Facet, inverted time, event id to kind, expiration, part of a sketch.
+    /// Facet, inverted time and event id to kind, expiration and sketch contribution.
     facet = "nostr_facet": Fixed<56> => Fixed<FACET_BYTES>;
-    /// Number of a set that can be reconciled to its version; the sets are beside.
+    /// NIP-77 set number to its version, which invalidates cached chunks.
     set = "nostr_set": Fixed<4> => Fixed<8>;
     /// Expiration and event id.
     expiry = "nostr_expiry": Fixed<40> => ();
-    /// Address to its best version, held or not.
+    /// Address to its newest version, even if that is hidden.
     newest = "nostr_newest": Fixed<16> => Fixed<40>;
     /// Deletion of an event by a key.
     deleted = "nostr_deleted": Fixed<16> => ();
@@ -86,9 +84,9 @@ tables! {
     deleted_address = "nostr_deleted_address": Fixed<16> => Fixed<8>;
     /// Public key to the second up to which it has vanished.
     vanished = "nostr_vanished": Fixed<32> => Fixed<8>;
-    /// Place of an event that is hidden for good, to why: its text may leave the log.
+    /// Position of a body queued for dropping, to the reason.
     doomed = "nostr_doomed": Fixed<13> => Fixed<1>;
-    /// Question and facet to how many match, and a sketch of who signed them.
+    /// Query and facet to the cached count and sketch.
     sketch = "nostr_sketch": Fixed<17> => Fixed<SKETCH_BYTES>;
 }
 
@@ -123,10 +121,9 @@ impl<T: Transaction> TableSet<T> {
     }
 }
 
-/// What the names of all tables begin with.
 pub(crate) const PREFIX: &str = "nostr_";
 
-/// The sets that can be reconciled: set 0 is everything that is not gated.
+/// The items of the NIP-77 sets. Set 0 has every ungated event.
 pub(crate) const ORDER: &str = "nostr_order";
 /// Their chunks.
 pub(crate) const CHUNK: &str = "nostr_chunk";

@@ -1,4 +1,4 @@
-//! What may match a filter, in order.
+//! A filter's candidates, in result order.
 
 use std::task::Poll;
 
@@ -9,15 +9,13 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// A search, always for the same filter and asker. How it is done is worked out when its turn has
-/// come.
+/// Planned on the first call. Every call must pass the same filter and context.
 #[derive(Debug, Default)]
 pub(crate) struct Search {
     merge: Option<Merge>,
 }
 
 impl Search {
-    /// The next candidate; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
         asker: &QueryContext,

@@ -1,13 +1,13 @@
-//! The sets that NIP-77 compares most: each has its order index (`NOS-80`).
+//! The NIP-77 sets that have an order index of their own (`NOS-80`).
 
 use osier_nostr::{Event, Filter};
 
 use crate::{facet, settings::Settings};
 
-/// The set of everything that is not gated.
+/// The set of all ungated events.
 pub(crate) const ALL: u32 = 0;
 
-/// The sets that an event is in. What is gated is in none: who may see it has it added.
+/// The sets that contain an event. Gated events are in none, and are added per viewer.
 pub(crate) fn of(settings: &Settings, event: &Event) -> impl Iterator<Item = u32> {
     let open = !facet::is_gated(settings, event);
     let matching = (1..)
@@ -22,7 +22,7 @@ pub(crate) fn all(settings: &Settings) -> impl Iterator<Item = u32> {
     0..=filters
 }
 
-/// The set that a filter asks for, whatever its times and its limit.
+/// The set that serves a filter, ignoring its times and limit.
 pub(crate) fn asked(settings: &Settings, filter: &Filter) -> Option<u32> {
     if same(filter, &Filter::default()) {
         return Some(ALL);
@@ -32,7 +32,7 @@ pub(crate) fn asked(settings: &Settings, filter: &Filter) -> Option<u32> {
         .map(|(_, set)| set)
 }
 
-/// Whether two filters have the same conditions; which value came first does not matter.
+/// Compares two filters, ignoring times, limit and tag order.
 fn same(one: &Filter, two: &Filter) -> bool {
     one.ids() == two.ids()
         && one.authors() == two.authors()

@@ -1,5 +1,4 @@
-//! What an operator may set. All but the last three decide what is in the index: it is built again
-//! when they change.
+//! Index settings. Changing any but the last three rebuilds the index.
 
 use std::collections::BTreeSet;
 
@@ -11,29 +10,24 @@ use osier_nostr::{
 
 use crate::limit;
 
-/// Bytes of event text that are kept in memory by default.
 pub const CACHE_BYTES_DEFAULT: usize = 64 * 1024 * 1024;
 
-/// Settings of an index.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Under which URLs the relay is known: requests to vanish name them. The same on every node
-    /// of a topic.
+    /// The URLs that vanish requests may name. Must be equal on all nodes of a topic.
     pub urls: RelayUrls,
-    /// Which kinds only those involved may see: the gate of every viewer that is given to a view.
+    /// Must equal the gate of every viewer passed to a query.
     pub gate: Gate,
-    /// By which rule sketches are made.
     pub hll_rule: HllRule,
-    /// The topics whose events are indexed; none is all.
+    /// The topics to index; `None` for all.
     pub topics: Option<BTreeSet<TopicId>>,
-    /// Filters, besides `{}`, that are often reconciled by NIP-77: each has an order index of its
-    /// own, which costs a row an event that matches. Limits in them are not looked at.
+    /// Filters besides `{}` that get a NIP-77 order index, at one row per match.
     pub compared: Vec<Filter>,
-    /// Bytes of event text to keep in memory.
+    /// Memory for the event cache.
     pub cache_bytes: usize,
-    /// Events from which on a count is kept ([`limit::KEPT_EVENTS_MIN`]).
+    /// See [`limit::KEPT_EVENTS_MIN`].
     pub kept_events_min: u64,
-    /// Events that are read for one count or one set of records, where rows do not tell.
+    /// See [`limit::READ_EVENTS_MAX`].
     pub read_events_max: u64,
 }
 
@@ -53,7 +47,6 @@ impl Default for Settings {
 }
 
 impl From<&osier_nostr::Settings> for Settings {
-    /// The part of a relay's settings that its index shares.
     fn from(relay: &osier_nostr::Settings) -> Self {
         Self {
             urls: relay.urls.clone(),

@@ -1,9 +1,8 @@
-//! Kept counts and sketches (`NOS-60`): how many events have a facet, or answer one of NIP-45's
-//! questions, and who signed them, where counting would take long.
+//! Cached counts and sketches for large facets and NIP-45's common queries (`NOS-60`).
 //!
-//! A row is made when many events match, not before: most notes have a handful of reactions, and a
-//! row for each would cost more than it saves. The count of a row is exact. A register can only be
-//! raised; when too many of its events have gone, the row is made again from the facet rows.
+//! A row is created only once many events match: most notes have a handful of reactions, and a row
+//! for each would cost more than it saves. Counts are exact. Registers cannot be lowered, so a row
+//! is recomputed after too many removals.
 
 use std::collections::BTreeMap;
 
@@ -20,27 +19,26 @@ use crate::{
     settings::Settings,
 };
 
-/// Rows after which a walk stops if few of them answer the question: it would not become cheaper.
+/// A recount gives up after this many rows if fewer than [`WALK_HITS_MIN`] matched.
 const WALK_ROWS_MAX: u64 = 16_384;
-/// How many of them must.
 const WALK_HITS_MIN: u64 = 128;
 
-/// What a batch changes in the kept sketches.
+/// A batch's changes to the cached rows.
 #[derive(Debug, Default)]
 pub(crate) struct SketchChanges(BTreeMap<[u8; 17], Change>);
 
 #[derive(Debug, Default)]
 struct Change {
-    /// None for all events with the facet.
+    /// `None` for all events with the facet.
     question: Option<CanonicalQuestion>,
     facet: Facet,
     come: Vec<(u8, u8)>,
     gone: Vec<(u8, u8)>,
-    /// Whether to see if a row is due.
+    /// Whether to recount if there is no row yet. Sampled by event id, to keep writes cheap.
     look: bool,
 }
 
-/// The number of a question in keys.
+/// A query's byte in keys.
 const fn number(question: Option<CanonicalQuestion>) -> u8 {
     match question {
         None => 0,
@@ -53,7 +51,7 @@ const fn number(question: Option<CanonicalQuestion>) -> u8 {
     }
 }
 
-/// Whether the question with a number is about a kind.
+/// Whether the query with this key byte includes a kind.
 pub(crate) fn is_about(question: u8, kind: EventKind) -> bool {
     let mut all = std::iter::once(None).chain(CanonicalQuestion::ALL.into_iter().map(Some));
     let asked = all.find(|asked| number(*asked) == question);
@@ -61,7 +59,7 @@ pub(crate) fn is_about(question: u8, kind: EventKind) -> bool {
     kinds.is_some_and(|kinds| kinds.is_none_or(|kinds| kinds.contains(&kind)))
 }
 
-/// The kinds that a question is about; none is all.
+/// `None` means all kinds.
 const fn kinds_of(question: Option<CanonicalQuestion>) -> Option<&'static [EventKind]> {
     match question {
         None => None,
@@ -69,14 +67,14 @@ const fn kinds_of(question: Option<CanonicalQuestion>) -> Option<&'static [Event
     }
 }
 
-/// The facet that a question of a value walks.
+/// The facet that holds the matches of a query.
 pub(crate) fn facet_of(question: CanonicalQuestion, value: &str) -> Option<Facet> {
     let (letter, _) = question.shape();
     let letter = Letter::new(letter)?;
     facet::can_be_asked(letter, value).then(|| key::tag(letter, value))
 }
 
-/// The facet that is all that a filter asks for.
+/// The filter's facet, if that is its only condition.
 pub(crate) fn only_facet(filter: &Filter) -> Option<Facet> {
     let is_free = filter.ids().is_none()
         && filter.since().is_none()
@@ -97,7 +95,6 @@ pub(crate) fn only_facet(filter: &Filter) -> Option<Facet> {
 }
 
 impl SketchChanges {
-    /// An event comes, with these facets.
     pub(crate) fn come(
         &mut self,
         settings: &Settings,
@@ -113,7 +110,6 @@ impl SketchChanges {
         });
     }
 
-    /// An event goes, with these facets.
     pub(crate) fn go(&mut self, settings: &Settings, event: &Event, facets: &[(Facet, FacetRow)]) {
         self.each(settings, event, facets, |change, part| {
             change.gone.push(part);
@@ -147,7 +143,7 @@ impl SketchChanges {
         }
     }
 
-    /// Writes them, once the facet rows are as they will be.
+    /// Call this after the facet rows have been updated.
     pub(crate) fn write(
         self,
         tables: &mut Tables<'_>,
@@ -212,7 +208,7 @@ impl Change {
     }
 }
 
-/// The row of a question, if one is kept.
+/// The cached row of a query, if any.
 pub(crate) fn kept(
     table: &impl ReadableTable<&'static [u8; 17], &'static [u8; SKETCH_BYTES]>,
     question: Option<CanonicalQuestion>,

@@ -1,4 +1,4 @@
-//! Which items of entries are events (`NOS-1`): every node checks that itself.
+//! Parses and verifies entry items (`NOS-1`). Every node does this for itself.
 
 use bytes::Bytes;
 use osier_nostr::{Event, EventId, read_item};
@@ -7,18 +7,17 @@ use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{limit, recent::Recent};
 
-/// An event, and where the log holds it.
+/// A verified event and its log position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Arrival {
     pub(crate) event: Event,
     pub(crate) place: ItemPlace,
 }
 
-/// Tells events from other items.
 #[derive(Debug)]
 pub(crate) struct Verifier {
     secp: Secp256k1<VerifyOnly>,
-    /// Verified by this node, and still to come.
+    /// Events that this node has verified and that have not reached the log yet.
     pub(crate) vouched: Recent,
 }
 
@@ -30,8 +29,8 @@ impl Verifier {
         }
     }
 
-    /// The events among some items, in order. Those that this node has verified already, byte for
-    /// byte, are not verified again; many others are shared out to all cores.
+    /// The valid events among `items`, in order. Skips verification for bytes that are already
+    /// verified, and spreads large batches over all cores.
     pub(crate) fn events(
         &self,
         known: Option<&Recent>,
@@ -70,7 +69,7 @@ impl Verifier {
         if open.len() < limit::PARALLEL_ITEMS_MIN {
             return self.verify_each(&mut open);
         }
-        // Files of the system are read to know them: not for every entry.
+        // This reads system files, so small batches avoid it.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let share = open.len().div_ceil(cores);
         std::thread::scope(|scope| {
@@ -89,7 +88,7 @@ impl Verifier {
     }
 }
 
-/// The id that canonical text claims: it comes first.
+/// Reads the id without parsing: it comes first in canonical JSON.
 fn claimed_id(item: &[u8]) -> Option<EventId> {
     let hex = item.strip_prefix(b"{\"id\":\"")?.get(..64)?;
     EventId::from_hex(std::str::from_utf8(hex).ok()?)

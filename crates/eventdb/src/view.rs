@@ -1,4 +1,4 @@
-//! A snapshot of the index: every answer comes from the same moment.
+//! Consistent snapshots of the index.
 
 use std::sync::Arc;
 
@@ -22,9 +22,8 @@ use crate::{
     schema::ReadTables,
 };
 
-/// The index as of one durable batch. Clones are the same snapshot. Holds disk pages until it is
-/// dropped, so the file grows while it is kept. The gate of viewers is that of
-/// [`crate::Settings::gate`].
+/// The index at one durable commit. Clones share the snapshot. It pins disk pages, so the file
+/// grows while it lives. Viewers must use [`crate::Settings::gate`].
 #[derive(Debug, Clone)]
 pub struct EventView {
     inner: Arc<Inner>,
@@ -36,23 +35,23 @@ pub(crate) struct Inner {
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
     pub(crate) commit: Commit,
-    /// Whether the index holds what the log holds.
+    /// Whether the index is up to date with the log.
     pub(crate) is_whole: bool,
 }
 
 /// Whether an event may be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// It is not held and nothing hides it.
+    /// Neither indexed nor hidden.
     New,
-    /// It is held and nothing hides it from all.
+    /// Already indexed.
     Held,
-    /// It would not be shown (`NOS-32`).
+    /// It would never be served (`NOS-32`).
     Hidden(Hidden),
 }
 
 impl Admission {
-    /// What the publisher of an event that is not appended is told; none if it is to be appended.
+    /// The publisher's answer, or `None` if the event should be appended.
     pub fn answer(self) -> Option<Published> {
         match self {
             Self::New => None,
@@ -81,22 +80,18 @@ impl EventView {
         &self.inner
     }
 
-    /// The last batch that the snapshot holds.
+    /// The last commit in the snapshot.
     pub fn commit(&self) -> Commit {
         self.inner.commit
     }
 
-    /// Whether the index holds all that the log holds. It does not while it is built; then no
-    /// scan is drained and counts are approximate (`NOS-60`).
+    /// False while the index lags the log (`NOS-60`). Then no scan is drained and counts are
+    /// approximate.
     pub fn is_whole(&self) -> bool {
         self.inner.is_whole
     }
 
-    /// Whether a verified event may be appended as of this snapshot. What else waits for the same
-    /// batch is not looked at.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Whether an event may be appended. Does not consider other events in the same batch.
     pub fn admit(&self, event: &Event, now: Seconds) -> Result<Admission, EventDbError> {
         let doing = "look an event up in";
         if let Some(hidden) = hidden_from_all(event, &self.inner.tables, now).context(doing)? {
@@ -106,10 +101,7 @@ impl EventView {
         Ok(row.map_or(Admission::New, |_| Admission::Held))
     }
 
-    /// The event with an id, if it is held and this viewer may see it.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The event with this id, if it is indexed and visible to the viewer.
     pub fn get(
         &self,
         id: &EventId,
@@ -125,26 +117,21 @@ impl EventView {
         Ok(viewer.sees(&event).then_some(event))
     }
 
-    /// The stored events for a request: newest first, in one second the lowest id first (`NOS-10`),
-    /// each once, each page with its own bounds. Nothing is read yet.
+    /// Starts a lazy scan: newest first, then lowest id, without duplicates (`NOS-10`).
     pub fn scan(&self, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Scan {
         Scan::new(self.clone(), pages, viewer, now)
     }
 
-    /// The size of the union of what filters match (`NOS-60`), and for one filter with a tag, and
-    /// without a limit, a sketch. Nothing is read yet.
+    /// Starts a lazy count of the filters' union (`NOS-60`). A single filter with a tag and no
+    /// limit also gets a sketch.
     ///
-    /// It is counted from index rows alone, as long as one condition besides kinds and times is
-    /// asked for; of others the events are read. So are those of several values of one tag, for the
-    /// sketch: it is left out where they are too many (`NOS-60`).
+    /// Index rows suffice for one condition besides kinds and times; otherwise events are loaded. A
+    /// sketch over several tag values loads them too, and is omitted if there are too many.
     pub fn start_count(&self, filters: Vec<Filter>, viewer: &Viewer, now: Seconds) -> Count {
         Count::new(self.clone(), filters, viewer, now)
     }
 
-    /// The same, to its end at once: for those who keep nobody waiting.
-    ///
-    /// # Errors
-    /// As of [`Count::next`].
+    /// Runs [`Self::start_count`] to completion without yielding.
     pub fn count(
         &self,
         filters: &[Filter],
@@ -159,10 +146,9 @@ impl EventView {
         }
     }
 
-    /// The set that a NIP-77 session compares (`NOS-80`). More than `cap` items are not gathered
-    /// (`NOS-80`): then [`Records::gathered`] says so, its length is more than `cap`, and it holds
-    /// nothing else that is right. What an order index holds (`NOS-80`) has no cap. Nothing is
-    /// read yet.
+    /// Starts collecting the set for a NIP-77 session (`NOS-80`). If that needs more than `cap`
+    /// items in memory, [`Records::gathered`] is `None` and the set cannot be read. Items in an
+    /// order index don't count towards the cap.
     pub fn start_records(
         &self,
         filter: Filter,
@@ -173,10 +159,7 @@ impl EventView {
         Gathering::new(self.clone(), filter, viewer, now, cap)
     }
 
-    /// The same, to its end at once: for those who keep nobody waiting.
-    ///
-    /// # Errors
-    /// As of [`Gathering::next`].
+    /// Runs [`Self::start_records`] to completion without yielding.
     pub fn records(
         &self,
         filter: &Filter,
@@ -194,25 +177,21 @@ impl EventView {
 }
 
 impl Inner {
-    /// What is known of an event without its text; none if it is not in the index.
     pub(crate) fn row(&self, id: &EventId) -> Result<Option<EventRow>, redb::Error> {
         self.tables.event_row(id)
     }
 
-    /// The text of an event that is in the index.
+    /// Loads an event that must be indexed.
     pub(crate) fn load(&self, id: &EventId) -> Result<Event, redb::Error> {
         if let Some(event) = self.db.cache.get(id) {
             return Ok(event);
         }
-        let row = self
-            .row(id)?
-            .ok_or_else(|| damaged("an event that a row names"))?;
+        let row = self.row(id)?.ok_or_else(|| damaged("an indexed event"))?;
         let event = read_text(&self.items, row.place)?;
         self.db.cache.insert(&event);
         Ok(event)
     }
 
-    /// A set that can be reconciled.
     pub(crate) fn set(&self, set: u32) -> Result<RangeSet, redb::Error> {
         let version = self.tables.version_of_set(set)?;
         self.db.sets.open(&self.txn, set, version)

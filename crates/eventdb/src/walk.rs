@@ -1,4 +1,4 @@
-//! All rows of some facets, range by range: the fastest way where the order does not matter.
+//! Reads facets range by range. Faster than a merge when order does not matter.
 
 use std::task::Poll;
 

@@ -1,38 +1,34 @@
-//! How much is read before others have their turn.
+//! Bounds the work of one call, so that queries share threads fairly.
 
 use osier_nostr::Event;
 
-/// Index rows that one call may still look at. A step that has begun is finished, so a call may
-/// read somewhat more than it was given, and always gets somewhere.
+/// The index rows that a call may still read before it returns `Poll::Pending`. A started step
+/// always finishes, so a call may overshoot but always makes progress.
 #[derive(Debug)]
 pub(crate) struct WorkBudget {
     left: usize,
 }
 
-/// What reading an event costs, in rows, however short it is.
+/// The fixed cost of loading an event, in rows.
 const EVENT_ROWS: usize = 4;
 
-/// Bytes of an event's text that cost as much as a row: they are copied and parsed. A page of short
-/// events stays one turn, and a turn holds few of the largest.
+/// Bytes of JSON that cost as much as one row. A page of short events fits the default budget, but
+/// only a few of the largest do.
 const ROW_BYTES: usize = 256;
 
 impl WorkBudget {
-    /// A turn of so many rows.
     pub(crate) fn of(rows: usize) -> Self {
         Self { left: rows.max(1) }
     }
 
-    /// So many rows have been read, or looked for.
     pub(crate) fn rows(&mut self, rows: usize) {
         self.left = self.left.saturating_sub(rows);
     }
 
-    /// An event has been read.
     pub(crate) fn event(&mut self, event: &Event) {
         self.rows(EVENT_ROWS + event.json().len() / ROW_BYTES);
     }
 
-    /// Whether others are to go on.
     pub(crate) fn is_over(&self) -> bool {
         self.left == 0
     }

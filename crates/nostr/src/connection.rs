@@ -1,4 +1,4 @@
-//! One client's connection, as a machine: text frames and results in, frames and work out.
+//! The state machine of one client connection: frames and results in, frames and work out.
 //!
 //! ```text
 //!  EVENT  -> Verify -> Append (or Broadcast) -> OK          OK only once it is durable
@@ -8,8 +8,8 @@
 //!  NEG-*  -> NegOpen, NegFrame -> NEG-MSG ...               ends by NEG-CLOSE, fault or idleness
 //! ```
 //!
-//! Everything that a client asks for gets a [`Generation`]. Who answers late names it, and what
-//! is said for a request that was closed or replaced meanwhile is dropped (`NOS-40`).
+//! Each request gets a [`Generation`] that its results carry, so late results of a closed or
+//! replaced request can be dropped (`NOS-40`).
 
 mod compare;
 mod count;
@@ -37,7 +37,6 @@ use crate::{
     subscription::{ConnectionId, Generation, RequestKey, SubscriptionId},
 };
 
-/// The machine of one connection.
 #[derive(Debug)]
 pub struct Connection {
     id: ConnectionId,
@@ -45,35 +44,33 @@ pub struct Connection {
     challenge: Box<str>,
     viewer: Viewer,
     last: Generation,
-    // Ids of REQ, with what is known of each; and the way back.
+    // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
     by_id: BTreeMap<SubscriptionId, Generation>,
     counts: BTreeMap<Generation, Counting>,
     sessions: BTreeMap<Generation, Session>,
     // Events that have no OK yet.
     unanswered: usize,
-    // Of them, those that authenticate: what follows waits for them.
+    // The `AUTH` events among them. Later input waits for these.
     authenticating: Vec<EventId>,
-    // How much of its requests a minute is used.
+    // The per-minute request quota.
     requests: Bucket,
 }
 
-/// A negentropy session of this connection. Its ids are apart from those of subscriptions.
+/// A negentropy session. Session ids and subscription ids are separate namespaces.
 #[derive(Debug)]
 struct Session {
     id: SubscriptionId,
-    // How much its filter takes.
+    // See `Filter::weight`.
     weight: usize,
     opened_at: Instant,
     progress_at: Instant,
-    // A frame of the client is being answered.
+    // A client frame is waiting for our reply.
     is_busy: bool,
 }
 
 impl Connection {
-    /// A new connection; the challenge goes out at once (`NOS-40`).
-    ///
-    /// The challenge is drawn by the driver, at random and for this connection alone.
+    /// Opens a connection and sends `challenge`, which must be random and unique to it (`NOS-40`).
     pub fn open(
         id: ConnectionId,
         settings: Arc<Settings>,
@@ -99,8 +96,7 @@ impl Connection {
         connection
     }
 
-    /// Holds the client to other settings than the relay's usual ones, from before its first
-    /// message.
+    /// Overrides the relay's settings for this client. Call it before the first message.
     pub fn hold_to(&mut self, settings: Arc<Settings>) {
         self.settings = settings;
     }
@@ -109,12 +105,11 @@ impl Connection {
         self.id
     }
 
-    /// Who has authenticated.
     pub fn viewer(&self) -> &Viewer {
         &self.viewer
     }
 
-    /// The name of one of its requests among all connections'.
+    /// Identifies a request across all connections.
     pub fn key(&self, generation: Generation) -> RequestKey {
         RequestKey {
             connection: self.id,
@@ -122,9 +117,8 @@ impl Connection {
         }
     }
 
-    /// Whether frames should be read: with too many events unanswered the client waits, and TCP
-    /// makes it. So it does while an `AUTH` is being checked: what it asks for next may need it
-    /// (`NOS-40`).
+    /// Whether the driver should read more frames (`NOS-40`). Reading pauses while too many events
+    /// await their `OK`, and during an `AUTH` check, on which the next request may depend.
     pub fn wants_input(&self) -> bool {
         self.authenticating.is_empty() && self.unanswered < limit::UNANSWERED_EVENTS_MAX / 2
     }
@@ -134,7 +128,6 @@ impl Connection {
         self.subscriptions.len() + self.counts.len() + self.sessions.len()
     }
 
-    /// Takes in what happened; appends what is to be done.
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
         match input {
             Input::Text(text) => {
@@ -206,8 +199,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Refuses something. Whatever is open under the id is over: the client takes `CLOSED` and
-    /// `NEG-ERR` for its end, whichever request they answer (`NOS-40`).
+    /// Sends a refusal and ends everything open under its id, because clients treat `CLOSED` and
+    /// `NEG-ERR` as final (`NOS-40`).
     fn refuse(&mut self, refusal: Refusal, out: &mut Vec<Output>) {
         match &refusal.target {
             Target::Request(id) => self.end_all(id, out),
@@ -223,7 +216,7 @@ impl Connection {
         self.stop_counts(id, out);
     }
 
-    /// How much the filters of a new request take, if that fits beside those of the open ones
+    /// Returns the weight of new filters, unless they would exceed the connection's budget
     /// (`NOS-47`).
     fn weigh(&self, filters: &[Filter]) -> Result<usize, Reason> {
         let subscriptions = self.subscriptions.values().map(|it| it.weight);
@@ -238,13 +231,12 @@ impl Connection {
         Ok(weight)
     }
 
-    /// Whether one more request fits into this minute; if so, it is counted (`NOS-47`).
+    /// Charges one request to the quota (`NOS-47`). Returns false if it is exhausted.
     fn may_ask(&mut self, now: Now) -> bool {
         let rate = self.settings.quotas.requests.map(Quotas::rate);
         rate.is_none_or(|rate| self.requests.take(rate, now.instant))
     }
 
-    /// A new request.
     fn next_generation(&mut self) -> Generation {
         self.last.0 += 1;
         self.last

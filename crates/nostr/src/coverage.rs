@@ -1,47 +1,40 @@
-//! Which stretches of time of another relay have been read to their end (`NOS-72`).
-//!
-//! Times only; whose events they are of is for whoever keeps them.
+//! The time spans of a remote relay that have been read completely (`NOS-72`).
 
 use crate::time::Seconds;
 
-/// A stretch of time, both ends in it.
+/// An inclusive time span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span {
-    /// The first second.
     pub since: Seconds,
-    /// The last second.
     pub until: Seconds,
 }
 
 impl Span {
-    /// All of time.
     pub const ALL: Self = Self {
         since: Seconds::ZERO,
         until: Seconds::MAX,
     };
 
-    /// The stretch between two seconds; none if the first is later.
+    /// Returns `None` if `since` is after `until`.
     pub fn between(since: Seconds, until: Seconds) -> Option<Self> {
         (since <= until).then_some(Self { since, until })
     }
 }
 
-/// Stretches that do not touch, in order.
+/// Sorted spans that neither overlap nor touch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Coverage(Vec<Span>);
 
 impl Coverage {
-    /// Nothing is covered.
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// The stretches, the earliest first.
     pub fn spans(&self) -> &[Span] {
         &self.0
     }
 
-    /// Adds a stretch; what it touches becomes one with it.
+    /// Adds a span, merging it with those it touches.
     pub fn add(&mut self, span: Span) {
         let mut whole = span;
         self.0.retain(|held| {
@@ -56,7 +49,7 @@ impl Coverage {
         self.0.insert(at, whole);
     }
 
-    /// What of a stretch is not covered, the latest first: in the order in which it is read.
+    /// The uncovered parts of `within`, in reading order: latest first.
     pub fn gaps(&self, within: Span) -> Vec<Span> {
         let mut gaps = Vec::new();
         let mut since = Some(within.since);
@@ -78,7 +71,7 @@ impl Coverage {
         gaps
     }
 
-    /// What both cover.
+    /// The intersection.
     #[must_use]
     pub fn both(&self, other: &Self) -> Self {
         let mut both = Self::none();
@@ -93,7 +86,7 @@ impl Coverage {
         both
     }
 
-    /// What either covers.
+    /// The union.
     #[must_use]
     pub fn either(&self, other: &Self) -> Self {
         let mut either = self.clone();
@@ -101,7 +94,7 @@ impl Coverage {
         either
     }
 
-    /// Keeps so many stretches, the longest: what is forgotten is read again.
+    /// Keeps the `spans_max` longest spans. The rest will be read again.
     pub fn keep(&mut self, spans_max: usize) {
         while self.0.len() > spans_max {
             let spans = self.0.iter().enumerate();
@@ -112,12 +105,11 @@ impl Coverage {
     }
 }
 
-/// Whether there is a second between the end of one and the start of the other.
+/// Whether `one` precedes `other` with a gap between them.
 fn is_before(one: &Span, other: &Span) -> bool {
     after(one.until).is_some_and(|next| next < other.since)
 }
 
-/// The next second; none after the last.
 fn after(second: Seconds) -> Option<Seconds> {
     (second < Seconds::MAX).then(|| second.after(1))
 }

@@ -1,10 +1,7 @@
-//! What events do to other events, as facts that only grow.
+//! The effects of events on other events: replacement, deletion and vanish requests.
 //!
-//! An event replaces older versions of its address, asks for deletions, or asks to vanish. Each
-//! of these is a fact with a join: the better version, the later bound, the union of ids. So what
-//! is known after a set of events does not depend on the order in which they came (`NOS-27`),
-//! and an effect lasts even where the event that had it is itself hidden: a store that drops a
-//! hidden event keeps its effects.
+//! Effects only grow (newer version, later cutoff, more ids), so the result does not depend on
+//! arrival order (`NOS-27`). They last even after the event that caused them is hidden or dropped.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,33 +22,19 @@ use crate::{
     time::Seconds,
 };
 
-/// One thing that an event does to others.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Versions of the address that this one beats are replaced (`NOS-27`).
+    /// Replaces older versions of the address (`NOS-27`).
     Replaces { address: Address, version: Version },
-    /// The event with this id is deleted, if the key may delete it (`NOS-27`).
-    DeletesEvent {
-        id: EventId,
-        /// Who asks.
-        by: PublicKey,
-    },
-    /// Versions of the address up to this second are deleted (`NOS-27`).
-    DeletesAddress {
-        /// Which address; its owner asks.
-        address: Address,
-        /// The last second deleted.
-        until: Seconds,
-    },
-    /// Events of the key up to this second are gone (`NOS-27`).
-    Vanishes {
-        pubkey: PublicKey,
-        /// The last second gone.
-        until: Seconds,
-    },
+    /// Deletes the event, if `by` is allowed to (`NOS-27`).
+    DeletesEvent { id: EventId, by: PublicKey },
+    /// Deletes versions of the address through `until` (`NOS-27`).
+    DeletesAddress { address: Address, until: Seconds },
+    /// Deletes the key's events through `until` (`NOS-27`).
+    Vanishes { pubkey: PublicKey, until: Seconds },
 }
 
-/// Everything that an event does to others, on a relay with these URLs.
+/// The effects of an event on a relay with these URLs.
 pub fn effects(event: &Event, urls: &RelayUrls) -> Vec<Effect> {
     let by = event.pubkey();
     let mut effects = Vec::new();
@@ -71,39 +54,24 @@ pub fn effects(event: &Event, urls: &RelayUrls) -> Vec<Effect> {
     effects
 }
 
-/// The effects of all events of a set, as far as an event's fate depends on them.
+/// Lookups in the accumulated effects of a set of events.
 pub trait Effects {
-    /// What can go wrong when reading.
     type Error: Error + 'static;
 
-    /// The best version of an address.
-    ///
-    /// # Errors
-    /// When the facts cannot be read.
+    /// The winning version of an address.
     fn newest(&self, address: &Address) -> Result<Option<Version>, Self::Error>;
 
     /// Whether this key has asked to delete the event.
-    ///
-    /// # Errors
-    /// When the facts cannot be read.
     fn deletes_event(&self, id: &EventId, by: &PublicKey) -> Result<bool, Self::Error>;
 
-    /// The last second up to which versions of an address are deleted.
-    ///
-    /// # Errors
-    /// When the facts cannot be read.
+    /// The inclusive deletion cutoff of an address.
     fn address_deleted_until(&self, address: &Address) -> Result<Option<Seconds>, Self::Error>;
 
-    /// The last second up to which events of a key are gone.
-    ///
-    /// # Errors
-    /// When the facts cannot be read.
+    /// The inclusive vanish cutoff of a key.
     fn vanished_until(&self, pubkey: &PublicKey) -> Result<Option<Seconds>, Self::Error>;
 }
 
-/// The effects of a set in memory: what a batch needs, and the oracle of an index on disk.
-///
-/// It holds what was recorded and is as large as that; who records bounds it.
+/// In-memory [`Effects`], for batches and for checking the index. The caller bounds its size.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Ledger {
     newest: BTreeMap<Address, Version>,
@@ -113,7 +81,6 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// Takes in one effect.
     pub fn record(&mut self, effect: Effect) {
         match effect {
             Effect::Replaces { address, version } => {
@@ -134,7 +101,6 @@ impl Ledger {
         }
     }
 
-    /// Takes in everything that an event does.
     pub fn record_event(&mut self, event: &Event, urls: &RelayUrls) {
         for effect in effects(event, urls) {
             self.record(effect);

@@ -1,4 +1,4 @@
-//! Writing JSON strings as every relay and client in use writes them (`NOS-1`).
+//! JSON output, with the string escaping that deployed relays and clients hash (`NOS-1`).
 
 use std::fmt::Write;
 
@@ -21,7 +21,7 @@ pub(crate) fn push_string(out: &mut String, text: &str) {
     out.push('"');
 }
 
-/// `text` in quotes.
+/// Quotes and escapes `text`.
 pub(crate) fn string(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     push_string(&mut out, text);
@@ -44,9 +44,8 @@ pub(crate) fn push_list<T>(
     out.push(']');
 }
 
-/// Appends a number.
 pub(crate) fn push_number(out: &mut String, number: u64) {
-    write!(out, "{number}").expect("a string takes everything");
+    write!(out, "{number}").expect("writing to a String cannot fail");
 }
 
 fn push_special(out: &mut String, special: &str) {
@@ -60,7 +59,7 @@ fn push_special(out: &mut String, special: &str) {
         "\u{c}" => out.push_str("\\f"),
         other => {
             let code = other.bytes().next().unwrap_or_default();
-            write!(out, "\\u{code:04x}").expect("a string takes everything");
+            write!(out, "\\u{code:04x}").expect("writing to a String cannot fail");
         }
     }
 }

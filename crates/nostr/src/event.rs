@@ -1,7 +1,7 @@
 //! The event of NIP-01: <https://github.com/nostr-protocol/nips/blob/master/01.md>.
 //!
-//! An [`Event`] exists only verified. What comes in is an [`UnverifiedEvent`], which says nothing
-//! of itself but the id that it claims (`NOS-1`).
+//! Input parses to an [`UnverifiedEvent`], which becomes an [`Event`] through verification
+//! (`NOS-1`).
 
 mod draft;
 mod parse;
@@ -27,7 +27,7 @@ use crate::{
 
 /// An event whose id and signature have been checked, or that comes from our own store.
 ///
-/// Cloning is cheap where it matters: the text that is served is shared.
+/// Clones share the tags, content and JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     id: EventId,
@@ -40,22 +40,20 @@ pub struct Event {
     json: Arc<str>,
 }
 
-/// An event that keeps every rule of form and may be forged.
+/// A well-formed event that may be forged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnverifiedEvent(Event);
 
-/// Why a well-formed event is none.
+/// Why verification failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EventForged {
-    /// The id is not the hash of the event (`NOS-1`).
     #[error("the id is not the hash of the event")]
     Id,
-    /// The signature does not hold for the id and the key (`NOS-1`).
     #[error("the signature does not hold")]
     Signature,
 }
 
-/// What is signed: an event's fields without id and signature.
+/// The signed fields of an event.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fields<'a> {
     pub(crate) pubkey: &'a PublicKey,
@@ -66,7 +64,6 @@ pub(crate) struct Fields<'a> {
 }
 
 impl UnverifiedEvent {
-    /// Puts together what has been read.
     pub(crate) fn new(
         id: EventId,
         pubkey: PublicKey,
@@ -86,45 +83,38 @@ impl UnverifiedEvent {
         })
     }
 
-    /// The id that it claims: what an `OK` names.
     pub fn claimed_id(&self) -> EventId {
         self.0.id
     }
 
-    /// The kind that it claims: what decides how a frame is handled before it is verified.
     pub fn claimed_kind(&self) -> EventKind {
         self.0.kind
     }
 
-    /// The time that it claims.
     pub fn claimed_time(&self) -> Seconds {
         self.0.created_at
     }
 
-    /// The tags that it claims.
     pub(crate) fn claimed_tags(&self) -> &[Tag] {
         &self.0.tags
     }
 
-    /// Whether it matches, if it is what it claims to be.
+    /// Whether the unverified fields match the filter.
     pub fn claims_to_match(&self, filter: &Filter) -> bool {
         filter.matches(&self.0)
     }
 
-    /// Its canonical JSON, for sending it on to somebody who checks it.
+    /// The canonical JSON.
     pub fn json(&self) -> &str {
         &self.0.json
     }
 
-    /// Bytes of its canonical JSON, for batching.
+    /// Length of the canonical JSON in bytes.
     pub fn size(&self) -> usize {
         self.0.json.len()
     }
 
-    /// Hashes the event and checks its BIP-340 signature: some 30 microseconds (`NOS-1`).
-    ///
-    /// # Errors
-    /// If either does not hold; whoever sent it is at fault.
+    /// Checks the id and the BIP-340 signature (`NOS-1`). Takes about 30 microseconds.
     pub fn verify<C: Verification>(self, secp: &Secp256k1<C>) -> Result<Event, EventForged> {
         let event = &self.0;
         if event.fields().hash() != event.id {
@@ -134,13 +124,13 @@ impl UnverifiedEvent {
         Ok(self.0)
     }
 
-    /// For text that this node itself verified and stored: a store's rows, never a peer's bytes.
+    /// Skips verification. Only for events that this node verified before storing them.
     pub fn trust_stored(self) -> Event {
         self.0
     }
 }
 
-/// Checks a BIP-340 signature. A key that is not on the curve has signed nothing.
+/// Checks a BIP-340 signature. Fails for a key that is not on the curve.
 pub(crate) fn verify_signature<C: Verification>(
     secp: &Secp256k1<C>,
     signature: &Signature,
@@ -154,7 +144,6 @@ pub(crate) fn verify_signature<C: Verification>(
 }
 
 impl From<Event> for UnverifiedEvent {
-    /// Forgets that it has been checked: who receives it checks it again.
     fn from(event: Event) -> Self {
         Self(event)
     }
@@ -165,12 +154,10 @@ impl Event {
         self.id
     }
 
-    /// Who signed it.
     pub fn pubkey(&self) -> PublicKey {
         self.pubkey
     }
 
-    /// The time that its signer gave it.
     pub fn created_at(&self) -> Seconds {
         self.created_at
     }
@@ -179,7 +166,6 @@ impl Event {
         self.kind
     }
 
-    /// Its tags, in order.
     pub fn tags(&self) -> &[Tag] {
         &self.tags
     }
@@ -192,17 +178,16 @@ impl Event {
         self.signature
     }
 
-    /// Its canonical JSON: what is stored, sent and served (`NOS-1`).
+    /// The canonical JSON, as stored and served (`NOS-1`).
     pub fn json(&self) -> &str {
         &self.json
     }
 
-    /// The canonical JSON, shared.
     pub fn shared_json(&self) -> Arc<str> {
         Arc::clone(&self.json)
     }
 
-    /// The canonical JSON as bytes, shared: what an entry's item holds.
+    /// The canonical JSON as an entry item, without copying.
     pub fn to_bytes(&self) -> Bytes {
         Bytes::from_owner(Arc::<[u8]>::from(self.shared_json()))
     }
@@ -213,7 +198,7 @@ impl Event {
         named.filter_map(Tag::value)
     }
 
-    /// Where it lives, if only the newest of its address counts (`NOS-27`).
+    /// The address of a replaceable or addressable event (`NOS-27`).
     pub fn address(&self) -> Option<Address> {
         let d = match self.kind.class() {
             Class::Regular | Class::Ephemeral => return None,

@@ -1,13 +1,8 @@
-//! Which subscriptions a new event concerns, without asking all of them.
+//! An index from new events to the subscriptions they match.
 //!
 //! Each filter is registered under **one** dimension: its ids, its authors, one of its tags, its
-//! kinds, or none. A new event then looks up its own id, author, tag values and kind, and only the
-//! filters found there are asked, with the predicate that serves stored events (`NOS-40`). So the
-//! cost of an event does not grow with subscriptions that it does not concern (row B3).
-//!
-//! An index is owned by whoever reads it: readers wait for nobody because nobody shares it. A
-//! relay keeps one for each worker, with the connections that the worker serves, and offers every
-//! event to each; where a copy must be read elsewhere, cloning makes an immutable one.
+//! kinds, or none. An event looks up its own id, author, tag values and kind, and only the filters
+//! found there are evaluated (`NOS-40`). Unrelated subscriptions therefore cost nothing.
 
 mod bucket;
 mod moving;
@@ -24,9 +19,8 @@ use crate::{
     tag::{IndexedTags, Letter},
 };
 
-/// How much more often events come with one kind than with one author, one tag value, one id: a
-/// guess, from a text note being one event in two while an author writes one in some thousands.
-/// It only moves where filters are registered, never what matches.
+/// Guessed relative frequencies of events per kind, author, tag value and id. They only affect
+/// where a filter is registered, never what matches.
 const KIND_WEIGHT: usize = 16_384;
 const AUTHOR_WEIGHT: usize = 64;
 const TAG_WEIGHT: usize = 64;
@@ -78,23 +72,19 @@ impl<K> Default for Fanout<K> {
 }
 
 impl<K: Ord + Copy> Fanout<K> {
-    /// An index of no subscriptions.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How many subscriptions are registered.
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
-    /// Whether none is registered.
     pub fn is_empty(&self) -> bool {
         self.by_key.is_empty()
     }
 
-    /// Registers a subscription; one of the same name is replaced. Filters that match nothing
-    /// take no room.
+    /// Registers a subscription, replacing one with the same key.
     pub fn insert(&mut self, key: K, filters: impl IntoIterator<Item = Filter>) {
         self.remove(&key);
         self.by_key.insert(key, Vec::new());
@@ -105,7 +95,7 @@ impl<K: Ord + Copy> Fanout<K> {
         }
     }
 
-    /// Forgets a subscription; true if it was there.
+    /// Removes a subscription. Returns whether it existed.
     pub fn remove(&mut self, key: &K) -> bool {
         let Some(leaving) = self.leave(key) else {
             return false;
@@ -116,8 +106,8 @@ impl<K: Ord + Copy> Fanout<K> {
         true
     }
 
-    /// Begins to register one more filter of a subscription; none if it matches nothing. Events may
-    /// be missed until [`Self::go_on`] has come to its end.
+    /// Starts registering a filter, unless it matches nothing. It may miss events until
+    /// [`Self::go_on`] has finished.
     pub fn enter(&mut self, key: K, filter: Filter) -> Option<Moving> {
         let slots = self.by_key.entry(key).or_default();
         if filter.matches_nothing() {
@@ -143,8 +133,7 @@ impl<K: Ord + Copy> Fanout<K> {
         })
     }
 
-    /// Ends a subscription; none if there is none. No event matches it from here on, and its room
-    /// is given back by [`Self::go_on`].
+    /// Ends a subscription at once. Pass the results to [`Self::go_on`] to free its memory.
     pub fn leave(&mut self, key: &K) -> Option<Vec<Moving>> {
         let slots = self.by_key.remove(key)?;
         let leaving = slots.into_iter().filter_map(|slot| {
@@ -162,8 +151,8 @@ impl<K: Ord + Copy> Fanout<K> {
         Some(leaving.collect())
     }
 
-    /// Goes on with a filter by so many values; whether some are left. One that enters has to be
-    /// through before its subscription ends.
+    /// Processes up to `values_max` values and returns whether any remain. A registration must
+    /// finish before its subscription ends.
     pub fn go_on(&mut self, moving: &mut Moving, values_max: usize) -> bool {
         let filter = Arc::clone(&moving.filter);
         match moving.dimension {
@@ -211,13 +200,12 @@ impl<K: Ord + Copy> Fanout<K> {
         keys
     }
 
-    /// How many filters are asked about the event: what it costs.
+    /// The number of filters evaluated for this event.
     pub fn candidates_count(&self, event: &Event) -> usize {
         self.slots_for(event, &IndexedTags::of(event.tags())).len()
     }
 
-    /// The filters that may match the event, once each: a superset of those that do. An event that
-    /// repeats a tag, or has many that one filter asks for, costs no more.
+    /// The candidate filters, deduplicated so that repeated tags add no work.
     fn slots_for(&self, event: &Event, tags: &IndexedTags<'_>) -> Vec<Slot> {
         let of_id = self.ids.get(&event.id());
         let of_author = self.authors.get(&event.pubkey());
@@ -237,8 +225,8 @@ impl<K: Ord + Copy> Fanout<K> {
         slots
     }
 
-    /// The dimension under which the filter will be asked least, judged by the buckets that it
-    /// would join: a crowded value is a busy one. Ties go to ids, then authors, tags, kinds.
+    /// Picks the dimension with the fewest expected evaluations, assuming that popular values get
+    /// more events. Ties go to ids, then authors, tags, kinds.
     fn most_selective(&self, filter: &Filter) -> Dimension {
         let mut best = (usize::MAX, Dimension::Unindexed);
         let mut offer = |cost: usize, dimension| {

@@ -1,6 +1,6 @@
 //! The filter of NIP-01: <https://github.com/nostr-protocol/nips/blob/master/01.md>.
 //!
-//! All conditions of a filter must hold; an empty list holds for nothing (`NOS-10`).
+//! All conditions must hold (`NOS-10`). An empty list matches nothing.
 
 mod parse;
 mod text;
@@ -16,16 +16,16 @@ use crate::{
     time::Seconds,
 };
 
-/// What a client asks for. [`Filter::default`] asks for everything.
+/// Lists are sorted and deduplicated, time bounds are inclusive, and `None` allows any value.
+/// [`Filter::default`] matches everything.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Filter {
-    // Lists are sorted and without doubles; none is no condition.
     ids: Option<Box<[EventId]>>,
     authors: Option<Box<[PublicKey]>>,
     kinds: Option<Box<[EventKind]>>,
-    // The one that came first stands first, the others by letter.
+    // The client's first tag stays first; the rest are sorted by letter.
     tags: Vec<TagCondition>,
-    // The value that came first in the first of the tags: NIP-45 derives an offset from it.
+    // The first value of the first tag, from which NIP-45 derives an offset.
     first_value: Option<Box<str>>,
     since: Option<Seconds>,
     until: Option<Seconds>,
@@ -45,41 +45,36 @@ impl TagCondition {
         Self { letter, values }
     }
 
-    /// The letter behind `#`.
     pub fn letter(&self) -> Letter {
         self.letter
     }
 
-    /// The values, sorted, without doubles.
+    /// Sorted and deduplicated.
     pub fn values(&self) -> &[Box<str>] {
         &self.values
     }
 }
 
 impl Filter {
-    /// Only events with one of these ids.
     #[must_use]
     pub fn with_ids(mut self, ids: impl IntoIterator<Item = EventId>) -> Self {
         self.ids = Some(sorted(ids.into_iter().collect()));
         self
     }
 
-    /// Only events signed by one of these keys.
     #[must_use]
     pub fn with_authors(mut self, authors: impl IntoIterator<Item = PublicKey>) -> Self {
         self.authors = Some(sorted(authors.into_iter().collect()));
         self
     }
 
-    /// Only events of one of these kinds.
     #[must_use]
     pub fn with_kinds(mut self, kinds: impl IntoIterator<Item = EventKind>) -> Self {
         self.kinds = Some(sorted(kinds.into_iter().collect()));
         self
     }
 
-    /// Only events with a tag of this letter and one of these values; instead of what was asked of
-    /// tags before.
+    /// Replaces all tag conditions with this one.
     #[must_use]
     pub fn with_tag<S: Into<Box<str>>>(
         mut self,
@@ -92,55 +87,49 @@ impl Filter {
         self
     }
 
-    /// Events of any kind.
+    /// Removes the condition on kinds.
     #[must_use]
     pub fn of_any_kind(mut self) -> Self {
         self.kinds = None;
         self
     }
 
-    /// Only events from this second on.
     #[must_use]
     pub fn with_since(mut self, since: Option<Seconds>) -> Self {
         self.since = since;
         self
     }
 
-    /// Only events up to this second, and in it.
     #[must_use]
     pub fn with_until(mut self, until: Option<Seconds>) -> Self {
         self.until = until;
         self
     }
 
-    /// At most so many stored events; 0 asks for live ones only.
+    /// A limit of 0 asks for live events only.
     #[must_use]
     pub fn with_limit(mut self, limit: Option<u64>) -> Self {
         self.limit = limit;
         self
     }
 
-    /// The ids asked for, sorted; none is any.
     pub fn ids(&self) -> Option<&[EventId]> {
         self.ids.as_deref()
     }
 
-    /// The signers asked for, sorted; none is any.
     pub fn authors(&self) -> Option<&[PublicKey]> {
         self.authors.as_deref()
     }
 
-    /// The kinds asked for, sorted; none is any.
     pub fn kinds(&self) -> Option<&[EventKind]> {
         self.kinds.as_deref()
     }
 
-    /// The conditions on tags; the one that came first stands first.
+    /// The tag conditions, starting with the one that the client wrote first.
     pub fn tags(&self) -> &[TagCondition] {
         &self.tags
     }
 
-    /// The condition on the tags with this letter.
     pub fn tag(&self, letter: Letter) -> Option<&TagCondition> {
         self.tags
             .iter()
@@ -152,23 +141,21 @@ impl Filter {
         self.first_value.as_deref()
     }
 
-    /// The first second asked for.
     pub fn since(&self) -> Option<Seconds> {
         self.since
     }
 
-    /// The last second asked for.
     pub fn until(&self) -> Option<Seconds> {
         self.until
     }
 
-    /// How many stored events are asked for at most; never looked at for live ones.
+    /// The maximum number of stored events. Does not apply to live events.
     pub fn limit(&self) -> Option<u64> {
         self.limit
     }
 
-    /// How much memory it takes, as a number of values: one for itself, one for each value, and one
-    /// more for each [`limit::VALUE_BYTES`] of a text.
+    /// Estimates memory use in values: one for the filter, one per value, and one more per
+    /// [`limit::VALUE_BYTES`] of a tag value.
     pub fn weight(&self) -> usize {
         let tags = self.tags.iter().flat_map(|condition| &condition.values);
         let texts = tags.map(|value| 1 + value.len() / limit::VALUE_BYTES);
@@ -190,13 +177,12 @@ impl Filter {
         allows(self.kinds(), &kind)
     }
 
-    /// The one predicate, for stored and live events alike (`NOS-10`). It does not look at the
-    /// limit, nor at who may see the event.
+    /// The predicate for both stored and live events (`NOS-10`). Ignores the limit and visibility.
     pub fn matches(&self, event: &Event) -> bool {
         self.matches_tagged(event, &IndexedTags::of(event.tags()))
     }
 
-    /// The same for one event and many filters: its tags are looked through once.
+    /// Like [`Self::matches`], with the event's tags sorted once for many filters.
     pub(crate) fn matches_tagged(&self, event: &Event, tags: &IndexedTags<'_>) -> bool {
         let has = |it: &TagCondition| tags.holds_any(it.letter, &it.values);
         self.since.is_none_or(|since| since <= event.created_at())

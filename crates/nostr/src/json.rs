@@ -1,38 +1,30 @@
-//! Reading JSON: one pass, bounded, strict, without recursion.
+//! A strict, bounded, single-pass JSON pull parser.
 //!
-//! A serde reader would build what it is told to build; this one is told what to expect at each
-//! place, so that a frame costs no more than its bytes. It refuses what readers are known to
-//! disagree on: raw control bytes, lone surrogates, numbers with a fraction where an integer
-//! belongs (`NOS-1`).
+//! The caller states what it expects at each position, so a frame costs no more than its length.
+//! Input on which parsers are known to disagree is refused: raw control bytes, lone surrogates, and
+//! fractions in integers (`NOS-1`).
 
 mod skip;
 mod string;
 
 use crate::limit;
 
-/// Why a text is not what was expected, and the byte at which that shows.
+/// A parse error with its byte offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{fault} at byte {at}")]
 pub struct Malformed {
-    /// What is wrong.
     pub fault: Fault,
-    /// Where, counted from the start of the text.
     pub at: usize,
 }
 
-/// What is wrong with a JSON text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// Another character than this was there, or the text ended.
     #[error("expected {0}")]
     Expected(&'static str),
-    /// A control character stands in a string unescaped.
     #[error("raw control character in a string")]
     RawControl,
-    /// Half of a surrogate pair.
     #[error("lone surrogate in a string")]
     LoneSurrogate,
-    /// A backslash before a character that it cannot escape.
     #[error("unknown escape in a string")]
     UnknownEscape,
     /// A number with a fraction, an exponent, or too many digits.
@@ -41,23 +33,20 @@ pub enum Fault {
     /// Nested deeper than [`limit::SKIP_DEPTH_MAX`].
     #[error("nested too deep")]
     TooDeep,
-    /// More follows where the text should end.
     #[error("more after the end")]
     Trailing,
 }
 
-/// An integer of any size, as far as its value matters here.
+/// An integer, classified by whether it fits a `u64`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Int {
-    /// Less than zero, or a zero with a sign.
+    /// Includes `-0`.
     Negative,
-    /// Fits.
     Value(u64),
-    /// More than fits.
     TooLarge,
 }
 
-/// A place in a text.
+/// A cursor over JSON text.
 #[derive(Debug, Clone)]
 pub(crate) struct Reader<'a> {
     text: &'a str,
@@ -69,7 +58,7 @@ impl<'a> Reader<'a> {
         Self { text, at: 0 }
     }
 
-    /// What has not been read.
+    /// The unread input.
     pub(crate) fn rest(&self) -> &'a str {
         self.text.get(self.at..).unwrap_or_default()
     }
@@ -78,7 +67,7 @@ impl<'a> Reader<'a> {
         Err(Malformed { fault, at: self.at })
     }
 
-    /// The next byte that is no space.
+    /// Skips whitespace and returns the next byte.
     pub(crate) fn peek(&mut self) -> Option<u8> {
         while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.byte() {
             self.at += 1;
@@ -86,7 +75,7 @@ impl<'a> Reader<'a> {
         self.byte()
     }
 
-    /// Reads this byte if it is the next.
+    /// Consumes `byte` if it comes next.
     pub(crate) fn take(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         self.at += usize::from(found);
@@ -100,7 +89,7 @@ impl<'a> Reader<'a> {
         self.fail(Fault::Expected(what))
     }
 
-    /// The text ends here.
+    /// Expects the end of the input.
     pub(crate) fn end(&mut self) -> Result<(), Malformed> {
         match self.peek() {
             None => Ok(()),
@@ -146,7 +135,6 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads `true` or `false`.
     pub(crate) fn boolean(&mut self) -> Result<bool, Malformed> {
         self.peek();
         for (word, value) in [("true", true), ("false", false)] {

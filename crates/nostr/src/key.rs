@@ -1,4 +1,4 @@
-//! Event ids, public keys and signatures: fixed bytes, lower-case hex where people read.
+//! Event ids, public keys and signatures: fixed-size bytes, displayed as lower-case hex.
 
 use std::fmt;
 
@@ -11,12 +11,10 @@ macro_rules! bytes {
         pub struct $name([u8; $bytes]);
 
         impl $name {
-            /// With these bytes; every value is legal.
             pub const fn from_bytes(bytes: [u8; $bytes]) -> Self {
                 Self(bytes)
             }
 
-            /// The bytes.
             pub const fn as_bytes(&self) -> &[u8; $bytes] {
                 &self.0
             }
@@ -31,7 +29,6 @@ macro_rules! bytes {
                 decoded.is_ok().then_some(Self(bytes))
             }
 
-            /// Appends the hex.
             pub(crate) fn push_hex(&self, out: &mut String) {
                 HEXLOWER.encode_append(&self.0, out);
             }
@@ -58,8 +55,7 @@ bytes!(
     32
 );
 bytes!(
-    /// A BIP-340 public key: the x coordinate. Whether it is on the curve is known once a
-    /// signature by it has been checked.
+    /// An x-only BIP-340 public key. Only verifying a signature shows that it is on the curve.
     PublicKey,
     32
 );

@@ -1,4 +1,4 @@
-//! An event's kind, and what NIP-01 makes of its number.
+//! Event kinds and their NIP-01 storage classes.
 
 /// The kind of an event: 0 to 65535. Others are refused in events and match nothing in filters
 /// (`NOS-1`).
@@ -10,18 +10,16 @@ pub struct EventKind(u16);
 pub enum Class {
     /// All are kept.
     Regular,
-    /// The newest of an author is kept.
+    /// The newest per author is kept.
     Replaceable,
     /// None is kept.
     Ephemeral,
-    /// The newest of an author and `d` tag is kept.
+    /// The newest per author and `d` tag is kept.
     Addressable,
 }
 
 impl EventKind {
-    /// A short text note.
     pub const TEXT: Self = Self(1);
-    /// A follow list.
     pub const FOLLOWS: Self = Self(3);
     /// An encrypted direct message (NIP-04).
     pub const DIRECT_MESSAGE: Self = Self(4);
@@ -43,17 +41,15 @@ impl EventKind {
     /// An authentication event (NIP-42): never stored, never shown.
     pub const AUTH: Self = Self(22242);
 
-    /// The kind with this number.
     pub const fn new(kind: u16) -> Self {
         Self(kind)
     }
 
-    /// As a number.
     pub const fn get(self) -> u16 {
         self.0
     }
 
-    /// How events of the kind are kept. Numbers in no range of NIP-01 are regular.
+    /// Kinds outside NIP-01's ranges are regular.
     pub const fn class(self) -> Class {
         match self.0 {
             0 | 3 | 10_000..20_000 => Class::Replaceable,
@@ -63,7 +59,7 @@ impl EventKind {
         }
     }
 
-    /// Whether it is never stored: ephemeral, authentication among them.
+    /// Whether events of this kind are never stored. Includes [`Self::AUTH`].
     pub const fn is_ephemeral(self) -> bool {
         matches!(self.class(), Class::Ephemeral)
     }

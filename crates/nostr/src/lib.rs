@@ -1,35 +1,30 @@
-//! What a Nostr relay decides, and nothing else: no socket, no disk, no clock, no randomness.
+//! The logic of a Nostr relay, without sockets, disk, clocks or randomness.
 //!
 //! ```text
 //!  text frame -> message -> Connection -> Verify, Append, Scan, Count, NegOpen ...  (the driver's)
 //!                               ^                          |
 //!                               '---- Input (results) -----'---> frames
-//!  event -> effects (what it does to others) -> visible (the one rule) -> Fanout -> Input::Live
+//!  event -> effects -> visible -> Fanout -> Input::Live
 //! ```
 //!
-//! | module | what it holds |
+//! | module | contents |
 //! | --- | --- |
-//! | `event` | the event: parsed, canonical, had only verified |
-//! | `key`, `kind`, `tag`, `time` | its parts |
-//! | `filter` | what clients ask for, and the one predicate |
-//! | `json`, `escape` | reading and writing JSON, bounded and strict |
-//! | `message` | every message between clients and relays |
-//! | `reason` | why something was refused: prefix and sentence |
-//! | `subscription` | ids, connections, generations |
-//! | [`nip`] | one file a NIP |
-//! | `effect` | what events do to others: facts that only grow |
-//! | `visible` | the one rule of visibility |
-//! | `sketch` | `HyperLogLog`, and the questions for which one is kept |
-//! | `fanout` | whom a new event concerns; `matcher` is its slow twin |
-//! | `connection` | the machine of one connection |
-//! | `outgoing` | this node as a client: how a request to a relay ends |
-//! | `mapping` | events and the entries that carry them; routes to topics |
-//! | [`limit`] | every bound with unit, reason and consequence |
+//! | `event`, `key`, `kind`, `tag`, `time` | events and their fields |
+//! | `filter` | filters and matching |
+//! | `json`, `escape` | strict, bounded JSON parsing and writing |
+//! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
+//! | [`nip`] | one file per NIP |
+//! | `effect`, `visible` | replacement, deletion and vanishing; the visibility rule |
+//! | `sketch` | `HyperLogLog` sketches for counts |
+//! | `fanout` | the index of live subscriptions |
+//! | `connection` | the state machine of a client connection |
+//! | `outgoing`, `coverage` | requests to other relays; the time spans read from them |
+//! | `mapping` | events as entry items; routing to topics |
+//! | [`limit`] | every limit, with unit, reason and consequence |
 //! | `testing` | (feature `testing`) keys, events, and a slow relay in memory |
 //!
-//! Deliberately absent: serde (a frame is read in one pass into what it must be), hash maps,
-//! recursion on a client's depth. Text of a client can be refused; it cannot make this panic,
-//! grow beyond a small multiple of its own length, or be acknowledged before it is durable.
+//! Client input never causes a panic, unbounded recursion, or allocations beyond a small multiple
+//! of its length. No event is acknowledged before it is durable.
 //!
 //! Rules are numbered in `specs/07-nostr.md`, choices are explained in `docs/reference/nips.md`.
 

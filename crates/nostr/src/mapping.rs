@@ -1,7 +1,7 @@
-//! Between events and the entries that carry them.
+//! Maps events to log entries and topics.
 //!
-//! An event is one item of an entry of kind [`osier_core::Kind::NOSTR`]: its canonical JSON, so
-//! that it is served by copying (`NOS-1`).
+//! An event's canonical JSON is one item of an entry of kind [`osier_core::Kind::NOSTR`], so
+//! serving it is a copy (`NOS-1`).
 
 use bytes::Bytes;
 use osier_core::{Kind, TopicId, limit as core_limit};
@@ -16,36 +16,27 @@ use crate::{
 /// The kind of entries that hold events.
 pub const ENTRY_KIND: Kind = Kind::NOSTR;
 
-/// Why an item is no event.
+/// Why an item is not a valid event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ItemInvalid {
-    /// Longer than an event may be.
     #[error("an item of {bytes} bytes is longer than an event may be")]
     TooLong { bytes: usize },
-    /// Not text.
     #[error("an item is not UTF-8")]
     NotText,
-    /// Not an event.
-    #[error("an item is no event: {0}")]
+    #[error("an item is not an event: {0}")]
     Event(#[from] EventMalformed),
-    /// An event in another form than the canonical one: it would be served in a form that no
-    /// other node serves.
-    #[error("an item is an event in another form than the canonical one")]
+    /// Refused so that all nodes serve identical bytes.
+    #[error("an item is not in canonical form")]
     NotCanonical,
-    /// Ephemeral events, and those that authenticate, are in no history.
     #[error("an item is an event of a kind that is never stored")]
     NeverStored,
-    /// What is stored travels in entries, and kind 22242 does not travel.
+    /// Stored kinds travel in entries, and kind 22242 is never forwarded.
     #[error("an item that is passed on is not of an ephemeral kind")]
     NotEphemeral,
 }
 
-/// Reads an item of a peer's entry; every node judges it alike (`NOS-1`). What comes out still
-/// has to be verified.
-///
-/// # Errors
-/// If it is not the canonical text of an event that may be stored. The item is skipped; the entry
-/// that holds it stays what it is.
+/// Parses an entry item as a storable event (`NOS-1`). An invalid item does not invalidate its
+/// entry.
 pub fn read_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     let event = read_text(item)?;
     if event.claimed_kind().is_ephemeral() {
@@ -54,11 +45,7 @@ pub fn read_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     Ok(event)
 }
 
-/// Reads an item that a node of a topic has passed on (`NOS-32`). What comes out still has to be
-/// verified.
-///
-/// # Errors
-/// If it is not the canonical text of an ephemeral event. It goes to nobody.
+/// Parses a gossiped item as an ephemeral event (`NOS-32`).
 pub fn read_ephemeral_item(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     let event = read_text(item)?;
     let kind = event.claimed_kind();
@@ -80,8 +67,7 @@ fn read_text(item: &[u8]) -> Result<UnverifiedEvent, ItemInvalid> {
     Ok(event)
 }
 
-/// Puts the events of a commit batch into as few entry bodies as their bounds allow, in order.
-/// Ephemeral events are left out.
+/// Packs events into as few entry bodies as possible, in order. Skips ephemeral events.
 pub fn bodies<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<Vec<Bytes>> {
     let mut bodies: Vec<Vec<Bytes>> = Vec::new();
     let mut room = 0;
@@ -104,8 +90,7 @@ pub fn bodies<'a>(events: impl IntoIterator<Item = &'a Event>) -> Vec<Vec<Bytes>
     bodies
 }
 
-/// Which events go to which topic: the first route that matches, else the default (`NOS-32`). By
-/// default there is none, and no event goes anywhere.
+/// Picks an event's topic: the first matching route, otherwise the default, if any (`NOS-32`).
 #[derive(Debug, Clone, Default)]
 pub struct Routes {
     routes: Vec<(Filter, TopicId)>,
@@ -113,7 +98,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Everything goes to one topic.
+    /// Routes everything to one topic.
     pub fn to(default: TopicId) -> Self {
         Self {
             routes: Vec::new(),
@@ -121,19 +106,18 @@ impl Routes {
         }
     }
 
-    /// Events that match go to this topic, unless an earlier route takes them.
+    /// Appends a route. Earlier routes take precedence.
     pub fn add(&mut self, filter: Filter, topic: TopicId) {
         self.routes.push((filter, topic));
     }
 
-    /// Where an event goes; none if no topic takes it.
     pub fn topic_of(&self, event: &Event) -> Option<TopicId> {
         let route = self.routes.iter().find(|(filter, _)| filter.matches(event));
         route.map(|(_, topic)| *topic).or(self.default)
     }
 
-    /// All topics that events go to: those that have to be complete before a relay says that it
-    /// has sent everything. A topic may hold events that its routes would send elsewhere now.
+    /// Every destination. All must be complete before the relay sends `finish`, because a topic may
+    /// hold events that the current routes would send elsewhere.
     pub fn topics(&self) -> impl Iterator<Item = TopicId> + '_ {
         let default = self.default.into_iter();
         default.chain(self.routes.iter().map(|(_, topic)| *topic))

@@ -1,6 +1,6 @@
 //! The messages between clients and relays: NIP-01, NIP-42, NIP-45, NIP-67, NIP-77.
 //!
-//! | from a client | what a relay answers |
+//! | from a client | from the relay |
 //! | --- | --- |
 //! | `["EVENT", event]` | `["OK", event id, accepted, reason]` |
 //! | `["REQ", id, filter...]` | `["EVENT", id, event]` |
@@ -10,11 +10,11 @@
 //! | `["COUNT", id, filter...]` | `["COUNT", id, {count, approximate?, hll?}]` |
 //! | | `["CLOSED", id, reason]` |
 //! | `["AUTH", event]` | `["OK", event id, accepted, reason]` |
-//! | | `["AUTH", challenge]`, unasked |
+//! | | `["AUTH", challenge]`, unsolicited |
 //! | `["NEG-OPEN", id, filter, hex]` | `["NEG-MSG", id, hex]` |
 //! | `["NEG-MSG", id, hex]` | `["NEG-ERR", id, reason, cap?]` |
 //! | `["NEG-CLOSE", id]` | |
-//! | what has no id | `["NOTICE", reason]` |
+//! | anything without an id | `["NOTICE", reason]` |
 
 mod client;
 mod relay;
@@ -34,113 +34,82 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// What a client sends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientMessage {
-    /// Publish this.
     Event(UnverifiedEvent),
-    /// Send what matches, now and as it comes.
     Req {
-        /// Names the subscription.
         id: SubscriptionId,
-        /// Any of these is to match; 1 to [`crate::limit::FILTERS_MAX`].
         filters: Vec<Filter>,
     },
-    /// End a subscription.
-    Close { id: SubscriptionId },
-    /// Say how many match.
+    Close {
+        id: SubscriptionId,
+    },
     Count {
-        /// Names the question.
         id: SubscriptionId,
-        /// Any of these is to match; 1 to [`crate::limit::FILTERS_MAX`].
         filters: Vec<Filter>,
     },
-    /// I am the signer of this.
     Auth(UnverifiedEvent),
-    /// Compare what matches.
     NegOpen {
-        /// Names the session; apart from the ids of subscriptions.
         id: SubscriptionId,
-        /// What is compared.
         filter: Filter,
-        /// The initiator's first frame.
         frame: Vec<u8>,
     },
-    /// Go on comparing.
     NegMsg {
-        /// Which session.
         id: SubscriptionId,
-        /// The initiator's next frame.
         frame: Vec<u8>,
     },
-    /// End a comparison.
     NegClose {
-        /// Which session.
         id: SubscriptionId,
     },
 }
 
-/// What a relay sends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RelayMessage {
-    /// An event that matches.
     Event {
         id: SubscriptionId,
-        /// The event, as far as this end knows.
         event: UnverifiedEvent,
     },
-    /// What became of a published event, or of an authentication.
     Ok {
         id: EventId,
-        /// Whether the relay took it.
         accepted: bool,
-        /// Why not, or a remark.
         reason: Reason,
     },
-    /// All stored events have been sent; live ones follow.
+    /// End of stored events. Live ones follow.
     Eose {
         id: SubscriptionId,
-        /// What is known of the rest (NIP-67).
         hints: Hints,
     },
-    /// A subscription is over, or a count is refused.
-    Closed { id: SubscriptionId, reason: Reason },
-    /// Something about no request in particular.
+    /// Ends a subscription or refuses a count.
+    Closed {
+        id: SubscriptionId,
+        reason: Reason,
+    },
     Notice(Reason),
-    /// How many match.
     Count {
-        /// Which question.
         id: SubscriptionId,
         answer: CountAnswer,
     },
-    /// Sign this to authenticate.
     Auth {
-        /// The text to be signed.
         challenge: Box<str>,
     },
-    /// The responder's frame.
     NegMsg {
-        /// Which session.
         id: SubscriptionId,
         frame: Vec<u8>,
     },
-    /// A session is over.
     NegErr {
         id: SubscriptionId,
         reason: Reason,
-        /// How many records a session may have, if there were too many (NIP-77).
+        /// The record limit, if it was exceeded (NIP-77).
         cap: Option<u64>,
     },
 }
 
-/// How many events match (NIP-45).
+/// The result of a `COUNT` (NIP-45).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CountAnswer {
-    /// The number.
     pub count: u64,
-    /// Whether it is an estimate.
     pub approximate: bool,
-    /// Who signed them, as far as a sketch tells.
+    /// A sketch of the signers.
     pub sketch: Option<Sketch>,
 }
 
@@ -155,7 +124,7 @@ impl CountAnswer {
     }
 }
 
-/// Starts a message: the verb, and what follows in JSON, comma by comma.
+/// Builds a message array element by element.
 #[derive(Debug)]
 struct Writer(String);
 

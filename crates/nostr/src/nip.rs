@@ -1,6 +1,6 @@
-//! One file a NIP: what it asks of a relay, as functions of events, filters and time.
+//! One module per NIP, as pure functions of events, filters and time.
 //!
-//! What we chose where a NIP leaves a choice is listed in `docs/reference/nips.md`.
+//! `docs/reference/nips.md` lists our choices where a NIP leaves room.
 
 pub mod nip01;
 pub mod nip09;

@@ -1,7 +1,6 @@
-//! The other side: this node as a client of a relay, one request at a time.
+//! This node as a client of another relay, one request at a time.
 //!
-//! A request ends in one of four ways, and only one of them means that everything came. A wall,
-//! a refusal, silence and a full page are told apart (`NOS-72`).
+//! A request ends in one of four ways, and only [`Ending::Drained`] means complete (`NOS-72`).
 
 use osier_core::{Duration, Instant};
 
@@ -24,39 +23,34 @@ pub enum Ending {
         /// Whether the relay knows that there is more.
         more: bool,
     },
-    /// The relay would not.
     Refused(Reason),
-    /// Nothing came for too long.
+    /// The request timed out.
     Silent {
-        /// The last notice that came meanwhile: often the cause.
+        /// The last notice received, which is often the cause.
         notice: Option<Reason>,
     },
 }
 
-/// What a message, or time, means for a request.
+/// The result of handling a message or tick.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// Nothing.
     None,
     /// An event that has to be verified.
     Event(UnverifiedEvent),
-    /// Authenticate with this challenge, and when the relay has accepted that, send the request
-    /// again ([`Asking::again`]).
+    /// Answer this challenge, then resend the request and call [`Asking::again`].
     Authenticate(Box<str>),
-    /// The responder's frame of a comparison.
+    /// A negentropy reply.
     Frame(Vec<u8>),
-    /// How many match. Nothing more comes of the request.
+    /// The result of a count, which ends the request.
     Counted(CountAnswer),
-    /// The request is over. Nothing more comes of it.
     Ended(Ending),
 }
 
-/// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Question {
-    /// For events that match; others are no answer.
+    /// Events that don't match the filter are ignored.
     Read(Box<Filter>),
-    /// For a difference; whether the relay has answered at all.
+    /// A negentropy session.
     Compare {
         answered: bool,
     },
@@ -73,13 +67,13 @@ pub struct Asking {
     heard_at: Instant,
     challenge: Option<Box<str>>,
     has_authenticated: bool,
-    /// The last notice, and when it came.
+    /// The last notice and its arrival time.
     notice: Option<(Instant, Reason)>,
     ended: bool,
 }
 
 impl Asking {
-    /// Asks for stored events; returns the message to send too.
+    /// Starts a `REQ` and returns the message to send.
     pub fn read(
         id: SubscriptionId,
         filter: Filter,
@@ -94,7 +88,7 @@ impl Asking {
         (Self::new(id, question, patience, now), message)
     }
 
-    /// Opens a comparison; returns the message to send too.
+    /// Starts a negentropy session and returns the message to send.
     pub fn compare(
         id: SubscriptionId,
         filter: Filter,
@@ -111,7 +105,7 @@ impl Asking {
         (Self::new(id, question, patience, now), message)
     }
 
-    /// Asks how many events match; returns the message to send too.
+    /// Starts a `COUNT` and returns the message to send.
     pub fn count(
         id: SubscriptionId,
         filter: Filter,
@@ -138,18 +132,17 @@ impl Asking {
         }
     }
 
-    /// The connection's challenge, if it came before this request.
+    /// Supplies a challenge that arrived before this request.
     pub fn challenged(&mut self, challenge: &str) {
         self.challenge = Some(challenge.into());
     }
 
-    /// The request has been sent again: the relay's time begins anew.
+    /// Restarts the timeout after the request was resent.
     pub fn again(&mut self, now: Instant) {
         self.heard_at = now;
     }
 
-    /// A message of the relay has come. Messages for other requests mean nothing, nor do events
-    /// that were not asked for.
+    /// Handles a relay message, ignoring other requests' messages and unrequested events.
     pub fn handle(&mut self, now: Instant, message: RelayMessage) -> Step {
         if self.ended {
             return Step::None;
@@ -191,7 +184,7 @@ impl Asking {
         Step::None
     }
 
-    /// Time has passed.
+    /// Checks the timeouts.
     pub fn tick(&mut self, now: Instant) -> Step {
         if self.ended {
             return Step::None;
@@ -206,8 +199,8 @@ impl Asking {
         self.end(Ending::Silent { notice })
     }
 
-    /// Notices name no request, and may be about anything: a greeting, too. One after which a
-    /// comparison is not answered is how relays that do not know negentropy refuse it.
+    /// Relays without NIP-77 refuse `NEG-OPEN` with a notice. A notice has no id and may be a mere
+    /// greeting, so it only counts as a refusal if no reply follows.
     fn answer_by_notice(&mut self, now: Instant) -> Option<Reason> {
         let wait = Duration::from_millis(limit::NOTICE_ANSWERS_AFTER_MS);
         let is_open = self.question == Question::Compare { answered: false };
@@ -217,7 +210,7 @@ impl Asking {
         Some(reason)
     }
 
-    /// A wall is tried once with a key, where there is a challenge.
+    /// Retries once after `auth-required:`, if there is a challenge to answer.
     fn refused(&mut self, reason: Reason) -> Step {
         let wall = reason.prefix() == Some(Prefix::AuthRequired) && !self.has_authenticated;
         match self.challenge.clone().filter(|_| wall) {
@@ -229,7 +222,6 @@ impl Asking {
         }
     }
 
-    /// What events are asked for, if any are.
     fn reads(&self) -> Option<&Filter> {
         match &self.question {
             Question::Read(filter) => Some(filter),

@@ -8,25 +8,25 @@ use crate::limit;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Prefix {
-    /// It is held already: done.
+    /// The event is already stored.
     Duplicate,
     /// Not enough proof of work: mine more.
     Pow,
-    /// Not wanted, whoever asks: give up.
+    /// Refused for every client: give up.
     Blocked,
     /// Too much at once: come back later.
     RateLimited,
-    /// It breaks a rule of form: mend it.
+    /// Malformed: fix the message.
     Invalid,
     /// The authenticated keys do not suffice: authenticate as someone else.
     Restricted,
-    /// Nobody was there to take it.
+    /// Nobody received the ephemeral event.
     Mute,
-    /// Our own trouble: try again.
+    /// An internal error: try again.
     Error,
     /// Authenticate and ask again.
     AuthRequired,
-    /// Not offered here.
+    /// The relay does not offer this.
     Unsupported,
     /// A negentropy session has ended (NIP-77): open a new one.
     Closed,
@@ -36,7 +36,7 @@ impl Prefix {
     pub const COUNT: usize = Self::VARIANTS.len();
     pub const ALL: [Self; Self::COUNT] = *Self::VARIANTS.first_chunk().expect("same length");
 
-    /// Its place in [`Prefix::ALL`].
+    /// Its position in [`Prefix::ALL`].
     pub const fn index(self) -> usize {
         self as usize
     }
@@ -46,48 +46,46 @@ impl Prefix {
         self.into()
     }
 
-    /// The prefix of a reason that a peer gave; none if it has none that we know.
+    /// Parses the prefix of a reason, if it is a known one.
     pub fn of(reason: &str) -> Option<Self> {
         let (word, _) = reason.split_once(':')?;
         Self::ALL.into_iter().find(|prefix| prefix.as_str() == word)
     }
 }
 
-/// A prefix and a sentence: what `OK`, `CLOSED`, `NEG-ERR` and `NOTICE` carry.
+/// The message in `OK`, `CLOSED`, `NEG-ERR` and `NOTICE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason(Box<str>);
 
-/// Characters of a reason: a sentence with a cut echo of what it is about.
+/// Enough for a sentence that echoes truncated input.
 const REASON_CHARS_MAX: usize = 8 * limit::ECHO_CHARS_MAX;
 
 impl Reason {
-    /// Puts the two together; a long sentence is cut.
+    /// Truncates a long sentence.
     pub fn new(prefix: Prefix, sentence: &str) -> Self {
         let cut: String = sentence.chars().take(REASON_CHARS_MAX).collect();
         Self(format!("{}: {cut}", prefix.as_str()).into())
     }
 
-    /// What a peer gave as its reason, or nothing at all.
+    /// Takes a peer's text as it is, but truncated.
     pub fn from_peer(text: &str) -> Self {
         Self(text.chars().take(REASON_CHARS_MAX).collect())
     }
 
-    /// A sentence without a prefix: for what was done, and may be of interest.
+    /// A note without a prefix, for a success.
     pub fn remark(sentence: &str) -> Self {
         Self::from_peer(sentence)
     }
 
-    /// No reason: everything is well.
+    /// The empty reason of a plain success.
     pub fn none() -> Self {
         Self(Box::default())
     }
 
-    /// As it is sent.
     pub fn text(&self) -> &str {
         &self.0
     }
 
-    /// Its first word.
     pub fn prefix(&self) -> Option<Prefix> {
         Prefix::of(&self.0)
     }

@@ -1,5 +1,4 @@
-//! `HyperLogLog` sketches of who signed the events that match (NIP-45), and the questions for
-//! which a relay keeps one.
+//! `HyperLogLog` sketches of event signers (NIP-45), and the queries for which they are cached.
 
 use std::fmt;
 
@@ -15,20 +14,16 @@ use crate::{
 /// Registers of a sketch; NIP-45 fixes their number.
 pub const REGISTERS: usize = 256;
 
-/// 256 registers, each the longest run of leading zeros seen among the keys that fell to it.
-///
-/// Merging takes the greater register, so that it does not matter in which order, how often or
-/// on which relay a key was seen (`NOS-60`).
+/// 256 registers, each holding the longest run of leading zeros among its keys (`NOS-60`). Merging
+/// takes the maximum, so order and repetition don't matter.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sketch(Box<[u8; REGISTERS]>);
 
 impl Sketch {
-    /// Nothing has been seen.
     pub fn empty() -> Self {
         Self(Box::new([0; REGISTERS]))
     }
 
-    /// With these registers.
     pub fn from_registers(registers: [u8; REGISTERS]) -> Self {
         Self(Box::new(registers))
     }
@@ -48,23 +43,22 @@ impl Sketch {
         data_encoding::HEXLOWER.encode(self.0.as_slice())
     }
 
-    /// Raises a register to at least this.
+    /// Raises a register to at least `to`.
     pub fn raise(&mut self, register: u8, to: u8) {
         if let Some(own) = self.0.get_mut(usize::from(register)) {
             *own = (*own).max(to);
         }
     }
 
-    /// Takes in what another sketch has seen, if both use one offset and one rule (`NOS-60`).
+    /// Both sketches must use the same offset and rule (`NOS-60`).
     pub fn merge(&mut self, other: &Self) {
         for (own, others) in self.0.iter_mut().zip(other.0.iter()) {
             *own = (*own).max(*others);
         }
     }
 
-    /// About how many keys have been seen: the estimator of Flajolet and others (2007), with
-    /// linear counting while registers are empty. Within some 6.5 percent (1.04 / 16), one time
-    /// in three further off.
+    /// Estimates the number of distinct keys (Flajolet et al., 2007), with linear counting for
+    /// small sets. The standard error is 1.04 / 16, or 6.5 percent.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -96,7 +90,7 @@ impl fmt::Debug for Sketch {
     }
 }
 
-/// The questions that NIP-45 lists: what a relay keeps a sketch for, one per question and value.
+/// The common queries listed in NIP-45. A sketch is cached per query and tag value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CanonicalQuestion {
     /// Kind 7 with this `e`.
@@ -114,7 +108,6 @@ pub enum CanonicalQuestion {
 }
 
 impl CanonicalQuestion {
-    /// All of them.
     pub const ALL: [Self; 6] = [
         Self::Reactions,
         Self::Reposts,
@@ -124,7 +117,7 @@ impl CanonicalQuestion {
         Self::Followers,
     ];
 
-    /// The letter of the tag, and the kinds.
+    /// The tag letter and the kinds.
     pub const fn shape(self) -> (u8, &'static [EventKind]) {
         match self {
             Self::Reactions => (b'e', &[EventKind::REACTION]),
@@ -136,7 +129,7 @@ impl CanonicalQuestion {
         }
     }
 
-    /// The question that a filter asks, and of which value; none for any other filter (`NOS-60`).
+    /// The query and tag value, if the filter is exactly such a query (`NOS-60`).
     pub fn of_filter(filter: &Filter) -> Option<(Self, &str)> {
         let [condition] = filter.tags() else {
             return None;
@@ -157,7 +150,7 @@ impl CanonicalQuestion {
         Some((question, value))
     }
 
-    /// Which sketches an event belongs in, each once (`NOS-60`).
+    /// The distinct queries and tag values that the event matches (`NOS-60`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
         let mut all = Vec::new();
         for question in Self::ALL {
@@ -173,7 +166,7 @@ impl CanonicalQuestion {
         all
     }
 
-    /// The filter that asks it of this value.
+    /// The JSON filter for this query and tag value.
     #[cfg(any(test, feature = "testing"))]
     pub fn filter_text(self, value: &str) -> String {
         let (letter, kinds) = self.shape();

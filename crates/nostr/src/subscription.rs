@@ -1,4 +1,4 @@
-//! Who asked for what: subscription ids, connections, generations.
+//! Identifiers of subscriptions, connections and requests.
 
 use std::fmt;
 
@@ -9,24 +9,23 @@ use crate::{escape, limit};
 pub struct SubscriptionId(Box<str>);
 
 impl SubscriptionId {
-    /// The id, if it has a legal length.
+    /// Returns `None` if the length is invalid.
     pub fn new(text: &str) -> Option<Self> {
         let too_long = text.chars().nth(limit::SUBSCRIPTION_ID_CHARS_MAX).is_some();
         (!text.is_empty() && !too_long).then(|| Self(text.into()))
     }
 
-    /// An id that only appears in a refusal: whatever the client wrote, cut to a legal length.
+    /// Truncates an invalid id so that a refusal can echo it.
     pub(crate) fn cut(text: &str) -> Self {
         let chars = text.chars().take(limit::SUBSCRIPTION_ID_CHARS_MAX);
         Self(chars.collect())
     }
 
-    /// As the client wrote it.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Escaped and in quotes, as it is written back.
+    /// Quoted and escaped.
     pub fn to_json(&self) -> String {
         escape::string(&self.0)
     }
@@ -38,21 +37,18 @@ impl fmt::Display for SubscriptionId {
     }
 }
 
-/// Names a connection as long as the relay runs; never used twice.
+/// Never reused while the relay runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// Counts what a connection asked for. A later request with the same id has a higher one, so
-/// that what still comes for the earlier one is told apart (`NOS-40`).
+/// Numbers a connection's requests, to distinguish those that reuse a subscription id (`NOS-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u64);
 
-/// Names one request of one connection for good: what drivers key their work by.
+/// Identifies a request across all connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestKey {
-    /// Who asked.
     pub connection: ConnectionId,
-    /// Which of its requests.
     pub generation: Generation,
 }
 

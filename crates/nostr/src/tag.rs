@@ -9,40 +9,36 @@ use crate::{key::PublicKey, kind::EventKind};
 pub struct Tag(Box<[Box<str>]>);
 
 impl Tag {
-    /// A tag of these strings; none of no strings.
+    /// Returns `None` if `strings` is empty.
     pub fn new<S: Into<Box<str>>>(strings: impl IntoIterator<Item = S>) -> Option<Self> {
         let strings: Box<[Box<str>]> = strings.into_iter().map(Into::into).collect();
         (!strings.is_empty()).then_some(Self(strings))
     }
 
-    /// The first string.
     pub fn name(&self) -> &str {
         self.get(0).unwrap_or_default()
     }
 
-    /// The second string, if there is one.
     pub fn value(&self) -> Option<&str> {
         self.get(1)
     }
 
-    /// The string at `index`.
     pub fn get(&self, index: usize) -> Option<&str> {
         self.0.get(index).map(|string| &**string)
     }
 
-    /// All strings.
     pub fn strings(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|string| &**string)
     }
 
-    /// The letter and the value under which relays find the event: a name of one ASCII letter,
-    /// and the first value only (`NOS-10`).
+    /// The name and first value, if the name is one ASCII letter (`NOS-10`). Filters match only
+    /// these.
     pub fn indexed(&self) -> Option<(Letter, &str)> {
         Some((Letter::from_name(self.name())?, self.value()?))
     }
 }
 
-/// By what letters and values an event is found, sorted and without doubles, once somebody asks.
+/// An event's single-letter tags, lazily sorted and deduplicated.
 #[derive(Debug)]
 pub(crate) struct IndexedTags<'e> {
     tags: &'e [Tag],
@@ -66,8 +62,8 @@ impl<'e> IndexedTags<'e> {
         })
     }
 
-    /// Whether one of these sorted values is there under the letter. Costs little however many
-    /// there are on one of the two sides.
+    /// Whether a tag with `letter` has one of the sorted `values`. Iterates over the shorter list
+    /// and searches the longer.
     pub(crate) fn holds_any(&self, letter: Letter, values: &[Box<str>]) -> bool {
         let all = self.all();
         let from = all.partition_point(|(own, _)| *own < letter);
@@ -95,7 +91,6 @@ impl Letter {
     /// References to users.
     pub const P: Self = Self(b'p');
 
-    /// The letter, if `byte` is one.
     pub const fn new(byte: u8) -> Option<Self> {
         if byte.is_ascii_alphabetic() {
             Some(Self(byte))
@@ -104,7 +99,6 @@ impl Letter {
         }
     }
 
-    /// The letter, if `name` is one.
     pub fn from_name(name: &str) -> Option<Self> {
         match name.as_bytes() {
             [byte] => Self::new(*byte),
@@ -112,24 +106,22 @@ impl Letter {
         }
     }
 
-    /// As a byte of ASCII.
     pub const fn get(self) -> u8 {
         self.0
     }
 
-    /// Whether NIP-01 asks for 64 digits of lower-case hex as values of this tag in filters.
+    /// Whether NIP-01 requires this tag's filter values to be 64 lower-case hex digits.
     pub const fn holds_hex(self) -> bool {
         matches!(self.0, b'e' | b'p')
     }
 }
 
-/// Where a replaceable or addressable event lives: only the newest of an address counts.
+/// Identifies all versions of a replaceable or addressable event.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address {
     pub kind: EventKind,
-    /// Who signs it.
     pub pubkey: PublicKey,
-    /// The value of its first `d` tag; empty where there is none, and for replaceable kinds.
+    /// The first `d` tag's value. Empty if there is none, and for replaceable kinds.
     pub d: Box<str>,
 }
 
@@ -143,8 +135,7 @@ impl fmt::Display for Address {
 impl Address {
     /// Reads the value of an `a` tag: `kind:pubkey:d`. The `d` part may hold colons.
     ///
-    /// None if it names no address: a kind that is not replaceable or addressable, a key that is
-    /// not 64 digits of lower-case hex, or a `d` part behind a replaceable kind.
+    /// Returns `None` for a kind without addresses, an invalid key, or a replaceable kind with `d`.
     pub fn from_text(text: &str) -> Option<Self> {
         use crate::kind::Class;
 

@@ -49,7 +49,7 @@ pub fn note(n: u8, created_at: u64, content: &str) -> Event {
     event(n, created_at, 1, &[], content)
 }
 
-/// At least a thousand cases a property; `PROPTEST_CASES` asks for more.
+/// At least 1,000 cases per property; `PROPTEST_CASES` can raise that.
 #[cfg(test)]
 pub(crate) fn cases() -> proptest::test_runner::Config {
     let mut config = proptest::test_runner::Config::default();

@@ -1,4 +1,4 @@
-//! The one rule of visibility: for `REQ`, live events, `COUNT` and negentropy alike (`NOS-27`).
+//! The visibility rule shared by `REQ`, live events, `COUNT` and negentropy (`NOS-27`).
 
 use crate::{
     effect::Effects,
@@ -12,26 +12,23 @@ use crate::{
 /// Why an event is not shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Hidden {
-    /// Its signer, or who received it, asked for everything to be forgotten.
+    /// Its signer, or a gift wrap's recipient, asked to vanish.
     Vanished,
-    /// Who may delete it did.
     Deleted,
     /// A newer version of its address is known.
     Replaced,
-    /// Its time is over.
     Expired,
-    /// It is for others.
+    /// The viewer is neither its signer nor a recipient.
     Gated,
 }
 
 impl Hidden {
-    /// Whether it stays hidden whatever comes and whoever asks, so that it may be dropped. Its
-    /// effects on others must be kept.
+    /// Whether the event can never become visible, so that only its effects need to be kept.
     pub const fn is_for_good(self) -> bool {
         !matches!(self, Self::Gated)
     }
 
-    /// What somebody is told who publishes the event (`NOS-32`).
+    /// The refusal for a client that publishes the event (`NOS-32`).
     pub fn reason(self) -> Reason {
         let (prefix, sentence) = match self {
             Self::Vanished => (Prefix::Blocked, "its author asked to vanish from here"),
@@ -44,11 +41,7 @@ impl Hidden {
     }
 }
 
-/// Why the event is hidden from everybody, if it is: a function of the set of events, and of the
-/// time (`NOS-27`).
-///
-/// # Errors
-/// When the effects cannot be read.
+/// Why the event is hidden from everybody, if it is (`NOS-27`).
 pub fn hidden_from_all<E: Effects>(
     event: &Event,
     effects: &E,
@@ -66,10 +59,7 @@ pub fn hidden_from_all<E: Effects>(
     Ok(nip40::is_expired(event, now).then_some(Hidden::Expired))
 }
 
-/// Why the event is hidden from a viewer, if it is.
-///
-/// # Errors
-/// When the effects cannot be read.
+/// Why the event is hidden from this viewer, if it is.
 pub fn hidden<E: Effects>(
     event: &Event,
     effects: &E,
@@ -82,7 +72,7 @@ pub fn hidden<E: Effects>(
     Ok((!viewer.sees(event)).then_some(Hidden::Gated))
 }
 
-/// Requests to vanish stay: they are what keeps the rest away.
+/// Vanish requests themselves stay visible, so that they keep spreading.
 fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
     if event.kind() == EventKind::VANISH {
         return Ok(false);

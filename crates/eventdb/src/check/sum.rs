@@ -1,4 +1,4 @@
-//! What is kept of many rows: chunks of sets, counts, sketches.
+//! Checks the aggregates: set chunks, counts and sketches.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use redb::ReadableTable;
 use super::CheckReport;
 use crate::{cursor::Window, row::SketchRow, schema, sketch, view::Inner};
 
-/// Items of a set whose sum is compared at once: several chunks.
+/// Items per compared summary. Spans several chunks.
 const STRETCH: u64 = 2_048;
 
-/// The sizes of all sets, and the sums of all their stretches.
+/// Checks each set's size and summaries.
 pub(super) fn check_sets(
     sets: &BTreeMap<u32, RangeSet>,
     right: &BTreeMap<u32, u64>,
@@ -47,8 +47,7 @@ fn check_set(
     Ok(())
 }
 
-/// Each kept count is exact; each kept sketch holds at least what the rows do, and no more where
-/// nothing has gone since it was made.
+/// Cached counts must be exact. A sketch may exceed its rows only if events have been removed.
 pub(super) fn check_sketches(inner: &Inner, report: &mut CheckReport) -> Result<(), redb::Error> {
     for row in inner.tables.sketch.iter()? {
         let (key, stored) = row?;

@@ -1,4 +1,4 @@
-//! One filter without a limit: how many match, and for a tag a sketch of who signed them.
+//! Counts one filter without a limit, and sketches the signers if it has a tag.
 
 use std::task::{Poll, ready};
 
@@ -23,12 +23,11 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// A filter, what has been counted of it, and what is left.
 #[derive(Debug)]
 pub(super) struct One {
     filter: Filter,
     tally: Tally,
-    /// None until its turn has come.
+    /// Planned on the first call.
     left: Option<Left>,
 }
 
@@ -36,29 +35,27 @@ pub(super) struct One {
 struct Tally {
     count: u64,
     sketch: Option<(HllRule, Offset, Sketch)>,
-    /// Events that were read for their signers alone.
+    /// Events loaded only for the sketch.
     signers: u64,
 }
 
-/// What is still to be read, in this order.
+/// The remaining work, in order.
 #[derive(Debug)]
 struct Left {
-    /// What has expired is taken away from a count that was kept.
+    /// Expired events to subtract from a cached count.
     kept: Option<(Kept, Expired)>,
-    /// Rows that count as they are.
+    /// Rows that are known to match.
     walk: Walk,
-    /// Rows to be looked at one by one.
+    /// Candidates to check one by one.
     merge: Merge,
-    /// Whether these rows hold the parts of the sketch.
+    /// Whether their rows carry the sketch contributions.
     has_sketch: bool,
 }
 
-/// What a count is kept of. Events that have expired are in it until they are purged.
+/// The source of a cached count, which includes expired events until they are purged.
 #[derive(Debug)]
 enum Kept {
-    /// Events with a facet.
     Facet(Facet),
-    /// Events of a set, in a stretch of time.
     Set(Box<RangeSet>, Window),
 }
 
@@ -98,7 +95,7 @@ impl One {
 }
 
 impl Left {
-    /// Works out how a filter is counted, and begins with what is kept of it.
+    /// Plans the count, and starts `tally` from a cached count if there is one.
     fn of(
         asker: &QueryContext,
         filter: &Filter,
@@ -112,7 +109,7 @@ impl Left {
         let kept = Kept::of(inner, filter, tally)?;
         let mut plan = Plan::of(inner, filter, &asker.viewer, turn)?;
         if kept.is_some() {
-            // What is left is gated, and in nothing that is kept.
+            // Only gated events remain: cached counts never include them.
             plan.open.clear();
         }
         // The paths left in the plan cover other kinds, so nothing is counted twice.
@@ -129,7 +126,7 @@ impl Left {
         })
     }
 
-    /// What has expired and has not been purged does not count.
+    /// Subtracts events that have expired but are not purged yet.
     fn take_expired(
         &mut self,
         asker: &QueryContext,
@@ -185,8 +182,8 @@ impl Tally {
         Ok(())
     }
 
-    /// An event that counts by its row would be read for the sketch. That is worth only so much:
-    /// then there is no sketch, and the count goes on (`NOS-60`).
+    /// Charges for loading an event only for its signer (`NOS-60`). Over the limit, the count
+    /// continues without a sketch.
     fn want_signer(&mut self, read_max: u64) {
         self.signers += u64::from(self.sketch.is_some());
         if self.signers > read_max {
@@ -196,7 +193,7 @@ impl Tally {
 }
 
 impl Kept {
-    /// Begins with what is kept for a filter; none if nothing is.
+    /// Loads the filter's cached count into `tally`, if there is one.
     fn of(inner: &Inner, filter: &Filter, tally: &mut Tally) -> Result<Option<Self>, Cause> {
         if filter.matches_nothing() {
             return Ok(None);
@@ -241,7 +238,7 @@ impl Kept {
     }
 }
 
-/// For which question, and which facet, a row may be kept that answers a filter.
+/// The query and facet under which the filter's count may be cached.
 fn kept_for(filter: &Filter) -> Option<(Option<CanonicalQuestion>, Facet)> {
     if let Some((question, value)) = CanonicalQuestion::of_filter(filter) {
         return sketch::facet_of(question, value).map(|facet| (Some(question), facet));

@@ -6,7 +6,7 @@ use osier_nostr::{CountAnswer, Filter, nip::nip01::Version};
 
 use crate::{error::Cause, query_context::QueryContext, search::Search, work_budget::WorkBudget};
 
-/// The filters in step: what several match comes from all of them at once.
+/// Merges the filters in order, so that an event matching several counts once.
 #[derive(Debug)]
 pub(super) struct Union {
     streams: Vec<Stream>,
@@ -59,7 +59,7 @@ impl Union {
 }
 
 impl Stream {
-    /// Finds out what comes next.
+    /// Fills `head` unless the stream is exhausted.
     fn look(&mut self, asker: &mut QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
         while self.head.is_none() && self.left > 0 {
             match ready!(self.search.next(asker, &self.filter, turn))? {

@@ -1,4 +1,4 @@
-//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE`: sessions, and how each ends (`NOS-80`).
+//! `NEG-OPEN`, `NEG-MSG` and `NEG-CLOSE` (`NOS-80`).
 
 use osier_core::Duration;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Connection {
-    /// A session is asked for. One of the same id is closed first.
+    /// Opens a session, replacing one with the same id.
     pub(super) fn neg_open(
         &mut self,
         now: Now,
@@ -44,7 +44,7 @@ impl Connection {
         Ok(())
     }
 
-    /// How much the filter of a session takes, or why there is none.
+    /// Checks that the session is allowed, and returns its filter's weight.
     fn may_compare(&self, filter: &Filter) -> Result<usize, Reason> {
         if !self.settings.negentropy {
             let sentence = "negentropy is not offered here";
@@ -60,7 +60,7 @@ impl Connection {
         }
     }
 
-    /// A session goes on. The two ends take turns.
+    /// Forwards a client frame. The two sides must alternate.
     pub(super) fn neg_msg(
         &mut self,
         id: SubscriptionId,
@@ -81,7 +81,7 @@ impl Connection {
         Err(Refusal::new(Target::Negentropy(id), prefix, sentence))
     }
 
-    /// A session is over because the client says so; an unknown one is over already.
+    /// Ends a session without a reply. Unknown ids are ignored.
     pub(super) fn neg_close(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
         let found = self.sessions.iter().find(|(_, session)| session.id == *id);
         if let Some((&generation, _)) = found {
@@ -90,7 +90,6 @@ impl Connection {
         }
     }
 
-    /// A session has answered.
     pub(super) fn neg_answered(
         &mut self,
         now: Now,
@@ -112,8 +111,7 @@ impl Connection {
         }
     }
 
-    /// Sessions whose client has not gone on for too long, though none waits for us (`NOS-80`), and
-    /// sessions that have held their snapshot for too long (`NOS-47`).
+    /// Ends sessions that are idle or have held their snapshot for too long (`NOS-80`, `NOS-47`).
     pub(super) fn end_old_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
         let idle_after = self.settings.neg_idle;
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);

@@ -1,4 +1,4 @@
-//! `COUNT`: one number, or a refusal; never a zero that means something else.
+//! `COUNT`. A failure is a refusal, never a count of zero.
 
 use std::collections::BTreeSet;
 
@@ -14,17 +14,14 @@ use crate::{
     subscription::{Generation, SubscriptionId},
 };
 
-/// A count that is being made.
 #[derive(Debug)]
 pub(super) struct Counting {
     id: SubscriptionId,
-    /// How much its filters take.
     pub(super) weight: usize,
     begun_at: Instant,
 }
 
 impl Connection {
-    /// A number is asked for.
     pub(super) fn count(
         &mut self,
         now: Now,
@@ -50,7 +47,7 @@ impl Connection {
         Ok(())
     }
 
-    /// How much the filters of a count take, or why it is not made.
+    /// Checks that the count is allowed, and returns its filters' weight.
     fn may_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
         if !self.settings.counts {
             let sentence = "events are not counted here";
@@ -67,7 +64,7 @@ impl Connection {
         }
     }
 
-    /// A number is known, or why there is none (`NOS-60`).
+    /// Sends the result of a count (`NOS-60`).
     pub(super) fn counted(
         &mut self,
         generation: Generation,
@@ -83,13 +80,13 @@ impl Connection {
         }
     }
 
-    /// Nobody waits for the counts under an id any more (`NOS-40`).
+    /// Cancels the counts with this id (`NOS-40`).
     pub(super) fn stop_counts(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
         let stopped = self.counts.extract_if(.., |_, count| count.id == *id);
         out.extend(stopped.map(|(generation, _)| Output::Stop { generation }));
     }
 
-    /// Counts that have been made for so long that their snapshots cost too much (`NOS-47`).
+    /// Ends counts that have held their snapshot for too long (`NOS-47`).
     pub(super) fn end_old_counts(&mut self, now: Now, out: &mut Vec<Output>) {
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |count: &&Counting| now.instant.since(count.begun_at) >= old_after;

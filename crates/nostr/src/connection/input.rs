@@ -1,4 +1,4 @@
-//! What a connection is told.
+//! Inputs to a [`super::Connection`].
 
 use osier_core::Instant;
 
@@ -12,129 +12,101 @@ use crate::{
     time::Seconds,
 };
 
-/// The present, by both clocks: the wall for what events say of time, the monotonic one for how
-/// long something has taken.
+/// The current time: the wall clock for event timestamps, the monotonic clock for timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// Seconds of the Unix epoch.
     pub wall: Seconds,
-    /// Since the node started.
     pub instant: Instant,
 }
 
-/// Counts the durable batches of a store: what a snapshot holds and what came after it.
+/// Sequence number of a durable batch. Orders live events against snapshots.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Commit(pub u64);
 
-/// One thing that happened.
 #[derive(Debug)]
 pub enum Input<'a> {
-    /// A text frame, its fragments joined; at most [`crate::limit::MESSAGE_BYTES_MAX`].
+    /// A reassembled text frame of at most [`crate::limit::MESSAGE_BYTES_MAX`].
     Text(&'a str),
     /// A binary frame: refused.
     Binary,
-    /// An event that was given out to be verified.
+    /// The result of [`super::Output::Verify`].
     Verified {
         purpose: Purpose,
-        /// The id that it claims.
+        /// The claimed id.
         id: EventId,
-        /// What came of it.
         outcome: Result<Event, EventForged>,
     },
-    /// What became of an event that was given out to be appended or broadcast. For one that is
-    /// stored: once its batch is durable, and not before.
-    Published {
-        id: EventId,
-        /// What came of it.
-        outcome: Published,
-    },
-    /// A scan found an event that matches and may be seen. Each comes once in a scan.
+    /// The result of an append or broadcast. An append must be reported only once it is durable.
+    Published { id: EventId, outcome: Published },
+    /// A scan found a visible match. It reports each event once.
     Stored {
-        /// For which request.
         generation: Generation,
         event: &'a Event,
     },
-    /// A scan has ended.
     ScanEnded {
-        /// For which request.
         generation: Generation,
         end: ScanEnd,
     },
-    /// An event has come in that matches a subscription.
+    /// A new event matches a subscription.
     Live {
-        /// Which subscription.
         generation: Generation,
-        /// The event; hidden from all it must not be.
+        /// Must not be deleted, replaced or vanished.
         event: &'a Event,
-        /// The batch that made it durable; none if it is ephemeral.
+        /// `None` for an ephemeral event.
         commit: Option<Commit>,
     },
     /// Live events were lost on the way to a subscription.
-    Lagged {
-        /// Which subscription.
-        generation: Generation,
-    },
-    /// A count has been made.
+    Lagged { generation: Generation },
     Counted {
-        /// For which request.
         generation: Generation,
-        /// The answer, or why there is none.
         outcome: Result<CountAnswer, Reason>,
     },
-    /// A negentropy session has answered.
     NegAnswered {
-        /// For which request.
         generation: Generation,
-        /// The frame, or why the session is over.
+        /// The reply frame, or why the session ended.
         outcome: Result<Vec<u8>, NegEnd>,
     },
-    /// Time has passed; at least once in ten seconds while a scan, a count or a session is open.
+    /// Due at least every ten seconds while a scan, count or session is open.
     Tick,
-    /// The client has gone.
+    /// The client disconnected.
     Gone,
 }
 
 /// Why an event is verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// To be published.
     Publish,
-    /// To authenticate its signer.
     Authenticate,
 }
 
-/// What became of an event that a client published.
+/// The outcome of publishing an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Published {
-    /// It is durable, and readable from any connection.
+    /// Durable, and readable from any connection.
     Stored,
-    /// It has come already.
     Duplicate,
-    /// It is ephemeral and went to who listens.
+    /// Ephemeral, and delivered to current subscribers.
     Broadcast {
-        /// How many subscriptions of this node it went to.
+        /// The number of local subscriptions that received it.
         listeners: usize,
-        /// How far it went beyond.
         reach: Reach,
     },
-    /// It was not taken.
     Refused(Reason),
 }
 
-/// How far an ephemeral event went beyond the node that took it (`NOS-32`).
+/// Whether an ephemeral event was forwarded to other nodes (`NOS-32`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// To the nodes of its topic; nobody knows who listens there.
+    /// Gossiped in its topic, to an unknown number of subscribers.
     Topic,
     /// There are no other nodes now.
     Alone,
-    /// No further: it is too large to be passed on.
+    /// Too large to forward.
     TooLarge,
-    /// No further: too many were passed on before it.
+    /// Over the forwarding rate limit.
     TooMany,
 }
 
-/// How a scan ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScanEnd {
     /// Every page has been read.
@@ -145,9 +117,9 @@ pub enum ScanEnd {
         more: bool,
         /// Whether every topic that could hold matches was complete when the snapshot was taken.
         synced: bool,
-        /// The last batch that the snapshot holds: what is live came later.
+        /// The last commit in the snapshot.
         commit: Commit,
     },
-    /// The store failed, or would not go on.
+    /// The store failed or refused to continue.
     Failed(Reason),
 }

@@ -1,4 +1,4 @@
-//! What a connection asks of its driver.
+//! Work that a [`super::Connection`] hands to its driver.
 
 use std::sync::Arc;
 
@@ -12,10 +12,9 @@ use crate::{
     subscription::Generation,
 };
 
-/// One thing to do. In order: a frame that follows another is sent after it.
+/// An action for the driver. Frames must be sent in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
-    /// Send a text frame.
     Send(Frame),
     /// Check id and signature, on a worker; answer with [`super::Input::Verified`].
     Verify {
@@ -24,93 +23,74 @@ pub enum Output {
     },
     /// Store the event, make it durable, fan it out; answer with [`super::Input::Published`].
     Append(Event),
-    /// Fan an ephemeral event out and gossip it, and store nothing; answer likewise.
+    /// Fan out and gossip an ephemeral event; answer with [`super::Input::Published`].
     Broadcast(Event),
-    /// Register the filters for live events, **before** a scan of the same request takes its
-    /// snapshot: then nothing falls between the two.
+    /// Register filters for live events. Must happen **before** the request's scan takes its
+    /// snapshot, or events could fall between the two.
     Subscribe {
-        /// For which request.
         generation: Generation,
-        /// Any of these.
         filters: Arc<[Filter]>,
     },
     /// Read stored events; answer with [`super::Input::Stored`] and [`super::Input::ScanEnded`].
     Scan {
-        /// For which request.
         generation: Generation,
-        /// Each with its own page; events that match several come once.
+        /// An event that matches several pages is reported once.
         pages: Vec<Page>,
-        /// Who asks.
         viewer: Viewer,
     },
-    /// Nothing is to be read: answer with [`super::Input::ScanEnded`], drained, as of the last
-    /// batch that is durable now, **before** the client's next frame: what it publishes from then
-    /// on is live.
+    /// There is nothing to scan. Answer with a drained [`super::Input::ScanEnded`] at the latest
+    /// commit **before** reading the next frame, so that the client's later events count as live.
     Mark {
-        /// For which request.
         generation: Generation,
     },
     /// Count; answer with [`super::Input::Counted`].
     Count {
-        /// For which request.
         generation: Generation,
-        /// Any of these. A filter with a limit counts at most so many of its own.
+        /// The union is counted, each filter within its own limit.
         filters: Vec<Filter>,
-        /// Who asks.
         viewer: Viewer,
     },
     /// Open a negentropy session and give it its first frame; answer with
     /// [`super::Input::NegAnswered`].
     NegOpen {
-        /// For which request.
         generation: Generation,
-        /// What is compared. Its limit counts: the newest so many.
+        /// A limit selects the newest events.
         filter: Filter,
-        /// Who asks.
         viewer: Viewer,
-        /// The first frame.
         frame: Vec<u8>,
     },
-    /// Give a session its next frame; answer likewise.
+    /// Give a session its next frame; answer with [`super::Input::NegAnswered`].
     NegFrame {
-        /// For which request.
         generation: Generation,
         frame: Vec<u8>,
     },
-    /// End whatever goes on for a request: subscription, scan, count or session. What is still
-    /// said for it is ignored.
+    /// Cancel the request's subscription, scan, count or session. Late results are ignored.
     Stop {
-        /// Which request.
         generation: Generation,
     },
 }
 
-/// One filter of a request, and how much of it is read.
+/// One filter of a request, with its page size.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page {
-    /// What is read.
     pub filter: Filter,
-    /// Events in the page. The scan looks one further.
+    /// The scan looks one event further to learn whether there are more.
     pub events_max: u64,
-    /// Whether the page goes on to the end of its last second, up to
-    /// [`crate::limit::PAGE_EVENTS_HARD_MAX`] and to the filter's own limit (NIP-67): where our own
-    /// cap cuts, never beyond what the client asks for.
+    /// Extend the page to the end of its last second (NIP-67), within the filter's limit and
+    /// [`crate::limit::PAGE_EVENTS_HARD_MAX`]. Set when our own cap ends the page.
     pub whole_second: bool,
 }
 
 /// A text frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// A whole message.
     Text(String),
-    /// A whole message that says what became of an event or a request.
+    /// A message with an outcome to count in the metrics.
     Answer {
-        /// The message.
         text: String,
-        /// What it says.
         verdict: Verdict,
     },
-    /// An event: what stands before it, once for a subscription; the event itself, once for all.
+    /// An `EVENT` message in two shared parts, so that fan-out copies nothing.
     Event {
         /// `["EVENT","id",`
         head: Arc<str>,
@@ -119,21 +99,19 @@ pub enum Frame {
     },
 }
 
-/// What a client is told of something that it asked for: what an operator counts.
+/// The outcome of an event or request, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Verdict {
-    /// The event was taken: stored, or told to who listens.
+    /// The event was stored or broadcast.
     Taken,
-    /// The event had come before.
+    /// The event was a duplicate.
     Known,
-    /// The event was not taken.
     EventRefused(Prefix),
-    /// The request, or the session, was refused or ended.
+    /// A request or session was refused or aborted.
     RequestRefused(Prefix),
 }
 
 impl Verdict {
-    /// What a message says; none if it is no verdict.
     pub(super) fn of(message: &RelayMessage) -> Option<Self> {
         let prefix = |reason: &Reason| reason.prefix().unwrap_or(Prefix::Error);
         match message {
@@ -161,7 +139,6 @@ impl Frame {
         }
     }
 
-    /// The whole text.
     pub fn to_text(&self) -> String {
         match self {
             Self::Text(text) | Self::Answer { text, .. } => text.clone(),

@@ -1,4 +1,4 @@
-//! `EVENT` and `AUTH`: from the frame to its `OK`. Every event gets exactly one (`NOS-40`).
+//! `EVENT` and `AUTH` (`NOS-40`). Every event gets exactly one `OK`.
 
 use super::{Connection, Frame, Now, Output, Published, Purpose, Reach, send};
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Connection {
-    /// An event has been read: it is checked on a worker.
+    /// Hands a parsed event to a worker for verification.
     pub(super) fn verify(
         &mut self,
         purpose: Purpose,
@@ -30,7 +30,6 @@ impl Connection {
         out.push(Output::Verify { purpose, event });
     }
 
-    /// An event has been checked.
     pub(super) fn verified(
         &mut self,
         now: Now,
@@ -53,7 +52,7 @@ impl Connection {
             Purpose::Authenticate => {
                 let outcome = self.authenticate(now, &event);
                 self.unanswered = self.unanswered.saturating_sub(1);
-                // It is no event that came to be stored.
+                // No verdict: `AUTH` does not count as a published event in the metrics.
                 let text = ok_message(id, outcome).to_json();
                 out.push(Output::Send(Frame::Text(text)));
             }
@@ -65,7 +64,7 @@ impl Connection {
         }
     }
 
-    /// An `AUTH` need not be waited for any more.
+    /// Stops waiting for this event if it is a pending `AUTH`.
     fn is_checked(&mut self, id: EventId) {
         let at = self.authenticating.iter().position(|own| *own == id);
         if let Some(at) = at {
@@ -73,8 +72,7 @@ impl Connection {
         }
     }
 
-    /// An event has been stored or broadcast, or not. An `AUTH` comes here if it was refused
-    /// unchecked.
+    /// Sends the `OK`. Also handles an `AUTH` that the driver refused before verifying it.
     pub(super) fn published(&mut self, id: EventId, outcome: Published, out: &mut Vec<Output>) {
         self.is_checked(id);
         let said = match outcome {
@@ -88,7 +86,7 @@ impl Connection {
         self.answer(id, said, out);
     }
 
-    /// The signer of a verified event may be whom this connection speaks for (`NOS-40`).
+    /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
         nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
         let known = self.viewer.keys().contains(&event.pubkey());
@@ -100,8 +98,8 @@ impl Connection {
         Ok(Reason::none())
     }
 
-    /// Whether a verified event may be published here and now (`NOS-32`). What others have done
-    /// to it (deletion, a newer version) is seen where it is stored.
+    /// Applies the relay's publishing policy (`NOS-32`). The index checks for deletion and
+    /// replacement.
     fn admit(&self, now: Now, event: &Event) -> Result<(), Reason> {
         let settings = &self.settings;
         let invalid = |sentence: &str| Err(Reason::new(Prefix::Invalid, sentence));
@@ -132,7 +130,7 @@ impl Connection {
     }
 }
 
-/// What is said of an ephemeral event: who got it, as far as this node can know (`NOS-32`).
+/// The `OK` for an ephemeral event, based on who may have received it (`NOS-32`).
 fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
     let cut = match reach {
         Reach::Topic => return Ok(Reason::none()),

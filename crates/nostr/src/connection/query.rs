@@ -1,4 +1,4 @@
-//! `REQ` and `CLOSE`: stored events, then live ones, without a hole or a double.
+//! `REQ` and `CLOSE`: stored events, then live ones, without gaps or duplicates.
 
 use std::sync::Arc;
 
@@ -20,13 +20,11 @@ use crate::{
     subscription::{Generation, SubscriptionId},
 };
 
-/// An open subscription.
 #[derive(Debug)]
 pub(super) struct Subscription {
     id: SubscriptionId,
     // `["EVENT","id",`
     head: Arc<str>,
-    /// How much its filters take.
     pub(super) weight: usize,
     /// All filters, if only some are scanned. The snapshot is newer than the request, so an event
     /// committed in between still has to be sent if it only matches a `limit: 0` filter.
@@ -56,7 +54,7 @@ struct Scanning {
 }
 
 impl Connection {
-    /// A subscription is asked for. One of the same id is replaced (`NOS-40`).
+    /// Opens a subscription, replacing one with the same id (`NOS-40`).
     pub(super) fn req(
         &mut self,
         now: Now,
@@ -76,8 +74,8 @@ impl Connection {
         }
         let weight = self.weigh(&filters).map_err(refuse)?;
         let withheld = filters.iter().any(|filter| self.viewer.may_miss(filter));
-        // Those that are not served yet may be once a key is authenticated: what is new goes by who
-        // may see it (`NOS-40`).
+        // Subscribe to forbidden filters too: the client may authenticate later, and each live
+        // event is checked for visibility (`NOS-40`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
         let filters: Arc<[Filter]> = filters
             .into_iter()
@@ -109,7 +107,7 @@ impl Connection {
             generation,
             filters: live,
         });
-        // Stored events are read, unless no filter asks for any (`NOS-10`).
+        // Skip the scan if no filter asks for stored events (`NOS-10`).
         let viewer = self.viewer.clone();
         out.push(if pages.is_empty() {
             Output::Mark { generation }
@@ -133,7 +131,7 @@ impl Connection {
         }
     }
 
-    /// A subscription is over because the client says so; an unknown one is over already.
+    /// Ends a subscription without a reply. Unknown ids are ignored.
     pub(super) fn close(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
         if let Some(generation) = self.by_id.remove(id) {
             self.subscriptions.remove(&generation);
@@ -141,8 +139,7 @@ impl Connection {
         }
     }
 
-    /// A scan found an event. Who may see it has been looked at; it is looked at again, since
-    /// this is the last place where a mistake shows.
+    /// Sends a stored event. Visibility is checked again as a last defence against leaks.
     pub(super) fn stored(&mut self, generation: Generation, event: &Event, out: &mut Vec<Output>) {
         let Some(subscription) = self.subscriptions.get(&generation) else {
             return;
@@ -152,7 +149,7 @@ impl Connection {
         }
     }
 
-    /// A scan is over: `EOSE`, then what came in meanwhile.
+    /// Sends `EOSE`, then the live events buffered during the scan (`NOS-40`).
     pub(super) fn scan_ended(
         &mut self,
         now: Now,
@@ -194,7 +191,7 @@ impl Connection {
         }
     }
 
-    /// An event has come in.
+    /// Sends a live event, or buffers it until `EOSE`.
     pub(super) fn live(
         &mut self,
         now: Now,
@@ -228,13 +225,13 @@ impl Connection {
         }
     }
 
-    /// Something was lost: the subscription ends, loudly, and can be asked for again (`NOS-40`).
+    /// Ends a subscription that lost events, so that the client can resubscribe (`NOS-40`).
     pub(super) fn lagged(&mut self, generation: Generation, out: &mut Vec<Output>) {
         let sentence = "events came faster than they could be sent; subscribe again";
         self.end(generation, Reason::new(Prefix::Error, sentence), out);
     }
 
-    /// Answers that have been read for so long that their snapshots cost too much (`NOS-47`).
+    /// Ends scans that have held their snapshot for too long (`NOS-47`).
     pub(super) fn end_old_reads(&mut self, now: Now, out: &mut Vec<Output>) {
         let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |subscription: &Subscription| match &subscription.state {
@@ -248,7 +245,7 @@ impl Connection {
         }
     }
 
-    /// A subscription is over because we say so.
+    /// Ends a subscription with `CLOSED`.
     fn end(&mut self, generation: Generation, reason: Reason, out: &mut Vec<Output>) {
         if let Some(subscription) = self.subscriptions.get(&generation) {
             self.refuse(Target::Request(subscription.id.clone()).refuse(reason), out);
@@ -256,12 +253,12 @@ impl Connection {
     }
 }
 
-/// Whether stored events of a filter are read (`NOS-10`).
+/// Whether the filter asks for stored events (`NOS-10`).
 fn is_read(filter: &Filter) -> bool {
     filter.limit() != Some(0)
 }
 
-/// Whether an event is of those that are read.
+/// Whether the event matches a filter that is scanned.
 fn is_read_by(filters: &[Filter], event: &Event) -> bool {
     let mut read = filters.iter().filter(|filter| is_read(filter));
     read.any(|filter| filter.matches(event))

@@ -1,4 +1,4 @@
-//! Making events: what a mirror signs to authenticate, and what tests publish.
+//! Signing events, for a mirror's `AUTH` and for tests.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ use crate::{
 pub struct EventKey(Keypair);
 
 impl EventKey {
-    /// The key with these bytes; none for zero and for numbers beyond the curve's order.
+    /// Returns `None` for zero and for values beyond the curve order.
     pub fn from_bytes(bytes: &[u8; 32]) -> Option<Self> {
         let secret = SecretKey::from_slice(bytes).ok()?;
         Some(Self(Keypair::from_secret_key(
@@ -26,7 +26,6 @@ impl EventKey {
         )))
     }
 
-    /// Its public half.
     pub fn pubkey(&self) -> PublicKey {
         PublicKey::from_bytes(self.0.x_only_public_key().0.serialize())
     }
@@ -47,7 +46,6 @@ impl fmt::Debug for EventKey {
 /// An event before it is signed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EventDraft {
-    /// Its time.
     pub created_at: Seconds,
     pub kind: EventKind,
     pub tags: Vec<Tag>,
@@ -55,7 +53,7 @@ pub struct EventDraft {
 }
 
 impl EventDraft {
-    /// Signs it. The same draft and key always give the same event: BIP-340 needs no randomness.
+    /// Signs deterministically, without auxiliary randomness.
     pub fn sign(&self, key: &EventKey) -> Event {
         let pubkey = key.pubkey();
         let id = self.fields(&pubkey).hash();
@@ -64,8 +62,7 @@ impl EventDraft {
         UnverifiedEvent::new(id, pubkey, self.clone(), signature).0
     }
 
-    /// The event that `pubkey` would have signed, with a signature of zeros: for tests that look
-    /// at no signature and make thousands of events.
+    /// Builds the event with a zero signature, for tests that need thousands and verify none.
     #[cfg(any(test, feature = "testing"))]
     pub fn unsigned(&self, pubkey: &PublicKey) -> Event {
         let id = self.fields(pubkey).hash();

@@ -1,4 +1,4 @@
-//! Reading an event: one pass, every bound checked as it goes (`NOS-1`).
+//! Parses an event in one pass, checking limits as it goes (`NOS-1`).
 
 use super::{EventDraft, UnverifiedEvent};
 use crate::{
@@ -10,34 +10,25 @@ use crate::{
     time::Seconds,
 };
 
-/// Why a text is not an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EventMalformed {
-    /// Not the JSON that was expected.
     #[error(transparent)]
     Json(#[from] Malformed),
-    /// A field that an event must have.
     #[error("{0} is missing")]
     Missing(&'static str),
-    /// A field that is there twice: readers disagree on which one counts.
+    /// Refused because parsers disagree on which value counts.
     #[error("{0} is there twice")]
     Twice(&'static str),
-    /// `id`, `pubkey` or `sig` in another form.
     #[error("{0} is not lower-case hex of the right length")]
     NotHex(&'static str),
-    /// `kind` or `created_at` outside its range.
     #[error("{0} is out of range")]
     OutOfRange(&'static str),
-    /// A tag without a name.
     #[error("a tag is empty")]
     EmptyTag,
-    /// More than [`limit::EVENT_TAGS_MAX`].
     #[error("more than {} tags", limit::EVENT_TAGS_MAX)]
     TooManyTags,
-    /// More than [`limit::TAG_VALUES_MAX`].
     #[error("a tag has more than {} strings", limit::TAG_VALUES_MAX)]
     TagTooLong,
-    /// More than [`limit::EVENT_JSON_BYTES_MAX`].
     #[error("longer than {} bytes", limit::EVENT_JSON_BYTES_MAX)]
     TooLong,
 }
@@ -54,10 +45,7 @@ struct Parts {
 }
 
 impl UnverifiedEvent {
-    /// Reads a text that holds an event and nothing else.
-    ///
-    /// # Errors
-    /// If it breaks a rule of form; whoever sent it is at fault.
+    /// Parses a text that contains exactly one event.
     pub fn parse(text: &str) -> Result<Self, EventMalformed> {
         let mut reader = Reader::new(text);
         let event = Self::read(&mut reader)?;
@@ -65,7 +53,7 @@ impl UnverifiedEvent {
         Ok(event)
     }
 
-    /// Reads an event that stands in a message.
+    /// Parses an event embedded in a message.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, EventMalformed> {
         let mut parts = Parts::default();
         reader.object(|reader, key| parts.field(reader, key))?;

@@ -1,10 +1,10 @@
-//! Finding the id of an event that cannot be read, so that its refusal can name it (`NOS-40`).
+//! Recovers the id of a malformed event, so that the refusal can name it (`NOS-40`).
 
 use crate::key::EventId;
 
 /// The id under the key `id` of the outermost object in `text`, however broken the rest is.
 ///
-/// A guess that is only ever shown back to who sent the text. One pass, nothing is allocated.
+/// The result is a guess, and is only echoed to the sender.
 pub(crate) fn rescue_id(text: &str) -> Option<EventId> {
     let mut rest = text.get(text.find('{')? + 1..)?;
     let mut depth = 1_usize;
@@ -31,7 +31,7 @@ pub(crate) fn rescue_id(text: &str) -> Option<EventId> {
     None
 }
 
-/// Where the string that starts here ends: at a quote with no odd number of backslashes before.
+/// The offset of the first unescaped quote.
 fn end_of_string(text: &str) -> Option<usize> {
     let mut escaped = false;
     text.bytes().position(|byte| {

@@ -1,4 +1,4 @@
-//! The filters under one value, and what it costs to be one of them.
+//! Buckets of filters and their estimated cost.
 
 use std::collections::BTreeSet;
 
@@ -7,16 +7,15 @@ use crate::{
     tag::Letter,
 };
 
-/// Names a registered filter.
+/// Identifies a registered filter.
 pub(super) type Slot = u64;
 
-/// The filters under one value.
+/// The filters registered under one value.
 pub(super) type Bucket = BTreeSet<Slot>;
 
-/// Values of a long list that are looked at to judge what all of them cost.
+/// The number of values sampled from a long list.
 const SAMPLE: usize = 64;
 
-/// The values that the filter asks for under this letter.
 pub(super) fn values_of(filter: &Filter, letter: Letter) -> &[Box<str>] {
     filter
         .tag(letter)
@@ -24,7 +23,7 @@ pub(super) fn values_of(filter: &Filter, letter: Letter) -> &[Box<str>] {
         .unwrap_or_default()
 }
 
-/// What it costs, more or less, to be asked for each event with one of the values.
+/// Estimates how often a filter registered under `values` would be evaluated.
 pub(super) fn cost<'a, V>(
     weight: usize,
     values: &[V],

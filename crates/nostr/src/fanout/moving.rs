@@ -1,4 +1,4 @@
-//! A filter on its way into the index, or out of it, some values at a time.
+//! Incremental insertion and removal of a filter.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,22 +8,20 @@ use super::{
 };
 use crate::filter::Filter;
 
-/// A filter that is being registered or forgotten. A long list takes milliseconds, and whoever
-/// keeps the index behind a lock lets others at it in between ([`super::Fanout::go_on`]).
+/// An unfinished insertion or removal. A long filter takes milliseconds, so the owner of the index
+/// can release its lock between calls to [`super::Fanout::go_on`].
 #[derive(Debug)]
 pub struct Moving {
     pub(super) slot: Slot,
     pub(super) filter: Arc<Filter>,
     pub(super) dimension: Dimension,
-    /// Whether it is on its way out.
     pub(super) leaves: bool,
-    /// How many of its values are done.
+    /// The number of values processed.
     pub(super) done: usize,
 }
 
 impl Moving {
-    /// Puts the filter under so many more of these values, or takes it away from there; whether
-    /// some are left.
+    /// Processes up to `values_max` values and returns whether any remain.
     pub(super) fn step<V: Ord + Clone>(
         &mut self,
         buckets: &mut BTreeMap<V, Bucket>,

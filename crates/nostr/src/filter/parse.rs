@@ -1,5 +1,4 @@
-//! Reading a filter. What is not understood is refused: leaving it out would widen the filter
-//! (`NOS-10`).
+//! Parses a filter (`NOS-10`). Unknown keys are refused, because ignoring them would widen it.
 
 use super::{Filter, TagCondition, sorted};
 use crate::{
@@ -12,34 +11,29 @@ use crate::{
     time::Seconds,
 };
 
-/// Why a text is no filter.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FilterInvalid {
-    /// Not the JSON that was expected.
     #[error("in a filter, {0}")]
     Json(#[from] Malformed),
-    /// A key that is not in NIP-01; the text is cut.
     #[error("a filter has the unknown key {0:?}")]
     UnknownKey(String),
-    /// A search in full text (NIP-50).
+    /// Full-text search (NIP-50).
     #[error("search is not offered here")]
     Search,
-    /// A key that is there twice: readers disagree on which one counts.
+    /// Refused because parsers disagree on which value counts.
     #[error("a filter has the key {0:?} twice")]
     Twice(String),
-    /// `ids`, `authors`, `#e` and `#p` hold 64 digits of lower-case hex.
+    /// Applies to `ids`, `authors`, `#e` and `#p`.
     #[error("in a filter, {0:?} holds something else than 64 digits of lower-case hex")]
     NotHex(String),
-    /// A limit below zero.
     #[error("in a filter, the limit is negative")]
     NegativeLimit,
-    /// More than [`limit::FILTER_VALUES_MAX`].
     #[error("a filter has more than {} values", limit::FILTER_VALUES_MAX)]
     TooManyValues,
 }
 
 impl FilterInvalid {
-    /// What the client is told.
+    /// The refusal to send to the client.
     pub fn reason(&self) -> Reason {
         let prefix = match self {
             Self::Search => Prefix::Unsupported,
@@ -62,10 +56,7 @@ struct Parts {
 }
 
 impl Filter {
-    /// Reads a text that holds a filter and nothing else.
-    ///
-    /// # Errors
-    /// If it breaks a rule; whoever sent it is at fault.
+    /// Parses a text that contains exactly one filter.
     pub fn parse(text: &str) -> Result<Self, FilterInvalid> {
         let mut reader = Reader::new(text);
         let filter = Self::read(&mut reader)?;
@@ -73,7 +64,7 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Reads a filter that stands in a message.
+    /// Parses a filter embedded in a message.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, FilterInvalid> {
         let mut parts = Parts::default();
         reader.object(|reader, key| parts.field(reader, key))?;
@@ -143,7 +134,7 @@ impl Parts {
         Ok(values)
     }
 
-    /// Kinds that no event can have are left out: the others still match (`NOS-10`).
+    /// Skips out-of-range kinds; the others still match (`NOS-10`).
     fn kinds(&mut self, reader: &mut Reader<'_>) -> Result<Vec<EventKind>, FilterInvalid> {
         let mut kinds = Vec::new();
         reader.array(|reader| {
@@ -184,8 +175,7 @@ impl Parts {
 }
 
 impl Filter {
-    /// A bound outside the range of times is none where every event is on its right side, and
-    /// matches nothing where none is (`NOS-10`).
+    /// An out-of-range bound excludes either no event or all of them (`NOS-10`).
     fn set_time(&mut self, since: Option<Int>, until: Option<Int>) {
         let in_range = |int| match int {
             Int::Value(value) => Seconds::new(value),
@@ -210,7 +200,7 @@ impl Filter {
     }
 }
 
-/// A client's text, cut.
+/// Truncates client input for an error message.
 fn echo(text: &str) -> String {
     text.chars().take(limit::ECHO_CHARS_MAX).collect()
 }

@@ -1,4 +1,4 @@
-//! Writing a filter: one text for one meaning (`NOS-10`).
+//! Canonical filter serialization (`NOS-10`).
 
 use std::fmt;
 

@@ -1,10 +1,10 @@
-//! Values under keys that nobody asked for.
+//! Skipping the values of unknown keys.
 
 use super::{Fault, Malformed, Reader};
 use crate::limit;
 
 impl Reader<'_> {
-    /// Reads any value and forgets it.
+    /// Validates and discards any value.
     pub(crate) fn skip(&mut self) -> Result<(), Malformed> {
         self.skip_nested(0)
     }
@@ -26,7 +26,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Any number: it is dropped, so only its end matters.
+    /// Skips a number, including fraction and exponent.
     fn number(&mut self) -> Result<(), Malformed> {
         self.take(b'-');
         let digits = self.digits();

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::{Fault, Malformed, Reader};
 
 impl<'a> Reader<'a> {
-    /// Reads a string and takes its escapes.
+    /// Reads and unescapes a string.
     pub(crate) fn string(&mut self) -> Result<Cow<'a, str>, Malformed> {
         self.expect(b'"', "a string")?;
         let plain = self.plain_run()?;

@@ -1,4 +1,4 @@
-//! Reading and writing what clients send.
+//! Parsing and serializing client messages.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
@@ -13,14 +13,13 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// What a refusal is about: it carries the id that it refuses (`NOS-40`).
+/// The subject of a refusal, with the id to echo (`NOS-40`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// A published event, or an authentication.
     Event(EventId),
     /// A subscription or a count.
     Request(SubscriptionId),
-    /// A negentropy session.
     Negentropy(SubscriptionId),
     /// A frame without a usable id.
     Frame,
@@ -35,17 +34,13 @@ impl Target {
     }
 }
 
-/// What was refused, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// What it is about.
     pub target: Target,
-    /// What the client is told.
     pub reason: Reason,
 }
 
 impl Refusal {
-    /// A refusal.
     pub fn new(target: Target, prefix: Prefix, sentence: &str) -> Self {
         target.refuse(Reason::new(prefix, sentence))
     }
@@ -54,7 +49,6 @@ impl Refusal {
         Self::new(target, Prefix::Invalid, &why.to_string())
     }
 
-    /// The message that says so.
     pub fn into_message(self) -> RelayMessage {
         let reason = self.reason;
         match self.target {
@@ -75,7 +69,7 @@ impl Refusal {
 }
 
 impl ClientMessage {
-    /// What it asks for that costs reading stored events; none if nothing.
+    /// Identifies the request, if this message starts a read of stored events.
     pub fn asks(&self) -> Option<Target> {
         match self {
             Self::Req { id, .. } | Self::Count { id, .. } => Some(Target::Request(id.clone())),
@@ -84,10 +78,7 @@ impl ClientMessage {
         }
     }
 
-    /// Reads a text frame.
-    ///
-    /// # Errors
-    /// The refusal to send back, with the id it is about wherever one can be made out.
+    /// Parses a text frame. A refusal carries the message's id if that can be recovered.
     pub fn parse(text: &str) -> Result<Self, Refusal> {
         let mut reader = Reader::new(text);
         let verb = verb(&mut reader).map_err(|why| Refusal::invalid(Target::Frame, &why))?;
@@ -126,7 +117,6 @@ impl ClientMessage {
         }
     }
 
-    /// As it is sent.
     pub fn to_json(&self) -> String {
         let request = |verb, id, filters: &[Filter]| {
             Writer::with_id(verb, id).extend(filters.iter().map(Filter::to_json))
@@ -166,7 +156,7 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, Refusal> {
     end(reader, Target::Event(id)).map(|()| event)
 }
 
-/// The next element, an id; one that is too long is refused with what is left of it.
+/// Parses the next element as an id. An overlong id is truncated in the refusal.
 fn subscription_id(
     reader: &mut Reader<'_>,
     target: impl Fn(SubscriptionId) -> Target,
@@ -198,8 +188,7 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
     Ok(filters)
 }
 
-/// The rest of `["NEG-OPEN", id, filter, frame]`; the filter may be the only one of a list
-/// (`NOS-80`).
+/// The rest of `["NEG-OPEN", id, filter, frame]` (`NOS-80`). NDK wraps the filter in a list.
 fn neg_open(reader: &mut Reader<'_>) -> Result<ClientMessage, Refusal> {
     let id = subscription_id(reader, Target::Negentropy)?;
     let target = || Target::Negentropy(id.clone());

@@ -1,4 +1,4 @@
-//! Writing and reading what relays send.
+//! Parsing and serializing relay messages.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
@@ -14,30 +14,25 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// Why a text is no message of a relay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RelayMessageInvalid {
-    /// Not the JSON that was expected.
     #[error(transparent)]
     Json(#[from] Malformed),
-    /// An event that is none, or that is over our bounds.
+    /// A malformed or oversized event.
     #[error("in an EVENT, {why}")]
     Event {
-        /// Which one, if its id can be made out.
+        /// Its id, if that can be recovered.
         id: Option<EventId>,
-        /// What is wrong with it.
         why: EventMalformed,
     },
-    /// A verb that we do not know; a client ignores it.
+    /// Clients should ignore such a message.
     #[error("the message is not known")]
     UnknownVerb,
-    /// An id, a count or a frame in another form.
     #[error("{0} has another form")]
     Form(&'static str),
 }
 
 impl RelayMessage {
-    /// As it is sent.
     pub fn to_json(&self) -> String {
         let writer = match self {
             Self::Event { id, event } => Writer::with_id("EVENT", id).json(event.json()),
@@ -62,11 +57,7 @@ impl RelayMessage {
         writer.finish()
     }
 
-    /// Reads a text frame of a relay. What follows the known elements is ignored, and so are
-    /// hints that are not known (NIP-67).
-    ///
-    /// # Errors
-    /// If it is not a message that we know; the relay is at fault, and the connection stays.
+    /// Parses a text frame, ignoring extra elements and unknown hints (NIP-67).
     pub fn parse(text: &str) -> Result<Self, RelayMessageInvalid> {
         let mut reader = Reader::new(text);
         reader.expect(b'[', "an array")?;
@@ -165,7 +156,7 @@ fn optional_reason(reader: &mut Reader<'_>) -> Result<Reason, Malformed> {
     reader.string().map(|text| Reason::from_peer(&text))
 }
 
-/// Hints of any shape: what is no list of strings says nothing.
+/// Accepts any JSON value, but only strings in a list are hints.
 fn hints(reader: &mut Reader<'_>) -> Result<Hints, Malformed> {
     let mut hints = Hints::default();
     if !reader.take(b',') {

@@ -5,19 +5,15 @@ use std::cmp::{Ordering, Reverse};
 
 use crate::{event::Event, key::EventId, time::Seconds};
 
-/// What decides between two events of one address, and the place of an event in an answer.
-///
-/// Ordered as answers are: the newest first, in one second the lowest id first (`NOS-10`). The
-/// first of an address is its winner (`NOS-27`), so that nodes agree whatever came first.
+/// An event's sort key: newest first, then lowest id (`NOS-10`). The first version of an address in
+/// this order wins, regardless of arrival order (`NOS-27`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Version {
-    /// The event's time.
     pub created_at: Seconds,
     pub id: EventId,
 }
 
 impl Version {
-    /// The version that an event is.
     pub fn of(event: &Event) -> Self {
         Self {
             created_at: event.created_at(),

@@ -8,21 +8,16 @@ use crate::{
     time::Seconds,
 };
 
-/// One thing that a deletion request asks for.
+/// One target of a deletion request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Deletion {
-    /// This event, if the signer may delete it ([`may_delete`]), whatever its time.
+    /// An event of any age, subject to [`may_delete`].
     Event(EventId),
-    /// All versions of an address up to the time of the request. The address is the signer's own:
-    /// others are left out.
-    Address {
-        address: Address,
-        /// The last second that is deleted.
-        until: Seconds,
-    },
+    /// All versions of one of the signer's own addresses, through `until`.
+    Address { address: Address, until: Seconds },
 }
 
-/// What an event asks to delete; nothing unless it is a deletion request (`NOS-27`).
+/// The targets of a deletion request; empty for other kinds (`NOS-27`).
 pub fn deletions(event: &Event) -> Vec<Deletion> {
     if event.kind() != EventKind::DELETION {
         return Vec::new();
@@ -38,15 +33,14 @@ pub fn deletions(event: &Event) -> Vec<Deletion> {
         .collect()
 }
 
-/// Whether a request by this key deletes the event (`NOS-27`): its signer's does, and for a gift
-/// wrap, which is signed by a key that nobody keeps, its recipient's (NIP-59). Deletion requests
-/// and requests to vanish are deleted by nobody.
+/// Whether `by` may delete the event (`NOS-27`). Its signer may, and so may the recipient of a gift
+/// wrap, whose signing key is thrown away (NIP-59). Deletion and vanish requests are permanent.
 pub fn may_delete(by: &PublicKey, target: &Event) -> bool {
     let lasting = [EventKind::DELETION, EventKind::VANISH].contains(&target.kind());
     !lasting && (target.pubkey() == *by || recipients(target).any(|recipient| recipient == *by))
 }
 
-/// Who else than its signer may delete an event: the recipients of a gift wrap.
+/// The recipients of a gift wrap; empty for other kinds.
 pub fn recipients(event: &Event) -> impl Iterator<Item = PublicKey> + '_ {
     let wrapped = event.kind() == EventKind::GIFT_WRAP;
     event

@@ -1,17 +1,16 @@
-//! NIP-11, the relay's description of itself:
+//! NIP-11, the relay information document:
 //! <https://github.com/nostr-protocol/nips/blob/master/11.md>.
 //!
-//! What is written here is taken from the settings that are enforced, so that the document cannot
-//! promise anything else (`NOS-47`).
+//! The document is generated from the enforced settings, so the two cannot differ (`NOS-47`).
 
 use serde_json::{Value, json};
 
 use crate::{connection::Settings, key::PublicKey, limit};
 
-/// The media type by which a client asks for the document.
+/// The media type with which a client requests the document.
 pub const MEDIA_TYPE: &str = "application/nostr+json";
 
-/// The headers that let a page of another origin read the document; on `GET` and on `OPTIONS`.
+/// Headers for `GET` and `OPTIONS` that allow cross-origin reads.
 pub const CORS: [(&str, &str); 3] = [
     ("access-control-allow-origin", "*"),
     ("access-control-allow-headers", "*"),
@@ -26,33 +25,27 @@ pub fn is_asked_for(accept: &str) -> bool {
         .any(|media| media.eq_ignore_ascii_case(MEDIA_TYPE))
 }
 
-/// What an operator says of the relay.
+/// The operator's description of the relay. Pictures, terms and software are URLs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Identity {
-    /// A short name.
     pub name: String,
-    /// A few sentences.
     pub description: String,
-    /// A link to a picture.
     pub icon: Option<String>,
-    /// A link to a wide picture.
     pub banner: Option<String>,
-    /// Whom to write to.
+    /// The operator's key.
     pub pubkey: Option<PublicKey>,
-    /// Where else to write to.
+    /// Another way to reach the operator.
     pub contact: Option<String>,
-    /// A link to the terms.
     pub terms_of_service: Option<String>,
-    /// A link to the software's page.
     pub software: Option<String>,
 }
 
-/// How long, or how many of, some kinds are kept.
+/// The retention policy for some kinds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Retention {
-    /// First and last kind of each range; none is all.
+    /// Inclusive ranges; empty for all kinds.
     pub kinds: Vec<(u16, u16)>,
-    /// Seconds; 0 is not at all, none is for ever.
+    /// 0 means not stored, `None` forever.
     pub time_s: Option<u64>,
     pub count: Option<u64>,
 }
@@ -60,13 +53,12 @@ pub struct Retention {
 /// A topic that this relay bridges, and whether its history is complete here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicState {
-    /// The topic's name.
     pub name: String,
     /// One word: `complete`, `sole`, `from`, `pending`, `failed` or `diverged`.
     pub state: String,
 }
 
-/// The NIPs that are switched on, each of which passes its own test (`NOS-47`).
+/// The NIPs that these settings enable (`NOS-47`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     let mut nips = vec![1, 9, 11, 40, 42, 62, 70];
     let mut add = |on: bool, more: &[u16]| nips.extend(more.iter().copied().filter(|_| on));

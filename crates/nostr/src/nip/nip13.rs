@@ -22,11 +22,8 @@ pub fn committed(event: &Event) -> Option<u32> {
     nonce.get(2)?.parse().ok()
 }
 
-/// Whether the event has the work that is asked for (`NOS-32`). One that commits to less got
-/// lucky, and does not count.
-///
-/// # Errors
-/// The reason to give, beginning with `pow:`.
+/// Checks the proof of work (`NOS-32`). A lucky id does not count if the event commits to a lower
+/// target.
 pub fn check(event: &Event, required: u32) -> Result<(), Reason> {
     let found = difficulty(&event.id());
     let committed = committed(event).unwrap_or(required);

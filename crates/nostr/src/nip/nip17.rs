@@ -3,8 +3,8 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/59.md>,
 //! <https://github.com/nostr-protocol/nips/blob/master/04.md>.
 //!
-//! What a client is told depends on its filter and its keys, never on what is stored: otherwise
-//! the answer would give away that something is (`NOS-27`).
+//! Refusals and hints depend only on the filter and the client's keys, so they reveal nothing about
+//! stored events (`NOS-27`).
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::{
     tag::Letter,
 };
 
-/// Which kinds only those involved may see.
+/// The kinds that only their signer and recipients may see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Gate(BTreeSet<EventKind>);
 
@@ -34,42 +34,40 @@ impl Default for Gate {
 }
 
 impl Gate {
-    /// Everybody sees everything: a relay that trusts all its clients.
+    /// Gates nothing, for a relay that trusts all its clients.
     pub fn open() -> Self {
         Self(BTreeSet::new())
     }
 
-    /// Whether events of this kind are gated.
     pub fn covers(&self, kind: EventKind) -> bool {
         self.0.contains(&kind)
     }
 
-    /// The gated kinds.
     pub fn kinds(&self) -> impl Iterator<Item = EventKind> + '_ {
         self.0.iter().copied()
     }
 }
 
-/// Who looks: keys that have authenticated, possibly none.
+/// A client's authenticated keys, and the gate that applies to it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Viewer {
     gate: Gate,
     keys: BTreeSet<PublicKey>,
 }
 
-/// What a viewer gets for a filter.
+/// Whether a viewer may use a filter. Ordered by severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
-    /// What matches and may be seen.
+    /// Visible matches are served.
     Served,
-    /// Nothing before authentication: all that could match is gated.
+    /// Every kind in the filter is gated, and no key is authenticated.
     AuthRequired,
-    /// Nothing: it asks for what is other people's.
+    /// The filter only matches other people's gated events.
     Restricted,
 }
 
 impl Viewer {
-    /// Nobody in particular.
+    /// An unauthenticated viewer.
     pub fn new(gate: Gate) -> Self {
         Self {
             gate,
@@ -77,12 +75,10 @@ impl Viewer {
         }
     }
 
-    /// Adds a key that has authenticated.
     pub fn authenticate(&mut self, key: PublicKey) {
         self.keys.insert(key);
     }
 
-    /// The keys that have authenticated.
     pub fn keys(&self) -> &BTreeSet<PublicKey> {
         &self.keys
     }
@@ -104,7 +100,7 @@ impl Viewer {
         PublicKey::from_hex(hex).is_some_and(|key| self.keys.contains(&key))
     }
 
-    /// What this viewer gets for a filter, known before anything is looked up (`NOS-27`).
+    /// Decides access from the filter and keys alone (`NOS-27`).
     pub fn access(&self, filter: &Filter) -> Access {
         let kinds = filter.kinds().unwrap_or_default();
         let purely_gated = !kinds.is_empty() && kinds.iter().all(|kind| self.gate.covers(*kind));
@@ -119,7 +115,7 @@ impl Viewer {
         }
     }
 
-    /// Whether gated events may match that this viewer does not see (`NOS-27`).
+    /// Whether the filter could match gated events hidden from this viewer (`NOS-27`).
     pub fn may_miss(&self, filter: &Filter) -> bool {
         let own_authors = filter
             .authors()
@@ -131,8 +127,8 @@ impl Viewer {
         reaches && !own_authors && !own_named && !filter.matches_nothing()
     }
 
-    /// Whether recipients are named and none is ours, and we cannot have signed it either: gift
-    /// wraps are signed by keys that nobody keeps.
+    /// Whether the viewer can be neither recipient nor signer of a match. Gift wraps are signed by
+    /// throwaway keys.
     fn asks_for_others(&self, filter: &Filter, kinds: &[EventKind]) -> bool {
         let Some(named) = filter.tag(Letter::P) else {
             return false;
@@ -147,7 +143,6 @@ impl Viewer {
 }
 
 impl Access {
-    /// The reason to refuse with, if it is a refusal.
     pub fn refusal(self) -> Option<Reason> {
         match self {
             Self::Served => None,
@@ -162,12 +157,12 @@ impl Access {
         }
     }
 
-    /// What a request of several filters gets: it is refused when each of them is (`NOS-27`).
+    /// Access for a `REQ`, which is refused only if all its filters are (`NOS-27`).
     pub fn of_any(all: impl IntoIterator<Item = Self>) -> Self {
         all.into_iter().min().unwrap_or(Self::Served)
     }
 
-    /// What a count of several filters gets: one number speaks for all, so one refusal refuses it.
+    /// Access for a `COUNT`. One number covers all filters, so any refusal refuses it.
     pub fn of_all(all: impl IntoIterator<Item = Self>) -> Self {
         all.into_iter().max().unwrap_or(Self::Served)
     }

@@ -2,8 +2,7 @@
 
 use crate::{event::Event, time::Seconds};
 
-/// When the event expires: the value of its first `expiration` tag. A value that is no time is
-/// none.
+/// The time in the first `expiration` tag, if it is valid.
 pub fn expiration(event: &Event) -> Option<Seconds> {
     let first = event.tags().iter().find(|tag| tag.name() == "expiration")?;
     let value = first.value()?;
@@ -11,7 +10,7 @@ pub fn expiration(event: &Event) -> Option<Seconds> {
     value.parse().ok().filter(|_| plain).and_then(Seconds::new)
 }
 
-/// Whether the event has expired: from its second of expiration on (`NOS-27`).
+/// An event is expired from the second of its expiration (`NOS-27`).
 pub fn is_expired(event: &Event, now: Seconds) -> bool {
     expiration(event).is_some_and(|at| at <= now)
 }

@@ -10,13 +10,13 @@ use crate::{
     time::Seconds,
 };
 
-/// The URL of a relay in one form: scheme and host in lower case, the port left out where the
-/// scheme implies it, no slash at the end, no fragment (`NOS-40`).
+/// A normalized relay URL: lower-case scheme and host, and no default port, trailing slash or
+/// fragment (`NOS-40`).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RelayUrl(Box<str>);
 
 impl RelayUrl {
-    /// Brings a URL into that form; none if it is not one of a WebSocket.
+    /// Normalizes a `ws` or `wss` URL.
     pub fn parse(text: &str) -> Option<Self> {
         let (scheme, rest) = text.trim().split_once("://")?;
         let scheme = scheme.to_ascii_lowercase();
@@ -38,13 +38,12 @@ impl RelayUrl {
         Some(Self(url.into()))
     }
 
-    /// The one form.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-/// The host in one form, and the port without leading zeros. An IPv6 address stands in brackets.
+/// Splits and normalizes an authority. IPv6 addresses keep their brackets.
 fn host_and_port(authority: &str) -> Option<(String, Option<String>)> {
     let (host, port) = if let Some(rest) = authority.strip_prefix('[') {
         let (address, after) = rest.split_once(']')?;
@@ -67,18 +66,17 @@ fn host_and_port(authority: &str) -> Option<(String, Option<String>)> {
     Some((host, port))
 }
 
-/// The URLs under which a relay is known; all nodes of a topic that honours requests to vanish
-/// have the same ones (NIP-62).
+/// A relay's public URLs. Nodes of a topic need the same set to agree on vanish requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RelayUrls(BTreeSet<RelayUrl>);
 
 impl RelayUrls {
-    /// Whether this URL is one of them, in whatever form.
+    /// Whether `text` normalizes to one of the URLs.
     pub fn contain(&self, text: &str) -> bool {
         RelayUrl::parse(text).is_some_and(|url| self.0.contains(&url))
     }
 
-    /// The URLs that have one more segment behind their path.
+    /// Appends a path segment to each URL.
     #[must_use]
     pub fn below(&self, segment: &str) -> Self {
         let below = |url: &RelayUrl| {
@@ -88,7 +86,6 @@ impl RelayUrls {
         self.iter().map(below).collect()
     }
 
-    /// All of them, in the order of their one form.
     pub fn iter(&self) -> impl Iterator<Item = &RelayUrl> {
         self.0.iter()
     }
@@ -100,10 +97,7 @@ impl FromIterator<RelayUrl> for RelayUrls {
     }
 }
 
-/// Whether a verified event authenticates its signer on this connection (`NOS-40`).
-///
-/// # Errors
-/// The reason to give.
+/// Checks that a verified event answers this connection's challenge (`NOS-40`).
 pub fn check(event: &Event, challenge: &str, urls: &RelayUrls, now: Seconds) -> Result<(), Reason> {
     let invalid = |sentence| Err(Reason::new(Prefix::Invalid, sentence));
     if event.kind() != EventKind::AUTH {

@@ -1,40 +1,38 @@
 //! NIP-45, counts: <https://github.com/nostr-protocol/nips/blob/master/45.md>.
 //!
-//! Two rules for sketches are about. The merged NIP reads one hex digit of the filter's first tag
-//! value, adds 8, and keeps leading zeros + 1. An early draft took the character as a byte modulo
-//! 24, 16 where there is no tag, and kept leading zeros alone. Sketches of different rules must
+//! Two sketch rules are in use. The merged NIP reads one hex digit of the filter's first tag value,
+//! adds 8, and stores leading zeros + 1. An early draft takes that character as a byte modulo 24
+//! (16 without a tag), and stores the leading zeros alone. Sketches made by different rules must
 //! not be merged (`NOS-60`).
 
 use sha2::{Digest, Sha256};
 
 use crate::{filter::Filter, key::PublicKey, message::CountAnswer, sketch::Sketch};
 
-/// How an offset is found and what a register holds.
+/// How sketch offsets and ranks are computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum HllRule {
-    /// As merged: what relays agree on.
+    /// The rule of the merged NIP.
     #[default]
     Merged,
-    /// The early draft.
     Draft,
 }
 
-/// Where in a key a sketch looks: 8 to 23 by the merged rule, 0 to 23 by the draft.
+/// A byte offset into a public key: 8 to 23 by the merged rule, 0 to 23 by the draft.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Offset(u8);
 
-/// The digit of the 64 that the offset is read from.
+/// Index of the hex digit that determines the offset.
 const DIGIT: usize = 32;
 
 impl Offset {
-    /// As a number.
     pub const fn get(self) -> u8 {
         self.0
     }
 }
 
 impl HllRule {
-    /// The offset for a filter; none if the rule has none, and then no sketch is made (`NOS-60`).
+    /// The offset for a filter (`NOS-60`). Without one, no sketch is made.
     pub fn offset(self, filter: &Filter) -> Option<Offset> {
         match (self, filter.first_tag_value()) {
             (_, Some(value)) => Some(self.offset_of_value(value)),
@@ -43,8 +41,7 @@ impl HllRule {
         }
     }
 
-    /// The offset for a filter whose first tag has this value first: what an index of tags knows
-    /// before anybody asks.
+    /// The offset for any filter whose first tag value is `value`. Lets the index precompute it.
     pub fn offset_of_value(self, value: &str) -> Offset {
         match self {
             Self::Merged => merged_offset(value),
@@ -55,13 +52,13 @@ impl HllRule {
         }
     }
 
-    /// Takes in the signer of an event that is counted (`NOS-60`).
+    /// Adds the signer of a counted event (`NOS-60`).
     pub fn add(self, sketch: &mut Sketch, offset: Offset, key: &PublicKey) {
         let (register, rank) = self.contribution(offset, key);
         sketch.raise(register, rank);
     }
 
-    /// The register that a signer raises, and to what (`NOS-60`).
+    /// The register and rank for a signer (`NOS-60`).
     pub fn contribution(self, offset: Offset, key: &PublicKey) -> (u8, u8) {
         let (register, tail) = match key.as_bytes().get(usize::from(offset.0)..) {
             Some([register, tail @ ..]) => (*register, tail),
@@ -70,13 +67,13 @@ impl HllRule {
         };
         let zeros = tail.iter().take_while(|byte| **byte == 0).count();
         let next = tail.get(zeros).map_or(0, |byte| byte.leading_zeros());
-        // At most 31 bytes of 8 bits, and one.
+        // At most 31 * 8 + 1.
         let rank = 8 * u32::try_from(zeros).unwrap_or(0) + next + u32::from(self == Self::Merged);
         (register, u8::try_from(rank).unwrap_or(u8::MAX))
     }
 }
 
-/// The hex that a tag value stands for: its own, the key of an address, or its SHA-256.
+/// Reads the digit from the value if it is hex, from an address's key, or else from its SHA-256.
 fn merged_offset(value: &str) -> Offset {
     let key_of_address = value
         .split(':')
@@ -95,15 +92,15 @@ fn merged_offset(value: &str) -> Offset {
     Offset(digit + 8)
 }
 
-/// What one relay said to a question that several were asked.
+/// One relay's reply to a count sent to several.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RelayCount {
     Answered(CountAnswer),
-    /// It refused, failed or kept silent.
+    /// The relay refused, failed or timed out.
     Missing,
 }
 
-/// What several relays' answers add up to.
+/// The combined count of several relays.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Total {
     /// At least as large as the largest single answer, never their sum: relays mirror each other.
@@ -112,11 +109,11 @@ pub struct Total {
     pub approximate: bool,
     /// Whether a relay did not answer.
     pub partial: bool,
-    /// All sketches together.
+    /// The merged sketches.
     pub sketch: Option<Sketch>,
 }
 
-/// Adds up the answers of several relays (`NOS-60`). None if no relay answered.
+/// Combines the replies (`NOS-60`). Returns `None` if no relay answered.
 pub fn total(answers: &[RelayCount]) -> Option<Total> {
     let answered = answers.iter().filter_map(|answer| match answer {
         RelayCount::Answered(answer) => Some(answer),

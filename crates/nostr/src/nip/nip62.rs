@@ -6,16 +6,15 @@ use crate::{event::Event, key::PublicKey, kind::EventKind, time::Seconds};
 /// The value of a `relay` tag that means every relay.
 const ALL_RELAYS: &str = "ALL_RELAYS";
 
-/// Everything of a key up to a second is to go.
+/// A request to delete all of a key's events through `until`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vanish {
     pub pubkey: PublicKey,
-    /// The last second that goes.
     pub until: Seconds,
 }
 
-/// What an event asks to vanish, if it is a request that names all relays or one of ours
-/// (`NOS-27`). A request that names others only is kept like any event and has no effect here.
+/// Reads a vanish request that names this relay or all relays (`NOS-27`). Requests for other relays
+/// are stored like any event and have no effect.
 pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
     let named = |url: &str| url == ALL_RELAYS || urls.contain(url);
     let asks = event.kind() == EventKind::VANISH && event.values("relay").any(named);

@@ -1,41 +1,41 @@
 //! NIP-67, hints at `EOSE`: <https://github.com/nostr-protocol/nips/blob/master/67.md>.
 //!
-//! The merged text has `finish` and `more`; `auth` is the third that clients know.
+//! The hints are `finish`, `more` and `auth`.
 
 use crate::escape;
 
-/// What a relay says of the stored events that it has not sent.
+/// A relay's statement about stored events that it has not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Hints {
-    /// Everything that matches, and that this client may see, has been sent.
+    /// Every visible match has been sent.
     pub finish: bool,
-    /// There is more that matches.
+    /// There are more matches.
     pub more: bool,
     /// Another key might see more.
     pub auth: bool,
 }
 
-/// What is known when a scan ends.
+/// The inputs to [`Hints::decide`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "five facts that do not depend on each other"
 )]
 pub struct ScanFacts {
-    /// Every filter was read to its end: the look-ahead found nothing behind the page.
+    /// Every filter was read to its end.
     pub drained: bool,
     /// The look-ahead found more than was sent.
     pub more: bool,
-    /// Something that matches may have been withheld from this viewer.
+    /// Gated matches may have been withheld from this viewer.
     pub withheld: bool,
-    /// A challenge is out, so that another key could be shown.
+    /// A challenge was sent, so the client can authenticate another key.
     pub challenged: bool,
-    /// Every topic that could hold matches is complete, or nobody asks for that.
+    /// Every served topic is complete, or the settings don't require it.
     pub synced: bool,
 }
 
 impl Hints {
-    /// The words for what is known, and none where nothing is (`NOS-60`).
+    /// Sets only the hints that are certain (`NOS-60`).
     pub const fn decide(facts: ScanFacts) -> Self {
         let auth = facts.withheld && facts.challenged;
         Self {
@@ -45,7 +45,7 @@ impl Hints {
         }
     }
 
-    /// The third element of `EOSE`; none when there is nothing to say (`NOS-60`).
+    /// The third element of `EOSE`, or `None` without hints (`NOS-60`).
     pub fn to_json(self) -> Option<String> {
         let words = [
             ("finish", self.finish),
@@ -62,7 +62,7 @@ impl Hints {
         (!said.is_empty()).then_some(out)
     }
 
-    /// Takes in a hint of a relay; one that is not known is ignored (`NOS-60`).
+    /// Sets a hint by name, ignoring unknown ones (`NOS-60`).
     pub fn read(&mut self, hint: &str) {
         match hint {
             "finish" => self.finish = true,
@@ -72,8 +72,7 @@ impl Hints {
         }
     }
 
-    /// Whether a client that got these has everything: only `finish` says so, and only if nothing
-    /// else contradicts it (`NOS-60`).
+    /// Whether the client has everything: `finish`, and no hint that contradicts it (`NOS-60`).
     pub const fn is_complete(self) -> bool {
         self.finish && !self.more && !self.auth
     }

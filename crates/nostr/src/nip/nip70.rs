@@ -10,7 +10,7 @@ use crate::{
     tag::Tag,
 };
 
-/// Whether only its author may publish the event: it has a tag of the one string `-`.
+/// Whether the event has the tag `["-"]`, which lets only its author publish it.
 pub fn is_protected(event: &Event) -> bool {
     has_mark(event.tags())
 }
@@ -20,11 +20,8 @@ fn has_mark(tags: &[Tag]) -> bool {
         .any(|tag| tag.name() == "-" && tag.value().is_none())
 }
 
-/// Whether a client with these keys may publish the event (`NOS-32`): a protected one only as
-/// its author, and no repost that embeds a protected one.
-///
-/// # Errors
-/// The reason to give.
+/// Refuses a protected event unless its author is among `keys`, and any repost that embeds one
+/// (`NOS-32`).
 pub fn check(event: &Event, keys: &BTreeSet<PublicKey>) -> Result<(), Reason> {
     if embeds_protected(event) {
         let sentence = "a repost must not embed a protected event";
@@ -47,7 +44,7 @@ pub fn check(event: &Event, keys: &BTreeSet<PublicKey>) -> Result<(), Reason> {
 fn embeds_protected(event: &Event) -> bool {
     let reposts = [EventKind::REPOST, EventKind::GENERIC_REPOST].contains(&event.kind());
     let embedded = reposts.then(|| UnverifiedEvent::parse(event.content()));
-    // Only what it says of itself is looked at; nothing is made of it.
+    // No need to verify the embedded event: only its tags are inspected.
     embedded.is_some_and(|read| read.is_ok_and(|inner| has_mark(inner.claimed_tags())))
 }
 

@@ -1,8 +1,7 @@
 //! NIP-77, negentropy: <https://github.com/nostr-protocol/nips/blob/master/77.md>.
 //!
-//! [`NegSession`] is the responder of one session. It reads a snapshot that its driver holds, in
-//! which there is exactly what the client may see and can fetch (`NOS-80`). [`NegAsking`] is the
-//! other end: this node as a client of another relay.
+//! [`NegSession`] is the responder. Its driver holds a snapshot of exactly the events that the
+//! client can see and fetch (`NOS-80`). [`NegAsking`] is the initiator, used with other relays.
 
 use std::error::Error;
 
@@ -17,7 +16,7 @@ use crate::{
     reason::{Prefix, Reason},
 };
 
-/// An event's place in a set that is compared: its time in seconds, and its id.
+/// An event as a reconciliation item, with its time in seconds.
 pub fn item(event: &Event) -> Item {
     Item::new(event.created_at().get(), *event.id().as_bytes())
 }
@@ -25,11 +24,10 @@ pub fn item(event: &Event) -> Item {
 /// Why a session ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NegEnd {
-    /// What the client is told.
     pub reason: Reason,
-    /// How many records a session may have, where there were too many.
+    /// The record limit, if it was exceeded.
     pub cap: Option<u64>,
-    /// Our own trouble, for our log and never for the client.
+    /// An internal error, for the log only.
     pub trouble: Option<Box<str>>,
 }
 
@@ -38,7 +36,6 @@ impl NegEnd {
         Self::because(Reason::new(prefix, sentence))
     }
 
-    /// The reason says it all.
     pub fn because(reason: Reason) -> Self {
         Self {
             reason,
@@ -47,7 +44,7 @@ impl NegEnd {
         }
     }
 
-    /// More records match than a session may have: never cut silently (`NOS-80`).
+    /// The set exceeds `cap` (`NOS-80`). Sets are refused, never truncated.
     pub fn too_many(cap: u64) -> Self {
         let sentence = format!("this query has more than {cap} records");
         Self {
@@ -56,20 +53,18 @@ impl NegEnd {
         }
     }
 
-    /// The client's sessions, or all together, hold as many records as there is memory for
-    /// (`NOS-80`).
+    /// The connection's or the relay's memory budget is exhausted (`NOS-80`).
     pub fn crowded() -> Self {
         let sentence = "too many records are being compared, by you or by all clients together; \
                         close other sessions, or try again later";
         Self::new(Prefix::RateLimited, sentence)
     }
 
-    /// The session has taken so long that its snapshot costs too much (`NOS-47`).
+    /// The session has held its snapshot for too long (`NOS-47`).
     pub fn too_long() -> Self {
         Self::new(Prefix::Closed, "the session took too long; open another")
     }
 
-    /// No frame of this session came for too long.
     pub fn idle() -> Self {
         Self::new(Prefix::Closed, "no message for too long")
     }
@@ -82,10 +77,7 @@ pub struct NegSession {
 }
 
 impl NegSession {
-    /// Opens a session over a snapshot.
-    ///
-    /// # Errors
-    /// If the snapshot holds more than `cap` records, or cannot be read.
+    /// Opens a session over a snapshot of at most `cap` records.
     pub fn open<S: Storage + ?Sized>(storage: &S, cap: u64) -> Result<Self, NegEnd> {
         let records = storage.len().map_err(|error| failed(&error))?;
         if records > cap {
@@ -97,12 +89,8 @@ impl NegSession {
         Ok(Self { responder })
     }
 
-    /// Answers a frame. One of another version is answered with the byte of the version spoken
-    /// here, and the session stays open (`NOS-80`).
-    ///
-    /// # Errors
-    /// If the bytes are not a frame, the rounds are used up, or the snapshot cannot be read. The
-    /// session is over then; others are not concerned.
+    /// Answers a frame (`NOS-80`). An unknown protocol version gets our version byte and leaves the
+    /// session open. An error ends the session.
     pub fn answer<S: Storage + ?Sized>(
         &mut self,
         storage: &S,
@@ -121,7 +109,7 @@ impl NegSession {
     }
 }
 
-/// Our own trouble: the client hears that it is ours, and no more of it.
+/// Reports an internal error without leaking its details to the client.
 fn failed(error: &dyn Error) -> NegEnd {
     let end = NegEnd::new(Prefix::Error, "the records cannot be read now");
     NegEnd {
@@ -130,14 +118,14 @@ fn failed(error: &dyn Error) -> NegEnd {
     }
 }
 
-/// What a reply told the one who asked.
+/// The differences learned from one reply.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Found {
-    /// The next frame to send; none when the comparison is over.
+    /// The next frame to send, or `None` when reconciliation is complete.
     pub next: Option<Vec<u8>>,
-    /// Events that this end has and the relay has not.
+    /// Events that only we have.
     pub have: Vec<EventId>,
-    /// Events that the relay has and this end has not. Its word: it may not serve them.
+    /// Events that only the relay claims to have. It may not serve them.
     pub need: Vec<EventId>,
 }
 
@@ -148,10 +136,7 @@ pub struct NegAsking {
 }
 
 impl NegAsking {
-    /// Opens a comparison of this set; returns the first frame too.
-    ///
-    /// # Errors
-    /// If the set cannot be read: a sentence on why.
+    /// Starts reconciliation and returns the first frame.
     pub fn open<S: Storage + ?Sized>(storage: &S) -> Result<(Self, Vec<u8>), String> {
         let frames = FrameLimit::new(limit::NEG_FRAME_BYTES_MAX).unwrap_or(FrameLimit::SMALLEST);
         let (initiator, frame) =
@@ -159,11 +144,7 @@ impl NegAsking {
         Ok((Self { initiator }, frame))
     }
 
-    /// Reads a reply.
-    ///
-    /// # Errors
-    /// If it is no frame of our version, breaks a rule, or the set cannot be read: a sentence on
-    /// why. The comparison is over then.
+    /// Processes a reply. An error ends the session.
     pub fn reply<S: Storage + ?Sized>(
         &mut self,
         storage: &S,

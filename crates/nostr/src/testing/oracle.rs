@@ -1,4 +1,4 @@
-//! A set of events and what a relay must answer from it: slow, obvious, the oracle of an index.
+//! A slow, obvious model of a relay's answers, to test the index against.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::{
     visible::{Hidden, hidden, hidden_from_all},
 };
 
-/// Every event that ever came, hidden or not.
+/// Every event received, hidden or not.
 #[derive(Debug, Clone, Default)]
 pub struct Oracle {
     events: BTreeMap<EventId, Event>,
@@ -27,14 +27,13 @@ pub struct Oracle {
 /// The stored events for one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
-    /// The newest first, each once.
+    /// Newest first, without duplicates.
     pub events: Vec<Event>,
     /// Whether every filter was read to its end.
     pub drained: bool,
 }
 
 impl Oracle {
-    /// No events, on a relay with these URLs.
     pub fn new(urls: RelayUrls) -> Self {
         Self {
             urls,
@@ -42,7 +41,7 @@ impl Oracle {
         }
     }
 
-    /// Takes in an event that a peer sent: it is part of the set, whatever becomes of it.
+    /// Adds an event from a peer, even if it is hidden.
     pub fn receive(&mut self, event: &Event) {
         if !event.kind().is_ephemeral() {
             self.ledger.record_event(event, &self.urls);
@@ -50,7 +49,7 @@ impl Oracle {
         }
     }
 
-    /// Takes in an event that a client published, unless it is held or hidden already (`NOS-32`).
+    /// Adds an event from a client, unless it is a duplicate or hidden (`NOS-32`).
     pub fn publish(&mut self, event: &Event, now: Seconds) -> Published {
         if self.events.contains_key(&event.id()) && self.fate(event, now).is_none() {
             return Published::Duplicate;
@@ -62,12 +61,12 @@ impl Oracle {
         Published::Stored
     }
 
-    /// Why nobody is shown the event, if nobody is.
+    /// Why the event is hidden from everybody, if it is.
     pub fn fate(&self, event: &Event, now: Seconds) -> Option<Hidden> {
         hidden_from_all(event, &self.ledger, now).unwrap_or_else(|never| match never {})
     }
 
-    /// All that matches a filter and may be seen, the newest first; limits are not looked at.
+    /// All visible matches, newest first, ignoring the limit.
     pub fn matching(&self, filter: &Filter, viewer: &Viewer, now: Seconds) -> Vec<&Event> {
         let shown = |event: &Event| {
             let hidden = hidden(event, &self.ledger, now, viewer);
@@ -82,7 +81,7 @@ impl Oracle {
         found
     }
 
-    /// What a `REQ` gets.
+    /// Answers a `REQ`.
     pub fn answer(&self, pages: &[Page], viewer: &Viewer, now: Seconds) -> Answer {
         let mut events: BTreeMap<Version, Event> = BTreeMap::new();
         let mut drained = true;
@@ -99,7 +98,7 @@ impl Oracle {
         }
     }
 
-    /// What a `COUNT` gets: the size of the union, each filter with its own limit (`NOS-60`).
+    /// Answers a `COUNT`: the size of the union, each filter within its own limit (`NOS-60`).
     pub fn count(&self, filters: &[Filter], viewer: &Viewer, now: Seconds) -> u64 {
         let of = |filter: &Filter| {
             let most = usize::try_from(filter.limit().unwrap_or(u64::MAX)).unwrap_or(usize::MAX);

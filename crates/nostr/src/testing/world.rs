@@ -20,17 +20,14 @@ use crate::{
     time::Seconds,
 };
 
-/// The URL of the relay.
 const URL: &str = "wss://relay.test";
 
-/// A relay whose driver does everything at once. Time stands still unless it is moved.
+/// A relay with a synchronous driver and a manual clock.
 #[derive(Debug)]
 pub struct World {
-    /// What is stored.
     pub oracle: Oracle,
     /// Whether all topics are complete.
     pub synced: bool,
-    /// The present.
     pub now: Now,
     settings: Arc<Settings>,
     connections: BTreeMap<ConnectionId, Connection>,
@@ -73,18 +70,18 @@ impl World {
         id
     }
 
-    /// Whatever a client was sent since it was last asked.
+    /// Takes the frames sent to a client so far.
     pub fn frames(&mut self, id: ConnectionId) -> Vec<String> {
         self.frames.remove(&id).unwrap_or_default()
     }
 
-    /// A client sends a text frame; returns what it was sent since it was last asked.
+    /// Sends a text frame as the client and takes the replies.
     pub fn say(&mut self, id: ConnectionId, text: &str) -> Vec<String> {
         self.input(id, Input::Text(text));
         self.frames(id)
     }
 
-    /// A client publishes an event; returns what it was sent.
+    /// Publishes an event as the client and takes the replies.
     pub fn publish(&mut self, id: ConnectionId, event: &Event) -> Vec<String> {
         self.say(id, &format!("[\"EVENT\",{}]", event.json()))
     }
@@ -99,7 +96,7 @@ impl World {
             .any(|frame| frame.starts_with("[\"OK\"") && frame.contains(",true,"))
     }
 
-    /// An event that another node accepted.
+    /// Adds an event synced from another node.
     pub fn receive(&mut self, event: &Event) {
         let shown = self.oracle.fate(event, self.now.wall).is_none();
         self.oracle.receive(event);
@@ -109,7 +106,6 @@ impl World {
         }
     }
 
-    /// Something happens to a connection.
     pub fn input(&mut self, id: ConnectionId, input: Input<'_>) {
         let mut out = Vec::new();
         if let Some(connection) = self.connections.get_mut(&id) {
@@ -124,7 +120,6 @@ impl World {
         }
     }
 
-    /// A scan has come to its end, or nothing was to be read.
     fn scanned(&mut self, id: ConnectionId, generation: Generation, drained: bool) {
         let end = ScanEnd::Done {
             drained,
