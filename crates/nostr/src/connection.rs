@@ -11,9 +11,9 @@
 //! Each request gets a [`Generation`] that its results carry, so late results of a closed or
 //! replaced request can be dropped (`NOS-40`).
 
-mod compare;
 mod count;
 mod input;
+mod negentropy;
 mod output;
 mod publish;
 mod query;
@@ -26,7 +26,7 @@ use osier_core::{Bucket, Instant};
 pub use output::{Frame, Output, Page, Verdict};
 pub use settings::{Quotas, Settings};
 
-use self::{count::Counting, query::Subscription};
+use self::{count::PendingCount, query::Subscription};
 use crate::{
     filter::Filter,
     key::EventId,
@@ -43,11 +43,11 @@ pub struct Connection {
     settings: Arc<Settings>,
     challenge: Box<str>,
     viewer: Viewer,
-    last: Generation,
+    last_generation: Generation,
     // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
     by_id: BTreeMap<SubscriptionId, Generation>,
-    counts: BTreeMap<Generation, Counting>,
+    counts: BTreeMap<Generation, PendingCount>,
     sessions: BTreeMap<Generation, Session>,
     // Events that have no OK yet.
     unanswered: usize,
@@ -83,7 +83,7 @@ impl Connection {
             viewer: Viewer::new(settings.gate.clone()),
             settings,
             challenge: challenge.clone(),
-            last: Generation(0),
+            last_generation: Generation(0),
             subscriptions: BTreeMap::new(),
             by_id: BTreeMap::new(),
             counts: BTreeMap::new(),
@@ -164,9 +164,9 @@ impl Connection {
                 outcome,
             } => self.neg_answered(now, generation, outcome, out),
             Input::Tick => {
-                self.end_old_reads(now, out);
-                self.end_old_counts(now, out);
-                self.end_old_sessions(now, out);
+                self.expire_scans(now, out);
+                self.expire_counts(now, out);
+                self.expire_sessions(now, out);
             }
             Input::Gone => self.stop_all(out),
         }
@@ -178,8 +178,8 @@ impl Connection {
         message: ClientMessage,
         out: &mut Vec<Output>,
     ) -> Result<(), Refusal> {
-        if let Some(target) = message.asks()
-            && !self.may_ask(now)
+        if let Some(target) = message.read_request()
+            && !self.take_request_token(now)
         {
             let sentence = "too many requests in a minute; see NIP-11";
             return Err(Refusal::new(target, Prefix::RateLimited, sentence));
@@ -232,14 +232,14 @@ impl Connection {
     }
 
     /// Charges one request to the quota (`NOS-47`). Returns false if it is exhausted.
-    fn may_ask(&mut self, now: Now) -> bool {
+    fn take_request_token(&mut self, now: Now) -> bool {
         let rate = self.settings.quotas.requests.map(Quotas::rate);
         rate.is_none_or(|rate| self.requests.take(rate, now.instant))
     }
 
     fn next_generation(&mut self) -> Generation {
-        self.last.0 += 1;
-        self.last
+        self.last_generation.0 += 1;
+        self.last_generation
     }
 
     fn stop_all(&mut self, out: &mut Vec<Output>) {

@@ -36,35 +36,35 @@ impl Coverage {
 
     /// Adds a span, merging it with those it touches.
     pub fn add(&mut self, span: Span) {
-        let mut whole = span;
-        self.0.retain(|held| {
-            let apart = is_before(held, &span) || is_before(&span, held);
+        let mut merged = span;
+        self.0.retain(|covered| {
+            let apart = is_before(covered, &span) || is_before(&span, covered);
             if !apart {
-                whole.since = whole.since.min(held.since);
-                whole.until = whole.until.max(held.until);
+                merged.since = merged.since.min(covered.since);
+                merged.until = merged.until.max(covered.until);
             }
             apart
         });
-        let at = self.0.partition_point(|held| *held < whole);
-        self.0.insert(at, whole);
+        let at = self.0.partition_point(|covered| *covered < merged);
+        self.0.insert(at, merged);
     }
 
     /// The uncovered parts of `within`, in reading order: latest first.
     pub fn gaps(&self, within: Span) -> Vec<Span> {
         let mut gaps = Vec::new();
         let mut since = Some(within.since);
-        for held in &self.0 {
+        for covered in &self.0 {
             let Some(from) = since else { break };
-            if held.until < from {
+            if covered.until < from {
                 continue;
             }
-            if held.since > within.until {
+            if covered.since > within.until {
                 break;
             }
-            if held.since > from {
-                gaps.extend(Span::between(from, held.since.before(1)));
+            if covered.since > from {
+                gaps.extend(Span::between(from, covered.since.before(1)));
             }
-            since = after(held.until);
+            since = after(covered.until);
         }
         gaps.extend(since.and_then(|since| Span::between(since, within.until)));
         gaps.reverse();
@@ -75,9 +75,9 @@ impl Coverage {
     #[must_use]
     pub fn both(&self, other: &Self) -> Self {
         let mut both = Self::none();
-        for own in &self.0 {
-            for its in &other.0 {
-                let (since, until) = (own.since.max(its.since), own.until.min(its.until));
+        for ours in &self.0 {
+            for theirs in &other.0 {
+                let (since, until) = (ours.since.max(theirs.since), ours.until.min(theirs.until));
                 if let Some(span) = Span::between(since, until) {
                     both.add(span);
                 }
@@ -131,27 +131,27 @@ mod tests {
     /// NOS-72.
     #[test]
     fn stretches_that_touch_become_one() {
-        let mut held = Coverage::none();
-        assert_eq!(held.gaps(Span::ALL), [Span::ALL]);
-        held.add(span(10, 19));
-        held.add(span(30, 39));
-        held.add(span(20, 25));
-        assert_eq!(held.spans(), [span(10, 25), span(30, 39)]);
-        assert_eq!(held.gaps(span(12, 35)), [span(26, 29)]);
-        assert_eq!(held.gaps(span(5, 31)), [span(26, 29), span(5, 9)]);
-        held.add(Span::ALL);
-        assert_eq!(held.spans(), [Span::ALL]);
-        assert_eq!(held.gaps(Span::ALL), []);
-        assert_eq!(held.both(&Coverage::none()), Coverage::none());
+        let mut covered = Coverage::none();
+        assert_eq!(covered.gaps(Span::ALL), [Span::ALL]);
+        covered.add(span(10, 19));
+        covered.add(span(30, 39));
+        covered.add(span(20, 25));
+        assert_eq!(covered.spans(), [span(10, 25), span(30, 39)]);
+        assert_eq!(covered.gaps(span(12, 35)), [span(26, 29)]);
+        assert_eq!(covered.gaps(span(5, 31)), [span(26, 29), span(5, 9)]);
+        covered.add(Span::ALL);
+        assert_eq!(covered.spans(), [Span::ALL]);
+        assert_eq!(covered.gaps(Span::ALL), []);
+        assert_eq!(covered.both(&Coverage::none()), Coverage::none());
     }
 
     #[test]
     fn the_shortest_are_forgotten_first() {
-        let mut held = Coverage::none();
-        (0..10).for_each(|n| held.add(span(n * 100, n * 100 + n)));
-        held.keep(3);
+        let mut covered = Coverage::none();
+        (0..10).for_each(|n| covered.add(span(n * 100, n * 100 + n)));
+        covered.keep(3);
         assert_eq!(
-            held.spans(),
+            covered.spans(),
             [span(700, 707), span(800, 808), span(900, 909)]
         );
     }
@@ -162,9 +162,10 @@ mod tests {
         usize::try_from(second).expect("less than TOP")
     }
 
-    fn seconds(held: &Coverage) -> Vec<bool> {
+    fn seconds(covered: &Coverage) -> Vec<bool> {
         let holds = |s| {
-            held.spans()
+            covered
+                .spans()
                 .iter()
                 .any(|it| (it.since..=it.until).contains(&second(s)))
         };
@@ -173,14 +174,14 @@ mod tests {
 
     fn any_coverage() -> impl Strategy<Value = (Coverage, Vec<bool>)> {
         prop::collection::vec((0..TOP, 0..TOP), 0..12).prop_map(|pairs| {
-            let (mut held, mut model) = (Coverage::none(), vec![false; 40]);
+            let (mut covered, mut model) = (Coverage::none(), vec![false; 40]);
             for (a, b) in pairs {
-                held.add(span(a.min(b), a.max(b)));
+                covered.add(span(a.min(b), a.max(b)));
                 for it in a.min(b)..=a.max(b) {
                     model[index(it)] = true;
                 }
             }
-            (held, model)
+            (covered, model)
         })
     }
 

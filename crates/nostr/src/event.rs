@@ -5,14 +5,14 @@
 
 mod draft;
 mod parse;
-mod rescue;
+mod recover_id;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 pub use draft::{EventDraft, EventKey};
 pub use parse::EventMalformed;
-pub(crate) use rescue::rescue_id;
+pub(crate) use recover_id::recover_id;
 use secp256k1::{Secp256k1, Verification, XOnlyPublicKey, schnorr};
 use sha2::{Digest, Sha256};
 

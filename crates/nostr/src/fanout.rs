@@ -5,12 +5,12 @@
 //! found there are evaluated (`NOS-40`). Unrelated subscriptions therefore cost nothing.
 
 mod bucket;
-mod moving;
+mod update;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use self::bucket::{Bucket, Slot, cost, values_of};
-pub use self::moving::Moving;
+pub use self::update::Moving;
 use crate::{
     event::Event,
     filter::Filter,
@@ -89,18 +89,18 @@ impl<K: Ord + Copy> Fanout<K> {
         self.remove(&key);
         self.by_key.insert(key, Vec::new());
         for filter in filters {
-            if let Some(mut entering) = self.enter(key, filter) {
-                self.go_on(&mut entering, usize::MAX);
+            if let Some(mut insertion) = self.enter(key, filter) {
+                self.go_on(&mut insertion, usize::MAX);
             }
         }
     }
 
     /// Removes a subscription. Returns whether it existed.
     pub fn remove(&mut self, key: &K) -> bool {
-        let Some(leaving) = self.leave(key) else {
+        let Some(removals) = self.leave(key) else {
             return false;
         };
-        for mut filter in leaving {
+        for mut filter in removals {
             self.go_on(&mut filter, usize::MAX);
         }
         true
@@ -128,7 +128,7 @@ impl<K: Ord + Copy> Fanout<K> {
             slot,
             filter,
             dimension,
-            leaves: false,
+            is_removal: false,
             done: 0,
         })
     }
@@ -136,7 +136,7 @@ impl<K: Ord + Copy> Fanout<K> {
     /// Ends a subscription at once. Pass the results to [`Self::go_on`] to free its memory.
     pub fn leave(&mut self, key: &K) -> Option<Vec<Moving>> {
         let slots = self.by_key.remove(key)?;
-        let leaving = slots.into_iter().filter_map(|slot| {
+        let removals = slots.into_iter().filter_map(|slot| {
             let Registered {
                 filter, dimension, ..
             } = self.slots.remove(&slot)?;
@@ -144,43 +144,43 @@ impl<K: Ord + Copy> Fanout<K> {
                 slot,
                 filter,
                 dimension,
-                leaves: true,
+                is_removal: true,
                 done: 0,
             })
         });
-        Some(leaving.collect())
+        Some(removals.collect())
     }
 
     /// Processes up to `values_max` values and returns whether any remain. A registration must
     /// finish before its subscription ends.
-    pub fn go_on(&mut self, moving: &mut Moving, values_max: usize) -> bool {
-        let filter = Arc::clone(&moving.filter);
-        match moving.dimension {
+    pub fn go_on(&mut self, update: &mut Moving, values_max: usize) -> bool {
+        let filter = Arc::clone(&update.filter);
+        match update.dimension {
             Dimension::Ids => {
                 let ids = filter.ids().unwrap_or_default();
-                moving.step(&mut self.ids, ids, values_max)
+                update.step(&mut self.ids, ids, values_max)
             }
             Dimension::Authors => {
                 let authors = filter.authors().unwrap_or_default();
-                moving.step(&mut self.authors, authors, values_max)
+                update.step(&mut self.authors, authors, values_max)
             }
             Dimension::Tag(letter) => {
-                let own = self.tags.entry(letter).or_default();
-                let is_left = moving.step(own, values_of(&filter, letter), values_max);
-                if own.is_empty() {
+                let buckets = self.tags.entry(letter).or_default();
+                let has_more = update.step(buckets, values_of(&filter, letter), values_max);
+                if buckets.is_empty() {
                     self.tags.remove(&letter);
                 }
-                is_left
+                has_more
             }
             Dimension::Kinds => {
                 let kinds = filter.kinds().unwrap_or_default();
-                moving.step(&mut self.kinds, kinds, values_max)
+                update.step(&mut self.kinds, kinds, values_max)
             }
             Dimension::Unindexed => {
-                if moving.leaves {
-                    self.unindexed.remove(&moving.slot);
+                if update.is_removal {
+                    self.unindexed.remove(&update.slot);
                 } else {
-                    self.unindexed.insert(moving.slot);
+                    self.unindexed.insert(update.slot);
                 }
                 false
             }
@@ -191,8 +191,8 @@ impl<K: Ord + Copy> Fanout<K> {
     pub fn matching(&self, event: &Event) -> Vec<K> {
         let tags = IndexedTags::of(event.tags());
         let slots = self.slots_for(event, &tags);
-        let asked = slots.iter().filter_map(|slot| self.slots.get(slot));
-        let matching = asked.filter(|it| it.filter.matches_tagged(event, &tags));
+        let candidates = slots.iter().filter_map(|slot| self.slots.get(slot));
+        let matching = candidates.filter(|it| it.filter.matches_tagged(event, &tags));
         let mut keys: Vec<K> = matching.map(|it| it.key).collect();
         // Several filters of one subscription may match.
         keys.sort_unstable();
@@ -244,8 +244,8 @@ impl<K: Ord + Copy> Fanout<K> {
         }
         for condition in filter.tags() {
             let letter = condition.letter();
-            let own = self.tags.get(&letter);
-            let cost = cost(TAG_WEIGHT, condition.values(), |value| own?.get(value));
+            let buckets = self.tags.get(&letter);
+            let cost = cost(TAG_WEIGHT, condition.values(), |value| buckets?.get(value));
             offer(cost, Dimension::Tag(letter));
         }
         if let Some(kinds) = filter.kinds() {

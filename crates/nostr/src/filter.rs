@@ -3,7 +3,7 @@
 //! All conditions must hold (`NOS-10`). An empty list matches nothing.
 
 mod parse;
-mod text;
+mod write;
 
 pub use parse::FilterInvalid;
 
@@ -184,7 +184,7 @@ impl Filter {
 
     /// Like [`Self::matches`], with the event's tags sorted once for many filters.
     pub(crate) fn matches_tagged(&self, event: &Event, tags: &IndexedTags<'_>) -> bool {
-        let has = |it: &TagCondition| tags.holds_any(it.letter, &it.values);
+        let has = |it: &TagCondition| tags.contains_any(it.letter, &it.values);
         self.since.is_none_or(|since| since <= event.created_at())
             && self.until.is_none_or(|until| event.created_at() <= until)
             && self.reaches(event.kind())

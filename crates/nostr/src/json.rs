@@ -13,12 +13,12 @@ use crate::limit;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{fault} at byte {at}")]
 pub struct Malformed {
-    pub fault: Fault,
+    pub fault: SyntaxError,
     pub at: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum SyntaxError {
     #[error("expected {0}")]
     Expected(&'static str),
     #[error("raw control character in a string")]
@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    pub(crate) const fn fail<T>(&self, fault: Fault) -> Result<T, Malformed> {
+    pub(crate) const fn fail<T>(&self, fault: SyntaxError) -> Result<T, Malformed> {
         Err(Malformed { fault, at: self.at })
     }
 
@@ -86,14 +86,14 @@ impl<'a> Reader<'a> {
         if self.take(byte) {
             return Ok(());
         }
-        self.fail(Fault::Expected(what))
+        self.fail(SyntaxError::Expected(what))
     }
 
     /// Expects the end of the input.
     pub(crate) fn end(&mut self) -> Result<(), Malformed> {
         match self.peek() {
             None => Ok(()),
-            Some(_) => self.fail(Fault::Trailing),
+            Some(_) => self.fail(SyntaxError::Trailing),
         }
     }
 
@@ -143,7 +143,7 @@ impl<'a> Reader<'a> {
                 return Ok(value);
             }
         }
-        self.fail(Fault::Expected("true or false"))
+        self.fail(SyntaxError::Expected("true or false"))
     }
 
     /// Reads an integer of any size.
@@ -151,13 +151,13 @@ impl<'a> Reader<'a> {
         let negative = self.take(b'-');
         let digits = self.digits();
         if digits.is_empty() || (digits.len() > 1 && digits.starts_with('0')) {
-            return self.fail(Fault::Expected("an integer"));
+            return self.fail(SyntaxError::Expected("an integer"));
         }
         if let Some(b'.' | b'e' | b'E') = self.byte() {
-            return self.fail(Fault::NotAnInteger);
+            return self.fail(SyntaxError::NotAnInteger);
         }
         if digits.len() > limit::NUMBER_DIGITS_MAX {
-            return self.fail(Fault::NotAnInteger);
+            return self.fail(SyntaxError::NotAnInteger);
         }
         Ok(match digits.parse() {
             _ if negative => Int::Negative,

@@ -61,7 +61,7 @@ pub use effect::{Effect, Effects, Ledger, effects};
 pub use event::{Event, EventDraft, EventForged, EventKey, EventMalformed, UnverifiedEvent};
 pub use fanout::{Fanout, Moving};
 pub use filter::{Filter, FilterInvalid, TagCondition};
-pub use json::{Fault, Malformed};
+pub use json::{Malformed, SyntaxError};
 pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};
 pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, read_item};

@@ -58,10 +58,10 @@ pub const NEG_SESSIONS_MAX: usize = 8;
 pub const UNANSWERED_EVENTS_MAX: usize = 2_000;
 
 /// Live events buffered per subscription until `EOSE`. Over it: `CLOSED error:`, never a gap.
-pub const HELD_EVENTS_MAX: usize = 2_000;
+pub const BUFFERED_EVENTS_MAX: usize = 2_000;
 
 /// Bytes of JSON in that buffer, which the last event may overshoot. Over it: `CLOSED error:`.
-pub const HELD_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub const BUFFERED_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Keys that one connection may authenticate. Over it: `OK false rate-limited:`.
 pub const AUTH_KEYS_MAX: usize = 32;
@@ -97,7 +97,7 @@ pub const NEG_ROUNDS_MAX: u32 = 10_000;
 pub const SNAPSHOT_MS: u64 = 600_000;
 
 /// Milliseconds to wait for a reply to `NEG-OPEN` before treating a `NOTICE` as its refusal.
-pub const NOTICE_ANSWERS_AFTER_MS: u64 = 2_000;
+pub const NOTICE_GRACE_MS: u64 = 2_000;
 
 /// Idle timeout of a negentropy session, in milliseconds. Reached: `NEG-ERR closed:`.
 pub const NEG_IDLE_MS: u64 = 60_000;

@@ -47,7 +47,7 @@ pub enum Step {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Question {
+enum RequestKind {
     /// Events that don't match the filter are ignored.
     Read(Box<Filter>),
     /// A negentropy session.
@@ -62,9 +62,9 @@ enum Question {
 #[derive(Debug, Clone)]
 pub struct Asking {
     id: SubscriptionId,
-    question: Question,
-    patience: Duration,
-    heard_at: Instant,
+    kind: RequestKind,
+    timeout: Duration,
+    progress_at: Instant,
     challenge: Option<Box<str>>,
     has_authenticated: bool,
     /// The last notice and its arrival time.
@@ -77,15 +77,15 @@ impl Asking {
     pub fn read(
         id: SubscriptionId,
         filter: Filter,
-        patience: Duration,
+        timeout: Duration,
         now: Instant,
     ) -> (Self, ClientMessage) {
-        let question = Question::Read(Box::new(filter.clone()));
+        let kind = RequestKind::Read(Box::new(filter.clone()));
         let message = ClientMessage::Req {
             id: id.clone(),
             filters: vec![filter],
         };
-        (Self::new(id, question, patience, now), message)
+        (Self::new(id, kind, timeout, now), message)
     }
 
     /// Starts a negentropy session and returns the message to send.
@@ -93,7 +93,7 @@ impl Asking {
         id: SubscriptionId,
         filter: Filter,
         frame: Vec<u8>,
-        patience: Duration,
+        timeout: Duration,
         now: Instant,
     ) -> (Self, ClientMessage) {
         let message = ClientMessage::NegOpen {
@@ -101,30 +101,30 @@ impl Asking {
             filter,
             frame,
         };
-        let question = Question::Compare { answered: false };
-        (Self::new(id, question, patience, now), message)
+        let kind = RequestKind::Compare { answered: false };
+        (Self::new(id, kind, timeout, now), message)
     }
 
     /// Starts a `COUNT` and returns the message to send.
     pub fn count(
         id: SubscriptionId,
         filter: Filter,
-        patience: Duration,
+        timeout: Duration,
         now: Instant,
     ) -> (Self, ClientMessage) {
         let message = ClientMessage::Count {
             id: id.clone(),
             filters: vec![filter],
         };
-        (Self::new(id, Question::Count, patience, now), message)
+        (Self::new(id, RequestKind::Count, timeout, now), message)
     }
 
-    fn new(id: SubscriptionId, question: Question, patience: Duration, now: Instant) -> Self {
+    fn new(id: SubscriptionId, kind: RequestKind, timeout: Duration, now: Instant) -> Self {
         Self {
             id,
-            question,
-            patience,
-            heard_at: now,
+            kind,
+            timeout,
+            progress_at: now,
             challenge: None,
             has_authenticated: false,
             notice: None,
@@ -139,7 +139,7 @@ impl Asking {
 
     /// Restarts the timeout after the request was resent.
     pub fn again(&mut self, now: Instant) {
-        self.heard_at = now;
+        self.progress_at = now;
     }
 
     /// Handles a relay message, ignoring other requests' messages and unrequested events.
@@ -151,7 +151,7 @@ impl Asking {
             RelayMessage::Auth { challenge } => self.challenge = Some(challenge),
             RelayMessage::Notice(reason) => self.notice = Some((now, reason)),
             RelayMessage::Event { id, event } if self.is_answer(&id, &event) => {
-                self.heard_at = now;
+                self.progress_at = now;
                 return Step::Event(event);
             }
             RelayMessage::Eose { id, hints } if id == self.id && self.reads().is_some() => {
@@ -162,14 +162,14 @@ impl Asking {
                 });
             }
             RelayMessage::NegMsg { id, frame } if id == self.id => {
-                if let Question::Compare { answered } = &mut self.question {
+                if let RequestKind::Compare { answered } = &mut self.kind {
                     *answered = true;
-                    self.heard_at = now;
+                    self.progress_at = now;
                     return Step::Frame(frame);
                 }
             }
             RelayMessage::Count { id, answer }
-                if id == self.id && self.question == Question::Count =>
+                if id == self.id && self.kind == RequestKind::Count =>
             {
                 self.ended = true;
                 return Step::Counted(answer);
@@ -189,10 +189,10 @@ impl Asking {
         if self.ended {
             return Step::None;
         }
-        if let Some(reason) = self.answer_by_notice(now) {
+        if let Some(reason) = self.refusal_by_notice(now) {
             return self.end(Ending::Refused(reason));
         }
-        if now.since(self.heard_at) < self.patience {
+        if now.since(self.progress_at) < self.timeout {
             return Step::None;
         }
         let notice = self.notice.take().map(|(_, reason)| reason);
@@ -201,9 +201,9 @@ impl Asking {
 
     /// Relays without NIP-77 refuse `NEG-OPEN` with a notice. A notice has no id and may be a mere
     /// greeting, so it only counts as a refusal if no reply follows.
-    fn answer_by_notice(&mut self, now: Instant) -> Option<Reason> {
-        let wait = Duration::from_millis(limit::NOTICE_ANSWERS_AFTER_MS);
-        let is_open = self.question == Question::Compare { answered: false };
+    fn refusal_by_notice(&mut self, now: Instant) -> Option<Reason> {
+        let wait = Duration::from_millis(limit::NOTICE_GRACE_MS);
+        let is_open = self.kind == RequestKind::Compare { answered: false };
         let (_, reason) = self
             .notice
             .take_if(|(at, _)| is_open && now.since(*at) >= wait)?;
@@ -212,8 +212,8 @@ impl Asking {
 
     /// Retries once after `auth-required:`, if there is a challenge to answer.
     fn refused(&mut self, reason: Reason) -> Step {
-        let wall = reason.prefix() == Some(Prefix::AuthRequired) && !self.has_authenticated;
-        match self.challenge.clone().filter(|_| wall) {
+        let needs_auth = reason.prefix() == Some(Prefix::AuthRequired) && !self.has_authenticated;
+        match self.challenge.clone().filter(|_| needs_auth) {
             Some(challenge) => {
                 self.has_authenticated = true;
                 Step::Authenticate(challenge)
@@ -223,9 +223,9 @@ impl Asking {
     }
 
     fn reads(&self) -> Option<&Filter> {
-        match &self.question {
-            Question::Read(filter) => Some(filter),
-            Question::Compare { .. } | Question::Count => None,
+        match &self.kind {
+            RequestKind::Read(filter) => Some(filter),
+            RequestKind::Compare { .. } | RequestKind::Count => None,
         }
     }
 

@@ -16,7 +16,7 @@ impl SubscriptionId {
     }
 
     /// Truncates an invalid id so that a refusal can echo it.
-    pub(crate) fn cut(text: &str) -> Self {
+    pub(crate) fn truncated(text: &str) -> Self {
         let chars = text.chars().take(limit::SUBSCRIPTION_ID_CHARS_MAX);
         Self(chars.collect())
     }
@@ -63,7 +63,9 @@ mod tests {
         assert!(id(0).is_none() && id(65).is_none() && id(1_000_000).is_none());
         assert!(id(1).is_some() && id(64).is_some());
         assert_eq!(
-            SubscriptionId::cut(&"x".repeat(1_000_000)).as_str().len(),
+            SubscriptionId::truncated(&"x".repeat(1_000_000))
+                .as_str()
+                .len(),
             64
         );
         assert_eq!(

@@ -64,7 +64,7 @@ impl<'e> IndexedTags<'e> {
 
     /// Whether a tag with `letter` has one of the sorted `values`. Iterates over the shorter list
     /// and searches the longer.
-    pub(crate) fn holds_any(&self, letter: Letter, values: &[Box<str>]) -> bool {
+    pub(crate) fn contains_any(&self, letter: Letter, values: &[Box<str>]) -> bool {
         let all = self.all();
         let from = all.partition_point(|(own, _)| *own < letter);
         let count = all[from..].partition_point(|(own, _)| *own == letter);

@@ -24,7 +24,7 @@ pub enum Hidden {
 
 impl Hidden {
     /// Whether the event can never become visible, so that only its effects need to be kept.
-    pub const fn is_for_good(self) -> bool {
+    pub const fn is_permanent(self) -> bool {
         !matches!(self, Self::Gated)
     }
 

@@ -15,10 +15,10 @@ use crate::{
 };
 
 #[derive(Debug)]
-pub(super) struct Counting {
+pub(super) struct PendingCount {
     id: SubscriptionId,
     pub(super) weight: usize,
-    begun_at: Instant,
+    started_at: Instant,
 }
 
 impl Connection {
@@ -30,12 +30,12 @@ impl Connection {
         out: &mut Vec<Output>,
     ) -> Result<(), Refusal> {
         let refuse = |reason| Target::Request(id.clone()).refuse(reason);
-        let weight = self.may_count(&filters).map_err(refuse)?;
+        let weight = self.admit_count(&filters).map_err(refuse)?;
         let generation = self.next_generation();
-        let counting = Counting {
+        let counting = PendingCount {
             id,
             weight,
-            begun_at: now.instant,
+            started_at: now.instant,
         };
         self.counts.insert(generation, counting);
         let viewer = self.viewer.clone();
@@ -48,7 +48,7 @@ impl Connection {
     }
 
     /// Checks that the count is allowed, and returns its filters' weight.
-    fn may_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
+    fn admit_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
         if !self.settings.counts {
             let sentence = "events are not counted here";
             return Err(Reason::new(Prefix::Unsupported, sentence));
@@ -71,7 +71,7 @@ impl Connection {
         outcome: Result<CountAnswer, Reason>,
         out: &mut Vec<Output>,
     ) {
-        let Some(Counting { id, .. }) = self.counts.remove(&generation) else {
+        let Some(PendingCount { id, .. }) = self.counts.remove(&generation) else {
             return;
         };
         match outcome {
@@ -87,9 +87,9 @@ impl Connection {
     }
 
     /// Ends counts that have held their snapshot for too long (`NOS-47`).
-    pub(super) fn end_old_counts(&mut self, now: Now, out: &mut Vec<Output>) {
-        let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
-        let is_old = |count: &&Counting| now.instant.since(count.begun_at) >= old_after;
+    pub(super) fn expire_counts(&mut self, now: Now, out: &mut Vec<Output>) {
+        let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
+        let is_old = |count: &&PendingCount| now.instant.since(count.started_at) >= max_age;
         let old = self.counts.values().filter(is_old).map(|it| it.id.clone());
         for id in old.collect::<BTreeSet<_>>() {
             let sentence = "counting took too long; ask for fewer conditions or a shorter time";

@@ -39,7 +39,7 @@ impl Connection {
         out: &mut Vec<Output>,
     ) {
         if purpose == Purpose::Authenticate {
-            self.is_checked(id);
+            self.finish_auth(id);
         }
         let event = match outcome {
             Ok(event) => event,
@@ -65,8 +65,11 @@ impl Connection {
     }
 
     /// Stops waiting for this event if it is a pending `AUTH`.
-    fn is_checked(&mut self, id: EventId) {
-        let at = self.authenticating.iter().position(|own| *own == id);
+    fn finish_auth(&mut self, id: EventId) {
+        let at = self
+            .authenticating
+            .iter()
+            .position(|pending| *pending == id);
         if let Some(at) = at {
             self.authenticating.swap_remove(at);
         }
@@ -74,8 +77,8 @@ impl Connection {
 
     /// Sends the `OK`. Also handles an `AUTH` that the driver refused before verifying it.
     pub(super) fn published(&mut self, id: EventId, outcome: Published, out: &mut Vec<Output>) {
-        self.is_checked(id);
-        let said = match outcome {
+        self.finish_auth(id);
+        let result = match outcome {
             Published::Duplicate => {
                 Ok(Reason::new(Prefix::Duplicate, "this event is here already"))
             }
@@ -83,7 +86,7 @@ impl Connection {
             Published::Stored => Ok(Reason::none()),
             Published::Refused(reason) => Err(reason),
         };
-        self.answer(id, said, out);
+        self.answer(id, result, out);
     }
 
     /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
@@ -116,23 +119,23 @@ impl Connection {
         if nip40::is_expired(event, now.wall) {
             return invalid("the event has expired");
         }
-        let most = settings.content_chars_max;
-        if event.content().len() > most && event.content().chars().count() > most {
+        let max = settings.content_chars_max;
+        if event.content().len() > max && event.content().chars().count() > max {
             return invalid("the content is too long");
         }
         nip13::check(event, settings.min_pow)?;
         nip70::check(event, self.viewer.keys())
     }
 
-    fn answer(&mut self, id: EventId, said: Result<Reason, Reason>, out: &mut Vec<Output>) {
+    fn answer(&mut self, id: EventId, result: Result<Reason, Reason>, out: &mut Vec<Output>) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        send(&ok_message(id, said), out);
+        send(&ok_message(id, result), out);
     }
 }
 
 /// The `OK` for an ephemeral event, based on who may have received it (`NOS-32`).
 fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
-    let cut = match reach {
+    let obstacle = match reach {
         Reach::Topic => return Ok(Reason::none()),
         Reach::Alone if listeners > 0 => return Ok(Reason::none()),
         Reach::Alone => return Err(Reason::new(Prefix::Mute, NOBODY)),
@@ -140,17 +143,17 @@ fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
         Reach::TooMany => "too many are passed on to other nodes at once",
     };
     if listeners > 0 {
-        let sentence = format!("only clients of this node got it: {cut}");
+        let sentence = format!("only clients of this node got it: {obstacle}");
         return Ok(Reason::remark(&sentence));
     }
-    Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {cut}")))
+    Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {obstacle}")))
 }
 
 const NOBODY: &str = "nobody listens to this ephemeral event here";
 
-fn ok_message(id: EventId, said: Result<Reason, Reason>) -> RelayMessage {
-    let accepted = said.is_ok();
-    let (Ok(reason) | Err(reason)) = said;
+fn ok_message(id: EventId, result: Result<Reason, Reason>) -> RelayMessage {
+    let accepted = result.is_ok();
+    let (Ok(reason) | Err(reason)) = result;
     RelayMessage::Ok {
         id,
         accepted,

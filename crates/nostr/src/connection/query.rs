@@ -14,7 +14,7 @@ use crate::{
     nip::{
         nip17::Access,
         nip40,
-        nip67::{Hints, ScanFacts},
+        nip67::{Hints, ScanSummary},
     },
     reason::{Prefix, Reason},
     subscription::{Generation, SubscriptionId},
@@ -43,7 +43,7 @@ enum State {
 
 #[derive(Debug)]
 struct Scanning {
-    begun_at: Instant,
+    started_at: Instant,
     /// Live events that wait for `EOSE`, in arrival order.
     buffered: Vec<(Event, Option<Commit>)>,
     buffered_bytes: usize,
@@ -82,10 +82,10 @@ impl Connection {
             .filter(|filter| self.viewer.access(filter) == Access::Served)
             .collect();
         let generation = self.next_generation();
-        let unread = !filters.iter().all(is_read);
+        let unread = !filters.iter().all(is_scanned);
         let pages: Vec<Page> = filters
             .iter()
-            .filter(|filter| is_read(filter) && !filter.matches_nothing())
+            .filter(|filter| is_scanned(filter) && !filter.matches_nothing())
             .map(|filter| self.page(filter))
             .collect();
         let subscription = Subscription {
@@ -94,7 +94,7 @@ impl Connection {
             weight,
             mixed: (unread && !pages.is_empty()).then_some(filters),
             state: State::Scanning(Scanning {
-                begun_at: now.instant,
+                started_at: now.instant,
                 buffered: Vec::new(),
                 buffered_bytes: 0,
                 unread,
@@ -174,7 +174,7 @@ impl Connection {
         };
         let mut hints = Hints::default();
         if self.settings.hints {
-            hints = Hints::decide(ScanFacts {
+            hints = Hints::decide(ScanSummary {
                 drained: drained && !scan.unread,
                 more,
                 withheld: scan.withheld,
@@ -212,11 +212,11 @@ impl Connection {
             // A late notification of an event that the scan has covered.
             State::Live { after }
                 if commit.is_some_and(|commit| commit <= *after)
-                    && mixed.is_none_or(|filters| is_read_by(filters, event)) => {}
+                    && mixed.is_none_or(|filters| matches_scanned(filters, event)) => {}
             State::Live { .. } => out.push(Output::Send(subscription.frame(event))),
             State::Scanning(scan)
-                if scan.buffered.len() < limit::HELD_EVENTS_MAX
-                    && scan.buffered_bytes < limit::HELD_BYTES_MAX =>
+                if scan.buffered.len() < limit::BUFFERED_EVENTS_MAX
+                    && scan.buffered_bytes < limit::BUFFERED_BYTES_MAX =>
             {
                 scan.buffered_bytes += event.json().len();
                 scan.buffered.push((event.clone(), commit));
@@ -232,10 +232,10 @@ impl Connection {
     }
 
     /// Ends scans that have held their snapshot for too long (`NOS-47`).
-    pub(super) fn end_old_reads(&mut self, now: Now, out: &mut Vec<Output>) {
-        let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
+    pub(super) fn expire_scans(&mut self, now: Now, out: &mut Vec<Output>) {
+        let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
         let is_old = |subscription: &Subscription| match &subscription.state {
-            State::Scanning(scan) => now.instant.since(scan.begun_at) >= old_after,
+            State::Scanning(scan) => now.instant.since(scan.started_at) >= max_age,
             State::Live { .. } => false,
         };
         let old = self.subscriptions.iter().filter(|(_, it)| is_old(it));
@@ -254,13 +254,13 @@ impl Connection {
 }
 
 /// Whether the filter asks for stored events (`NOS-10`).
-fn is_read(filter: &Filter) -> bool {
+fn is_scanned(filter: &Filter) -> bool {
     filter.limit() != Some(0)
 }
 
 /// Whether the event matches a filter that is scanned.
-fn is_read_by(filters: &[Filter], event: &Event) -> bool {
-    let mut read = filters.iter().filter(|filter| is_read(filter));
+fn matches_scanned(filters: &[Filter], event: &Event) -> bool {
+    let mut read = filters.iter().filter(|filter| is_scanned(filter));
     read.any(|filter| filter.matches(event))
 }
 

@@ -18,7 +18,7 @@ pub enum EventMalformed {
     Missing(&'static str),
     /// Refused because parsers disagree on which value counts.
     #[error("{0} is there twice")]
-    Twice(&'static str),
+    DuplicateKey(&'static str),
     #[error("{0} is not lower-case hex of the right length")]
     NotHex(&'static str),
     #[error("{0} is out of range")]
@@ -74,15 +74,15 @@ impl Parts {
             "created_at" => {
                 let seconds = number(reader, "created_at")?;
                 let seconds = Seconds::new(seconds).ok_or(EventMalformed::OutOfRange("created_at"));
-                once(&mut self.created_at, "created_at", seconds?)
+                set_once(&mut self.created_at, "created_at", seconds?)
             }
             "kind" => {
                 let kind = u16::try_from(number(reader, "kind")?);
                 let kind = kind.map_err(|_| EventMalformed::OutOfRange("kind"))?;
-                once(&mut self.kind, "kind", EventKind::new(kind))
+                set_once(&mut self.kind, "kind", EventKind::new(kind))
             }
-            "tags" => once(&mut self.tags, "tags", tags(reader)?),
-            "content" => once(&mut self.content, "content", reader.string()?.into_owned()),
+            "tags" => set_once(&mut self.tags, "tags", tags(reader)?),
+            "content" => set_once(&mut self.content, "content", reader.string()?.into_owned()),
             _ => Ok(reader.skip()?),
         }
     }
@@ -102,21 +102,21 @@ impl Parts {
     }
 }
 
-fn once<T>(place: &mut Option<T>, name: &'static str, value: T) -> Result<(), EventMalformed> {
-    match place.replace(value) {
+fn set_once<T>(slot: &mut Option<T>, name: &'static str, value: T) -> Result<(), EventMalformed> {
+    match slot.replace(value) {
         None => Ok(()),
-        Some(_) => Err(EventMalformed::Twice(name)),
+        Some(_) => Err(EventMalformed::DuplicateKey(name)),
     }
 }
 
 fn hex<T>(
-    place: &mut Option<T>,
+    slot: &mut Option<T>,
     name: &'static str,
     reader: &mut Reader<'_>,
     decode: fn(&str) -> Option<T>,
 ) -> Result<(), EventMalformed> {
     let value = decode(&reader.string()?).ok_or(EventMalformed::NotHex(name))?;
-    once(place, name, value)
+    set_once(slot, name, value)
 }
 
 fn number(reader: &mut Reader<'_>, name: &'static str) -> Result<u64, EventMalformed> {

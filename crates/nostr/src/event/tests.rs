@@ -88,7 +88,7 @@ fn keys_are_known_and_there_once() {
         let again = format!(r#"{{"{name}":{},"#, sample()[name]);
         let twice = event.json().replacen('{', &again, 1);
         let twice = UnverifiedEvent::parse(&twice);
-        assert_eq!(twice, Err(EventMalformed::Twice(name)));
+        assert_eq!(twice, Err(EventMalformed::DuplicateKey(name)));
     }
     let escaped = event.json().replacen("\"kind\"", r#""\u006bind""#, 1);
     assert!(UnverifiedEvent::parse(&escaped).is_ok());
@@ -151,7 +151,7 @@ proptest! {
 
     /// NOS-1: no text makes the reader panic, and what it takes the second reader takes.
     #[test]
-    fn what_is_read_the_second_reader_reads(at in any::<prop::sample::Index>(), byte: char) {
+    fn parsing_agrees_with_serde_json(at in any::<prop::sample::Index>(), byte: char) {
         let text = sample().to_string();
         let at = at.index(text.len());
         let changed = format!("{}{byte}{}", &text[..at], &text[at + 1..]);

@@ -30,7 +30,7 @@ pub(super) fn cost<'a, V>(
     bucket_of: impl Fn(&V) -> Option<&'a Bucket>,
 ) -> usize {
     let step = values.len() / SAMPLE + 1;
-    let looked_at = values.iter().step_by(step).map(bucket_of);
-    let each = looked_at.map(|bucket| weight * step * (bucket.map_or(0, Bucket::len) + 1));
+    let sampled = values.iter().step_by(step).map(bucket_of);
+    let each = sampled.map(|bucket| weight * step * (bucket.map_or(0, Bucket::len) + 1));
     each.fold(0, usize::saturating_add)
 }

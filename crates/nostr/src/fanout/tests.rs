@@ -44,7 +44,7 @@ fn a_crowded_value_gives_way_to_another_dimension() {
 }
 
 #[test]
-fn what_is_removed_leaves_nothing_behind() {
+fn removal_frees_all_buckets() {
     let mut fanout = Fanout::new();
     let ids = format!(r##"{{"ids":["{0}"],"#t":["x","y"]}}"##, "ab".repeat(32));
     fanout.insert(

@@ -22,7 +22,7 @@ pub enum FilterInvalid {
     Search,
     /// Refused because parsers disagree on which value counts.
     #[error("a filter has the key {0:?} twice")]
-    Twice(String),
+    DuplicateKey(String),
     /// Applies to `ids`, `authors`, `#e` and `#p`.
     #[error("in a filter, {0:?} holds something else than 64 digits of lower-case hex")]
     NotHex(String),
@@ -94,7 +94,7 @@ impl Parts {
             _ => self.tag(reader, key)?,
         };
         if twice {
-            Err(FilterInvalid::Twice(echo(key)))
+            Err(FilterInvalid::DuplicateKey(echo(key)))
         } else {
             Ok(())
         }

@@ -16,7 +16,7 @@ fn matches(filter: &Value, event: &Event) -> bool {
 
 /// NOS-10.
 #[test]
-fn what_is_not_understood_is_refused() {
+fn invalid_filters_are_refused() {
     for (filter, prefix) in [
         (json!({"kind": 3}), "invalid: "),
         (json!({"tags": []}), "invalid: "),
@@ -43,7 +43,7 @@ fn what_is_not_understood_is_refused() {
     let twice = r#"{"kinds":[1],"\u006binds":[2]}"#;
     assert_eq!(
         Filter::parse(twice),
-        Err(FilterInvalid::Twice("kinds".to_owned()))
+        Err(FilterInvalid::DuplicateKey("kinds".to_owned()))
     );
     let long = json!({ "x".repeat(1_000_000): 1 });
     assert!(parse(&long).unwrap_err().reason().text().len() < 200);
@@ -104,7 +104,7 @@ fn integers_out_of_range_match_nothing_and_widen_nothing() {
 
 /// NOS-10: the first tag and its first value are kept for NIP-45.
 #[test]
-fn order_is_forgotten_but_for_what_came_first() {
+fn only_the_first_tag_keeps_its_position() {
     let one = parse(&json!({"kinds": [7, 1, 7], "#t": ["a", "b"]})).unwrap();
     let two = parse(&json!({"#t": ["a", "b", "a"], "kinds": [1, 7]})).unwrap();
     assert_eq!(one.to_json(), r##"{"kinds":[1,7],"#t":["a","b"]}"##);

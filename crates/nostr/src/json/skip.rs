@@ -1,6 +1,6 @@
 //! Skipping the values of unknown keys.
 
-use super::{Fault, Malformed, Reader};
+use super::{Malformed, Reader, SyntaxError};
 use crate::limit;
 
 impl Reader<'_> {
@@ -12,7 +12,7 @@ impl Reader<'_> {
     fn skip_nested(&mut self, depth: usize) -> Result<(), Malformed> {
         match self.peek() {
             // This bounds the recursion.
-            Some(b'{' | b'[') if depth == limit::SKIP_DEPTH_MAX => self.fail(Fault::TooDeep),
+            Some(b'{' | b'[') if depth == limit::SKIP_DEPTH_MAX => self.fail(SyntaxError::TooDeep),
             Some(b'{') => self.object(|reader, _| reader.skip_nested(depth + 1)),
             Some(b'[') => self.array(|reader| reader.skip_nested(depth + 1)),
             Some(b'"') => self.string().map(|_| ()),
@@ -22,7 +22,7 @@ impl Reader<'_> {
                 Ok(())
             }
             Some(b'-' | b'0'..=b'9') => self.number(),
-            _ => self.fail(Fault::Expected("a value")),
+            _ => self.fail(SyntaxError::Expected("a value")),
         }
     }
 
@@ -31,12 +31,12 @@ impl Reader<'_> {
         self.take(b'-');
         let digits = self.digits();
         if digits.is_empty() || (digits.len() > 1 && digits.starts_with('0')) {
-            return self.fail(Fault::Expected("a number"));
+            return self.fail(SyntaxError::Expected("a number"));
         }
         if self.byte() == Some(b'.') {
             self.at += 1;
             if self.digits().is_empty() {
-                return self.fail(Fault::Expected("a digit"));
+                return self.fail(SyntaxError::Expected("a digit"));
             }
         }
         if let Some(b'e' | b'E') = self.byte() {
@@ -45,7 +45,7 @@ impl Reader<'_> {
                 self.at += 1;
             }
             if self.digits().is_empty() {
-                return self.fail(Fault::Expected("a digit"));
+                return self.fail(SyntaxError::Expected("a digit"));
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::{Fault, Malformed, Reader};
+use super::{Malformed, Reader, SyntaxError};
 
 impl<'a> Reader<'a> {
     /// Reads and unescapes a string.
@@ -18,7 +18,7 @@ impl<'a> Reader<'a> {
             match self.byte() {
                 Some(b'"') => break self.at += 1,
                 Some(_) => text.push(self.escape()?),
-                None => return self.fail(Fault::Expected("the end of the string")),
+                None => return self.fail(SyntaxError::Expected("the end of the string")),
             }
             text.push_str(self.plain_run()?);
         }
@@ -32,7 +32,7 @@ impl<'a> Reader<'a> {
         let end = rest.bytes().position(special).unwrap_or(rest.len());
         self.at += end;
         if self.byte().is_some_and(|byte| byte < 0x20) {
-            return self.fail(Fault::RawControl);
+            return self.fail(SyntaxError::RawControl);
         }
         Ok(rest.get(..end).unwrap_or_default())
     }
@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
             Some(b'r') => '\r',
             Some(b't') => '\t',
             Some(b'u') => return self.unicode_escape(),
-            _ => return self.fail(Fault::UnknownEscape),
+            _ => return self.fail(SyntaxError::UnknownEscape),
         };
         self.at += 1;
         Ok(escaped)
@@ -60,14 +60,14 @@ impl<'a> Reader<'a> {
         }
         let high = first.wrapping_sub(0xd800);
         if high >= 0x400 || !self.rest().starts_with("\\u") {
-            return self.fail(Fault::LoneSurrogate);
+            return self.fail(SyntaxError::LoneSurrogate);
         }
         self.at += 1;
         let low = self.hex4()?.wrapping_sub(0xdc00);
         let pair = (low < 0x400).then(|| 0x1_0000 + (high << 10) + low);
         match pair.and_then(char::from_u32) {
             Some(pair) => Ok(pair),
-            None => self.fail(Fault::LoneSurrogate),
+            None => self.fail(SyntaxError::LoneSurrogate),
         }
     }
 
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
                 self.at += 5;
                 Ok(value)
             }
-            _ => self.fail(Fault::UnknownEscape),
+            _ => self.fail(SyntaxError::UnknownEscape),
         }
     }
 }

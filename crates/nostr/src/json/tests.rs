@@ -6,7 +6,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn read_string(text: &str) -> Result<String, Fault> {
+fn read_string(text: &str) -> Result<String, SyntaxError> {
     let mut reader = Reader::new(text);
     let read = reader.string().map(Cow::into_owned);
     let ended = read.and_then(|string| reader.end().map(|()| string));
@@ -16,13 +16,16 @@ fn read_string(text: &str) -> Result<String, Fault> {
 /// NOS-1.
 #[test]
 fn strings_that_readers_disagree_on_are_refused() {
-    assert_eq!(read_string("\"a\nb\""), Err(Fault::RawControl));
-    assert_eq!(read_string("\"\u{1}\""), Err(Fault::RawControl));
-    assert_eq!(read_string(r#""\ud800""#), Err(Fault::LoneSurrogate));
-    assert_eq!(read_string(r#""\udc00""#), Err(Fault::LoneSurrogate));
-    assert_eq!(read_string(r#""\ud800\u0041""#), Err(Fault::LoneSurrogate));
-    assert_eq!(read_string(r#""\u+041""#), Err(Fault::UnknownEscape));
-    assert_eq!(read_string(r#""\x""#), Err(Fault::UnknownEscape));
+    assert_eq!(read_string("\"a\nb\""), Err(SyntaxError::RawControl));
+    assert_eq!(read_string("\"\u{1}\""), Err(SyntaxError::RawControl));
+    assert_eq!(read_string(r#""\ud800""#), Err(SyntaxError::LoneSurrogate));
+    assert_eq!(read_string(r#""\udc00""#), Err(SyntaxError::LoneSurrogate));
+    assert_eq!(
+        read_string(r#""\ud800\u0041""#),
+        Err(SyntaxError::LoneSurrogate)
+    );
+    assert_eq!(read_string(r#""\u+041""#), Err(SyntaxError::UnknownEscape));
+    assert_eq!(read_string(r#""\x""#), Err(SyntaxError::UnknownEscape));
     assert_eq!(
         read_string("\"\u{7f}\u{2028}\""),
         Ok("\u{7f}\u{2028}".to_owned())
@@ -34,7 +37,7 @@ fn strings_that_readers_disagree_on_are_refused() {
 }
 
 #[test]
-fn integers_of_any_size_are_told_apart() {
+fn integers_are_classified_by_range() {
     let read = |text: &str| Reader::new(text).integer().map_err(|it| it.fault);
     assert_eq!(read("0"), Ok(Int::Value(0)));
     assert_eq!(read("-0"), Ok(Int::Negative));
@@ -42,10 +45,14 @@ fn integers_of_any_size_are_told_apart() {
     assert_eq!(read("18446744073709551616"), Ok(Int::TooLarge));
     assert_eq!(read("-1"), Ok(Int::Negative));
     for text in ["1.5", "1e3", "1.0", &"9".repeat(65)] {
-        assert_eq!(read(text), Err(Fault::NotAnInteger), "{text}");
+        assert_eq!(read(text), Err(SyntaxError::NotAnInteger), "{text}");
     }
     for text in ["01", "", "-", "+1", "x"] {
-        assert_eq!(read(text), Err(Fault::Expected("an integer")), "{text}");
+        assert_eq!(
+            read(text),
+            Err(SyntaxError::Expected("an integer")),
+            "{text}"
+        );
     }
 }
 
@@ -54,7 +61,7 @@ fn depth_is_bounded_without_recursion() {
     let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
     assert!(Reader::new(&nested(limit::SKIP_DEPTH_MAX)).skip().is_ok());
     let deep = Reader::new(&nested(limit::SKIP_DEPTH_MAX + 1)).skip();
-    assert_eq!(deep.map_err(|it| it.fault), Err(Fault::TooDeep));
+    assert_eq!(deep.map_err(|it| it.fault), Err(SyntaxError::TooDeep));
     let million = "[".repeat(1_000_000);
     assert!(Reader::new(&million).skip().is_err());
 }
@@ -87,7 +94,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_is_skipped_is_json_and_the_other_way_round(
+    fn skip_accepts_exactly_valid_json(
         value in value(),
         cut in any::<prop::sample::Index>(),
         byte in any::<char>(),

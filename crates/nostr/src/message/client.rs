@@ -4,7 +4,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 
 use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
-    event::{EventMalformed, UnverifiedEvent, rescue_id},
+    event::{EventMalformed, UnverifiedEvent, recover_id},
     filter::Filter,
     json::{Malformed, Reader},
     key::EventId,
@@ -70,7 +70,7 @@ impl Refusal {
 
 impl ClientMessage {
     /// Identifies the request, if this message starts a read of stored events.
-    pub fn asks(&self) -> Option<Target> {
+    pub fn read_request(&self) -> Option<Target> {
         match self {
             Self::Req { id, .. } | Self::Count { id, .. } => Some(Target::Request(id.clone())),
             Self::NegOpen { id, .. } => Some(Target::Negentropy(id.clone())),
@@ -149,7 +149,7 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, Refusal> {
     let event = read
         .and_then(|()| UnverifiedEvent::read(reader))
         .map_err(|why| {
-            let target = rescue_id(rest).map_or(Target::Frame, Target::Event);
+            let target = recover_id(rest).map_or(Target::Frame, Target::Event);
             Refusal::invalid(target, &why)
         })?;
     let id = event.claimed_id();
@@ -164,9 +164,9 @@ fn subscription_id(
     let text = next(reader).and_then(|()| reader.string());
     let text = text.map_err(|why| Refusal::invalid(Target::Frame, &why))?;
     SubscriptionId::new(&text).ok_or_else(|| {
-        let most = limit::SUBSCRIPTION_ID_CHARS_MAX;
-        let why = format!("a subscription id has 1 to {most} characters");
-        Refusal::invalid(target(SubscriptionId::cut(&text)), &why)
+        let max = limit::SUBSCRIPTION_ID_CHARS_MAX;
+        let why = format!("a subscription id has 1 to {max} characters");
+        Refusal::invalid(target(SubscriptionId::truncated(&text)), &why)
     })
 }
 

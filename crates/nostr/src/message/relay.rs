@@ -5,7 +5,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use super::{CountAnswer, RelayMessage, Writer, next};
 use crate::{
     escape,
-    event::{EventMalformed, UnverifiedEvent, rescue_id},
+    event::{EventMalformed, UnverifiedEvent, recover_id},
     json::{Int, Malformed, Reader},
     key::EventId,
     nip::nip67::Hints,
@@ -139,7 +139,7 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, RelayMessageInvalid
     next(reader)?;
     let rest = reader.rest();
     UnverifiedEvent::read(reader).map_err(|why| RelayMessageInvalid::Event {
-        id: rescue_id(rest),
+        id: recover_id(rest),
         why,
     })
 }

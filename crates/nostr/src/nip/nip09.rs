@@ -56,7 +56,7 @@ mod tests {
 
     /// NOS-27.
     #[test]
-    fn only_what_is_the_signers_own_is_deleted() {
+    fn signers_delete_only_their_own_events() {
         let (own, other) = (testing::pubkey(1), testing::pubkey(2));
         let mine = format!("30000:{own}:d");
         let theirs = format!("30000:{other}:d");

@@ -200,7 +200,7 @@ mod tests {
 
     /// NOS-27.
     #[test]
-    fn access_is_told_from_filter_and_keys_alone() {
+    fn access_depends_only_on_filter_and_keys() {
         for (text, nobody, as_one, may_miss) in [
             ("{}", Access::Served, Access::Served, true),
             (r#"{"kinds":[1]}"#, Access::Served, Access::Served, false),

@@ -72,7 +72,7 @@ pub struct RelayUrls(BTreeSet<RelayUrl>);
 
 impl RelayUrls {
     /// Whether `text` normalizes to one of the URLs.
-    pub fn contain(&self, text: &str) -> bool {
+    pub fn contains(&self, text: &str) -> bool {
         RelayUrl::parse(text).is_some_and(|url| self.0.contains(&url))
     }
 
@@ -110,7 +110,7 @@ pub fn check(event: &Event, challenge: &str, urls: &RelayUrls, now: Seconds) -> 
         return invalid("the challenge is not the one of this connection");
     }
     let relay = event.values("relay").next();
-    if !relay.is_some_and(|url| urls.contain(url)) {
+    if !relay.is_some_and(|url| urls.contains(url)) {
         return invalid("the event is meant for another relay");
     }
     Ok(())
@@ -124,7 +124,7 @@ mod tests {
     fn a_segment_goes_behind_the_path() {
         let urls = ["wss://h/", "ws://h/relay?x=1"].map(|url| RelayUrl::parse(url).unwrap());
         let below = RelayUrls::from_iter(urls).below("plain");
-        assert!(below.contain("wss://h/plain/") && below.contain("ws://h/relay/plain?x=1"));
+        assert!(below.contains("wss://h/plain/") && below.contains("ws://h/relay/plain?x=1"));
         assert_eq!(below.iter().count(), 2);
     }
 

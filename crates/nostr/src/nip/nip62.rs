@@ -16,7 +16,7 @@ pub struct Vanish {
 /// Reads a vanish request that names this relay or all relays (`NOS-27`). Requests for other relays
 /// are stored like any event and have no effect.
 pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
-    let named = |url: &str| url == ALL_RELAYS || urls.contain(url);
+    let named = |url: &str| url == ALL_RELAYS || urls.contains(url);
     let asks = event.kind() == EventKind::VANISH && event.values("relay").any(named);
     asks.then(|| Vanish {
         pubkey: event.pubkey(),

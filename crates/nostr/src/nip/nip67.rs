@@ -21,7 +21,7 @@ pub struct Hints {
     clippy::struct_excessive_bools,
     reason = "five facts that do not depend on each other"
 )]
-pub struct ScanFacts {
+pub struct ScanSummary {
     /// Every filter was read to its end.
     pub drained: bool,
     /// The look-ahead found more than was sent.
@@ -36,30 +36,30 @@ pub struct ScanFacts {
 
 impl Hints {
     /// Sets only the hints that are certain (`NOS-60`).
-    pub const fn decide(facts: ScanFacts) -> Self {
-        let auth = facts.withheld && facts.challenged;
+    pub const fn decide(scan: ScanSummary) -> Self {
+        let auth = scan.withheld && scan.challenged;
         Self {
-            finish: facts.drained && !facts.more && facts.synced && (!facts.withheld || auth),
-            more: facts.more,
+            finish: scan.drained && !scan.more && scan.synced && (!scan.withheld || auth),
+            more: scan.more,
             auth,
         }
     }
 
     /// The third element of `EOSE`, or `None` without hints (`NOS-60`).
     pub fn to_json(self) -> Option<String> {
-        let words = [
+        let hints = [
             ("finish", self.finish),
             ("more", self.more),
             ("auth", self.auth),
         ];
-        let said: Vec<&str> = words
+        let set: Vec<&str> = hints
             .iter()
-            .filter(|(_, said)| *said)
-            .map(|(word, _)| *word)
+            .filter(|(_, set)| *set)
+            .map(|(name, _)| *name)
             .collect();
         let mut out = String::new();
-        escape::push_list(&mut out, said.iter().copied(), escape::push_string);
-        (!said.is_empty()).then_some(out)
+        escape::push_list(&mut out, set.iter().copied(), escape::push_string);
+        (!set.is_empty()).then_some(out)
     }
 
     /// Sets a hint by name, ignoring unknown ones (`NOS-60`).
@@ -87,23 +87,23 @@ mod tests {
     fn finish_is_said_only_when_everything_holds() {
         for bits in 0_u8..32 {
             let bit = |n: u8| bits & (1 << n) != 0;
-            let facts = ScanFacts {
+            let scan = ScanSummary {
                 drained: bit(0),
                 more: bit(1),
                 withheld: bit(2),
                 challenged: bit(3),
                 synced: bit(4),
             };
-            let hints = Hints::decide(facts);
-            let silent = facts.withheld && !facts.challenged;
+            let hints = Hints::decide(scan);
+            let silent = scan.withheld && !scan.challenged;
             assert_eq!(
                 hints.finish,
                 bit(0) && !bit(1) && bit(4) && !silent,
-                "{facts:?}"
+                "{scan:?}"
             );
-            assert_eq!(hints.more, facts.more);
-            assert_eq!(hints.auth, facts.withheld && facts.challenged);
-            assert!(!facts.withheld || !hints.is_complete(), "{facts:?}");
+            assert_eq!(hints.more, scan.more);
+            assert_eq!(hints.auth, scan.withheld && scan.challenged);
+            assert!(!scan.withheld || !hints.is_complete(), "{scan:?}");
         }
     }
 

@@ -120,7 +120,7 @@ fn failed(error: &dyn Error) -> NegEnd {
 
 /// The differences learned from one reply.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct Differences {
     /// The next frame to send, or `None` when reconciliation is complete.
     pub next: Option<Vec<u8>>,
     /// Events that only we have.
@@ -149,11 +149,11 @@ impl NegAsking {
         &mut self,
         storage: &S,
         frame: &[u8],
-    ) -> Result<Found, String> {
+    ) -> Result<Differences, String> {
         let progress = self.initiator.reconcile(storage, frame);
         let progress = progress.map_err(|error| error.to_string())?;
         let ids = |ids: Vec<osier_reconcile::Id>| ids.into_iter().map(EventId::from_bytes);
-        Ok(Found {
+        Ok(Differences {
             next: progress.next,
             have: ids(progress.have).collect(),
             need: ids(progress.need).collect(),

@@ -170,7 +170,7 @@ fn case_nr_30_a_subscriber_that_lags_is_told() {
         content: String::new(),
     };
     let event = draft.unsigned(&testing::pubkey(1));
-    for n in 0..=limit::HELD_EVENTS_MAX as u64 {
+    for n in 0..=limit::BUFFERED_EVENTS_MAX as u64 {
         let commit = Some(Commit(n + 1));
         let live = Input::Live {
             generation: Generation(1),

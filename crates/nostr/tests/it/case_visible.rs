@@ -141,7 +141,7 @@ fn case_nr_12_expired_events_are_on_no_path() {
         .records(&filter("{}"), &nobody(), world.now.wall);
     assert_eq!(records.as_slice().len(), 1);
     let fate = |event| world.oracle.fate(event, world.now.wall);
-    assert!(fate(&soon).is_some_and(osier_nostr::Hidden::is_for_good));
+    assert!(fate(&soon).is_some_and(osier_nostr::Hidden::is_permanent));
     assert!(
         fate(&week).is_none(),
         "a purge of what is hidden for good spares it"

@@ -194,7 +194,7 @@ fn held_events_have_a_bound_in_bytes() {
     };
     assert!(closed[0].starts_with("[\"CLOSED\",\"s\",\"error: "));
     let over = event.json().len();
-    assert!((limit::HELD_BYTES_MAX..limit::HELD_BYTES_MAX + over).contains(&held));
+    assert!((limit::BUFFERED_BYTES_MAX..limit::BUFFERED_BYTES_MAX + over).contains(&held));
 }
 
 /// NOS-10: what was durable before a request that wants live events only is not live, however late
@@ -228,7 +228,7 @@ fn limit_zero_begins_where_it_is_asked() {
 /// NOS-10, NOS-40 in one request: its snapshot is younger than itself, so of the filter that
 /// wants live events only it has sent nothing.
 #[test]
-fn what_a_snapshot_holds_is_live_for_a_filter_that_was_not_read() {
+fn snapshot_events_are_live_for_unscanned_filters() {
     let mut machine = Machine::new();
     machine.text(r#"["REQ","s",{"kinds":[1]},{"kinds":[7],"limit":0}]"#);
     let generation = Generation(1);
@@ -290,7 +290,7 @@ fn a_failed_scan_closes_the_subscription() {
 
 /// Limits of a connection: each is a refusal with an id.
 #[test]
-fn what_is_too_much_is_refused_with_its_id() {
+fn limit_refusals_carry_the_id() {
     let mut machine = Machine::new();
     for n in 0..limit::SUBSCRIPTIONS_MAX {
         machine.text(&format!(r#"["REQ","s{n}",{{}}]"#));
@@ -348,7 +348,7 @@ fn unanswered_events_make_the_client_wait() {
 
 /// NOS-32: admission.
 #[test]
-fn what_is_not_to_be_published_is_refused_with_a_reason() {
+fn policy_refusals_give_a_reason() {
     let admit = |event: osier_nostr::Event| {
         let mut machine = Machine::new();
         machine.text(&format!("[\"EVENT\",{}]", event.json()));

@@ -5,7 +5,7 @@ use crate::key::EventId;
 /// The id under the key `id` of the outermost object in `text`, however broken the rest is.
 ///
 /// The result is a guess, and is only echoed to the sender.
-pub(crate) fn rescue_id(text: &str) -> Option<EventId> {
+pub(crate) fn recover_id(text: &str) -> Option<EventId> {
     let mut rest = text.get(text.find('{')? + 1..)?;
     let mut depth = 1_usize;
     let mut last = "";
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_is_found_in_whatever_is_left() {
+    fn ids_are_recovered_from_malformed_events() {
         let hex = "5c".repeat(32);
         let id = EventId::from_hex(&hex);
         for text in [
@@ -58,7 +58,7 @@ mod tests {
                 "00".repeat(32)
             ),
         ] {
-            assert_eq!(rescue_id(&text), id, "{text}");
+            assert_eq!(recover_id(&text), id, "{text}");
         }
         for text in [
             "",
@@ -68,7 +68,7 @@ mod tests {
             r#"{"id""#,
             "{\"id\":\"\u{e9}",
         ] {
-            assert_eq!(rescue_id(text), None, "{text}");
+            assert_eq!(recover_id(text), None, "{text}");
         }
     }
 }

@@ -15,7 +15,7 @@ pub struct Moving {
     pub(super) slot: Slot,
     pub(super) filter: Arc<Filter>,
     pub(super) dimension: Dimension,
-    pub(super) leaves: bool,
+    pub(super) is_removal: bool,
     /// The number of values processed.
     pub(super) done: usize,
 }
@@ -31,7 +31,7 @@ impl Moving {
         let left = values.get(self.done..).unwrap_or_default();
         let (now, later) = left.split_at(values_max.min(left.len()));
         for value in now {
-            if !self.leaves {
+            if !self.is_removal {
                 buckets.entry(value.clone()).or_default().insert(self.slot);
             } else if let Some(bucket) = buckets.get_mut(value) {
                 bucket.remove(&self.slot);

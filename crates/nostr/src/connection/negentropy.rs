@@ -24,7 +24,7 @@ impl Connection {
     ) -> Result<(), Refusal> {
         self.neg_close(&id, out);
         let refuse = |reason| Target::Negentropy(id.clone()).refuse(reason);
-        let weight = self.may_compare(&filter).map_err(refuse)?;
+        let weight = self.admit_session(&filter).map_err(refuse)?;
         let generation = self.next_generation();
         let session = Session {
             id,
@@ -45,7 +45,7 @@ impl Connection {
     }
 
     /// Checks that the session is allowed, and returns its filter's weight.
-    fn may_compare(&self, filter: &Filter) -> Result<usize, Reason> {
+    fn admit_session(&self, filter: &Filter) -> Result<usize, Reason> {
         if !self.settings.negentropy {
             let sentence = "negentropy is not offered here";
             return Err(Reason::new(Prefix::Unsupported, sentence));
@@ -112,12 +112,12 @@ impl Connection {
     }
 
     /// Ends sessions that are idle or have held their snapshot for too long (`NOS-80`, `NOS-47`).
-    pub(super) fn end_old_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
+    pub(super) fn expire_sessions(&mut self, now: Now, out: &mut Vec<Output>) {
         let idle_after = self.settings.neg_idle;
-        let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
+        let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
         let mut ended = Vec::new();
         for (&generation, session) in &self.sessions {
-            if now.instant.since(session.opened_at) >= old_after {
+            if now.instant.since(session.opened_at) >= max_age {
                 ended.push((generation, NegEnd::too_long()));
             } else if !session.is_busy && now.instant.since(session.progress_at) >= idle_after {
                 ended.push((generation, NegEnd::idle()));
