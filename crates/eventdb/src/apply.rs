@@ -17,13 +17,13 @@ use redb::{CursorError, ReadableTable, Table, WriteTransaction};
 use crate::{
     cursor::Window,
     db::EventDb,
-    facet, fact,
+    effect, facet,
     key::{self, Facet, FacetKey},
     row::{EventRow, Expires, FACET_BYTES, damaged},
     schema::Tables,
     sets,
     sketch::SketchChanges,
-    verify::Arrival,
+    verify::LoggedEvent,
 };
 
 /// Events removed per step, to bound memory.
@@ -44,7 +44,7 @@ pub(crate) struct Writer<'a> {
     /// The topic of the batch; `None` when only removing events.
     pub(crate) topic: Option<TopicNo>,
     /// The effects of this batch alone.
-    pub(crate) brought: Ledger,
+    pub(crate) batch_effects: Ledger,
     /// Events that expired by this time have been purged and must not return.
     pub(crate) purged: Seconds,
 }
@@ -64,46 +64,51 @@ impl<'a> Writer<'a> {
             tables,
             items,
             topic,
-            brought: Ledger::default(),
+            batch_effects: Ledger::default(),
             purged,
         })
     }
 
     /// Indexes a batch. Returns the new visible events, each at its first position.
-    pub(crate) fn arrive(&mut self, arrivals: Vec<Arrival>) -> Result<Vec<Arrival>, redb::Error> {
+    pub(crate) fn insert_batch(
+        &mut self,
+        batch: Vec<LoggedEvent>,
+    ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let mut unknown = Vec::new();
-        for (id, mut same) in by_id(arrivals) {
-            same.sort_unstable_by_key(|arrival| arrival.place);
+        for (id, mut copies) in by_id(batch) {
+            copies.sort_unstable_by_key(|logged| logged.position);
             match self.tables.event_row(&id)? {
-                Some(row) => self.again(&id, row, same.iter().map(|arrival| arrival.place))?,
-                None => unknown.push(same),
+                Some(row) => {
+                    self.add_copies(&id, row, copies.iter().map(|logged| logged.position))?;
+                }
+                None => unknown.push(copies),
             }
         }
-        let mut suspects = BTreeSet::new();
-        for event in unknown.iter().filter_map(|same| same.first()) {
-            self.record(&event.event, &mut suspects)?;
+        let mut affected = BTreeSet::new();
+        for event in unknown.iter().filter_map(|copies| copies.first()) {
+            self.record(&event.event, &mut affected)?;
         }
-        self.remove_hidden(&suspects)?;
-        self.insert_shown(unknown)
+        self.remove_hidden(&affected)?;
+        self.insert_visible(unknown)
     }
 
     /// Records more copies of an indexed event. The lowest position becomes the primary one, so
     /// arrival order does not matter.
-    fn again(
+    fn add_copies(
         &mut self,
         id: &EventId,
         mut row: EventRow,
-        places: impl Iterator<Item = ItemPlace>,
+        positions: impl Iterator<Item = ItemPlace>,
     ) -> Result<(), redb::Error> {
-        for place in places {
-            if place == row.place {
+        for position in positions {
+            if position == row.position {
                 continue;
             }
             self.tables
                 .copy
-                .insert(&key::copy(id, &row.place.max(place)), ())?;
-            if place < row.place {
-                row.place = place;
+                .insert(&key::copy(id, &row.position.max(position)), ())?;
+            if position < row.position {
+                row.position = position;
                 self.tables.event.insert(id.as_bytes(), &row.encode())?;
                 self.db.cache.take(id);
             }
@@ -115,13 +120,13 @@ impl<'a> Writer<'a> {
     fn record(
         &mut self,
         event: &Event,
-        suspects: &mut BTreeSet<EventId>,
+        affected: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
         for effect in effects(event, &self.db.settings().urls) {
-            if self.find_affected(&effect, suspects)? {
-                fact::insert(&mut self.tables, &effect)?;
+            if self.find_affected(&effect, affected)? {
+                effect::insert(&mut self.tables, &effect)?;
             }
-            self.brought.record(effect);
+            self.batch_effects.record(effect);
         }
         Ok(())
     }
@@ -130,7 +135,7 @@ impl<'a> Writer<'a> {
     fn find_affected(
         &self,
         effect: &Effect,
-        suspects: &mut BTreeSet<EventId>,
+        affected: &mut BTreeSet<EventId>,
     ) -> Result<bool, redb::Error> {
         match effect {
             Effect::Replaces { address, version } => {
@@ -138,20 +143,20 @@ impl<'a> Writer<'a> {
                 if newest.is_some_and(|newest| !version.beats(&newest)) {
                     return Ok(false);
                 }
-                suspects.extend(newest.map(|newest| newest.id));
+                affected.extend(newest.map(|newest| newest.id));
             }
             Effect::DeletesEvent { id, by } => {
                 if self.tables.deletes_event(id, by)? {
                     return Ok(false);
                 }
-                suspects.insert(*id);
+                affected.insert(*id);
             }
             Effect::DeletesAddress { address, until } => {
                 if self.tables.address_deleted_until(address)? >= Some(*until) {
                     return Ok(false);
                 }
                 // Only the newest version of an address is indexed.
-                suspects.extend(self.tables.newest(address)?.map(|newest| newest.id));
+                affected.extend(self.tables.newest(address)?.map(|newest| newest.id));
             }
             &Effect::Vanishes { pubkey, until } => {
                 let known = self.tables.vanished_until(&pubkey)?;
@@ -162,16 +167,16 @@ impl<'a> Writer<'a> {
                 let since = known.map_or(Seconds::ZERO, |known| known.after(1));
                 let window = Window { since, until };
                 let mentions = key::tag(Letter::P, &pubkey.to_string());
-                self.within(&key::author(&pubkey), window, None, suspects)?;
-                self.within(&mentions, window, Some(EventKind::GIFT_WRAP), suspects)?;
-                self.within(&key::involved(&pubkey), window, None, suspects)?;
+                self.collect_ids(&key::author(&pubkey), window, None, affected)?;
+                self.collect_ids(&mentions, window, Some(EventKind::GIFT_WRAP), affected)?;
+                self.collect_ids(&key::involved(&pubkey), window, None, affected)?;
             }
         }
         Ok(true)
     }
 
     /// Collects a facet's events within a window, optionally of one kind.
-    fn within(
+    fn collect_ids(
         &self,
         facet: &Facet,
         window: Window,
@@ -181,7 +186,7 @@ impl<'a> Writer<'a> {
         for row in self.tables.facet_rows(window.keys(facet))? {
             let (key, row) = row?;
             if kind.is_none_or(|kind| kind == row.kind) {
-                let (_, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
+                let (_, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
                 found.insert(id);
             }
         }
@@ -189,44 +194,47 @@ impl<'a> Writer<'a> {
     }
 
     /// Removes the given events if they are now permanently hidden.
-    fn remove_hidden(&mut self, suspects: &BTreeSet<EventId>) -> Result<(), redb::Error> {
-        let mut gone = Vec::new();
-        for id in suspects {
+    fn remove_hidden(&mut self, affected: &BTreeSet<EventId>) -> Result<(), redb::Error> {
+        let mut stale = Vec::new();
+        for id in affected {
             let Some(event) = self.load(id)? else {
                 continue;
             };
             if let Some(hidden) = self.hidden(&event)? {
                 self.purge_hidden(&event, hidden)?;
-                gone.push(event);
+                stale.push(event);
             }
-            if gone.len() == REMOVE_STEP {
-                self.change(&[], &std::mem::take(&mut gone))?;
+            if stale.len() == REMOVE_STEP {
+                self.change(&[], &std::mem::take(&mut stale))?;
             }
         }
-        self.change(&[], &gone)
+        self.change(&[], &stale)
     }
 
-    fn insert_shown(&mut self, unknown: Vec<Vec<Arrival>>) -> Result<Vec<Arrival>, redb::Error> {
-        let mut shown = Vec::new();
-        for same in unknown {
-            let places: Vec<ItemPlace> = same.iter().map(|it| it.place).collect();
-            let mut same = same.into_iter();
-            let Some(first) = same.next() else { continue };
+    fn insert_visible(
+        &mut self,
+        unknown: Vec<Vec<LoggedEvent>>,
+    ) -> Result<Vec<LoggedEvent>, redb::Error> {
+        let mut visible = Vec::new();
+        for copies in unknown {
+            let positions: Vec<ItemPlace> = copies.iter().map(|it| it.position).collect();
+            let mut copies = copies.into_iter();
+            let Some(first) = copies.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
-                if self.is_hidden_here(&first.event, hidden)? {
-                    self.note_doomed(&first.event, hidden, &places)?;
+                if self.is_hidden_in_topic(&first.event, hidden)? {
+                    self.queue_drop(&first.event, hidden, &positions)?;
                 }
                 continue;
             }
-            for other in same {
+            for other in copies {
                 self.tables
                     .copy
-                    .insert(&key::copy(&first.event.id(), &other.place), ())?;
+                    .insert(&key::copy(&first.event.id(), &other.position), ())?;
             }
-            shown.push(first);
+            visible.push(first);
         }
-        self.change(&shown, &[])?;
-        Ok(shown)
+        self.change(&visible, &[])?;
+        Ok(visible)
     }
 
     /// Loads an event if it is indexed.
@@ -237,24 +245,28 @@ impl<'a> Writer<'a> {
         if let Some(event) = self.db.cache.get(id) {
             return Ok(Some(event));
         }
-        read_text(self.items, row.place).map(Some)
+        read_event(self.items, row.position).map(Some)
     }
 
     /// Forgets a copy that has left the log, and the event with its last copy.
-    pub(crate) fn dropped(&mut self, event: &Event, place: &ItemPlace) -> Result<(), redb::Error> {
+    pub(crate) fn dropped(
+        &mut self,
+        event: &Event,
+        position: &ItemPlace,
+    ) -> Result<(), redb::Error> {
         let id = event.id();
         let Some(mut row) = self.tables.event_row(&id)? else {
             return Ok(());
         };
-        if row.place != *place {
-            self.tables.copy.remove(&key::copy(&id, place))?;
+        if row.position != *position {
+            self.tables.copy.remove(&key::copy(&id, position))?;
             return Ok(());
         }
         let Some(next) = self.first_copy(&id)? else {
             return self.change(&[], std::slice::from_ref(event));
         };
         self.tables.copy.remove(&key::copy(&id, &next))?;
-        row.place = next;
+        row.position = next;
         self.tables.event.insert(id.as_bytes(), &row.encode())?;
         self.db.cache.take(&id);
         Ok(())
@@ -263,30 +275,36 @@ impl<'a> Writer<'a> {
     fn first_copy(&self, id: &EventId) -> Result<Option<ItemPlace>, redb::Error> {
         let (from, to) = key::copies(id);
         let first = self.tables.copy.range::<&[u8; 45]>(&from..=&to)?.next();
-        Ok(first.transpose()?.map(|(key, _)| key::of_copy(key.value())))
+        Ok(first
+            .transpose()?
+            .map(|(key, _)| key::decode_copy(key.value())))
     }
 
     /// Inserts and removes the events' rows, table by table and in key order for locality.
-    pub(crate) fn change(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
-        if come.is_empty() && go.is_empty() {
+    pub(crate) fn change(
+        &mut self,
+        added: &[LoggedEvent],
+        removed: &[Event],
+    ) -> Result<(), redb::Error> {
+        if added.is_empty() && removed.is_empty() {
             return Ok(());
         }
         let mut sketches = SketchChanges::default();
-        self.event_rows(come, go)?;
-        self.facet_rows(come, go, &mut sketches)?;
-        self.set_items(come, go)?;
+        self.event_rows(added, removed)?;
+        self.facet_rows(added, removed, &mut sketches)?;
+        self.set_items(added, removed)?;
         sketches.write(&mut self.tables, self.db.settings())?;
-        for arrival in come {
-            self.db.cache.insert(&arrival.event);
+        for logged in added {
+            self.db.cache.insert(&logged.event);
         }
-        for event in go {
+        for event in removed {
             self.db.cache.take(&event.id());
         }
         Ok(())
     }
 
-    fn event_rows(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
-        for event in go {
+    fn event_rows(&mut self, added: &[LoggedEvent], removed: &[Event]) -> Result<(), redb::Error> {
+        for event in removed {
             let id = event.id();
             self.tables.event.remove(id.as_bytes())?;
             if let Some(at) = Expires::of(event).get() {
@@ -297,9 +315,9 @@ impl<'a> Writer<'a> {
                 .copy
                 .retain_in::<&[u8; 45], _>(&from..=&to, |_, ()| false)?;
         }
-        let mut rows: Vec<_> = come
+        let mut rows: Vec<_> = added
             .iter()
-            .map(|it| (it.event.id(), EventRow::new(&it.event, it.place)))
+            .map(|it| (it.event.id(), EventRow::new(&it.event, it.position)))
             .collect();
         rows.sort_unstable_by_key(|(id, _)| *id);
         for (id, row) in rows {
@@ -313,28 +331,28 @@ impl<'a> Writer<'a> {
 
     fn facet_rows(
         &mut self,
-        come: &[Arrival],
-        go: &[Event],
+        added: &[LoggedEvent],
+        removed: &[Event],
         sketches: &mut SketchChanges,
     ) -> Result<(), redb::Error> {
         let settings = self.db.settings();
-        let mut gone: Vec<FacetKey> = Vec::new();
-        for event in go {
+        let mut stale: Vec<FacetKey> = Vec::new();
+        for event in removed {
             let facets = facet::of(settings, event);
-            sketches.go(settings, event, &facets);
+            sketches.remove(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
             for (facet, _) in &facets {
-                gone.push(key::facet(facet, time, id.as_bytes()));
+                stale.push(key::facet(facet, time, id.as_bytes()));
             }
         }
-        gone.sort_unstable();
-        for key in &gone {
+        stale.sort_unstable();
+        for key in &stale {
             self.tables.facet.remove(key)?;
         }
         let mut rows: Vec<FacetPair> = Vec::new();
-        for Arrival { event, .. } in come {
+        for LoggedEvent { event, .. } in added {
             let facets = facet::of(settings, event);
-            sketches.come(settings, event, &facets);
+            sketches.add(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
             for (facet, row) in &facets {
                 rows.push((key::facet(facet, time, id.as_bytes()), row.encode()));
@@ -353,16 +371,16 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn set_items(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
+    fn set_items(&mut self, added: &[LoggedEvent], removed: &[Event]) -> Result<(), redb::Error> {
         let settings = self.db.settings();
         let mut changed: BTreeMap<u32, (Vec<Item>, Vec<Item>)> = BTreeMap::new();
-        for Arrival { event, .. } in come {
+        for LoggedEvent { event, .. } in added {
             for set in sets::of(settings, event) {
                 let item = key::item(event.created_at(), &event.id());
                 changed.entry(set).or_default().0.push(item);
             }
         }
-        for event in go {
+        for event in removed {
             for set in sets::of(settings, event) {
                 let item = key::item(event.created_at(), &event.id());
                 changed.entry(set).or_default().1.push(item);
@@ -383,9 +401,12 @@ impl<'a> Writer<'a> {
 }
 
 /// Reads an indexed event from the log. It was verified before it was indexed.
-pub(crate) fn read_text(items: &impl ItemSource, place: ItemPlace) -> Result<Event, redb::Error> {
+pub(crate) fn read_event(
+    items: &impl ItemSource,
+    position: ItemPlace,
+) -> Result<Event, redb::Error> {
     let item = items
-        .item(place)?
+        .item(position)?
         .ok_or_else(|| damaged("an event that the log should hold"))?;
     let text = std::str::from_utf8(&item).map_err(|_| damaged("an event's text"))?;
     let event = UnverifiedEvent::parse(text).map_err(|_| damaged("an event's text"))?;
@@ -412,10 +433,10 @@ fn insert_run(table: &mut FacetTable<'_>, run: &[FacetPair]) -> Result<(), redb:
     Ok(())
 }
 
-fn by_id(arrivals: Vec<Arrival>) -> BTreeMap<EventId, Vec<Arrival>> {
-    let mut by_id: BTreeMap<EventId, Vec<Arrival>> = BTreeMap::new();
-    for arrival in arrivals {
-        by_id.entry(arrival.event.id()).or_default().push(arrival);
+fn by_id(batch: Vec<LoggedEvent>) -> BTreeMap<EventId, Vec<LoggedEvent>> {
+    let mut by_id: BTreeMap<EventId, Vec<LoggedEvent>> = BTreeMap::new();
+    for logged in batch {
+        by_id.entry(logged.event.id()).or_default().push(logged);
     }
     by_id
 }

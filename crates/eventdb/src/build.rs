@@ -7,7 +7,7 @@ use osier_store::{ItemReader, LogItems, Lsn, TopicNo};
 use redb::{ReadTransaction, ReadableTableMetadata, TableHandle, WriteTransaction};
 
 use crate::{
-    db::looked_at,
+    db::indexed_through,
     error::{Cause, Context, EventDbError},
     index::EventIndex,
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The tables that cannot be recomputed from a pruned log.
-const FACTS: [&str; 4] = [
+const EFFECT_TABLES: [&str; 4] = [
     "nostr_newest",
     "nostr_deleted",
     "nostr_deleted_address",
@@ -41,13 +41,19 @@ impl EventIndex {
         &self,
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<RebuildReport, EventDbError> {
-        let entries = self.bring_up(true, progress).context("build")?;
-        let events = self.view()?.inner().tables.event.len().context("build")?;
+        let entries = self.catch_up(true, progress).context("build")?;
+        let events = self
+            .view()?
+            .snapshot()
+            .tables
+            .event
+            .len()
+            .context("build")?;
         Ok(RebuildReport { entries, events })
     }
 
     /// Indexes the entries that the index lacks, and returns their number.
-    pub(crate) fn bring_up(
+    pub(crate) fn catch_up(
         &self,
         from_scratch: bool,
         progress: &mut dyn FnMut(u64, u64),
@@ -79,16 +85,16 @@ impl EventIndex {
     fn prepare(&self, topics: &Topics, from_scratch: bool) -> Result<(), Cause> {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             if from_scratch || !meta::is_current(txn, &self.db.state)? {
-                let mut pruned = meta::forgets(&txn.open_table(schema::meta)?)?;
+                let mut pruned = meta::is_pruned(&txn.open_table(schema::meta)?)?;
                 for (_, number) in topics {
                     pruned |= items.log_end(*number)?.pruned > 0;
                 }
-                empty(self, txn, pruned)?;
+                clear(self, txn, pruned)?;
             }
             let mut tables = Tables::open(txn)?;
             let mut behind = false;
             for (_, number) in topics {
-                behind |= looked_at(&tables.topic, *number)? < items.log_end(*number)?.last;
+                behind |= indexed_through(&tables.topic, *number)? < items.log_end(*number)?.last;
             }
             meta::set_behind(&mut tables.meta, behind)
         };
@@ -106,11 +112,11 @@ impl EventIndex {
     /// Verifies the next page outside the write transaction, so that writers don't wait for it.
     fn verify_ahead(&self, number: TopicNo) -> Result<(), Cause> {
         let txn = self.store.begin_read()?;
-        let after = looked_at(&txn.open_table(schema::topic)?, number)?;
+        let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
         let items = ItemReader::open(&txn)?;
         let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
-        for arrival in self.db.arrivals(number, &read_entries(&page)?) {
-            self.db.vouch(&arrival.event);
+        for logged in self.db.verified_events(number, &read_entries(&page)?) {
+            self.db.vouch(&logged.event);
         }
         Ok(())
     }
@@ -119,10 +125,10 @@ impl EventIndex {
     fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, Cause> {
         self.verify_ahead(number)?;
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
-            let after = looked_at(&txn.open_table(schema::topic)?, number)?;
+            let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
-            let arrivals = self.db.arrivals(number, &read_entries(&page)?);
-            self.db.take_in(txn, items, (topic, number), arrivals)?;
+            let batch = self.db.verified_events(number, &read_entries(&page)?);
+            self.db.index_batch(txn, items, (topic, number), batch)?;
             let last = match page.last() {
                 Some((last, _)) => *last,
                 None => items.log_end(number)?.last,
@@ -147,11 +153,15 @@ pub(crate) fn read_entries(page: &[(Lsn, WireEntry)]) -> Result<Entries, redb::E
 }
 
 /// Deletes all tables except the counters and, optionally, the effects.
-fn empty(index: &EventIndex, txn: &WriteTransaction, keep_facts: bool) -> Result<(), redb::Error> {
+fn clear(
+    index: &EventIndex,
+    txn: &WriteTransaction,
+    keep_effects: bool,
+) -> Result<(), redb::Error> {
     for table in txn.list_tables()?.collect::<Vec<_>>() {
         let name = table.name();
         let has_counters = name == schema::meta.name() || name == schema::set.name();
-        let keep = has_counters || keep_facts && FACTS.contains(&name);
+        let keep = has_counters || keep_effects && EFFECT_TABLES.contains(&name);
         if name.starts_with(schema::PREFIX) && !keep {
             txn.delete_table(table)?;
         }

@@ -2,8 +2,8 @@
 //!
 //! Makes two passes over one snapshot. Memory grows with the number of effects, not of events.
 
-mod fact;
-mod sum;
+mod aggregate;
+mod effect;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +14,14 @@ use redb::ReadableTableMetadata;
 
 use crate::{
     build::{Entries, read_entries},
-    db::{items, looked_at},
+    db::{indexed_through, items},
     error::{Context, EventDbError},
     facet,
     index::EventIndex,
     key, limit, meta,
     row::{EventRow, FacetRow},
     schema, sets,
-    view::{EventView, Inner},
+    view::{EventView, Snapshot},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -61,10 +61,10 @@ impl CheckReport {
         table: &'static str,
         what: &str,
         stored: &T,
-        right: &T,
+        expected: &T,
     ) {
-        if stored != right {
-            let what = format!("{what}: found {stored:?}, expected {right:?}");
+        if stored != expected {
+            let what = format!("{what}: found {stored:?}, expected {expected:?}");
             self.find(table, what);
         }
     }
@@ -76,15 +76,15 @@ impl EventIndex {
     /// findings, not errors.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, EventDbError> {
         let view = self.view()?;
-        let topics = self.topics(&view.inner().txn).context("check")?;
-        let mut checking = Checking::new(&view, topics, progress).context("check")?;
-        checking.run().context("check")?;
-        Ok(checking.report)
+        let topics = self.topics(&view.snapshot().txn).context("check")?;
+        let mut checker = Checker::new(&view, topics, progress).context("check")?;
+        checker.run().context("check")?;
+        Ok(checker.report)
     }
 }
 
-struct Checking<'a> {
-    inner: &'a Inner,
+struct Checker<'a> {
+    snapshot: &'a Snapshot,
     topics: Vec<(TopicId, TopicNo)>,
     report: CheckReport,
     progress: &'a mut dyn FnMut(u64, u64),
@@ -93,11 +93,11 @@ struct Checking<'a> {
     done: u64,
     /// Items that are not valid events.
     invalid: BTreeSet<ItemPlace>,
-    facts: Ledger,
+    effects: Ledger,
     /// Whether entries or bodies have left the log.
     pruned: bool,
     sets: BTreeMap<u32, RangeSet>,
-    right: Totals,
+    expected: Totals,
 }
 
 /// Expected row counts.
@@ -110,70 +110,70 @@ struct Totals {
     sets: BTreeMap<u32, u64>,
 }
 
-impl<'a> Checking<'a> {
+impl<'a> Checker<'a> {
     fn new(
         view: &'a EventView,
         topics: Vec<(TopicId, TopicNo)>,
         progress: &'a mut dyn FnMut(u64, u64),
     ) -> Result<Self, redb::Error> {
-        let inner = view.inner();
+        let snapshot = view.snapshot();
         // Bypass the cached sets, which would mask damage on disk.
         let from_disk = RangeSets::new(schema::ORDER, schema::CHUNK);
         let mut sets = BTreeMap::new();
-        for set in sets::all(inner.db.settings()) {
-            sets.insert(set, from_disk.open(&inner.txn, set, 0)?);
+        for set in sets::all(snapshot.db.settings()) {
+            sets.insert(set, from_disk.open(&snapshot.txn, set, 0)?);
         }
-        let (mut total, mut pruned) = (0, meta::forgets(&inner.tables.meta)?);
+        let (mut total, mut pruned) = (0, meta::is_pruned(&snapshot.tables.meta)?);
         for (_, number) in &topics {
-            let end = inner.items.log_end(*number)?;
+            let end = snapshot.items.log_end(*number)?;
             total += 2 * end.entries;
             pruned |= end.pruned > 0;
         }
         Ok(Self {
-            inner,
+            snapshot,
             topics,
             report: CheckReport::default(),
             progress,
             total,
             done: 0,
             invalid: BTreeSet::new(),
-            facts: Ledger::default(),
+            effects: Ledger::default(),
             pruned,
             sets,
-            right: Totals::default(),
+            expected: Totals::default(),
         })
     }
 
     fn run(&mut self) -> Result<(), redb::Error> {
-        self.each_page(|own, topic, entries| {
-            own.learn(topic, entries);
+        self.each_page(|checker, topic, entries| {
+            checker.learn(topic, entries);
             Ok(())
         })?;
-        let ledger = std::mem::take(&mut self.facts);
-        fact::compare(ledger, &self.inner.tables, self.pruned, &mut self.report)?;
+        let ledger = std::mem::take(&mut self.effects);
+        effect::compare(ledger, &self.snapshot.tables, self.pruned, &mut self.report)?;
         self.report.entries = self.done;
         self.each_page(Self::compare)?;
         self.check_totals()?;
-        sum::check_sets(&self.sets, &self.right.sets, &mut self.report);
-        sum::check_sketches(self.inner, &mut self.report)?;
+        aggregate::check_sets(&self.sets, &self.expected.sets, &mut self.report);
+        aggregate::check_sketches(self.snapshot, &mut self.report)?;
         self.check_progress()
     }
 
     fn each_page(
         &mut self,
-        mut look: impl FnMut(&mut Self, TopicNo, &Entries) -> Result<(), redb::Error>,
+        mut visit: impl FnMut(&mut Self, TopicNo, &Entries) -> Result<(), redb::Error>,
     ) -> Result<(), redb::Error> {
         for (_, number) in self.topics.clone() {
             let mut after = Lsn::START;
             loop {
                 let (entries_max, bytes_max) = (limit::CATCH_UP_ENTRIES, limit::CATCH_UP_BYTES);
                 let page = self
-                    .inner
+                    .snapshot
                     .items
                     .entries(number, after, entries_max, bytes_max)?;
                 let Some((last, _)) = page.last() else { break };
                 after = *last;
-                look(self, number, &read_entries(&page)?)?;
+                visit(self, number, &read_entries(&page)?)?;
                 self.done += page.len() as u64;
                 (self.progress)(self.done, self.total.max(self.done));
             }
@@ -184,27 +184,31 @@ impl<'a> Checking<'a> {
     /// First pass: finds the valid events and their effects.
     fn learn(&mut self, topic: TopicNo, entries: &Entries) {
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
-        let arrivals = self.inner.db.verifier.events(None, items(topic, entries));
-        let mut valid = arrivals.iter().map(|arrival| arrival.place).peekable();
-        for (place, _) in items(topic, entries) {
-            if valid.next_if_eq(&place).is_none() {
-                self.invalid.insert(place);
+        let batch = self
+            .snapshot
+            .db
+            .verifier
+            .events(None, items(topic, entries));
+        let mut valid = batch.iter().map(|logged| logged.position).peekable();
+        for (position, _) in items(topic, entries) {
+            if valid.next_if_eq(&position).is_none() {
+                self.invalid.insert(position);
             }
         }
         // The effects of a dropped body cannot be recomputed.
         let mut items = entries.iter().flat_map(|(_, entry)| entry.items());
         self.pruned |= items.any(|item| item.bytes().is_none());
-        for arrival in &arrivals {
-            self.facts
-                .record_event(&arrival.event, &self.inner.db.settings().urls);
+        for logged in &batch {
+            self.effects
+                .record_event(&logged.event, &self.snapshot.db.settings().urls);
         }
     }
 
     /// Second pass: checks each event's rows.
     fn compare(&mut self, topic: TopicNo, entries: &Entries) -> Result<(), redb::Error> {
-        let purged = meta::purged(&self.inner.tables.meta)?;
-        for (place, text) in items(topic, entries) {
-            if self.invalid.contains(&place) {
+        let purged = meta::purged(&self.snapshot.tables.meta)?;
+        for (position, text) in items(topic, entries) {
+            if self.invalid.contains(&position) {
                 continue;
             }
             // The first pass verified it.
@@ -212,8 +216,8 @@ impl<'a> Checking<'a> {
                 continue;
             };
             let event = event.trust_stored();
-            let hidden = hidden_from_all(&event, &self.inner.tables, purged)?;
-            let row = self.inner.row(&event.id())?;
+            let hidden = hidden_from_all(&event, &self.snapshot.tables, purged)?;
+            let row = self.snapshot.row(&event.id())?;
             match (hidden, row) {
                 (Some(_), None) => {}
                 (Some(hidden), Some(_)) => {
@@ -224,7 +228,7 @@ impl<'a> Checking<'a> {
                     let what = format!("{:?} is missing", event.id());
                     self.report.find("nostr_event", what);
                 }
-                (None, Some(row)) => self.compare_event(&event, place, &row)?,
+                (None, Some(row)) => self.compare_event(&event, position, &row)?,
             }
         }
         Ok(())
@@ -233,35 +237,35 @@ impl<'a> Checking<'a> {
     fn compare_event(
         &mut self,
         event: &Event,
-        place: ItemPlace,
+        position: ItemPlace,
         row: &EventRow,
     ) -> Result<(), redb::Error> {
-        let (tables, settings) = (&self.inner.tables, self.inner.db.settings());
+        let (tables, settings) = (&self.snapshot.tables, self.snapshot.db.settings());
         let (id, time, report) = (event.id(), event.created_at(), &mut self.report);
-        if row.place != place {
-            self.right.copies += 1;
-            if tables.copy.get(&key::copy(&id, &place))?.is_none() || place < row.place {
-                report.find("nostr_copy", format!("{id:?} at {place:?} is not known"));
+        if row.position != position {
+            self.expected.copies += 1;
+            if tables.copy.get(&key::copy(&id, &position))?.is_none() || position < row.position {
+                report.find("nostr_copy", format!("{id:?} at {position:?} is not known"));
             }
             return Ok(());
         }
-        self.right.events += 1;
+        self.expected.events += 1;
         let what = format!("a row of {id:?}");
-        let right = EventRow::new(event, place);
-        report.expect("nostr_event", &what, row, &right);
-        if let Some(at) = right.expires.get() {
-            self.right.expiries += 1;
+        let expected = EventRow::new(event, position);
+        report.expect("nostr_event", &what, row, &expected);
+        if let Some(at) = expected.expires.get() {
+            self.expected.expiries += 1;
             let found = tables.expiry.get(&key::expiry(at, &id))?.is_some();
             report.expect("nostr_expiry", &what, &found, &true);
         }
-        for (facet, right) in facet::of(settings, event) {
-            self.right.facets += 1;
+        for (facet, expected) in facet::of(settings, event) {
+            self.expected.facets += 1;
             let row = tables.facet.get(&key::facet(&facet, time, id.as_bytes()))?;
             let found = row.map(|row| FacetRow::decode(row.value()));
-            report.expect("nostr_facet", &what, &found, &Some(right));
+            report.expect("nostr_facet", &what, &found, &Some(expected));
         }
         for set in sets::of(settings, event) {
-            *self.right.sets.entry(set).or_default() += 1;
+            *self.expected.sets.entry(set).or_default() += 1;
             let item = key::item(time, &id);
             let found = self.sets[&set].from(&item, 1)?.first() == Some(&item);
             report.expect(
@@ -276,16 +280,16 @@ impl<'a> Checking<'a> {
 
     /// Detects extra rows.
     fn check_totals(&mut self) -> Result<(), redb::Error> {
-        let tables = &self.inner.tables;
+        let tables = &self.snapshot.tables;
         let report = &mut self.report;
         report.events = tables.event.len()?;
-        for (table, found, right) in [
-            ("nostr_event", tables.event.len()?, self.right.events),
-            ("nostr_copy", tables.copy.len()?, self.right.copies),
-            ("nostr_facet", tables.facet.len()?, self.right.facets),
-            ("nostr_expiry", tables.expiry.len()?, self.right.expiries),
+        for (table, found, expected) in [
+            ("nostr_event", tables.event.len()?, self.expected.events),
+            ("nostr_copy", tables.copy.len()?, self.expected.copies),
+            ("nostr_facet", tables.facet.len()?, self.expected.facets),
+            ("nostr_expiry", tables.expiry.len()?, self.expected.expiries),
         ] {
-            report.expect(table, "number of rows", &found, &right);
+            report.expect(table, "number of rows", &found, &expected);
         }
         Ok(())
     }
@@ -293,10 +297,11 @@ impl<'a> Checking<'a> {
     /// Checks that each topic is indexed to the end of its log.
     fn check_progress(&mut self) -> Result<(), redb::Error> {
         for (topic, number) in &self.topics {
-            let last = self.inner.items.log_end(*number)?.last;
-            let looked_at = looked_at(&self.inner.tables.topic, *number)?;
+            let last = self.snapshot.items.log_end(*number)?.last;
+            let indexed_through = indexed_through(&self.snapshot.tables.topic, *number)?;
             let what = format!("the last indexed entry of {topic:?}");
-            self.report.expect("nostr_topic", &what, &looked_at, &last);
+            self.report
+                .expect("nostr_topic", &what, &indexed_through, &last);
         }
         Ok(())
     }

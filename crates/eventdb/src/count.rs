@@ -1,13 +1,13 @@
 //! Incremental counting from index rows and cached counts (`NOS-60`).
 
-mod one;
+mod single;
 mod union;
 
 use std::task::Poll;
 
 use osier_nostr::{CountAnswer, Filter, Seconds, nip::nip17::Viewer};
 
-use self::{one::One, union::Union};
+use self::{single::Single, union::Union};
 use crate::{
     error::{Context, EventDbError},
     query_context::QueryContext,
@@ -18,14 +18,14 @@ use crate::{
 /// A resumable count over one snapshot.
 #[derive(Debug)]
 pub struct Count {
-    asker: QueryContext,
-    of: Of,
+    context: QueryContext,
+    strategy: Strategy,
 }
 
 #[derive(Debug)]
-enum Of {
+enum Strategy {
     /// One filter without a limit.
-    One(Box<One>),
+    Single(Box<Single>),
     Union(Union),
 }
 
@@ -36,29 +36,31 @@ impl Count {
         viewer: &Viewer,
         now: Seconds,
     ) -> Self {
-        let of = match &filters[..] {
-            [filter] if filter.limit().is_none() => Of::One(Box::new(One::of(filter.clone()))),
-            _ => Of::Union(Union::of(filters)),
+        let strategy = match &filters[..] {
+            [filter] if filter.limit().is_none() => {
+                Strategy::Single(Box::new(Single::new(filter.clone())))
+            }
+            _ => Strategy::Union(Union::new(filters)),
         };
         Self {
-            asker: QueryContext::new(view, viewer, now),
-            of,
+            context: QueryContext::new(view, viewer, now),
+            strategy,
         }
     }
 
     /// Reads about `rows` more index rows, and returns the answer once it is complete. Fails if it
     /// has to load more than [`crate::Settings::read_events_max`] events.
     pub fn next(&mut self, rows: usize) -> Result<Option<CountAnswer>, EventDbError> {
-        let turn = &mut WorkBudget::of(rows);
-        let counted = match &mut self.of {
-            Of::One(one) => one.count(&mut self.asker, turn),
-            Of::Union(union) => union.count(&mut self.asker, turn),
+        let budget = &mut WorkBudget::new(rows);
+        let counted = match &mut self.strategy {
+            Strategy::Single(single) => single.count(&mut self.context, budget),
+            Strategy::Union(union) => union.count(&mut self.context, budget),
         };
         let Poll::Ready(result) = counted else {
             return Ok(None);
         };
         let mut answer = result.context("count in")?;
-        answer.approximate |= !self.asker.view.is_whole();
+        answer.approximate |= !self.context.view.is_caught_up();
         Ok(Some(answer))
     }
 }

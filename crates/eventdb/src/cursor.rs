@@ -11,7 +11,7 @@ use crate::{
     key::{self, Facet, FacetKey},
     limit,
     row::{EventRow, FacetRow, damaged},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
@@ -38,7 +38,7 @@ impl Window {
         until: Seconds::MAX,
     };
 
-    pub(crate) fn holds(&self, time: Seconds) -> bool {
+    pub(crate) fn contains(&self, time: Seconds) -> bool {
         self.since <= time && time <= self.until
     }
 
@@ -69,12 +69,12 @@ impl Cursor {
 
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         match self {
-            Self::Facet(cursor) => cursor.next(inner, turn),
-            Self::Set(cursor) => cursor.next(turn),
+            Self::Facet(cursor) => cursor.next(snapshot, budget),
+            Self::Set(cursor) => cursor.next(budget),
             Self::List(list) => Poll::Ready(Ok(list.pop())),
         }
     }
@@ -112,24 +112,24 @@ impl FacetCursor {
 
     fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         // This can take long if few rows have the requested kinds.
         while self.ahead.is_empty() && !self.is_done {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
-            self.read(inner, turn)?;
+            self.read(snapshot, budget)?;
         }
         Poll::Ready(Ok(self.ahead.pop_front()))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read(&mut self, snapshot: &Snapshot, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut rows = 0;
         // Finished, unless the loop stops at a row to resume from.
         let mut resume = None;
-        for row in inner.tables.facet_rows((self.from, self.to))? {
+        for row in snapshot.tables.facet_rows((self.from, self.to))? {
             let (key, row) = row?;
             if rows == self.step || self.ahead.len() == self.room {
                 resume = Some(key);
@@ -141,7 +141,7 @@ impl FacetCursor {
             {
                 continue;
             }
-            let (created_at, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
+            let (created_at, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
             self.ahead.push_back(Candidate {
                 version: Version { created_at, id },
                 row: Some(row),
@@ -149,7 +149,7 @@ impl FacetCursor {
             });
         }
         // One more for the seek.
-        turn.rows(rows + 1);
+        budget.charge_rows(rows + 1);
         match resume {
             Some(key) => self.from = key,
             None => self.is_done = true,
@@ -191,14 +191,14 @@ impl SetCursor {
         }
     }
 
-    fn next(&mut self, turn: &mut WorkBudget) -> Poll<Result<Option<Candidate>, redb::Error>> {
+    fn next(&mut self, budget: &mut WorkBudget) -> Poll<Result<Option<Candidate>, redb::Error>> {
         while self.ahead.is_empty() && !self.is_done {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
             match self.within {
-                Some(from) => self.read_within(from, turn)?,
-                None => self.read_before(turn)?,
+                Some(from) => self.read_within(from, budget)?,
+                None => self.read_before(budget)?,
             }
         }
         let Some(item) = self.ahead.pop_front() else {
@@ -219,9 +219,9 @@ impl SetCursor {
     }
 
     /// Reads older items. The oldest second may be incomplete, and is left for the next read.
-    fn read_before(&mut self, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read_before(&mut self, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut items = self.set.before(&self.before, self.step)?;
-        turn.rows(items.len() + 1);
+        budget.charge_rows(items.len() + 1);
         let is_all = items.len() < self.step;
         let oldest = items.last().map_or(0, |item| item.time);
         if is_all {
@@ -241,9 +241,9 @@ impl SetCursor {
     }
 
     /// Continues within one second.
-    fn read_within(&mut self, from: Item, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read_within(&mut self, from: Item, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let items = self.set.from(&from, self.step)?;
-        turn.rows(items.len() + 1);
+        budget.charge_rows(items.len() + 1);
         let same = items.iter().take_while(|item| item.time == from.time);
         self.ahead.extend(same);
         let last = items

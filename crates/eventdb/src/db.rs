@@ -19,15 +19,15 @@ use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 use crate::{
     apply::Writer,
     build::read_entries,
+    cache::EventCache,
+    effect,
     error::{Context, EventDbError},
-    fact,
     index::{EventIndex, Fresh},
     key, limit, meta,
-    recent::Recent,
     row::EntryRow,
     schema,
     settings::Settings,
-    verify::{Arrival, Verifier},
+    verify::{LoggedEvent, Verifier},
 };
 
 /// The event index of one store. Give it to [`osier_store::StoreOptions::projection`] before the
@@ -38,7 +38,7 @@ pub struct EventDb {
     /// The expected state row: format and settings digest.
     pub(crate) state: Vec<u8>,
     pub(crate) sets: RangeSets,
-    pub(crate) cache: Recent,
+    pub(crate) cache: EventCache,
     pub(crate) verifier: Verifier,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
@@ -55,7 +55,7 @@ impl EventDb {
         Arc::new(Self {
             state: meta::state(&settings),
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
-            cache: Recent::of_bytes(settings.cache_bytes),
+            cache: EventCache::new(settings.cache_bytes),
             verifier: Verifier::new(),
             fresh: Mutex::default(),
             pending: AtomicU64::new(0),
@@ -85,7 +85,7 @@ impl EventDb {
             db: Arc::clone(self),
             store: store.clone(),
         };
-        index.bring_up(false, progress).context("build")?;
+        index.catch_up(false, progress).context("build")?;
         // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
@@ -101,44 +101,44 @@ impl EventDb {
     }
 
     /// The valid events in these entries.
-    pub(crate) fn arrivals(
+    pub(crate) fn verified_events(
         &self,
         topic: TopicNo,
         entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
-    ) -> Vec<Arrival> {
+    ) -> Vec<LoggedEvent> {
         self.verifier
             .events(Some(&self.cache), items(topic, entries))
     }
 
     /// Indexes a batch and records which events each entry added.
-    pub(crate) fn take_in(
+    pub(crate) fn index_batch(
         &self,
         txn: &WriteTransaction,
         items: &LogItems<'_>,
         topic: (TopicId, TopicNo),
-        arrivals: Vec<Arrival>,
+        batch: Vec<LoggedEvent>,
     ) -> Result<(), redb::Error> {
-        if arrivals.is_empty() {
+        if batch.is_empty() {
             return Ok(());
         }
         let mut writer = Writer::new(self, txn, items, Some(topic.1))?;
-        let entries: BTreeSet<Lsn> = arrivals.iter().map(|arrival| arrival.place.lsn).collect();
-        let shown = writer.arrive(arrivals)?;
+        let entries: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
+        let visible = writer.insert_batch(batch)?;
         let commit = meta::next_commit(&mut writer.tables.meta)?;
         self.pending.store(commit.0, Ordering::SeqCst);
-        let mut first: BTreeMap<Lsn, Vec<Arrival>> = BTreeMap::new();
-        for arrival in shown {
-            first.entry(arrival.place.lsn).or_default().push(arrival);
+        let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
+        for logged in visible {
+            first.entry(logged.position.lsn).or_default().push(logged);
         }
         for lsn in entries {
             let mut fresh = first.remove(&lsn).unwrap_or_default();
-            fresh.sort_unstable_by_key(|arrival| arrival.place.item);
+            fresh.sort_unstable_by_key(|logged| logged.position.item);
             let key = key::entry(topic.1, lsn);
             // An entry that is indexed twice keeps its first row.
             if writer.tables.entry.get(&key)?.is_none() {
                 let numbers = fresh
                     .iter()
-                    .filter_map(|it| u8::try_from(it.place.item).ok());
+                    .filter_map(|it| u8::try_from(it.position.item).ok());
                 let row = EntryRow {
                     commit,
                     first: numbers.collect(),
@@ -150,12 +150,12 @@ impl EventDb {
         Ok(())
     }
 
-    fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, arrivals: Vec<Arrival>) {
+    fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, batch: Vec<LoggedEvent>) {
         let mut fresh = self.fresh.lock();
         while fresh.len() >= limit::FRESH_ENTRIES_MAX {
             fresh.pop_first();
         }
-        let events = arrivals.into_iter().map(|arrival| arrival.event).collect();
+        let events = batch.into_iter().map(|logged| logged.event).collect();
         fresh.insert((topic, lsn), Fresh { commit, events });
     }
 
@@ -166,9 +166,9 @@ impl EventDb {
 }
 
 impl Projection for EventDb {
-    fn ended(&self, kept: bool) {
+    fn ended(&self, committed: bool) {
         let pending = self.pending.swap(0, Ordering::SeqCst);
-        if kept && pending > 0 {
+        if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);
         }
     }
@@ -184,9 +184,9 @@ impl Projection for EventDb {
         if !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        let arrivals = self.arrivals(change.number(), entries);
+        let batch = self.verified_events(change.number(), entries);
         let topic = (change.topic(), change.number());
-        self.take_in(change.txn(), change.items(), topic, arrivals)?;
+        self.index_batch(change.txn(), change.items(), topic, batch)?;
         let last = entries.last().map_or(*first, |last| last.0);
         advance(change.txn(), change.number(), *first, last)
     }
@@ -200,15 +200,15 @@ impl Projection for EventDb {
             return Ok(());
         }
         let mut writer = Writer::new(self, change.txn(), change.items(), None)?;
-        meta::set_forgets(&mut writer.tables.meta)?;
+        meta::set_pruned(&mut writer.tables.meta)?;
         for (lsn, _) in entries {
             let key = key::entry(change.number(), *lsn);
             writer.tables.entry.remove(&key)?;
         }
-        for (place, item) in items(change.number(), &read_entries(entries)?) {
+        for (position, item) in items(change.number(), &read_entries(entries)?) {
             // No need to verify: no row points at the position of a forged event.
             if let Ok(event) = osier_nostr::read_item(&item) {
-                writer.dropped(&event.trust_stored(), &place)?;
+                writer.dropped(&event.trust_stored(), &position)?;
             }
         }
         Ok(())
@@ -216,9 +216,9 @@ impl Projection for EventDb {
 
     /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
-        let rows = fact::copy(from, to)?;
+        let rows = effect::copy(from, to)?;
         if rows > 0 {
-            meta::set_forgets(&mut to.open_table(schema::meta)?)?;
+            meta::set_pruned(&mut to.open_table(schema::meta)?)?;
         }
         Ok(rows)
     }
@@ -236,8 +236,8 @@ pub(crate) fn items(
             continue;
         }
         for (body, item) in entry.items().iter().zip(0_u16..) {
-            let place = ItemPlace { topic, lsn, item };
-            items.extend(body.bytes().map(|bytes| (place, bytes.clone())));
+            let position = ItemPlace { topic, lsn, item };
+            items.extend(body.bytes().map(|bytes| (position, bytes.clone())));
         }
     }
     items
@@ -251,14 +251,14 @@ fn advance(
     last: Lsn,
 ) -> Result<(), redb::Error> {
     let mut table = txn.open_table(schema::topic)?;
-    if looked_at(&table, topic)?.get() + 1 == first.get() {
+    if indexed_through(&table, topic)?.get() + 1 == first.get() {
         table.insert(&topic.get().to_be_bytes(), &last.get().to_be_bytes())?;
     }
     Ok(())
 }
 
 /// The position through which a topic's log is indexed.
-pub(crate) fn looked_at(
+pub(crate) fn indexed_through(
     table: &impl ReadableTable<&'static [u8; 4], &'static [u8; 8]>,
     topic: TopicNo,
 ) -> Result<Lsn, redb::Error> {

@@ -20,7 +20,7 @@ pub(crate) enum Cause {
     #[error("{0}")]
     View(#[from] ViewError),
     #[error("too many events would have to be read")]
-    TooMuch,
+    TooExpensive,
 }
 
 /// Adds the failed operation to an error.
@@ -39,13 +39,13 @@ impl<T, E: Into<Cause>> Context<T> for Result<T, E> {
 impl EventDbError {
     /// Whether the query exceeded [`crate::Settings::read_events_max`].
     pub fn is_too_much(&self) -> bool {
-        matches!(self.cause, Cause::TooMuch)
+        matches!(self.cause, Cause::TooExpensive)
     }
 
     /// The refusal for the client, without internal details.
     pub fn reason(&self) -> Reason {
         match self.cause {
-            Cause::TooMuch => Reason::new(
+            Cause::TooExpensive => Reason::new(
                 Prefix::Blocked,
                 "too many events would have to be read for this; ask for fewer conditions or a \
                  shorter time",

@@ -7,7 +7,7 @@ use osier_nostr::{EventId, Seconds};
 use crate::{
     key, limit,
     row::{EventRow, damaged},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
@@ -30,37 +30,41 @@ impl Expired {
 
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<(EventId, EventRow)>, redb::Error>> {
-        if turn.is_over() {
+        if budget.is_exhausted() {
             return Poll::Pending;
         }
         if self.ahead.is_empty() {
-            self.read(inner, turn)?;
+            self.read(snapshot, budget)?;
         }
         let Some(id) = self.ahead.pop_front() else {
             return Poll::Ready(Ok(None));
         };
-        turn.rows(1);
-        let row = inner.row(&id)?;
+        budget.charge_rows(1);
+        let row = snapshot.row(&id)?;
         let row = row.ok_or_else(|| damaged("an event that expires"))?;
         Poll::Ready(Ok(Some((id, row))))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read(&mut self, snapshot: &Snapshot, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let Some(from) = self.from.take() else {
             return Ok(());
         };
-        for row in inner.tables.expiry.range::<&[u8; 40]>(&from..=&self.to)? {
+        for row in snapshot
+            .tables
+            .expiry
+            .range::<&[u8; 40]>(&from..=&self.to)?
+        {
             let (key, _) = row?;
             if self.ahead.len() == limit::CURSOR_ROWS_MAX {
                 self.from = Some(*key.value());
                 break;
             }
-            self.ahead.push_back(key::of_expiry(key.value()));
+            self.ahead.push_back(key::decode_expiry(key.value()));
         }
-        turn.rows(self.ahead.len());
+        budget.charge_rows(self.ahead.len());
         Ok(())
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
         ];
         let rule = settings.hll_rule;
         for (letter, value) in event.tags().iter().filter_map(Tag::indexed) {
-            if can_be_asked(letter, value) {
+            if is_queryable(letter, value) {
                 // Storing the signer's contribution lets a count sketch without loading events.
                 let mut row = plain;
                 (row.register, row.rank) =
@@ -53,6 +53,6 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
 }
 
 /// Filters accept only hex for `#e` and `#p`, so other values need no rows (`NOS-10`).
-pub(crate) fn can_be_asked(letter: Letter, value: &str) -> bool {
-    !letter.holds_hex() || PublicKey::from_hex(value).is_some()
+pub(crate) fn is_queryable(letter: Letter, value: &str) -> bool {
+    !letter.requires_hex() || PublicKey::from_hex(value).is_some()
 }

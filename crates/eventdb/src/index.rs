@@ -8,7 +8,7 @@ use osier_store::{ItemPlace, ItemSource, LogItems, Lsn, Store};
 use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
-    apply::{Writer, read_text},
+    apply::{Writer, read_event},
     db::EventDb,
     error::{Cause, Context, EventDbError},
     key, limit, meta,
@@ -61,11 +61,11 @@ impl EventIndex {
 
     fn read_fresh(&self, id: TopicId, lsn: Lsn, now: Seconds) -> Result<Option<Fresh>, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
-        let inner = view.inner();
-        let Some(topic) = self.store.topic_number(&inner.txn, &id)? else {
+        let snapshot = view.snapshot();
+        let Some(topic) = self.store.topic_number(&snapshot.txn, &id)? else {
             return Ok(None);
         };
-        let Some(row) = inner.tables.entry.get(&key::entry(topic, lsn))? else {
+        let Some(row) = snapshot.tables.entry.get(&key::entry(topic, lsn))? else {
             return Ok(None);
         };
         let EntryRow { commit, first } = EntryRow::decode(row.value())?;
@@ -75,17 +75,17 @@ impl EventIndex {
             added = cached.events;
         } else {
             for item in first.into_iter().map(u16::from) {
-                let place = ItemPlace { topic, lsn, item };
+                let position = ItemPlace { topic, lsn, item };
                 // The body may have been dropped since.
-                if inner.items.item(place)?.is_some() {
-                    added.push(read_text(&inner.items, place)?);
+                if snapshot.items.item(position)?.is_some() {
+                    added.push(read_event(&snapshot.items, position)?);
                 }
             }
         }
         let mut events = Vec::with_capacity(added.len());
         for event in added {
-            if let Some(row) = inner.row(&event.id())?
-                && !row.expires.is_over(now)
+            if let Some(row) = snapshot.row(&event.id())?
+                && !row.expires.is_expired(now)
             {
                 events.push(event);
             }
@@ -116,7 +116,7 @@ impl EventIndex {
         // Usually nothing is due: find out without a write transaction.
         let view = EventView::open(&self.db, &self.store)?;
         let next = view
-            .inner()
+            .snapshot()
             .tables
             .expiry
             .first()?
@@ -133,7 +133,7 @@ impl EventIndex {
             let due = writer.tables.expiry.range::<&[u8; 40]>(..=&last)?;
             let mut gone = Vec::new();
             for row in due.take(limit::PURGE_STEP_EVENTS) {
-                gone.extend(writer.load(&key::of_expiry(row?.0.value()))?);
+                gone.extend(writer.load(&key::decode_expiry(row?.0.value()))?);
             }
             for event in &gone {
                 writer.purge_hidden(event, Hidden::Expired)?;

@@ -63,7 +63,7 @@ pub(crate) fn facet(facet: &Facet, time: Seconds, id: &[u8; 32]) -> FacetKey {
 }
 
 /// Returns `None` if the time is out of range.
-pub(crate) fn of_facet(key: &FacetKey) -> Option<(Seconds, EventId)> {
+pub(crate) fn decode_facet(key: &FacetKey) -> Option<(Seconds, EventId)> {
     let time = Seconds::new(!u64::from_be_bytes(part(key, 16)))?;
     Some((time, EventId::from_bytes(part(key, 24))))
 }
@@ -72,18 +72,18 @@ pub(crate) fn expiry(at: Seconds, id: &EventId) -> [u8; 40] {
     concat(&[&at.get().to_be_bytes(), id.as_bytes()])
 }
 
-pub(crate) fn of_expiry(key: &[u8; 40]) -> EventId {
+pub(crate) fn decode_expiry(key: &[u8; 40]) -> EventId {
     EventId::from_bytes(part(key, 8))
 }
 
 /// A log position, sorted in log order.
-pub(crate) fn place(place: &ItemPlace) -> [u8; 13] {
+pub(crate) fn position(position: &ItemPlace) -> [u8; 13] {
     // An entry has at most 256 items, so this never saturates.
-    let item = u8::try_from(place.item).unwrap_or(u8::MAX);
-    concat(&[&entry(place.topic, place.lsn), &[item]])
+    let item = u8::try_from(position.item).unwrap_or(u8::MAX);
+    concat(&[&entry(position.topic, position.lsn), &[item]])
 }
 
-pub(crate) fn of_place(key: &[u8; 13]) -> ItemPlace {
+pub(crate) fn decode_position(key: &[u8; 13]) -> ItemPlace {
     ItemPlace {
         topic: TopicNo::new(u32::from_be_bytes(part(key, 0))),
         lsn: Lsn::new(u64::from_be_bytes(part(key, 4))),
@@ -93,7 +93,7 @@ pub(crate) fn of_place(key: &[u8; 13]) -> ItemPlace {
 
 /// An additional position of an event that the log holds more than once.
 pub(crate) fn copy(id: &EventId, at: &ItemPlace) -> [u8; 45] {
-    concat(&[id.as_bytes(), &place(at)])
+    concat(&[id.as_bytes(), &position(at)])
 }
 
 /// The first and last possible copy key of an event.
@@ -102,16 +102,16 @@ pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
     (bound(0), bound(0xff))
 }
 
-pub(crate) fn of_copy(key: &[u8; 45]) -> ItemPlace {
-    of_place(&part(key, 32))
+pub(crate) fn decode_copy(key: &[u8; 45]) -> ItemPlace {
+    decode_position(&part(key, 32))
 }
 
 pub(crate) fn entry(topic: TopicNo, lsn: Lsn) -> [u8; 12] {
     concat(&[&topic.get().to_be_bytes(), &lsn.get().to_be_bytes()])
 }
 
-pub(crate) fn sketch(question: u8, facet: &Facet) -> [u8; 17] {
-    concat(&[&[question], facet])
+pub(crate) fn sketch(query: u8, facet: &Facet) -> [u8; 17] {
+    concat(&[&[query], facet])
 }
 
 /// An event as a reconciliation item.

@@ -10,7 +10,7 @@ use osier_nostr::nip::nip01::Version;
 
 use crate::{
     cursor::{Candidate, Cursor},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
@@ -37,15 +37,15 @@ impl Merge {
 
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         loop {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
             while let Some(at) = self.unknown.last().copied() {
-                let head = ready!(self.cursors[at].next(inner, turn))?;
+                let head = ready!(self.cursors[at].next(snapshot, budget))?;
                 self.unknown.pop();
                 if let Some(candidate) = &head {
                     self.order.push(Reverse((candidate.version, at)));

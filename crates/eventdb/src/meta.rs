@@ -16,7 +16,7 @@ const STATE: &str = "state";
 const COMMIT: &str = "commit";
 const PURGED: &str = "purged";
 const BEHIND: &str = "behind";
-const FORGETS: &str = "forgets";
+const PRUNED: &str = "forgets";
 
 /// The state row: the format, and a digest of the settings that affect the index.
 pub(crate) fn state(settings: &Settings) -> Vec<u8> {
@@ -90,13 +90,13 @@ pub(crate) fn set_behind(meta: &mut MetaTable<'_>, behind: bool) -> Result<(), r
 }
 
 /// Whether events ever left the log, so that their effects cannot be recomputed.
-pub(crate) fn forgets(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
-    Ok(meta.get(FORGETS)?.is_some())
+pub(crate) fn is_pruned(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
+    Ok(meta.get(PRUNED)?.is_some())
 }
 
-pub(crate) fn set_forgets(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
-    if !forgets(meta)? {
-        meta.insert(FORGETS, [].as_slice())?;
+pub(crate) fn set_pruned(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
+    if !is_pruned(meta)? {
+        meta.insert(PRUNED, [].as_slice())?;
     }
     Ok(())
 }

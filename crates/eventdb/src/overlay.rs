@@ -12,20 +12,20 @@ pub(crate) struct Overlay {
     /// A range of ranks in `base`.
     window: Range<u64>,
     /// Removed items, each with its rank in the window and the summary of its predecessors here.
-    minus: Vec<(u64, Item, Summary)>,
+    removed: Vec<(u64, Item, Summary)>,
     /// Added items, each with its rank in the result and the summary of its predecessors here.
-    plus: Vec<(u64, Item, Summary)>,
+    added: Vec<(u64, Item, Summary)>,
 }
 
 /// A position in the result, as the number of preceding items from each source.
-struct Cut {
+struct Position {
     base: u64,
-    minus: usize,
-    plus: usize,
+    removed: usize,
+    added: usize,
 }
 
 impl Overlay {
-    pub(crate) fn of(base: RangeSet, window: Window) -> Result<Self, ViewError> {
+    pub(crate) fn new(base: RangeSet, window: Window) -> Result<Self, ViewError> {
         let start = base.rank(&Bound::at_time(window.since.get()))?;
         let end = base
             .rank(&Bound::at_time(window.until.get() + 1))?
@@ -33,51 +33,52 @@ impl Overlay {
         Ok(Self {
             base,
             window: start..end,
-            minus: Vec::new(),
-            plus: Vec::new(),
+            removed: Vec::new(),
+            added: Vec::new(),
         })
     }
 
-    pub(crate) fn is_over(&self, item: &Item) -> Result<bool, redb::Error> {
+    pub(crate) fn base_contains(&self, item: &Item) -> Result<bool, redb::Error> {
         Ok(self.base.from(item, 1)?.first() == Some(item))
     }
 
     /// Removes an item of the window. Call in ascending order, before any insertion.
-    pub(crate) fn leave_out(&mut self, item: Item) -> Result<(), ViewError> {
+    pub(crate) fn remove(&mut self, item: Item) -> Result<(), ViewError> {
         let rank = self.base.rank(&Bound::at_item(&item))? - self.window.start;
-        let before = sum(&self.minus, self.minus.len());
-        self.minus.push((rank, item, before));
+        let before = sum(&self.removed, self.removed.len());
+        self.removed.push((rank, item, before));
         Ok(())
     }
 
     /// Adds an item that `base` lacks. Call in ascending order.
-    pub(crate) fn put_in(&mut self, item: Item) -> Result<(), ViewError> {
+    pub(crate) fn insert(&mut self, item: Item) -> Result<(), ViewError> {
         let rank = self.rank(&Bound::at_item(&item))?;
-        let before = sum(&self.plus, self.plus.len());
-        self.plus.push((rank, item, before));
+        let before = sum(&self.added, self.added.len());
+        self.added.push((rank, item, before));
         Ok(())
     }
 
     /// The number of items in memory.
     pub(crate) fn held(&self) -> u64 {
-        (self.minus.len() + self.plus.len()) as u64
+        (self.removed.len() + self.added.len()) as u64
     }
 
-    fn cut(&self, rank: u64) -> Cut {
-        let plus = self.plus.partition_point(|(own, ..)| *own < rank);
-        let kept = rank - plus as u64;
-        let is_before = |(at, (own, ..)): (usize, &(u64, Item, Summary))| own - (at as u64) < kept;
+    fn position(&self, rank: u64) -> Position {
+        let added = self.added.partition_point(|(own, ..)| *own < rank);
+        let cached = rank - added as u64;
+        let is_before =
+            |(at, (own, ..)): (usize, &(u64, Item, Summary))| own - (at as u64) < cached;
         // Ranks among the remaining items never decrease, so this is a prefix.
-        let minus = self
-            .minus
+        let removed = self
+            .removed
             .iter()
             .enumerate()
             .take_while(|it| is_before(*it))
             .count();
-        Cut {
-            base: kept + minus as u64,
-            minus,
-            plus,
+        Position {
+            base: cached + removed as u64,
+            removed,
+            added,
         }
     }
 
@@ -87,16 +88,16 @@ impl Overlay {
         let below = |list: &[(u64, Item, Summary)]| {
             list.partition_point(|(_, item, _)| item.is_below(bound)) as u64
         };
-        base.clamp(start, end) - start - below(&self.minus) + below(&self.plus)
+        base.clamp(start, end) - start - below(&self.removed) + below(&self.added)
     }
 
     fn before(&self, rank: u64) -> Result<Summary, ViewError> {
-        let cut = self.cut(rank);
+        let position = self.position(rank);
         let start = self.window.start;
         let base = self
             .base
-            .summary(start..(start + cut.base).min(self.window.end))?;
-        Ok(base - sum(&self.minus, cut.minus) + sum(&self.plus, cut.plus))
+            .summary(start..(start + position.base).min(self.window.end))?;
+        Ok(base - sum(&self.removed, position.removed) + sum(&self.added, position.added))
     }
 }
 
@@ -115,7 +116,7 @@ impl Storage for Overlay {
 
     fn len(&self) -> Result<u64, ViewError> {
         let base = self.window.end - self.window.start;
-        Ok(base - self.minus.len() as u64 + self.plus.len() as u64)
+        Ok(base - self.removed.len() as u64 + self.added.len() as u64)
     }
 
     fn summary(&self, ranks: Range<u64>) -> Result<Summary, ViewError> {
@@ -123,12 +124,16 @@ impl Storage for Overlay {
     }
 
     fn at(&self, rank: u64) -> Result<Item, ViewError> {
-        let cut = self.cut(rank);
-        if let Some((_, item, _)) = self.plus.get(cut.plus).filter(|(own, ..)| *own == rank) {
+        let position = self.position(rank);
+        if let Some((_, item, _)) = self
+            .added
+            .get(position.added)
+            .filter(|(own, ..)| *own == rank)
+        {
             return Ok(*item);
         }
-        let mut base = cut.base;
-        for (own, ..) in self.minus.iter().skip(cut.minus) {
+        let mut base = position.base;
+        for (own, ..) in self.removed.iter().skip(position.removed) {
             if *own != base {
                 break;
             }
@@ -138,31 +143,31 @@ impl Storage for Overlay {
     }
 
     fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(Item)) -> Result<(), ViewError> {
-        let (from, to) = (self.cut(ranks.start), self.cut(ranks.end));
+        let (from, to) = (self.position(ranks.start), self.position(ranks.end));
         let start = self.window.start;
-        let mut plus = self.plus[from.plus..to.plus]
+        let mut added = self.added[from.added..to.added]
             .iter()
             .map(|(_, item, _)| *item)
             .peekable();
-        let mut minus = self
-            .minus
+        let mut removed = self
+            .removed
             .iter()
-            .skip(from.minus)
+            .skip(from.removed)
             .map(|(rank, ..)| *rank)
             .peekable();
         let mut rank = from.base;
         self.base
             .items(start + from.base..start + to.base, &mut |item| {
-                let left_out = minus.next_if_eq(&rank).is_some();
+                let left_out = removed.next_if_eq(&rank).is_some();
                 rank += 1;
                 if !left_out {
-                    while let Some(other) = plus.next_if(|other| *other < item) {
+                    while let Some(other) = added.next_if(|other| *other < item) {
                         each(other);
                     }
                     each(item);
                 }
             })?;
-        plus.for_each(each);
+        added.for_each(each);
         Ok(())
     }
 
@@ -171,7 +176,9 @@ impl Storage for Overlay {
     }
 
     fn seam(&self, rank: u64) -> Result<Option<(u64, Bound)>, ViewError> {
-        let seam = self.base.seam(self.window.start + self.cut(rank).base)?;
+        let seam = self
+            .base
+            .seam(self.window.start + self.position(rank).base)?;
         let inside = seam.filter(|(rank, _)| self.window.contains(rank));
         Ok(inside.map(|(rank, bound)| (self.shifted(rank, &bound), bound)))
     }

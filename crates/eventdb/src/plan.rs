@@ -23,7 +23,7 @@ use crate::{
     facet,
     key::{self, Facet},
     limit, sets, sketch,
-    view::Inner,
+    view::Snapshot,
     walk::Walk,
     work_budget::WorkBudget,
 };
@@ -60,7 +60,7 @@ pub(crate) struct Facets {
 }
 
 impl Facets {
-    pub(crate) fn lets(&self, kind: EventKind) -> bool {
+    pub(crate) fn accepts(&self, kind: EventKind) -> bool {
         let kinds = self.kinds.as_ref();
         kinds.is_none_or(|kinds| kinds.binary_search(&kind).is_ok())
     }
@@ -70,7 +70,7 @@ impl Facets {
 struct Dimension {
     facets: Vec<Facet>,
     is_disjoint: bool,
-    what: ConditionKind,
+    kind: ConditionKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,22 +89,22 @@ pub(crate) fn window(filter: &Filter) -> Window {
 
 impl Plan {
     /// Plans a filter. Reads a few rows, or one per id or address.
-    pub(crate) fn of(
-        inner: &Inner,
+    pub(crate) fn new(
+        snapshot: &Snapshot,
         filter: &Filter,
         viewer: &Viewer,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<Self, redb::Error> {
         if filter.matches_nothing() {
             return Ok(Self::default());
         }
         if let Some(ids) = filter.ids() {
-            turn.rows(ids.len());
-            return by_id(inner, filter, ids, viewer);
+            budget.charge_rows(ids.len());
+            return by_id(snapshot, filter, ids, viewer);
         }
         Ok(Self {
-            open: open(inner, filter, turn)?,
-            gated: gated(inner, filter, viewer),
+            open: open(snapshot, filter, budget)?,
+            gated: gated(snapshot, filter, viewer),
         })
     }
 
@@ -124,13 +124,13 @@ impl Plan {
         }
     }
 
-    pub(crate) fn cursors(self, inner: &Inner) -> Result<Vec<Cursor>, redb::Error> {
+    pub(crate) fn cursors(self, snapshot: &Snapshot) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
-        for way in self.open {
-            match way {
+        for path in self.open {
+            match path {
                 AccessPath::List(list) => cursors.push(Cursor::list(list)),
                 AccessPath::Set(set, window) => {
-                    let cursor = SetCursor::new(inner.set(set)?, window, true);
+                    let cursor = SetCursor::new(snapshot.set(set)?, window, true);
                     cursors.push(Cursor::Set(Box::new(cursor)));
                 }
                 AccessPath::Facets(own) => cursors.extend(own.any.iter().map(|facet| {
@@ -144,8 +144,8 @@ impl Plan {
 }
 
 /// Cursors over the gated events that involve the viewer.
-fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
-    let gate = &inner.db.settings().gate;
+fn gated(snapshot: &Snapshot, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
+    let gate = &snapshot.db.settings().gate;
     let kinds: Arc<[EventKind]> = gate.kinds().filter(|kind| filter.reaches(*kind)).collect();
     if kinds.is_empty() {
         return Vec::new();
@@ -159,46 +159,48 @@ fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
 }
 
 fn open(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<Vec<AccessPath>, redb::Error> {
-    let gate = &inner.db.settings().gate;
+    let gate = &snapshot.db.settings().gate;
     let Some(kinds) = filter.kinds() else {
-        return Ok(vec![by_facet(inner, filter, None, turn)?]);
+        return Ok(vec![by_facet(snapshot, filter, None, budget)?]);
     };
     let mut kinds = kinds.to_vec();
     kinds.retain(|kind| !gate.covers(*kind));
-    let mut ways = Vec::new();
+    let mut paths = Vec::new();
     if let Some(authors) = filter.authors() {
         let (replaceable, rest): (Vec<_>, Vec<_>) = kinds
             .iter()
             .partition(|kind| kind.class() == Class::Replaceable);
         let addresses = replaceable.len().saturating_mul(authors.len());
         if addresses <= limit::ADDRESSES_MAX {
-            turn.rows(2 * addresses);
-            ways.push(by_address(inner, filter, authors, &replaceable)?);
+            budget.charge_rows(2 * addresses);
+            paths.push(by_address(snapshot, filter, authors, &replaceable)?);
             kinds = rest;
         }
     }
     if !kinds.is_empty() {
-        ways.push(by_facet(inner, filter, Some(kinds), turn)?);
+        paths.push(by_facet(snapshot, filter, Some(kinds), budget)?);
     }
-    Ok(ways)
+    Ok(paths)
 }
 
 fn by_id(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     ids: &[EventId],
     viewer: &Viewer,
 ) -> Result<Plan, redb::Error> {
-    let gate = &inner.db.settings().gate;
+    let gate = &snapshot.db.settings().gate;
     let is_certain = filter.authors().is_none() && filter.tags().is_empty();
     let (mut open, mut gated) = (Vec::new(), Vec::new());
     for id in ids {
-        let Some(row) = inner.row(id)? else { continue };
-        if !window(filter).holds(row.time) || !filter.reaches(row.kind) {
+        let Some(row) = snapshot.row(id)? else {
+            continue;
+        };
+        if !window(filter).contains(row.time) || !filter.reaches(row.kind) {
             continue;
         }
         if !gate.covers(row.kind) {
@@ -215,7 +217,7 @@ fn by_id(
 
 /// Looks up the newest version of each address (`NOS-27`). If that is hidden, none is served.
 fn by_address(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     authors: &[PublicKey],
     kinds: &[EventKind],
@@ -229,9 +231,9 @@ fn by_address(
                 pubkey: *pubkey,
                 d: "".into(),
             };
-            if let Some(version) = inner.tables.newest(&address)?
-                && let Some(row) = inner.row(&version.id)?
-                && window(filter).holds(row.time)
+            if let Some(version) = snapshot.tables.newest(&address)?
+                && let Some(row) = snapshot.row(&version.id)?
+                && window(filter).contains(row.time)
             {
                 found.push(looked_up(version.id, &row, is_certain));
             }
@@ -241,10 +243,10 @@ fn by_address(
 }
 
 fn by_facet(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     kinds: Option<Vec<EventKind>>,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<AccessPath, redb::Error> {
     let window = window(filter);
     let mut dimensions = dimensions(filter);
@@ -254,23 +256,23 @@ fn by_facet(
         dimensions.push(Dimension {
             facets,
             is_disjoint: true,
-            what: ConditionKind::Kinds,
+            kind: ConditionKind::Kinds,
         });
     }
-    let Some(chosen) = choose(inner, dimensions, window, turn)? else {
+    let Some(chosen) = choose(snapshot, dimensions, window, budget)? else {
         return Ok(AccessPath::Set(sets::ALL, window));
     };
-    let open_conditions = conditions - usize::from(chosen.what != ConditionKind::Kinds);
+    let open_conditions = conditions - usize::from(chosen.kind != ConditionKind::Kinds);
     let first = filter.tags().first().filter(|tag| tag.values().len() == 1);
     Ok(AccessPath::Facets(Facets {
         any: chosen.facets,
         window,
         kinds: kinds
-            .filter(|_| chosen.what != ConditionKind::Kinds)
+            .filter(|_| chosen.kind != ConditionKind::Kinds)
             .map(Into::into),
         is_certain: open_conditions == 0,
         is_disjoint: chosen.is_disjoint,
-        has_sketch: first.is_some_and(|tag| chosen.what == ConditionKind::Tag(tag.letter())),
+        has_sketch: first.is_some_and(|tag| chosen.kind == ConditionKind::Tag(tag.letter())),
     }))
 }
 
@@ -279,18 +281,18 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
     let authors = filter.authors().map(|authors| Dimension {
         facets: authors.iter().map(key::author).collect(),
         is_disjoint: true,
-        what: ConditionKind::Authors,
+        kind: ConditionKind::Authors,
     });
     let tags = filter.tags().iter().map(|condition| {
         let letter = condition.letter();
         let values = condition
             .values()
             .iter()
-            .filter(|value| facet::can_be_asked(letter, value));
+            .filter(|value| facet::is_queryable(letter, value));
         Dimension {
             facets: values.map(|value| key::tag(letter, value)).collect(),
             is_disjoint: condition.values().len() == 1,
-            what: ConditionKind::Tag(letter),
+            kind: ConditionKind::Tag(letter),
         }
     });
     authors.into_iter().chain(tags).collect()
@@ -298,10 +300,10 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
 
 /// Picks the condition with the lowest estimated cost.
 fn choose(
-    inner: &Inner,
+    snapshot: &Snapshot,
     mut dimensions: Vec<Dimension>,
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<Option<Dimension>, redb::Error> {
     if dimensions.len() < 2 {
         return Ok(dimensions.pop());
@@ -310,12 +312,12 @@ fn choose(
     for dimension in dimensions {
         // Author and tag rows include the kind. Kind rows decide no other condition, so each of
         // their events has to be loaded.
-        let weight = if dimension.what == ConditionKind::Kinds {
+        let weight = if dimension.kind == ConditionKind::Kinds {
             16
         } else {
             1
         };
-        let events = probe(inner, &dimension.facets, window, turn)?.saturating_mul(weight);
+        let events = probe(snapshot, &dimension.facets, window, budget)?.saturating_mul(weight);
         if best.as_ref().is_none_or(|(fewest, _)| events < *fewest) {
             best = Some((events, dimension));
         }
@@ -325,37 +327,37 @@ fn choose(
 
 /// Estimates the number of events with any of these facets.
 fn probe(
-    inner: &Inner,
+    snapshot: &Snapshot,
     facets: &[Facet],
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
-    let looked_at = facets.len().min(limit::PROBE_VALUES_MAX);
+    let sampled = facets.len().min(limit::PROBE_VALUES_MAX);
     let mut events = 0;
-    for facet in facets.iter().take(looked_at) {
-        events += probe_one(inner, facet, window, turn)?;
+    for facet in facets.iter().take(sampled) {
+        events += probe_one(snapshot, facet, window, budget)?;
     }
-    let values = facets.len().div_ceil(looked_at.max(1));
+    let values = facets.len().div_ceil(sampled.max(1));
     Ok(events.saturating_mul(values as u64))
 }
 
 /// Counts a small facet's rows, or uses a large facet's cached count.
 fn probe_one(
-    inner: &Inner,
+    snapshot: &Snapshot,
     facet: &Facet,
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
-    let range = inner.tables.facet_rows(window.keys(facet))?;
+    let range = snapshot.tables.facet_rows(window.keys(facet))?;
     let mut rows = 0;
     for row in range.take(limit::PROBE_ROWS_MAX) {
         row?;
         rows += 1;
     }
-    turn.rows(rows + 1);
+    budget.charge_rows(rows + 1);
     if rows < limit::PROBE_ROWS_MAX {
         return Ok(rows as u64);
     }
-    let kept = sketch::kept(&inner.tables.sketch, None, facet)?;
-    Ok(kept.map_or(limit::KEPT_EVENTS_MIN / 2, |row| row.count))
+    let cached = sketch::cached(&snapshot.tables.sketch, None, facet)?;
+    Ok(cached.map_or(limit::CACHED_COUNT_MIN / 2, |row| row.count))
 }

@@ -31,7 +31,7 @@ fn reason(hidden: Hidden) -> Option<DropReason> {
 
 /// Whether a peer that never sees this event still reaches the same state, because a newer version,
 /// an address deletion or a vanish request implies its effects.
-fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error> {
+fn effects_are_implied<F: Effects>(event: &Event, effects: &F) -> Result<bool, F::Error> {
     if matches!(event.kind(), EventKind::DELETION | EventKind::VANISH) {
         return Ok(false);
     }
@@ -39,10 +39,10 @@ fn is_spoken_for<F: Effects>(event: &Event, facts: &F) -> Result<bool, F::Error>
         return Ok(true);
     };
     let at = Some(event.created_at());
-    let newest = facts.newest(&address)?;
+    let newest = effects.newest(&address)?;
     Ok(newest.is_some_and(|newest| newest != Version::of(event))
-        || facts.address_deleted_until(&address)? >= at
-        || facts.vanished_until(&event.pubkey())? >= at)
+        || effects.address_deleted_until(&address)? >= at
+        || effects.vanished_until(&event.pubkey())? >= at)
 }
 
 impl Writer<'_> {
@@ -52,37 +52,39 @@ impl Writer<'_> {
         event: &Event,
         hidden: Hidden,
     ) -> Result<(), redb::Error> {
-        let mut places = self.tables.places(&event.id())?;
-        places.retain(|place| self.topic.is_none_or(|topic| place.topic == topic));
-        self.note_doomed(event, hidden, &places)
+        let mut positions = self.tables.positions(&event.id())?;
+        positions.retain(|position| self.topic.is_none_or(|topic| position.topic == topic));
+        self.queue_drop(event, hidden, &positions)
     }
 
     /// Queues these copies for [`EventIndex::drop_hidden`], unless peers still need the event.
-    pub(crate) fn note_doomed(
+    pub(crate) fn queue_drop(
         &mut self,
         event: &Event,
         hidden: Hidden,
-        places: &[ItemPlace],
+        positions: &[ItemPlace],
     ) -> Result<(), redb::Error> {
-        let spoken_for = is_spoken_for(event, &self.tables)?;
-        let Some(reason) = reason(hidden).filter(|_| spoken_for) else {
+        let implied = effects_are_implied(event, &self.tables)?;
+        let Some(reason) = reason(hidden).filter(|_| implied) else {
             return Ok(());
         };
-        for place in places {
+        for position in positions {
             let why = [reason.to_byte()];
-            self.tables.doomed.insert(&key::place(place), &why)?;
+            self.tables
+                .drop_queue
+                .insert(&key::position(position), &why)?;
         }
         Ok(())
     }
 
     /// Whether a bounded search finds the cause of hiding in the batch's topic. Only then do that
     /// topic's peers learn why the body is missing.
-    pub(crate) fn is_hidden_here(
+    pub(crate) fn is_hidden_in_topic(
         &self,
         event: &Event,
         hidden: Hidden,
     ) -> Result<bool, redb::Error> {
-        let Ok(by_batch) = hidden_from_all(event, &self.brought, self.purged);
+        let Ok(by_batch) = hidden_from_all(event, &self.batch_effects, self.purged);
         if by_batch.is_some() {
             return Ok(true);
         }
@@ -91,31 +93,31 @@ impl Writer<'_> {
         match hidden {
             Hidden::Expired => Ok(true),
             Hidden::Gated => Ok(false),
-            Hidden::Vanished => self.is_said_here(&author, EventKind::VANISH, event),
+            Hidden::Vanished => self.topic_has_request(&author, EventKind::VANISH, event),
             Hidden::Replaced => {
                 let newest = address.map(|address| self.tables.newest(&address));
                 match newest.transpose()?.flatten() {
-                    Some(newest) => self.stands_here(&newest.id),
+                    Some(newest) => self.topic_has_event(&newest.id),
                     None => Ok(false),
                 }
             }
             Hidden::Deleted => {
                 let by_id = key::tag(Letter::E, &event.id().to_string());
-                if self.is_said_here(&by_id, EventKind::DELETION, event)? {
+                if self.topic_has_request(&by_id, EventKind::DELETION, event)? {
                     return Ok(true);
                 }
                 let Some(address) = address else {
                     return Ok(false);
                 };
                 let by_address = key::tag(Letter::A, &address.to_string());
-                self.is_said_here(&by_address, EventKind::DELETION, event)
+                self.topic_has_request(&by_address, EventKind::DELETION, event)
             }
         }
     }
 
     /// Whether the facet's newest events include a request of this kind, by the same author and in
     /// the batch's topic.
-    fn is_said_here(
+    fn topic_has_request(
         &self,
         facet: &Facet,
         kind: EventKind,
@@ -127,20 +129,26 @@ impl Writer<'_> {
             if row.kind != kind {
                 continue;
             }
-            let (_, id) = key::of_facet(&key).ok_or_else(|| damaged("a facet row"))?;
-            let said = self.load(&id)?;
-            if said.is_some_and(|said| said.pubkey() == of.pubkey()) && self.stands_here(&id)? {
+            let (_, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
+            let request = self.load(&id)?;
+            if request.is_some_and(|request| request.pubkey() == of.pubkey())
+                && self.topic_has_event(&id)?
+            {
                 return Ok(true);
             }
         }
         Ok(false)
     }
 
-    fn stands_here(&self, id: &EventId) -> Result<bool, redb::Error> {
+    fn topic_has_event(&self, id: &EventId) -> Result<bool, redb::Error> {
         let Some(topic) = self.topic else {
             return Ok(true);
         };
-        Ok(self.tables.places(id)?.iter().any(|it| it.topic == topic))
+        Ok(self
+            .tables
+            .positions(id)?
+            .iter()
+            .any(|it| it.topic == topic))
     }
 
     /// Why the event is permanently hidden, if it is.
@@ -157,7 +165,13 @@ impl EventIndex {
         let mut dropped = 0;
         loop {
             let view = self.view()?;
-            if view.inner().tables.doomed.is_empty().context(doing)? {
+            if view
+                .snapshot()
+                .tables
+                .drop_queue
+                .is_empty()
+                .context(doing)?
+            {
                 return Ok(dropped);
             }
             drop(view);
@@ -165,17 +179,17 @@ impl EventIndex {
                 if !meta::is_current(txn, &self.db.state)? {
                     return Ok(Vec::new());
                 }
-                let mut table = txn.open_table(schema::doomed)?;
+                let mut table = txn.open_table(schema::drop_queue)?;
                 let mut chosen = Vec::new();
                 for row in table.iter()?.take(limit::DROP_STEP_ITEMS) {
-                    let (place, why) = row?;
+                    let (position, why) = row?;
                     let [why] = *why.value();
                     let why = DropReason::from_byte(why);
                     let why = why.ok_or_else(|| damaged("a drop reason"))?;
-                    chosen.push((key::of_place(place.value()), why));
+                    chosen.push((key::decode_position(position.value()), why));
                 }
-                for (place, _) in &chosen {
-                    table.remove(&key::place(place))?;
+                for (position, _) in &chosen {
+                    table.remove(&key::position(position))?;
                 }
                 Ok(chosen)
             });

@@ -8,7 +8,7 @@ use osier_nostr::{
 use crate::{
     cursor::Candidate,
     error::Cause,
-    view::{EventView, Inner},
+    view::{EventView, Snapshot},
     work_budget::WorkBudget,
 };
 
@@ -19,7 +19,7 @@ pub(crate) struct QueryContext {
     pub(crate) viewer: Viewer,
     pub(crate) now: Seconds,
     /// Events loaded because their rows could not decide the match.
-    read: u64,
+    loaded: u64,
 }
 
 impl QueryContext {
@@ -28,71 +28,71 @@ impl QueryContext {
             view,
             viewer: viewer.clone(),
             now,
-            read: 0,
+            loaded: 0,
         }
     }
 
-    pub(crate) fn inner(&self) -> &Inner {
-        self.view.inner()
+    pub(crate) fn snapshot(&self) -> &Snapshot {
+        self.view.snapshot()
     }
 
     /// Loads a candidate if it matches and is visible (`NOS-10`). Deleted, replaced and vanished
     /// events are not indexed, which leaves gating and expiration to check.
-    pub(crate) fn event(
+    pub(crate) fn load(
         &self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<Option<Event>, redb::Error> {
         if candidate
             .row
-            .is_some_and(|row| row.expires.is_over(self.now))
+            .is_some_and(|row| row.expires.is_expired(self.now))
         {
             return Ok(None);
         }
-        let event = self.inner().load(&candidate.version.id)?;
-        turn.event(&event);
-        let is_shown = filter.matches(&event)
+        let event = self.snapshot().load(&candidate.version.id)?;
+        budget.charge_event(&event);
+        let is_visible = filter.matches(&event)
             && self.viewer.sees(&event)
             && !nip40::is_expired(&event, self.now);
-        Ok(is_shown.then_some(event))
+        Ok(is_visible.then_some(event))
     }
 
-    /// Like [`Self::event`], but counts towards the limit on loaded events (`NOS-60`).
-    pub(crate) fn read(
+    /// Like [`Self::load`], but counts towards the limit on loaded events (`NOS-60`).
+    pub(crate) fn load_limited(
         &mut self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<Option<Event>, Cause> {
-        self.read += u64::from(!candidate.is_certain);
-        if self.read > self.read_max() {
-            return Err(Cause::TooMuch);
+        self.loaded += u64::from(!candidate.is_certain);
+        if self.loaded > self.read_max() {
+            return Err(Cause::TooExpensive);
         }
-        Ok(self.event(filter, candidate, turn)?)
+        Ok(self.load(filter, candidate, budget)?)
     }
 
     /// Whether a candidate belongs in the result. Loads the event only if necessary.
-    pub(crate) fn gets(
+    pub(crate) fn matches(
         &mut self,
         filter: &Filter,
         candidate: &Candidate,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<bool, Cause> {
         if !candidate.is_certain {
-            return Ok(self.read(filter, candidate, turn)?.is_some());
+            return Ok(self.load_limited(filter, candidate, budget)?.is_some());
         }
         let expires = if let Some(row) = candidate.row {
             Some(row.expires)
         } else {
-            turn.rows(1);
-            let row = self.inner().row(&candidate.version.id)?;
+            budget.charge_rows(1);
+            let row = self.snapshot().row(&candidate.version.id)?;
             row.map(|row| row.expires)
         };
-        Ok(expires.is_some_and(|expires| !expires.is_over(self.now)))
+        Ok(expires.is_some_and(|expires| !expires.is_expired(self.now)))
     }
 
     pub(crate) fn read_max(&self) -> u64 {
-        self.inner().db.settings().read_events_max
+        self.snapshot().db.settings().read_events_max
     }
 }

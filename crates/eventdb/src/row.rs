@@ -38,7 +38,7 @@ impl Expires {
     }
 
     /// Whether the event has expired (`NOS-27`).
-    pub(crate) fn is_over(self, now: Seconds) -> bool {
+    pub(crate) fn is_expired(self, now: Seconds) -> bool {
         self.0.is_some_and(|at| at <= now)
     }
 
@@ -61,16 +61,16 @@ pub(crate) struct EventRow {
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
     /// The lowest log position that holds the event.
-    pub(crate) place: ItemPlace,
+    pub(crate) position: ItemPlace,
 }
 
 impl EventRow {
-    pub(crate) fn new(event: &Event, place: ItemPlace) -> Self {
+    pub(crate) fn new(event: &Event, position: ItemPlace) -> Self {
         Self {
             time: event.created_at(),
             kind: event.kind(),
             expires: Expires::of(event),
-            place,
+            position,
         }
     }
 
@@ -79,7 +79,7 @@ impl EventRow {
             &self.time.get().to_be_bytes(),
             &self.kind.get().to_be_bytes(),
             &self.expires.encode(),
-            &key::place(&self.place),
+            &key::position(&self.position),
         ])
     }
 
@@ -89,7 +89,7 @@ impl EventRow {
             time: time.ok_or_else(|| damaged("an event's time"))?,
             kind: EventKind::new(u16::from_be_bytes(part(row, 8))),
             expires: Expires::decode(part(row, 10)),
-            place: key::of_place(&part(row, 15)),
+            position: key::decode_position(&part(row, 15)),
         })
     }
 }

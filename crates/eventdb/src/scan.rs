@@ -71,20 +71,20 @@ pub struct ScanOutcome {
 /// A resumable scan of one snapshot.
 #[derive(Debug)]
 pub struct Scan {
-    asker: QueryContext,
+    context: QueryContext,
     pages: Vec<PageScan>,
     /// Whether the look-ahead has already exhausted one budget.
-    has_looked: bool,
-    is_over: bool,
+    look_ahead_yielded: bool,
+    is_done: bool,
 }
 
 #[derive(Debug)]
 struct PageScan {
     page: Page,
     search: Search,
-    given: u64,
+    returned: u64,
     /// The last event returned. All matches up to it have been returned.
-    given_to: Option<Version>,
+    last_returned: Option<Version>,
     head: Head,
     /// The search for the rest of the page's last second.
     rest: Option<(Filter, Search)>,
@@ -107,40 +107,40 @@ impl Scan {
         let page = |page| PageScan {
             page,
             search: Search::default(),
-            given: 0,
-            given_to: None,
+            returned: 0,
+            last_returned: None,
             head: Head::Unknown,
             rest: None,
         };
         Self {
-            asker: QueryContext::new(view, viewer, now),
+            context: QueryContext::new(view, viewer, now),
             pages: pages.into_iter().map(page).collect(),
-            has_looked: false,
-            is_over: false,
+            look_ahead_yielded: false,
+            is_done: false,
         }
     }
 
     pub fn view(&self) -> &EventView {
-        &self.asker.view
+        &self.context.view
     }
 
     /// Reads the next chunk. Returns no events after the one with `end` set.
-    pub fn next(&mut self, budget: Budget) -> Result<ScanChunk, EventDbError> {
-        self.read(budget).context("scan")
+    pub fn next(&mut self, limits: Budget) -> Result<ScanChunk, EventDbError> {
+        self.read(limits).context("scan")
     }
 
-    fn read(&mut self, budget: Budget) -> Result<ScanChunk, redb::Error> {
+    fn read(&mut self, limits: Budget) -> Result<ScanChunk, redb::Error> {
         let mut chunk = ScanChunk::default();
-        let (mut bytes, mut turn) = (0, WorkBudget::of(budget.rows));
-        while !self.is_over && chunk.events.len() < budget.events.max(1) {
+        let (mut bytes, mut budget) = (0, WorkBudget::new(limits.rows));
+        while !self.is_done && chunk.events.len() < limits.events.max(1) {
             for page in &mut self.pages {
-                if page.look(&self.asker, &mut turn)?.is_pending() {
+                if page.fill_head(&self.context, &mut budget)?.is_pending() {
                     return Ok(chunk);
                 }
             }
             let Some(first) = self.pages.iter().filter_map(PageScan::version).min() else {
-                chunk.end = self.outcome(&mut turn)?;
-                self.is_over = chunk.end.is_some();
+                chunk.end = self.outcome(&mut budget)?;
+                self.is_done = chunk.end.is_some();
                 break;
             };
             // Every page with this event advances, but it is returned only once.
@@ -152,7 +152,7 @@ impl Scan {
                 bytes += event.json().len();
                 chunk.events.push(Hit { event });
             }
-            if bytes >= budget.bytes {
+            if bytes >= limits.bytes {
                 break;
             }
         }
@@ -161,26 +161,26 @@ impl Scan {
 
     /// Decides the outcome. The look-ahead gets at most one full budget, because the next match may
     /// lie behind any number of events.
-    fn outcome(&mut self, turn: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
-        let more = match self.look_ahead(turn)? {
+    fn outcome(&mut self, budget: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
+        let more = match self.look_ahead(budget)? {
             Poll::Ready(more) => Some(more),
-            Poll::Pending if self.has_looked => None,
+            Poll::Pending if self.look_ahead_yielded => None,
             Poll::Pending => {
-                self.has_looked = true;
+                self.look_ahead_yielded = true;
                 return Ok(None);
             }
         };
         Ok(Some(ScanOutcome {
-            drained: more == Some(false) && self.view().is_whole(),
+            drained: more == Some(false) && self.view().is_caught_up(),
             more: more == Some(true),
         }))
     }
 
     /// Whether a full page has a further match that no other page returned.
-    fn look_ahead(&mut self, turn: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
+    fn look_ahead(&mut self, budget: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
         for at in 0..self.pages.len() {
-            while let Some(event) = ready!(self.pages[at].next_behind(&self.asker, turn))? {
-                if !self.pages.iter().any(|page| page.gave(&event)) {
+            while let Some(event) = ready!(self.pages[at].next_beyond(&self.context, budget))? {
+                if !self.pages.iter().any(|page| page.has_returned(&event)) {
                     return Poll::Ready(Ok(true));
                 }
             }
@@ -191,20 +191,20 @@ impl Scan {
 
 impl PageScan {
     /// Fills `head`.
-    fn look(
+    fn fill_head(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<(), redb::Error>> {
         if !matches!(self.head, Head::Unknown) {
             return Poll::Ready(Ok(()));
         }
         // Postpone the look-ahead, so that it does not delay other pages.
-        if self.given >= self.page.events_max {
-            return self.look_at_rest(asker, turn);
+        if self.returned >= self.page.events_max {
+            return self.fill_from_last_second(context, budget);
         }
-        while let Some(candidate) = ready!(self.search.next(asker, &self.page.filter, turn))? {
-            if let Some(event) = asker.event(&self.page.filter, &candidate, turn)? {
+        while let Some(candidate) = ready!(self.search.next(context, &self.page.filter, budget))? {
+            if let Some(event) = context.load(&self.page.filter, &candidate, budget)? {
                 self.head = Head::Event(event);
                 return Poll::Ready(Ok(()));
             }
@@ -215,23 +215,23 @@ impl PageScan {
 
     /// Fills `head` from the last second of a full page. This is a separate search because the next
     /// match in an earlier second may be far away.
-    fn look_at_rest(
+    fn fill_from_last_second(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<(), redb::Error>> {
-        let last = self.given_to.filter(|_| self.has_room_in_second());
+        let last = self.last_returned.filter(|_| self.has_room_in_second());
         if let Some(last) = last {
             let (filter, search) = self.rest.get_or_insert_with(|| {
                 let second = Some(last.created_at);
                 let filter = self.page.filter.clone().with_since(second);
                 (filter.with_until(second), Search::default())
             });
-            while let Some(candidate) = ready!(search.next(asker, filter, turn))? {
+            while let Some(candidate) = ready!(search.next(context, filter, budget))? {
                 if candidate.version <= last {
                     continue;
                 }
-                if let Some(event) = asker.event(filter, &candidate, turn)? {
+                if let Some(event) = context.load(filter, &candidate, budget)? {
                     self.head = Head::Event(event);
                     return Poll::Ready(Ok(()));
                 }
@@ -242,18 +242,18 @@ impl PageScan {
     }
 
     /// The next match beyond a full page.
-    fn next_behind(
+    fn next_beyond(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Event>, redb::Error>> {
         while matches!(self.head, Head::Full) {
-            let found = ready!(self.search.next(asker, &self.page.filter, turn))?;
+            let found = ready!(self.search.next(context, &self.page.filter, budget))?;
             let Some(candidate) = found else {
                 self.head = Head::End;
                 break;
             };
-            let event = asker.event(&self.page.filter, &candidate, turn)?;
+            let event = context.load(&self.page.filter, &candidate, budget)?;
             if event.is_some() {
                 return Poll::Ready(Ok(event));
             }
@@ -262,15 +262,17 @@ impl PageScan {
     }
 
     /// Whether this page has returned the event.
-    fn gave(&self, event: &Event) -> bool {
-        let is_within = self.given_to.is_some_and(|last| Version::of(event) <= last);
+    fn has_returned(&self, event: &Event) -> bool {
+        let is_within = self
+            .last_returned
+            .is_some_and(|last| Version::of(event) <= last);
         is_within && self.page.filter.matches(event)
     }
 
     /// Whether a full page may grow by another event of its last second.
     fn has_room_in_second(&self) -> bool {
         let asked = self.page.filter.limit().unwrap_or(u64::MAX);
-        self.page.whole_second && self.given < asked.min(nostr_limit::PAGE_EVENTS_HARD_MAX)
+        self.page.whole_second && self.returned < asked.min(nostr_limit::PAGE_EVENTS_HARD_MAX)
     }
 
     fn version(&self) -> Option<Version> {
@@ -284,8 +286,8 @@ impl PageScan {
     fn take(&mut self, version: &Version) -> Option<Event> {
         match std::mem::replace(&mut self.head, Head::Unknown) {
             Head::Event(event) if Version::of(&event) == *version => {
-                self.given += 1;
-                self.given_to = Some(*version);
+                self.returned += 1;
+                self.last_returned = Some(*version);
                 Some(event)
             }
             head => {

@@ -85,7 +85,7 @@ tables! {
     /// Public key to the second up to which it has vanished.
     vanished = "nostr_vanished": Fixed<32> => Fixed<8>;
     /// Position of a body queued for dropping, to the reason.
-    doomed = "nostr_doomed": Fixed<13> => Fixed<1>;
+    drop_queue = "nostr_doomed": Fixed<13> => Fixed<1>;
     /// Query and facet to the cached count and sketch.
     sketch = "nostr_sketch": Fixed<17> => Fixed<SKETCH_BYTES>;
 }
@@ -97,13 +97,13 @@ impl<T: Transaction> TableSet<T> {
     }
 
     /// Every log position of an indexed event, in order.
-    pub(crate) fn places(&self, id: &EventId) -> Result<Vec<ItemPlace>, redb::Error> {
-        let mut places = Vec::from_iter(self.event_row(id)?.map(|row| row.place));
+    pub(crate) fn positions(&self, id: &EventId) -> Result<Vec<ItemPlace>, redb::Error> {
+        let mut positions = Vec::from_iter(self.event_row(id)?.map(|row| row.position));
         let (from, to) = key::copies(id);
         for row in self.copy.range::<&[u8; 45]>(&from..=&to)? {
-            places.push(key::of_copy(row?.0.value()));
+            positions.push(key::decode_copy(row?.0.value()));
         }
-        Ok(places)
+        Ok(positions)
     }
 
     /// The facet rows between two keys, inclusive.

@@ -18,21 +18,21 @@ pub(crate) struct Search {
 impl Search {
     pub(crate) fn next(
         &mut self,
-        asker: &QueryContext,
+        context: &QueryContext,
         filter: &Filter,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
-        if turn.is_over() {
+        if budget.is_exhausted() {
             return Poll::Pending;
         }
-        let inner = asker.inner();
+        let snapshot = context.snapshot();
         let merge = match &mut self.merge {
             Some(merge) => merge,
             none => {
-                let plan = Plan::of(inner, filter, &asker.viewer, turn)?;
-                none.insert(Merge::new(plan.cursors(inner)?))
+                let plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
+                none.insert(Merge::new(plan.cursors(snapshot)?))
             }
         };
-        merge.next(inner, turn)
+        merge.next(snapshot, budget)
     }
 }

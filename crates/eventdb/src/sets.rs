@@ -23,7 +23,7 @@ pub(crate) fn all(settings: &Settings) -> impl Iterator<Item = u32> {
 }
 
 /// The set that serves a filter, ignoring its times and limit.
-pub(crate) fn asked(settings: &Settings, filter: &Filter) -> Option<u32> {
+pub(crate) fn for_filter(settings: &Settings, filter: &Filter) -> Option<u32> {
     if same(filter, &Filter::default()) {
         return Some(ALL);
     }

@@ -25,8 +25,8 @@ pub struct Settings {
     pub compared: Vec<Filter>,
     /// Memory for the event cache.
     pub cache_bytes: usize,
-    /// See [`limit::KEPT_EVENTS_MIN`].
-    pub kept_events_min: u64,
+    /// See [`limit::CACHED_COUNT_MIN`].
+    pub cached_count_min: u64,
     /// See [`limit::READ_EVENTS_MAX`].
     pub read_events_max: u64,
 }
@@ -40,7 +40,7 @@ impl Default for Settings {
             topics: None,
             compared: Vec::new(),
             cache_bytes: CACHE_BYTES_DEFAULT,
-            kept_events_min: limit::KEPT_EVENTS_MIN,
+            cached_count_min: limit::CACHED_COUNT_MIN,
             read_events_max: limit::READ_EVENTS_MAX,
         }
     }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_nostr::{CanonicalQuestion, Event, EventKind, Filter, Letter, Sketch};
+use osier_nostr::{CommonQuery, Event, EventKind, Filter, Letter, Sketch};
 use redb::ReadableTable;
 
 use crate::{
@@ -30,48 +30,48 @@ pub(crate) struct SketchChanges(BTreeMap<[u8; 17], Change>);
 #[derive(Debug, Default)]
 struct Change {
     /// `None` for all events with the facet.
-    question: Option<CanonicalQuestion>,
+    query: Option<CommonQuery>,
     facet: Facet,
-    come: Vec<(u8, u8)>,
-    gone: Vec<(u8, u8)>,
+    added: Vec<(u8, u8)>,
+    removed: Vec<(u8, u8)>,
     /// Whether to recount if there is no row yet. Sampled by event id, to keep writes cheap.
-    look: bool,
+    sampled: bool,
 }
 
 /// A query's byte in keys.
-const fn number(question: Option<CanonicalQuestion>) -> u8 {
-    match question {
+const fn number(query: Option<CommonQuery>) -> u8 {
+    match query {
         None => 0,
-        Some(CanonicalQuestion::Reactions) => 1,
-        Some(CanonicalQuestion::Reposts) => 2,
-        Some(CanonicalQuestion::Quotes) => 3,
-        Some(CanonicalQuestion::Replies) => 4,
-        Some(CanonicalQuestion::Comments) => 5,
-        Some(CanonicalQuestion::Followers) => 6,
+        Some(CommonQuery::Reactions) => 1,
+        Some(CommonQuery::Reposts) => 2,
+        Some(CommonQuery::Quotes) => 3,
+        Some(CommonQuery::Replies) => 4,
+        Some(CommonQuery::Comments) => 5,
+        Some(CommonQuery::Followers) => 6,
     }
 }
 
 /// Whether the query with this key byte includes a kind.
-pub(crate) fn is_about(question: u8, kind: EventKind) -> bool {
-    let mut all = std::iter::once(None).chain(CanonicalQuestion::ALL.into_iter().map(Some));
-    let asked = all.find(|asked| number(*asked) == question);
+pub(crate) fn includes_kind(query: u8, kind: EventKind) -> bool {
+    let mut all = std::iter::once(None).chain(CommonQuery::ALL.into_iter().map(Some));
+    let asked = all.find(|asked| number(*asked) == query);
     let kinds = asked.map(kinds_of);
     kinds.is_some_and(|kinds| kinds.is_none_or(|kinds| kinds.contains(&kind)))
 }
 
 /// `None` means all kinds.
-const fn kinds_of(question: Option<CanonicalQuestion>) -> Option<&'static [EventKind]> {
-    match question {
+const fn kinds_of(query: Option<CommonQuery>) -> Option<&'static [EventKind]> {
+    match query {
         None => None,
-        Some(question) => Some(question.shape().1),
+        Some(query) => Some(query.shape().1),
     }
 }
 
 /// The facet that holds the matches of a query.
-pub(crate) fn facet_of(question: CanonicalQuestion, value: &str) -> Option<Facet> {
-    let (letter, _) = question.shape();
+pub(crate) fn facet_of(query: CommonQuery, value: &str) -> Option<Facet> {
+    let (letter, _) = query.shape();
     let letter = Letter::new(letter)?;
-    facet::can_be_asked(letter, value).then(|| key::tag(letter, value))
+    facet::is_queryable(letter, value).then(|| key::tag(letter, value))
 }
 
 /// The filter's facet, if that is its only condition.
@@ -95,24 +95,24 @@ pub(crate) fn only_facet(filter: &Filter) -> Option<Facet> {
 }
 
 impl SketchChanges {
-    pub(crate) fn come(
+    pub(crate) fn add(&mut self, settings: &Settings, event: &Event, facets: &[(Facet, FacetRow)]) {
+        let one_in = settings.cached_count_min / u64::from(limit::RECOUNTS_MIN);
+        let sampled = u64::from(event.id().as_bytes()[31])
+            .is_multiple_of(one_in.clamp(1, limit::RECOUNT_INTERVAL_MAX));
+        self.each(settings, event, facets, |change, part| {
+            change.added.push(part);
+            change.sampled |= sampled;
+        });
+    }
+
+    pub(crate) fn remove(
         &mut self,
         settings: &Settings,
         event: &Event,
         facets: &[(Facet, FacetRow)],
     ) {
-        let one_in = settings.kept_events_min / u64::from(limit::KEPT_LOOKS_MIN);
-        let look = u64::from(event.id().as_bytes()[31])
-            .is_multiple_of(one_in.clamp(1, limit::KEPT_LOOK_ONE_IN_MAX));
         self.each(settings, event, facets, |change, part| {
-            change.come.push(part);
-            change.look |= look;
-        });
-    }
-
-    pub(crate) fn go(&mut self, settings: &Settings, event: &Event, facets: &[(Facet, FacetRow)]) {
-        self.each(settings, event, facets, |change, part| {
-            change.gone.push(part);
+            change.removed.push(part);
         });
     }
 
@@ -126,16 +126,16 @@ impl SketchChanges {
         if facet::is_gated(settings, event) {
             return;
         }
-        let questions = CanonicalQuestion::of_event(event).into_iter();
-        let asked = questions.filter_map(|(question, value)| {
-            let facet = facet_of(question, &value)?;
+        let questions = CommonQuery::of_event(event).into_iter();
+        let asked = questions.filter_map(|(query, value)| {
+            let facet = facet_of(query, &value)?;
             let at = facets.binary_search_by_key(&facet, |(of, _)| *of).ok()?;
-            Some((Some(question), facets[at]))
+            Some((Some(query), facets[at]))
         });
-        for (question, (facet, row)) in facets.iter().map(|it| (None, *it)).chain(asked) {
-            let key = key::sketch(number(question), &facet);
+        for (query, (facet, row)) in facets.iter().map(|it| (None, *it)).chain(asked) {
+            let key = key::sketch(number(query), &facet);
             let entry = self.0.entry(key).or_insert_with(|| Change {
-                question,
+                query,
                 facet,
                 ..Change::default()
             });
@@ -149,18 +149,18 @@ impl SketchChanges {
         tables: &mut Tables<'_>,
         settings: &Settings,
     ) -> Result<(), redb::Error> {
-        let events_min = settings.kept_events_min;
+        let events_min = settings.cached_count_min;
         // Hysteresis: a row near the threshold must not come and go with every event.
         let keep_min = events_min / 2;
         for (key, change) in self.0 {
-            let stored = kept(&tables.sketch, change.question, &change.facet)?;
+            let stored = cached(&tables.sketch, change.query, &change.facet)?;
             let row = match stored.map(|row| change.apply(row)) {
                 Some(row) if row.count < keep_min => None,
                 Some(row) if row.lowered * limit::SKETCH_STALE_PART > row.count => {
                     change.recount(tables, keep_min)?
                 }
                 Some(row) => Some(row),
-                None if change.look => change.recount(tables, events_min)?,
+                None if change.sampled => change.recount(tables, events_min)?,
                 None => continue,
             };
             match row {
@@ -177,19 +177,23 @@ impl Change {
         let registers = *row.sketch.registers();
         let top =
             |(register, rank): &&(u8, u8)| *rank > 0 && registers[usize::from(*register)] == *rank;
-        row.lowered += self.gone.iter().filter(top).count() as u64;
-        row.count += self.come.len() as u64;
-        row.count = row.count.saturating_sub(self.gone.len() as u64);
-        for (register, rank) in &self.come {
+        row.lowered += self.removed.iter().filter(top).count() as u64;
+        row.count += self.added.len() as u64;
+        row.count = row.count.saturating_sub(self.removed.len() as u64);
+        for (register, rank) in &self.added {
             row.sketch.raise(*register, *rank);
         }
         row
     }
 
-    /// Computes the row from the facet rows; `None` if fewer than `least` match.
-    fn recount(&self, tables: &Tables<'_>, least: u64) -> Result<Option<SketchRow>, redb::Error> {
-        let kinds = kinds_of(self.question);
-        let mut made = SketchRow {
+    /// Computes the row from the facet rows; `None` if fewer than `count_min` match.
+    fn recount(
+        &self,
+        tables: &Tables<'_>,
+        count_min: u64,
+    ) -> Result<Option<SketchRow>, redb::Error> {
+        let kinds = kinds_of(self.query);
+        let mut counted = SketchRow {
             count: 0,
             lowered: 0,
             sketch: Sketch::empty(),
@@ -197,23 +201,23 @@ impl Change {
         for (rows, row) in (1..).zip(tables.facet_rows(Window::ALL.keys(&self.facet))?) {
             let (_, row) = row?;
             if kinds.is_none_or(|kinds| kinds.contains(&row.kind)) {
-                made.count += 1;
-                made.sketch.raise(row.register, row.rank);
+                counted.count += 1;
+                counted.sketch.raise(row.register, row.rank);
             }
-            if rows == WALK_ROWS_MAX && made.count < WALK_HITS_MIN {
+            if rows == WALK_ROWS_MAX && counted.count < WALK_HITS_MIN {
                 return Ok(None);
             }
         }
-        Ok((made.count >= least).then_some(made))
+        Ok((counted.count >= count_min).then_some(counted))
     }
 }
 
 /// The cached row of a query, if any.
-pub(crate) fn kept(
+pub(crate) fn cached(
     table: &impl ReadableTable<&'static [u8; 17], &'static [u8; SKETCH_BYTES]>,
-    question: Option<CanonicalQuestion>,
+    query: Option<CommonQuery>,
     facet: &Facet,
 ) -> Result<Option<SketchRow>, redb::Error> {
-    let row = table.get(&key::sketch(number(question), facet))?;
+    let row = table.get(&key::sketch(number(query), facet))?;
     Ok(row.map(|row| SketchRow::decode(row.value())))
 }

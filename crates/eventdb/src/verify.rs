@@ -5,27 +5,27 @@ use osier_nostr::{Event, EventId, read_item};
 use osier_store::ItemPlace;
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use crate::{limit, recent::Recent};
+use crate::{cache::EventCache, limit};
 
 /// A verified event and its log position.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Arrival {
+pub(crate) struct LoggedEvent {
     pub(crate) event: Event,
-    pub(crate) place: ItemPlace,
+    pub(crate) position: ItemPlace,
 }
 
 #[derive(Debug)]
 pub(crate) struct Verifier {
     secp: Secp256k1<VerifyOnly>,
     /// Events that this node has verified and that have not reached the log yet.
-    pub(crate) vouched: Recent,
+    pub(crate) vouched: EventCache,
 }
 
 impl Verifier {
     pub(crate) fn new() -> Self {
         Self {
             secp: Secp256k1::verification_only(),
-            vouched: Recent::of_bytes(limit::VOUCHED_BYTES_MAX),
+            vouched: EventCache::new(limit::VOUCHED_BYTES_MAX),
         }
     }
 
@@ -33,31 +33,31 @@ impl Verifier {
     /// verified, and spreads large batches over all cores.
     pub(crate) fn events(
         &self,
-        known: Option<&Recent>,
+        known: Option<&EventCache>,
         items: Vec<(ItemPlace, Bytes)>,
-    ) -> Vec<Arrival> {
+    ) -> Vec<LoggedEvent> {
         let mut found: Vec<Option<Event>> = items
             .iter()
             .map(|(_, item)| self.known(known, item))
             .collect();
-        let open: Vec<(&mut Option<Event>, &Bytes)> = found
+        let unverified: Vec<(&mut Option<Event>, &Bytes)> = found
             .iter_mut()
             .zip(&items)
             .filter(|(event, _)| event.is_none())
             .map(|(event, (_, item))| (event, item))
             .collect();
-        self.verify_all(open);
+        self.verify_all(unverified);
         for event in found.iter().flatten() {
             self.vouched.take(&event.id());
         }
-        let places = items.into_iter().map(|(place, _)| place);
-        let arrivals = places
+        let positions = items.into_iter().map(|(position, _)| position);
+        let batch = positions
             .zip(found)
-            .filter_map(|(place, event)| event.map(|event| Arrival { event, place }));
-        arrivals.collect()
+            .filter_map(|(position, event)| event.map(|event| LoggedEvent { event, position }));
+        batch.collect()
     }
 
-    fn known(&self, known: Option<&Recent>, item: &Bytes) -> Option<Event> {
+    fn known(&self, known: Option<&EventCache>, item: &Bytes) -> Option<Event> {
         let id = claimed_id(item)?;
         let same =
             |event: &Event| event.json().as_bytes() == &**item && !event.kind().is_ephemeral();
@@ -65,22 +65,22 @@ impl Verifier {
         vouched.or_else(|| known?.get(&id).filter(same))
     }
 
-    fn verify_all(&self, mut open: Vec<(&mut Option<Event>, &Bytes)>) {
-        if open.len() < limit::PARALLEL_ITEMS_MIN {
-            return self.verify_each(&mut open);
+    fn verify_all(&self, mut unverified: Vec<(&mut Option<Event>, &Bytes)>) {
+        if unverified.len() < limit::PARALLEL_ITEMS_MIN {
+            return self.verify_each(&mut unverified);
         }
         // This reads system files, so small batches avoid it.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let share = open.len().div_ceil(cores);
+        let share = unverified.len().div_ceil(cores);
         std::thread::scope(|scope| {
-            for part in open.chunks_mut(share) {
+            for part in unverified.chunks_mut(share) {
                 scope.spawn(|| self.verify_each(part));
             }
         });
     }
 
-    fn verify_each(&self, open: &mut [(&mut Option<Event>, &Bytes)]) {
-        for (event, item) in open {
+    fn verify_each(&self, unverified: &mut [(&mut Option<Event>, &Bytes)]) {
+        for (event, item) in unverified {
             **event = read_item(item)
                 .ok()
                 .and_then(|read| read.verify(&self.secp).ok());
@@ -101,8 +101,8 @@ mod tests {
 
     use super::*;
 
-    fn places(items: Vec<Bytes>) -> Vec<(ItemPlace, Bytes)> {
-        let place = |(n, item)| {
+    fn positions(items: Vec<Bytes>) -> Vec<(ItemPlace, Bytes)> {
+        let position = |(n, item)| {
             let item_no = u16::try_from(n).unwrap();
             let (topic, lsn) = (TopicNo::new(1), Lsn::new(1));
             (
@@ -114,13 +114,13 @@ mod tests {
                 item,
             )
         };
-        items.into_iter().enumerate().map(place).collect()
+        items.into_iter().enumerate().map(position).collect()
     }
 
     /// NOS-1: a vouched event is taken as it is; its id with other bytes is not.
     #[test]
     fn only_what_is_verified_is_an_event() {
-        let (verifier, known) = (Verifier::new(), Recent::of_bytes(1 << 16));
+        let (verifier, known) = (Verifier::new(), EventCache::new(1 << 16));
         let signed = testing::note(1, 1, "signed");
         let unsigned = testing::draft(1, 1, &[], "unsigned").unsigned(&testing::pubkey(1));
         let vouched = testing::draft(1, 1, &[], "vouched").unsigned(&testing::pubkey(1));
@@ -136,23 +136,23 @@ mod tests {
             Bytes::from_static(b"{}"),
             Bytes::from(changed),
         ];
-        let found = verifier.events(Some(&known), places(items));
+        let found = verifier.events(Some(&known), positions(items));
         let found: Vec<(u16, Event)> = found
             .into_iter()
-            .map(|it| (it.place.item, it.event))
+            .map(|it| (it.position.item, it.event))
             .collect();
         assert_eq!(found, [(0, signed), (2, vouched.clone())]);
-        let again = verifier.events(Some(&known), places(vec![vouched.to_bytes()]));
+        let again = verifier.events(Some(&known), positions(vec![vouched.to_bytes()]));
         assert_eq!(again, [], "it was vouched for once");
     }
 
     #[test]
     fn many_are_verified_like_one() {
-        let (verifier, known) = (Verifier::new(), Recent::of_bytes(1 << 16));
+        let (verifier, known) = (Verifier::new(), EventCache::new(1 << 16));
         let events: Vec<Event> = (0..200).map(|n| testing::note(1, n, "")).collect();
         let found = verifier.events(
             Some(&known),
-            places(events.iter().map(Event::to_bytes).collect()),
+            positions(events.iter().map(Event::to_bytes).collect()),
         );
         assert!(found.into_iter().map(|it| it.event).eq(events));
     }

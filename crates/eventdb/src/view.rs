@@ -10,11 +10,11 @@ use osier_store::{ItemReader, RangeSet, Store};
 use redb::ReadTransaction;
 
 use crate::{
-    apply::read_text,
+    apply::read_event,
+    collect::Gathering,
     count::Count,
     db::EventDb,
     error::{Cause, Context, EventDbError},
-    gather::Gathering,
     meta,
     records::Records,
     row::{EventRow, damaged},
@@ -26,17 +26,17 @@ use crate::{
 /// grows while it lives. Viewers must use [`crate::Settings::gate`].
 #[derive(Debug, Clone)]
 pub struct EventView {
-    inner: Arc<Inner>,
+    snapshot: Arc<Snapshot>,
 }
 
-pub(crate) struct Inner {
+pub(crate) struct Snapshot {
     pub(crate) db: Arc<EventDb>,
     pub(crate) txn: ReadTransaction,
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
     pub(crate) commit: Commit,
     /// Whether the index is up to date with the log.
-    pub(crate) is_whole: bool,
+    pub(crate) is_caught_up: bool,
 }
 
 /// Whether an event may be appended.
@@ -65,39 +65,39 @@ impl EventView {
     pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, Cause> {
         let txn = store.begin_read()?;
         let tables = ReadTables::open(&txn)?;
-        let inner = Arc::new(Inner {
+        let snapshot = Arc::new(Snapshot {
             db: Arc::clone(db),
             items: ItemReader::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
-            is_whole: !meta::is_behind(&tables.meta)?,
+            is_caught_up: !meta::is_behind(&tables.meta)?,
             tables,
             txn,
         });
-        Ok(Self { inner })
+        Ok(Self { snapshot })
     }
 
-    pub(crate) fn inner(&self) -> &Inner {
-        &self.inner
+    pub(crate) fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
     }
 
     /// The last commit in the snapshot.
     pub fn commit(&self) -> Commit {
-        self.inner.commit
+        self.snapshot.commit
     }
 
     /// False while the index lags the log (`NOS-60`). Then no scan is drained and counts are
     /// approximate.
-    pub fn is_whole(&self) -> bool {
-        self.inner.is_whole
+    pub fn is_caught_up(&self) -> bool {
+        self.snapshot.is_caught_up
     }
 
     /// Whether an event may be appended. Does not consider other events in the same batch.
     pub fn admit(&self, event: &Event, now: Seconds) -> Result<Admission, EventDbError> {
         let doing = "look an event up in";
-        if let Some(hidden) = hidden_from_all(event, &self.inner.tables, now).context(doing)? {
+        if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }
-        let row = self.inner.row(&event.id()).context(doing)?;
+        let row = self.snapshot.row(&event.id()).context(doing)?;
         Ok(row.map_or(Admission::New, |_| Admission::Held))
     }
 
@@ -109,11 +109,11 @@ impl EventView {
         now: Seconds,
     ) -> Result<Option<Event>, EventDbError> {
         let doing = "read an event of";
-        let row = self.inner.row(id).context(doing)?;
-        if row.is_none_or(|row| row.expires.is_over(now)) {
+        let row = self.snapshot.row(id).context(doing)?;
+        if row.is_none_or(|row| row.expires.is_expired(now)) {
             return Ok(None);
         }
-        let event = self.inner.load(id).context(doing)?;
+        let event = self.snapshot.load(id).context(doing)?;
         Ok(viewer.sees(&event).then_some(event))
     }
 
@@ -176,7 +176,7 @@ impl EventView {
     }
 }
 
-impl Inner {
+impl Snapshot {
     pub(crate) fn row(&self, id: &EventId) -> Result<Option<EventRow>, redb::Error> {
         self.tables.event_row(id)
     }
@@ -187,7 +187,7 @@ impl Inner {
             return Ok(event);
         }
         let row = self.row(id)?.ok_or_else(|| damaged("an indexed event"))?;
-        let event = read_text(&self.items, row.place)?;
+        let event = read_event(&self.items, row.position)?;
         self.db.cache.insert(&event);
         Ok(event)
     }
@@ -198,7 +198,7 @@ impl Inner {
     }
 }
 
-impl std::fmt::Debug for Inner {
+impl std::fmt::Debug for Snapshot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "EventView(as of {:?})", self.commit)
     }

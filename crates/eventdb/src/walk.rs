@@ -28,33 +28,33 @@ impl Walk {
     /// Visits the unexpired rows of the requested kinds until `visit` returns false.
     pub(crate) fn each(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
         mut visit: impl FnMut(&FacetKey, &FacetRow) -> Result<bool, Cause>,
     ) -> Poll<Result<(), Cause>> {
         while let Some(facets) = &self.facets
             && let Some(facet) = facets.any.get(self.at)
         {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
             let (first, last) = facets.window.keys(facet);
             let from = self.from.take().unwrap_or(first);
-            for row in asker.inner().tables.facet_rows((from, last))? {
+            for row in context.snapshot().tables.facet_rows((from, last))? {
                 let (key, row) = row?;
-                if turn.is_over() {
+                if budget.is_exhausted() {
                     self.from = Some(key);
                     return Poll::Pending;
                 }
-                turn.rows(1);
-                let matches = facets.lets(row.kind) && !row.expires.is_over(asker.now);
+                budget.charge_rows(1);
+                let matches = facets.accepts(row.kind) && !row.expires.is_expired(context.now);
                 if matches && !visit(&key, &row)? {
                     self.facets = None;
                     return Poll::Ready(Ok(()));
                 }
             }
             // Charge for the seek, so that empty ranges are not free.
-            turn.rows(1);
+            budget.charge_rows(1);
             self.at += 1;
         }
         Poll::Ready(Ok(()))

@@ -17,19 +17,19 @@ const EVENT_ROWS: usize = 4;
 const ROW_BYTES: usize = 256;
 
 impl WorkBudget {
-    pub(crate) fn of(rows: usize) -> Self {
+    pub(crate) fn new(rows: usize) -> Self {
         Self { left: rows.max(1) }
     }
 
-    pub(crate) fn rows(&mut self, rows: usize) {
+    pub(crate) fn charge_rows(&mut self, rows: usize) {
         self.left = self.left.saturating_sub(rows);
     }
 
-    pub(crate) fn event(&mut self, event: &Event) {
-        self.rows(EVENT_ROWS + event.json().len() / ROW_BYTES);
+    pub(crate) fn charge_event(&mut self, event: &Event) {
+        self.charge_rows(EVENT_ROWS + event.json().len() / ROW_BYTES);
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         self.left == 0
     }
 }

@@ -70,7 +70,7 @@ pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessag
 pub use osier_core::{Bucket, Rate};
 pub use outgoing::{Asking, Ending, Step};
 pub use reason::{Prefix, Reason};
-pub use sketch::{CanonicalQuestion, REGISTERS, Sketch};
+pub use sketch::{CommonQuery, REGISTERS, Sketch};
 pub use subscription::{ConnectionId, Generation, RequestKey, SubscriptionId};
 pub use tag::{Address, Letter, Tag};
 pub use time::Seconds;

@@ -92,7 +92,7 @@ impl fmt::Debug for Sketch {
 
 /// The common queries listed in NIP-45. A sketch is cached per query and tag value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CanonicalQuestion {
+pub enum CommonQuery {
     /// Kind 7 with this `e`.
     Reactions,
     /// Kind 6 with this `e`.
@@ -107,7 +107,7 @@ pub enum CanonicalQuestion {
     Followers,
 }
 
-impl CanonicalQuestion {
+impl CommonQuery {
     pub const ALL: [Self; 6] = [
         Self::Reactions,
         Self::Reposts,
@@ -142,23 +142,23 @@ impl CanonicalQuestion {
             && filter.since().is_none()
             && filter.until().is_none()
             && filter.limit().is_none();
-        let asks = |question: &Self| {
-            let (letter, kinds) = question.shape();
+        let asks = |query: &Self| {
+            let (letter, kinds) = query.shape();
             Letter::new(letter) == Some(condition.letter()) && filter.kinds() == Some(kinds)
         };
-        let question = Self::ALL.into_iter().find(asks).filter(|_| plain)?;
-        Some((question, value))
+        let query = Self::ALL.into_iter().find(asks).filter(|_| plain)?;
+        Some((query, value))
     }
 
     /// The distinct queries and tag values that the event matches (`NOS-60`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
         let mut all = Vec::new();
-        for question in Self::ALL {
-            let (letter, kinds) = question.shape();
+        for query in Self::ALL {
+            let (letter, kinds) = query.shape();
             if kinds.contains(&event.kind()) {
                 let tags = event.tags().iter().filter_map(Tag::indexed);
                 let named = tags.filter(|(name, _)| name.get() == letter);
-                all.extend(named.map(|(_, value)| (question, value.into())));
+                all.extend(named.map(|(_, value)| (query, value.into())));
             }
         }
         all.sort_unstable();
@@ -202,18 +202,18 @@ mod tests {
     /// NOS-60.
     #[test]
     fn canonical_questions_are_those_of_nip_45() {
-        for question in CanonicalQuestion::ALL {
-            let text = question.filter_text(&"ab".repeat(32));
+        for query in CommonQuery::ALL {
+            let text = query.filter_text(&"ab".repeat(32));
             let filter = Filter::parse(&text).unwrap();
-            let found = CanonicalQuestion::of_filter(&filter);
-            assert_eq!(found, Some((question, &*"ab".repeat(32))));
+            let found = CommonQuery::of_filter(&filter);
+            assert_eq!(found, Some((query, &*"ab".repeat(32))));
             let more = filter.with_limit(Some(5));
-            assert_eq!(CanonicalQuestion::of_filter(&more), None);
+            assert_eq!(CommonQuery::of_filter(&more), None);
         }
         let p = testing::pubkey(2).to_string();
         let event = testing::event(1, 1, 3, &[&["p", &p], &["p", &p, "x"], &["e", "y"]], "");
-        let expected = [(CanonicalQuestion::Followers, p.into_boxed_str())];
-        assert_eq!(CanonicalQuestion::of_event(&event), expected);
+        let expected = [(CommonQuery::Followers, p.into_boxed_str())];
+        assert_eq!(CommonQuery::of_event(&event), expected);
     }
 
     #[test]

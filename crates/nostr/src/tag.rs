@@ -111,7 +111,7 @@ impl Letter {
     }
 
     /// Whether NIP-01 requires this tag's filter values to be 64 lower-case hex digits.
-    pub const fn holds_hex(self) -> bool {
+    pub const fn requires_hex(self) -> bool {
         matches!(self.0, b'e' | b'p')
     }
 }

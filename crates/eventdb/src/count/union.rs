@@ -24,7 +24,7 @@ struct Stream {
 }
 
 impl Union {
-    pub(super) fn of(filters: Vec<Filter>) -> Self {
+    pub(super) fn new(filters: Vec<Filter>) -> Self {
         let stream = |filter: Filter| Stream {
             search: Search::default(),
             left: filter.limit().unwrap_or(u64::MAX),
@@ -39,12 +39,12 @@ impl Union {
 
     pub(super) fn count(
         &mut self,
-        asker: &mut QueryContext,
-        turn: &mut WorkBudget,
+        context: &mut QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
         loop {
             for stream in &mut self.streams {
-                ready!(stream.look(asker, turn))?;
+                ready!(stream.fill_head(context, budget))?;
             }
             let heads = self.streams.iter().filter_map(|stream| stream.head);
             let Some(first) = heads.min() else {
@@ -60,10 +60,14 @@ impl Union {
 
 impl Stream {
     /// Fills `head` unless the stream is exhausted.
-    fn look(&mut self, asker: &mut QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
+    fn fill_head(
+        &mut self,
+        context: &mut QueryContext,
+        budget: &mut WorkBudget,
+    ) -> Poll<Result<(), Cause>> {
         while self.head.is_none() && self.left > 0 {
-            match ready!(self.search.next(asker, &self.filter, turn))? {
-                Some(candidate) if asker.gets(&self.filter, &candidate, turn)? => {
+            match ready!(self.search.next(context, &self.filter, budget))? {
+                Some(candidate) if context.matches(&self.filter, &candidate, budget)? => {
                     self.left -= 1;
                     self.head = Some(candidate.version);
                 }

@@ -4,7 +4,7 @@
 use osier_nostr::{Event, testing};
 use osier_store::testing::{DiskFault, SimDisk};
 
-use super::support::{Bench, dump, filter, page, seconds};
+use super::support::{Fixture, dump, filter, page, seconds};
 use crate::{EventIndex, Settings};
 
 fn settings() -> Settings {
@@ -57,12 +57,12 @@ struct Acknowledged {
 }
 
 fn workload(disk: &SimDisk, settings: Settings) -> Vec<Acknowledged> {
-    let mut bench = Bench::on(disk, settings);
+    let mut fixture = Fixture::on(disk, settings);
     let mut done = Vec::new();
     for (entry, entries) in history().iter().zip(1..) {
-        bench.commit(entry);
+        fixture.commit(entry);
         if entries % 4 == 0 {
-            bench.index.purge(seconds(60)).unwrap();
+            fixture.index.purge(seconds(60)).unwrap();
         }
         done.push(Acknowledged {
             syncs: disk.syncs(),
@@ -86,16 +86,16 @@ fn shown(entries: usize) -> Vec<Event> {
 }
 
 fn examine(image: Vec<u8>, least: usize) {
-    let bench = Bench::on(&SimDisk::from_image(image), settings());
-    let report = bench.index.check(&mut |_, _| {}).unwrap();
+    let fixture = Fixture::on(&SimDisk::from_image(image), settings());
+    let report = fixture.index.check(&mut |_, _| {}).unwrap();
     assert!(report.is_clean(), "{:#?}", report.findings);
-    let held = entries(&bench.index);
+    let held = entries(&fixture.index);
     assert!(
         held >= least,
         "{least} entries were acknowledged, {held} are there"
     );
     let nobody = super::support::viewer(&[]);
-    let (found, drained) = bench.req(&[page("{}")], &nobody, 20);
+    let (found, drained) = fixture.req(&[page("{}")], &nobody, 20);
     let mut right = shown(held);
     let purged = |event: &Event| event.values("expiration").next().is_some();
     if found.iter().all(|event| !purged(event)) {
@@ -103,25 +103,25 @@ fn examine(image: Vec<u8>, least: usize) {
     }
     assert_eq!(found, right);
     assert!(drained);
-    let before = dump(&bench.view());
-    bench.index.rebuild(&mut |_, _| {}).unwrap();
+    let before = dump(&fixture.view());
+    fixture.index.rebuild(&mut |_, _| {}).unwrap();
     assert_eq!(
-        dump(&bench.view()),
+        dump(&fixture.view()),
         before,
         "as it was built, so it is rebuilt"
     );
 }
 
 fn entries(index: &EventIndex) -> usize {
-    let inner = index.view().unwrap();
-    let inner = inner.inner();
+    let snapshot = index.view().unwrap();
+    let snapshot = snapshot.snapshot();
     let topic = index
         .store()
-        .topic_number(&inner.txn, &osier_core::testing::topic());
+        .topic_number(&snapshot.txn, &osier_core::testing::topic());
     let Some(topic) = topic.unwrap() else {
         return 0;
     };
-    usize::try_from(inner.items.log_end(topic).unwrap().entries).unwrap()
+    usize::try_from(snapshot.items.log_end(topic).unwrap().entries).unwrap()
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_crash_while_it_is_rebuilt_leaves_an_index_that_is_mended() {
         compared: Vec::new(),
         ..settings()
     };
-    drop(Bench::on(&disk, other));
+    drop(Fixture::on(&disk, other));
     assert!(disk.syncs() > before);
     for sync in before..=disk.syncs() {
         examine(disk.image_at(sync), history().len());
@@ -161,27 +161,27 @@ fn a_crash_while_it_is_rebuilt_leaves_an_index_that_is_mended() {
 fn a_batch_that_the_disk_refuses_leaves_no_trace() {
     for writes in 0..24 {
         let disk = SimDisk::new();
-        let mut bench = Bench::on(&disk, settings());
+        let mut fixture = Fixture::on(&disk, settings());
         let (one, two) = (testing::note(1, 1, "one"), testing::note(1, 2, "two"));
-        bench.commit_one(&one);
+        fixture.commit_one(&one);
         disk.fail_after(writes, DiskFault::Full);
         let mut batch = osier_store::Batch::new();
         batch.push(
-            bench
-                .pen
+            fixture
+                .writer
                 .entry(osier_core::testing::topic(), vec![two.to_bytes()]),
         );
-        let failed = bench.store().commit(&batch).is_err();
+        let failed = fixture.store().commit(&batch).is_err();
         disk.heal();
         let disk = disk.crash(writes);
-        drop(bench);
-        let bench = Bench::on(&disk, settings());
-        let found = bench.ids("{}", &super::support::viewer(&[]), 9);
+        drop(fixture);
+        let fixture = Fixture::on(&disk, settings());
+        let found = fixture.ids("{}", &super::support::viewer(&[]), 9);
         assert!(found.contains(&one.id()));
         assert!(failed || found.contains(&two.id()));
-        bench.store().commit(&batch).unwrap();
-        let found = bench.ids("{}", &super::support::viewer(&[]), 9);
+        fixture.store().commit(&batch).unwrap();
+        let found = fixture.ids("{}", &super::support::viewer(&[]), 9);
         assert_eq!(found, [two.id(), one.id()]);
-        bench.check();
+        fixture.check();
     }
 }

@@ -8,15 +8,15 @@ use proptest::{prelude::*, sample::Index, test_runner::Config};
 
 use super::{
     generate::history,
-    support::{Bench, Pen, author, event, seconds, viewer},
+    support::{EntryWriter, Fixture, author, event, seconds, viewer},
 };
 
 /// After every expiration that histories have.
 const LATE: u64 = 25;
 
-fn log_of(bench: &Bench) -> Vec<Verified<Entry>> {
-    let txn = bench.store().begin_read().unwrap();
-    let number = bench.store().topic_number(&txn, &topic()).unwrap();
+fn log_of(fixture: &Fixture) -> Vec<Verified<Entry>> {
+    let txn = fixture.store().begin_read().unwrap();
+    let number = fixture.store().topic_number(&txn, &topic()).unwrap();
     let Some(number) = number else {
         return Vec::new();
     };
@@ -27,41 +27,41 @@ fn log_of(bench: &Bench) -> Vec<Verified<Entry>> {
 }
 
 /// Why each item has gone, in order; none for those that are held.
-fn gone(bench: &Bench) -> Vec<Option<DropReason>> {
-    let log = log_of(bench);
+fn gone(fixture: &Fixture) -> Vec<Option<DropReason>> {
+    let log = log_of(fixture);
     let items = log.iter().flat_map(|entry| entry.items());
     items.map(Item::reason).collect()
 }
 
 /// Takes entries in, as from a session; unsigned events are verified by nothing but a vouching.
-fn take(bench: &Bench, entries: &[Verified<Entry>], events: &[Event]) {
+fn take(fixture: &Fixture, entries: &[Verified<Entry>], events: &[Event]) {
     for entry in entries {
         for event in events {
-            bench.index.db().vouch(event);
+            fixture.index.db().vouch(event);
         }
         let mut batch = Batch::new();
         batch.push(entry.clone());
-        bench.store().commit(&batch).unwrap();
+        fixture.store().commit(&batch).unwrap();
     }
 }
 
-fn drop_all(bench: &Bench, now: u64) {
-    bench.index.purge(seconds(now)).unwrap();
-    bench.index.drop_hidden().unwrap();
+fn drop_all(fixture: &Fixture, now: u64) {
+    fixture.index.purge(seconds(now)).unwrap();
+    fixture.index.drop_hidden().unwrap();
 }
 
-fn check(bench: &Bench, events: &[Event]) {
+fn check(fixture: &Fixture, events: &[Event]) {
     for event in events {
-        bench.index.db().vouch(event);
+        fixture.index.db().vouch(event);
     }
-    let report = bench.index.check(&mut |_, _| {}).unwrap();
+    let report = fixture.index.check(&mut |_, _| {}).unwrap();
     assert!(report.is_clean(), "{:#?}", report.findings);
 }
 
 /// NOS-27: what is hidden for good goes, each with its reason, and nothing else.
 #[test]
-fn what_is_hidden_for_good_leaves_the_log() {
-    let mut bench = Bench::new();
+fn permanently_hidden_bodies_leave_the_log() {
+    let mut fixture = Fixture::new();
     let d: &[&[&str]] = &[&["d", "x"]];
     let note = event(1, 1, 1, &[], "to be deleted");
     let old = event(1, 2, 30_000, d, "old");
@@ -69,13 +69,13 @@ fn what_is_hidden_for_good_leaves_the_log() {
     let soon = event(2, 4, 1, &[&["expiration", "9"]], "soon over");
     let theirs = event(3, 5, 1, &[], "to be forgotten");
     let kept = event(2, 6, 1, &[], "kept");
-    bench.commit(&[note.clone(), old, new.clone(), soon, theirs, kept]);
-    bench.commit_one(&note);
+    fixture.commit(&[note.clone(), old, new.clone(), soon, theirs, kept]);
+    fixture.commit_one(&note);
     let delete = event(1, 7, 5, &[&["e", &note.id().to_string()]], "");
     let vanish = event(3, 8, 62, &[&["relay", "ALL_RELAYS"]], "");
-    bench.commit(&[delete, vanish]);
-    assert_eq!(gone(&bench), [None; 9]);
-    drop_all(&bench, 9);
+    fixture.commit(&[delete, vanish]);
+    assert_eq!(gone(&fixture), [None; 9]);
+    drop_all(&fixture, 9);
     let reasons = [
         Some(DropReason::Deleted),
         Some(DropReason::Replaced),
@@ -87,23 +87,23 @@ fn what_is_hidden_for_good_leaves_the_log() {
         None,
         None,
     ];
-    assert_eq!(gone(&bench), reasons, "the copy too");
-    bench.check();
-    assert_eq!(bench.index.drop_hidden().unwrap(), 0);
+    assert_eq!(gone(&fixture), reasons, "the copy too");
+    fixture.check();
+    assert_eq!(fixture.index.drop_hidden().unwrap(), 0);
 
     // The newest version is hidden and stays: it keeps older ones away.
     let delete = event(1, 9, 5, &[&["e", &new.id().to_string()]], "");
-    bench.commit_one(&delete);
-    drop_all(&bench, 9);
-    assert_eq!(gone(&bench)[..9], reasons);
+    fixture.commit_one(&delete);
+    drop_all(&fixture, 9);
+    assert_eq!(gone(&fixture)[..9], reasons);
     // Deleted by its address, up to its second, it need not.
     let address = format!("30000:{}:x", author(1));
-    bench.commit_one(&event(1, 10, 5, &[&["a", &address]], ""));
+    fixture.commit_one(&event(1, 10, 5, &[&["a", &address]], ""));
     let newer = event(1, 9, 30_000, d, "dated before the deletion");
-    bench.commit_one(&newer);
-    drop_all(&bench, 9);
-    assert_eq!(gone(&bench).last(), Some(&Some(DropReason::Deleted)));
-    bench.check();
+    fixture.commit_one(&newer);
+    drop_all(&fixture, 9);
+    assert_eq!(gone(&fixture).last(), Some(&Some(DropReason::Deleted)));
+    fixture.check();
 }
 
 /// NOS-27: what one topic says takes no text out of another, whose nodes may never hear it.
@@ -118,32 +118,32 @@ fn a_text_stays_where_nothing_hides_it() {
     ];
     let texts = |events: &[Event]| events.iter().map(Event::to_bytes).collect();
     for hiding_first in [true, false] {
-        let (bench, mut pen) = (Bench::new(), Pen::new(1));
+        let (fixture, mut writer) = (Fixture::new(), EntryWriter::new(1));
         let mut entries = [
-            pen.entry(other, texts(&hiding)),
-            pen.entry(topic(), texts(&[old.clone(), note.clone()])),
+            writer.entry(other, texts(&hiding)),
+            writer.entry(topic(), texts(&[old.clone(), note.clone()])),
         ];
         if !hiding_first {
             entries.reverse();
         }
         let all = [&hiding[..], &[old.clone(), note.clone()]].concat();
-        take(&bench, &entries, &all);
-        drop_all(&bench, 9);
-        assert_eq!(gone(&bench), [None, None], "hiding first: {hiding_first}");
-        assert_eq!(shown(&bench)[0].len(), 2);
+        take(&fixture, &entries, &all);
+        drop_all(&fixture, 9);
+        assert_eq!(gone(&fixture), [None, None], "hiding first: {hiding_first}");
+        assert_eq!(shown(&fixture)[0].len(), 2);
     }
 }
 
-fn shown(bench: &Bench) -> Vec<Vec<EventId>> {
+fn shown(fixture: &Fixture) -> Vec<Vec<EventId>> {
     let viewers = [&[][..], &[0], &[1, 2, 3]];
-    let all = viewers.map(|keys| bench.ids("{}", &viewer(keys), LATE));
+    let all = viewers.map(|keys| fixture.ids("{}", &viewer(keys), LATE));
     all.to_vec()
 }
 
-fn entries_of(pen: &mut Pen, events: &[Event], a_few: usize) -> Vec<Verified<Entry>> {
+fn entries_of(writer: &mut EntryWriter, events: &[Event], a_few: usize) -> Vec<Verified<Entry>> {
     let entry = |events: &[Event]| {
         let items: Vec<Bytes> = events.iter().map(Event::to_bytes).collect();
-        pen.entry(topic(), items)
+        writer.entry(topic(), items)
     };
     events.chunks(a_few).map(entry).collect()
 }
@@ -161,18 +161,18 @@ proptest! {
         let (early, late) = events.split_at(at.index(events.len()));
         let repeated: Vec<Event> = again.iter().map(|at| events[at.index(events.len())].clone())
             .collect();
-        let first = entries_of(&mut Pen::new(1), early, a_few);
-        let mut pen = Pen::new(2);
-        let second = entries_of(&mut pen, late, a_few);
-        let third = entries_of(&mut pen, &repeated, a_few);
-        let (drops, joins, keeps) = (Bench::new(), Bench::new(), Bench::new());
+        let first = entries_of(&mut EntryWriter::new(1), early, a_few);
+        let mut writer = EntryWriter::new(2);
+        let second = entries_of(&mut writer, late, a_few);
+        let third = entries_of(&mut writer, &repeated, a_few);
+        let (drops, joins, keeps) = (Fixture::new(), Fixture::new(), Fixture::new());
         take(&drops, &first, &events);
         drop_all(&drops, LATE);
         take(&joins, &log_of(&drops), &events);
         take(&keeps, &first, &events);
         for entries in [&second, &third] {
-            for bench in [&drops, &joins, &keeps] {
-                take(bench, entries, &events);
+            for fixture in [&drops, &joins, &keeps] {
+                take(fixture, entries, &events);
             }
             drop_all(&drops, LATE);
             prop_assert_eq!(shown(&drops), shown(&keeps));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::{TopicId, testing::topic};
-use osier_nostr::{CanonicalQuestion, Event, EventId, Fanout, Filter, Page, testing::Oracle};
+use osier_nostr::{CommonQuery, Event, EventId, Fanout, Filter, Page, testing::Oracle};
 use osier_store::{Lsn, Storage, VectorStorage, testing::SimDisk};
 use proptest::{
     prelude::*,
@@ -12,7 +12,7 @@ use proptest::{
 
 use super::{
     generate::{TIMES, arrange, arrival, filter_draft, history, page},
-    support::{Bench, author, dump, filter, scan, seconds, viewer},
+    support::{Fixture, author, dump, filter, scan, seconds, viewer},
 };
 use crate::{Budget, Settings};
 
@@ -62,7 +62,7 @@ fn settings() -> Settings {
     // Counts are kept of whatever is there twice.
     Settings {
         compared: texts.map(filter).into(),
-        kept_events_min: 2,
+        cached_count_min: 2,
         ..Settings::default()
     }
 }
@@ -106,11 +106,11 @@ fn same_storage(
 }
 
 /// The questions of NIP-45, and those of one author, kind or tag, are counted right.
-fn same_questions(bench: &Bench, events: &[Event]) -> Result<(), TestCaseError> {
-    let (view, nobody) = (bench.view(), viewer(&[]));
+fn same_questions(fixture: &Fixture, events: &[Event]) -> Result<(), TestCaseError> {
+    let (view, nobody) = (fixture.view(), viewer(&[]));
     let ids = events.iter().take(4).map(|event| event.id().to_string());
     for value in ids.chain((0..4).map(|n| author(n).to_string())) {
-        let questions = CanonicalQuestion::ALL.map(|question| question.filter_text(&value));
+        let questions = CommonQuery::ALL.map(|question| question.filter_text(&value));
         let single = [
             format!(r##"{{"#p":["{value}"]}}"##),
             format!(r##"{{"#e":["{value}"]}}"##),
@@ -123,7 +123,7 @@ fn same_questions(bench: &Bench, events: &[Event]) -> Result<(), TestCaseError> 
                 let found = view.count(&asked, &nobody, seconds(now)).unwrap().count;
                 prop_assert_eq!(
                     found,
-                    bench.oracle.count(&asked, &nobody, seconds(now)),
+                    fixture.oracle.count(&asked, &nobody, seconds(now)),
                     "{}",
                     text
                 );
@@ -142,21 +142,21 @@ in_shares! {
             (prop::collection::vec(filter_draft(), 1..3), prop::collection::vec(0_u8..4, 0..2),
              1_u64..9, 4_u64..22, 1_usize..9, 1_usize..30), 3),
     ) {
-        let mut bench = Bench::with(settings());
+        let mut fixture = Fixture::with(settings());
         for entry in arrange(&events, &arrival) {
-            bench.commit(&entry);
+            fixture.commit(&entry);
         }
-        let view = bench.view();
+        let view = fixture.view();
         for (drafts, keys, cap, now, step, rows) in requests {
             let viewer = viewer(&keys);
             let pages: Vec<Page> =
                 drafts.iter().map(|draft| page(&draft.build(&events), cap)).collect();
             let budget = Budget { events: step, bytes: 400 * step, rows };
             let (found, outcome) = scan(&view, &pages, &viewer, now, budget);
-            let right = bench.oracle.answer(&pages, &viewer, seconds(now));
+            let right = fixture.oracle.answer(&pages, &viewer, seconds(now));
             prop_assert_eq!(&found, &right.events, "{:?}", pages);
             let is_left = pages.iter().any(|page| {
-                let all = bench.oracle.matching(&page.filter, &viewer, seconds(now));
+                let all = fixture.oracle.matching(&page.filter, &viewer, seconds(now));
                 all.into_iter().any(|event| !found.contains(event))
             });
             // In a short turn it may not come out what is behind a full page.
@@ -174,13 +174,13 @@ in_shares! {
         requests in prop::collection::vec(
             (prop::collection::vec(filter_draft(), 1..4), prop::collection::vec(0_u8..4, 0..2),
              4_u64..22, 1_usize..30), 3),
-        kept_events_min in prop::sample::select(vec![2, 2048]),
+        cached_count_min in prop::sample::select(vec![2, 2048]),
     ) {
-        let mut bench = Bench::with(Settings { kept_events_min, ..settings() });
+        let mut fixture = Fixture::with(Settings { cached_count_min, ..settings() });
         for entry in arrange(&events, &arrival) {
-            bench.commit(&entry);
+            fixture.commit(&entry);
         }
-        let view = bench.view();
+        let view = fixture.view();
         for (drafts, keys, now, rows) in requests {
             let viewer = viewer(&keys);
             let filters: Vec<Filter> = drafts.iter().map(|draft| draft.build(&events)).collect();
@@ -188,12 +188,12 @@ in_shares! {
             let mut count = view.start_count(filters.clone(), &viewer, seconds(now));
             let in_turns = std::iter::from_fn(|| Some(count.next(rows).unwrap())).flatten().next();
             prop_assert_eq!(in_turns.as_ref(), Some(&answer), "{} rows a turn", rows);
-            let right = bench.oracle.count(&filters, &viewer, seconds(now));
+            let right = fixture.oracle.count(&filters, &viewer, seconds(now));
             prop_assert_eq!(answer.count, right, "{:?}", filters);
             let pages: Vec<Page> = filters.iter().map(|filter| page(filter, u64::MAX)).collect();
             let (found, _) = scan(&view, &pages, &viewer, now, Budget::default());
             prop_assert_eq!(found.len() as u64, right, "{:?}", filters);
-            let rule = view.inner().db.settings().hll_rule;
+            let rule = view.snapshot().db.settings().hll_rule;
             let offset = match &filters[..] {
                 [one] if one.limit().is_none() && !one.tags().is_empty() => rule.offset(one),
                 _ => None,
@@ -211,9 +211,9 @@ in_shares! {
                 both
             });
             prop_assert_eq!(&answer.sketch, &both);
-            prop_assert!(kept_events_min == 2 || answer.sketch == sketch);
+            prop_assert!(cached_count_min == 2 || answer.sketch == sketch);
         }
-        same_questions(&bench, &events)?;
+        same_questions(&fixture, &events)?;
     }
 
     /// NOS-10, NOS-101: who was subscribed from the start has been told once of every event that a
@@ -224,7 +224,7 @@ in_shares! {
             (prop::collection::vec(filter_draft(), 1..3), prop::collection::vec(0_u8..4, 0..2)), 3),
         now in 4_u64..22,
     ) {
-        let mut bench = Bench::new();
+        let mut fixture = Fixture::new();
         let (mut fanout, mut asked) = (Fanout::new(), Vec::new());
         for (at, (drafts, keys)) in requests.iter().enumerate() {
             let filters = drafts.iter().map(|draft| draft.build(&events).with_limit(None));
@@ -234,8 +234,8 @@ in_shares! {
         }
         let mut told: Vec<Vec<Event>> = vec![Vec::new(); asked.len()];
         for (entry, lsn) in arrange(&events, &arrival).into_iter().zip(1..) {
-            bench.commit(&entry);
-            let fresh = bench.index.fresh(topic(), Lsn::new(lsn), seconds(now));
+            fixture.commit(&entry);
+            let fresh = fixture.index.fresh(topic(), Lsn::new(lsn), seconds(now));
             for event in fresh.unwrap().unwrap().events {
                 for at in fanout.matching(&event) {
                     if asked[at].1.sees(&event) {
@@ -244,13 +244,13 @@ in_shares! {
                 }
             }
         }
-        let view = bench.view();
+        let view = fixture.view();
         for ((filters, viewer), mut told) in asked.into_iter().zip(told) {
             let pages: Vec<Page> = filters.iter().map(|filter| page(filter, u64::MAX)).collect();
             let (found, _) = scan(&view, &pages, &viewer, now, Budget::default());
             let found: BTreeSet<EventId> = found.iter().map(Event::id).collect();
             let count = told.len();
-            told.retain(|event| bench.oracle.fate(event, seconds(now)).is_none());
+            told.retain(|event| fixture.oracle.fate(event, seconds(now)).is_none());
             let live: BTreeSet<EventId> = told.iter().map(Event::id).collect();
             prop_assert_eq!(live.len(), told.len(), "each once, of {}", count);
             prop_assert_eq!(&live, &found, "{:?}", filters);
@@ -264,7 +264,7 @@ in_shares! {
         events in history(FEW), one in arrival(FEW), two in arrival(FEW), three in arrival(FEW),
         purge in any::<bool>(),
     ) {
-        let mut first = Bench::with(settings());
+        let mut first = Fixture::with(settings());
         let mut told: Vec<EventId> = Vec::new();
         for (entry, lsn) in arrange(&events, &one).into_iter().zip(1..) {
             first.commit(&entry);
@@ -276,35 +276,35 @@ in_shares! {
         let length = told.len();
         told.dedup();
         prop_assert_eq!(told.len(), length, "each once");
-        let mut second = Bench::with(settings());
+        let mut second = Fixture::with(settings());
         for entry in arrange(&events, &two) {
             second.commit(&entry);
         }
         // In two topics, from a disk, and purged between two entries.
         let disk = SimDisk::new();
-        let mut third = Bench::on(&disk, settings());
+        let mut third = Fixture::on(&disk, settings());
         for (at, entry) in arrange(&events, &three).into_iter().enumerate() {
-            let place = TopicId::from_bytes([u8::from(at % 2 == 0); 32]);
-            third.commit_in(place, &entry);
+            let position = TopicId::from_bytes([u8::from(at % 2 == 0); 32]);
+            third.commit_in(position, &entry);
             if purge && at == 2 {
                 third.index.purge(seconds(12)).unwrap();
             }
         }
         if purge {
-            for bench in [&first, &second, &third] {
-                bench.index.purge(seconds(12)).unwrap();
+            for fixture in [&first, &second, &third] {
+                fixture.index.purge(seconds(12)).unwrap();
             }
         }
-        for bench in [&first, &second, &third] {
-            let shown = bench.ids("{}", &viewer(&[0, 1, 2, 3]), 12);
+        for fixture in [&first, &second, &third] {
+            let shown = fixture.ids("{}", &viewer(&[0, 1, 2, 3]), 12);
             let everything = filter("{}");
-            let right = bench.oracle.matching(&everything, &viewer(&[0, 1, 2, 3]), seconds(12));
+            let right = fixture.oracle.matching(&everything, &viewer(&[0, 1, 2, 3]), seconds(12));
             let right: Vec<EventId> = right.into_iter().map(Event::id).collect();
             prop_assert_eq!(shown, right);
         }
         // Places depend on the log; all else on the set.
-        let without_places = |bench: &Bench| {
-            let mut dump = dump(&bench.view());
+        let without_places = |fixture: &Fixture| {
+            let mut dump = dump(&fixture.view());
             dump.remove("copy");
             let events = dump.get_mut("event").unwrap();
             for (_, row) in events.iter_mut() {
@@ -332,11 +332,11 @@ proptest! {
     ) {
         let settings = settings();
         let compared = settings.compared.clone();
-        let mut bench = Bench::with(settings);
+        let mut fixture = Fixture::with(settings);
         for entry in arrange(&events, &arrival) {
-            bench.commit(&entry);
+            fixture.commit(&entry);
         }
-        let view = bench.view();
+        let view = fixture.view();
         for (draft, shape, keys, now, rows) in requests {
             let viewer = viewer(&keys);
             let any = draft.build(&events);
@@ -346,7 +346,7 @@ proptest! {
                 _ => any.clone(),
             };
             let filter = filter.with_since(any.since()).with_until(any.until());
-            let right = bench.oracle.records(&filter, &viewer, seconds(now));
+            let right = fixture.oracle.records(&filter, &viewer, seconds(now));
             let found = view.records(&filter, &viewer, seconds(now), 1000).unwrap();
             same_storage(&found, &right)?;
             let mut records = view.start_records(filter.clone(), &viewer, seconds(now), 1000);
@@ -362,16 +362,16 @@ proptest! {
     /// NOS-101: what is built from the log is what was built as it came.
     #[test]
     fn a_rebuilt_index_is_the_same(events in history(MOST), arrival in arrival(MOST)) {
-        let mut bench = Bench::with(settings());
+        let mut fixture = Fixture::with(settings());
         for entry in arrange(&events, &arrival) {
-            bench.commit(&entry);
+            fixture.commit(&entry);
         }
-        let before = dump(&bench.view());
-        bench.vouch_again();
+        let before = dump(&fixture.view());
+        fixture.vouch_again();
         // Looked at ahead of the transaction, then in it.
-        bench.index.rebuild(&mut |_, _| {}).unwrap();
-        prop_assert_eq!(dump(&bench.view()), before);
-        bench.check();
+        fixture.index.rebuild(&mut |_, _| {}).unwrap();
+        prop_assert_eq!(dump(&fixture.view()), before);
+        fixture.check();
     }
 
     /// NOS-32: a publisher is told what the oracle says, and admitted events are shown.
@@ -379,14 +379,14 @@ proptest! {
     fn admission_is_that_of_the_oracle(
         events in history(MOST), arrival in arrival(MOST), now in 4_u64..22,
     ) {
-        let mut bench = Bench::new();
+        let mut fixture = Fixture::new();
         let entries = arrange(&events, &arrival);
         let (known, asked) = entries.split_at(entries.len() / 2);
         for entry in known {
-            bench.commit(entry);
+            fixture.commit(entry);
         }
-        let view = bench.view();
-        let oracle: &Oracle = &bench.oracle;
+        let view = fixture.view();
+        let oracle: &Oracle = &fixture.oracle;
         for event in asked.iter().flatten() {
             let answer = view.admit(event, seconds(now)).unwrap().answer();
             let right = oracle.clone().publish(event, seconds(now));

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use osier_core::{Role, TopicId, testing::topic};
-use osier_nostr::{CanonicalQuestion, Event, nip::nip45::HllRule, testing};
+use osier_nostr::{CommonQuery, Event, nip::nip45::HllRule, testing};
 use osier_store::{
     Batch, ItemPlace, Lsn, Retention, Storage, Store, StoreOptions, TopicNo, TopicRecord,
     testing::SimDisk,
 };
 
-use super::support::{Bench, ID, Pen, author, event, filter, page, seconds, viewer};
+use super::support::{EntryWriter, Fixture, ID, author, event, filter, page, seconds, viewer};
 use crate::{
     EventDb, EventIndex, EventView, Scan, Settings, key, limit,
     row::SketchRow,
@@ -20,7 +20,7 @@ use crate::{
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);
 
 #[test]
-fn what_is_kept_while_a_client_reads_can_be_sent_between_threads() {
+fn queries_are_send() {
     fn is<T: Send + 'static>() {}
     fn is_shared<T: Send + Sync + 'static>() {}
     is::<Scan>();
@@ -45,7 +45,7 @@ fn ring(store: &Store, of: TopicId, entries: u64) {
 /// NOS-1: what is no event is stepped over, forged ones among it.
 #[test]
 fn items_that_are_no_events_are_not_indexed() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     let good = testing::note(1, 1, "good");
     let forged = testing::draft(1, 1, &[], "forged").unsigned(&testing::pubkey(1));
     let mut batch = Batch::new();
@@ -55,75 +55,81 @@ fn items_that_are_no_events_are_not_indexed() {
         good.to_bytes(),
         Bytes::from(good.json().replacen(':', ": ", 1)),
     ];
-    batch.push(bench.pen.entry(topic(), items));
-    bench.store().commit(&batch).unwrap();
-    assert_eq!(bench.ids("{}", &viewer(&[]), 9), [good.id()]);
-    assert_eq!(bench.fresh(1, 9), [good.id()]);
-    bench.check();
+    batch.push(fixture.writer.entry(topic(), items));
+    fixture.store().commit(&batch).unwrap();
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 9), [good.id()]);
+    assert_eq!(fixture.fresh(1, 9), [good.id()]);
+    fixture.check();
 }
 
 /// An event in several entries, of several topics, is one event; it goes with its last copy.
 #[test]
 fn an_event_goes_with_its_last_copy() {
-    let mut bench = Bench::new();
-    ring(bench.store(), topic(), 1);
-    ring(bench.store(), OTHER, 1);
+    let mut fixture = Fixture::new();
+    ring(fixture.store(), topic(), 1);
+    ring(fixture.store(), OTHER, 1);
     let note = testing::note(1, 1, "twice");
     let filler = |n| testing::note(2, n, "filler");
-    bench.commit_in(OTHER, std::slice::from_ref(&note));
-    bench.commit_in(topic(), std::slice::from_ref(&note));
-    bench.commit_in(topic(), &[filler(1)]);
-    assert_eq!(bench.ids("{}", &viewer(&[]), 9).len(), 2);
-    bench.check();
-    bench
+    fixture.commit_in(OTHER, std::slice::from_ref(&note));
+    fixture.commit_in(topic(), std::slice::from_ref(&note));
+    fixture.commit_in(topic(), &[filler(1)]);
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 9).len(), 2);
+    fixture.check();
+    fixture
         .store()
         .prune(topic(), 1_800_000_000_000, None)
         .unwrap();
     assert!(
-        bench.ids("{}", &viewer(&[]), 9).contains(&note.id()),
+        fixture.ids("{}", &viewer(&[]), 9).contains(&note.id()),
         "the other topic holds it"
     );
-    bench.check();
-    bench.commit_in(OTHER, &[filler(2)]);
-    bench.store().prune(OTHER, 1_800_000_000_000, None).unwrap();
+    fixture.check();
+    fixture.commit_in(OTHER, &[filler(2)]);
+    fixture
+        .store()
+        .prune(OTHER, 1_800_000_000_000, None)
+        .unwrap();
     let mut left = vec![filler(2).id(), filler(1).id()];
-    assert_eq!(bench.ids("{}", &viewer(&[]), 9), left);
-    bench.check();
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 9), left);
+    fixture.check();
     // The copy that is not read goes first.
     let again = testing::note(1, 2, "twice again");
-    bench.commit_in(topic(), std::slice::from_ref(&again));
-    bench.commit_in(OTHER, std::slice::from_ref(&again));
-    bench.commit_in(OTHER, &[filler(3)]);
-    bench.store().prune(OTHER, 1_800_000_000_000, None).unwrap();
+    fixture.commit_in(topic(), std::slice::from_ref(&again));
+    fixture.commit_in(OTHER, std::slice::from_ref(&again));
+    fixture.commit_in(OTHER, &[filler(3)]);
+    fixture
+        .store()
+        .prune(OTHER, 1_800_000_000_000, None)
+        .unwrap();
     left = vec![filler(3).id(), again.id(), filler(1).id()];
-    assert_eq!(bench.ids("{}", &viewer(&[]), 9), left);
-    bench.check();
-    assert!(bench.store().remove_topic(OTHER).unwrap());
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 9), left);
+    fixture.check();
+    assert!(fixture.store().remove_topic(OTHER).unwrap());
     left.remove(0);
-    assert_eq!(bench.ids("{}", &viewer(&[]), 9), left);
-    bench.check();
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 9), left);
+    fixture.check();
 }
 
 /// NOS-27: what an event did lasts when retention has removed it, also when the index is rebuilt.
 #[test]
 fn effects_outlast_the_entries_that_had_them() {
-    let mut bench = Bench::new();
-    ring(bench.store(), topic(), 1);
+    let mut fixture = Fixture::new();
+    ring(fixture.store(), topic(), 1);
     let target = testing::note(1, 1, "target");
     let deletion = testing::event(1, 2, 5, &[&["e", &target.id().to_string()]], "");
-    bench.commit(&[deletion]);
-    bench.commit(&[testing::note(2, 1, "later")]);
-    bench
+    fixture.commit(&[deletion]);
+    fixture.commit(&[testing::note(2, 1, "later")]);
+    fixture
         .store()
         .prune(topic(), 1_800_000_000_000, None)
         .unwrap();
-    bench.commit_one(&target);
+    fixture.commit_one(&target);
     for _ in 0..2 {
-        assert_eq!(bench.ids(r#"{"kinds":[5]}"#, &viewer(&[]), 9), []);
-        let found = bench.ids("{}", &viewer(&[]), 9);
+        assert_eq!(fixture.ids(r#"{"kinds":[5]}"#, &viewer(&[]), 9), []);
+        let found = fixture.ids("{}", &viewer(&[]), 9);
         assert!(!found.contains(&target.id()));
-        bench.check();
-        bench.index.rebuild(&mut |_, _| {}).unwrap();
+        fixture.check();
+        fixture.index.rebuild(&mut |_, _| {}).unwrap();
     }
 }
 
@@ -131,19 +137,19 @@ fn effects_outlast_the_entries_that_had_them() {
 /// is built when the backup is used.
 #[test]
 fn a_backup_keeps_what_the_log_has_lost() {
-    let mut bench = Bench::new();
-    ring(bench.store(), topic(), 1);
+    let mut fixture = Fixture::new();
+    ring(fixture.store(), topic(), 1);
     let target = testing::note(1, 1, "target");
     let deletion = testing::event(1, 2, 5, &[&["e", &target.id().to_string()]], "");
-    bench.commit_one(&deletion);
-    bench.commit_one(&testing::note(2, 1, "later"));
-    bench
+    fixture.commit_one(&deletion);
+    fixture.commit_one(&testing::note(2, 1, "later"));
+    fixture
         .store()
         .prune(topic(), 1_800_000_000_000, None)
         .unwrap();
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("backup");
-    bench.store().backup(&path).unwrap();
+    fixture.store().backup(&path).unwrap();
     let db = EventDb::new(Settings::default());
     let projection: Arc<EventDb> = Arc::clone(&db);
     let store = StoreOptions::new()
@@ -170,16 +176,16 @@ fn a_backup_keeps_what_the_log_has_lost() {
 fn an_index_that_was_left_behind_catches_up() {
     let disk = SimDisk::new();
     let first = testing::note(1, 1, "first");
-    Bench::on(&disk, Settings::default()).commit_one(&first);
+    Fixture::on(&disk, Settings::default()).commit_one(&first);
     let (second, third) = (testing::note(1, 2, "second"), testing::note(1, 3, "third"));
     let deletion = testing::event(1, 4, 5, &[&["e", &first.id().to_string()]], "");
-    let mut pen = Pen::new(2);
+    let mut writer = EntryWriter::new(2);
     {
         let store = StoreOptions::new()
             .open_backend(disk.backend(), "disk", ID)
             .unwrap();
         let mut batch = Batch::new();
-        batch.push(pen.entry(topic(), vec![second.to_bytes(), deletion.to_bytes()]));
+        batch.push(writer.entry(topic(), vec![second.to_bytes(), deletion.to_bytes()]));
         store.commit(&batch).unwrap();
     }
     let db = EventDb::new(Settings::default());
@@ -188,7 +194,7 @@ fn an_index_that_was_left_behind_catches_up() {
     let store = options.open_backend(disk.backend(), "disk", ID).unwrap();
     // What comes before it is attached is not the next entry: it waits for what lies between.
     let mut batch = Batch::new();
-    batch.push(pen.entry(topic(), vec![third.to_bytes()]));
+    batch.push(writer.entry(topic(), vec![third.to_bytes()]));
     store.commit(&batch).unwrap();
     let mut told = Vec::new();
     let index = db
@@ -202,7 +208,7 @@ fn an_index_that_was_left_behind_catches_up() {
     let report = index.check(&mut |_, _| {}).unwrap();
     assert!(report.is_clean(), "{:#?}", report.findings);
     let view = index.view().unwrap();
-    assert!(view.is_whole());
+    assert!(view.is_caught_up());
     let (found, _) = super::support::scan(
         &view,
         &[page(r#"{"kinds":[1]}"#)],
@@ -222,17 +228,17 @@ fn an_index_that_was_left_behind_catches_up() {
 /// NOS-60: while the index lacks what the log has, nothing is said to be complete.
 #[test]
 fn an_index_that_is_behind_says_so() {
-    let mut bench = Bench::new();
-    bench.commit(&[testing::note(1, 1, "")]);
+    let mut fixture = Fixture::new();
+    fixture.commit(&[testing::note(1, 1, "")]);
     let behind = |behind| {
         let write = |txn: &redb::WriteTransaction, _: &osier_store::LogItems<'_>| {
             crate::meta::set_behind(&mut txn.open_table(schema::meta)?, behind)
         };
-        bench.store().project("test", write).unwrap();
+        fixture.store().project("test", write).unwrap();
     };
     behind(true);
-    let view = bench.view();
-    assert!(!view.is_whole());
+    let view = fixture.view();
+    assert!(!view.is_caught_up());
     let budget = crate::Budget::default();
     let (_, outcome) = super::support::scan(&view, &[page("{}")], &viewer(&[]), 9, budget);
     assert!(!outcome.drained && !outcome.more);
@@ -243,7 +249,7 @@ fn an_index_that_is_behind_says_so() {
     );
     behind(false);
     assert!(
-        !bench
+        !fixture
             .view()
             .count(&[filter("{}")], &viewer(&[]), seconds(9))
             .unwrap()
@@ -253,7 +259,7 @@ fn an_index_that_is_behind_says_so() {
 
 /// NOS-101: other settings, another index; the same again, the same.
 #[test]
-fn settings_that_decide_what_is_indexed_have_it_built_anew() {
+fn changed_settings_rebuild_the_index() {
     let disk = SimDisk::new();
     let wrap = testing::event(1, 1, 1059, &[&["p", &testing::pubkey(2).to_string()]], "");
     let urls: osier_nostr::nip::nip42::RelayUrls =
@@ -263,10 +269,10 @@ fn settings_that_decide_what_is_indexed_have_it_built_anew() {
     let vanish = testing::event(3, 9, 62, &[&["relay", "wss://us"]], "");
     let theirs = testing::note(3, 5, "theirs");
     {
-        let mut bench = Bench::on(&disk, Settings::default());
-        bench.commit(&[wrap.clone(), theirs.clone(), vanish.clone()]);
-        bench.commit_in(OTHER, &[testing::note(4, 1, "other")]);
-        assert_eq!(bench.ids("{}", &viewer(&[]), 99).len(), 3);
+        let mut fixture = Fixture::on(&disk, Settings::default());
+        fixture.commit(&[wrap.clone(), theirs.clone(), vanish.clone()]);
+        fixture.commit_in(OTHER, &[testing::note(4, 1, "other")]);
+        assert_eq!(fixture.ids("{}", &viewer(&[]), 99).len(), 3);
     }
     let gate = osier_nostr::nip::nip17::Gate::open();
     let topics = Some([topic()].into());
@@ -276,19 +282,19 @@ fn settings_that_decide_what_is_indexed_have_it_built_anew() {
         topics,
         ..Settings::default()
     };
-    let bench = Bench::on(&disk, open);
+    let fixture = Fixture::on(&disk, open);
     let everybody = osier_nostr::nip::nip17::Viewer::new(gate);
-    let found = bench.ids("{}", &everybody, 99);
+    let found = fixture.ids("{}", &everybody, 99);
     assert_eq!(
         found,
         [vanish.id(), wrap.id()],
         "no gate, one topic, a URL that vanishing names"
     );
-    bench.check();
-    drop(bench);
-    let bench = Bench::on(&disk, Settings::default());
-    assert_eq!(bench.ids("{}", &viewer(&[]), 99).len(), 3);
-    bench.check();
+    fixture.check();
+    drop(fixture);
+    let fixture = Fixture::on(&disk, Settings::default());
+    assert_eq!(fixture.ids("{}", &viewer(&[]), 99).len(), 3);
+    fixture.check();
 }
 
 /// NOS-27: gift wraps go with who received them, gated or not.
@@ -298,75 +304,75 @@ fn vanishing_takes_gift_wraps_with_it() {
         osier_nostr::nip::nip17::Gate::default(),
         osier_nostr::nip::nip17::Gate::open(),
     ] {
-        let mut bench = Bench::with(Settings {
+        let mut fixture = Fixture::with(Settings {
             gate,
             ..Settings::default()
         });
         let to = author(1).to_string();
         let wrap = |at| event(9, at, 1059, &[&["p", &to]], "");
         let vanish = event(1, 5, 62, &[&["relay", "ALL_RELAYS"]], "");
-        bench.commit(&[
+        fixture.commit(&[
             wrap(4),
             wrap(6),
             event(1, 3, 4, &[], ""),
             event(2, 3, 1, &[&["p", &to]], ""),
         ]);
-        bench.commit_one(&vanish);
-        let found = bench.ids("{}", &viewer(&[1]), 99);
+        fixture.commit_one(&vanish);
+        let found = fixture.ids("{}", &viewer(&[1]), 99);
         let right = [
             wrap(6).id(),
             vanish.id(),
             event(2, 3, 1, &[&["p", &to]], "").id(),
         ];
         assert_eq!(found, right);
-        bench.check();
+        fixture.check();
     }
 }
 
 /// NOS-101: fresh events come from memory or, when asked for late, from the disk.
 #[test]
-fn what_is_fresh_can_be_asked_for_late() {
-    let mut bench = Bench::new();
+fn fresh_events_can_be_read_late() {
+    let mut fixture = Fixture::new();
     let events: Vec<Event> = (0..limit::FRESH_ENTRIES_MAX as u64 + 5)
         .map(|at| event(1, at, 1, &[], ""))
         .collect();
     for one in &events {
-        bench.commit(&[one.clone(), events[0].clone()]);
+        fixture.commit(&[one.clone(), events[0].clone()]);
     }
     for round in 0..2 {
         for (one, lsn) in events.iter().zip(1..) {
-            assert_eq!(bench.fresh(lsn, 9), [one.id()], "round {round}");
+            assert_eq!(fixture.fresh(lsn, 9), [one.id()], "round {round}");
         }
     }
-    let fresh = bench
+    let fresh = fixture
         .index
         .fresh(topic(), Lsn::new(3), seconds(9))
         .unwrap()
         .unwrap();
     assert_eq!(fresh.commit.0, 3);
-    assert_eq!(bench.view().commit().0, events.len() as u64);
+    assert_eq!(fixture.view().commit().0, events.len() as u64);
     assert_eq!(
-        bench
+        fixture
             .index
             .fresh(topic(), Lsn::new(999), seconds(9))
             .unwrap(),
         None
     );
     assert_eq!(
-        bench.index.fresh(OTHER, Lsn::new(1), seconds(9)).unwrap(),
+        fixture.index.fresh(OTHER, Lsn::new(1), seconds(9)).unwrap(),
         None
     );
     // What was replaced meanwhile is not fanned out.
     let old = event(2, 1, 0, &[], "old");
-    bench.commit_one(&old);
-    bench.commit(&[event(2, 2, 0, &[], "new")]);
-    assert_eq!(bench.fresh(events.len() as u64 + 1, 9), []);
+    fixture.commit_one(&old);
+    fixture.commit(&[event(2, 2, 0, &[], "new")]);
+    assert_eq!(fixture.fresh(events.len() as u64 + 1, 9), []);
 }
 
 /// NOS-60: a follower count is kept, exact, whatever comes and goes, and its sketch follows.
 #[test]
 fn large_counts_are_kept_and_stay_exact() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     let p = "ab".repeat(32);
     let follower = |n: u32, at: u64, follows: bool| {
         let key = *blake3::hash(&n.to_be_bytes()).as_bytes();
@@ -376,70 +382,73 @@ fn large_counts_are_kept_and_stay_exact() {
     };
     let followers: Vec<Event> = (0..2600).map(|n| follower(n, 1, true)).collect();
     for part in followers.chunks(200) {
-        bench.commit(part);
+        fixture.commit(part);
     }
-    let ask = |bench: &Bench, text: &str, now: u64| {
-        bench
+    let ask = |fixture: &Fixture, text: &str, now: u64| {
+        fixture
             .view()
             .count(&[filter(text)], &viewer(&[]), seconds(now))
             .unwrap()
     };
-    let text = CanonicalQuestion::Followers.filter_text(&p);
+    let text = CommonQuery::Followers.filter_text(&p);
     let any = format!(r##"{{"#p":["{p}"]}}"##);
-    let kept = |bench: &Bench| {
+    let cached = |fixture: &Fixture| {
         let facet = key::tag(osier_nostr::Letter::P, &p);
-        let asked = Some(CanonicalQuestion::Followers);
-        crate::sketch::kept(&bench.view().inner().tables.sketch, asked, &facet).unwrap()
+        let asked = Some(CommonQuery::Followers);
+        crate::sketch::cached(&fixture.view().snapshot().tables.sketch, asked, &facet).unwrap()
     };
-    assert!(kept(&bench).is_some(), "the row is there");
+    assert!(cached(&fixture).is_some(), "the row is there");
     for text in [&text, &any, r#"{"kinds":[3]}"#] {
-        assert_eq!(ask(&bench, text, 9).count, 2600, "{text}");
+        assert_eq!(ask(&fixture, text, 9).count, 2600, "{text}");
     }
     let walked = format!(r##"{{"kinds":[3],"#p":["{p}"],"since":0}}"##);
-    assert_eq!(ask(&bench, &text, 9).sketch, ask(&bench, &walked, 9).sketch);
-    let estimate = ask(&bench, &text, 9).sketch.unwrap().estimate();
+    assert_eq!(
+        ask(&fixture, &text, 9).sketch,
+        ask(&fixture, &walked, 9).sketch
+    );
+    let estimate = ask(&fixture, &text, 9).sketch.unwrap().estimate();
     assert!((2200..3000).contains(&estimate), "{estimate}");
     // Some stop to follow: the count is exact, the sketch is made again before it is far off.
     let gone: Vec<Event> = (0..900).map(|n| follower(n, 2, false)).collect();
     for part in gone.chunks(100) {
-        bench.commit(part);
-        let row = kept(&bench).unwrap();
+        fixture.commit(part);
+        let row = cached(&fixture).unwrap();
         assert!(row.lowered * limit::SKETCH_STALE_PART <= row.count);
     }
-    assert_eq!(ask(&bench, &text, 9).count, 1700);
-    assert_eq!(ask(&bench, &walked, 9).count, 1700);
+    assert_eq!(ask(&fixture, &text, 9).count, 1700);
+    assert_eq!(ask(&fixture, &walked, 9).count, 1700);
     // One that has expired and is not purged does not count.
     let expiring = event(1, 5, 3, &[&["p", &p], &["expiration", "50"]], "");
-    bench.commit(&[expiring]);
-    assert_eq!(ask(&bench, &text, 49).count, 1701);
-    assert_eq!(ask(&bench, &text, 50).count, 1700);
-    assert_eq!(ask(&bench, r#"{"kinds":[3]}"#, 50).count, 2600);
-    bench.check();
+    fixture.commit(&[expiring]);
+    assert_eq!(ask(&fixture, &text, 49).count, 1701);
+    assert_eq!(ask(&fixture, &text, 50).count, 1700);
+    assert_eq!(ask(&fixture, r#"{"kinds":[3]}"#, 50).count, 2600);
+    fixture.check();
     // And few are not worth a row.
     let gone: Vec<Event> = (900..2000).map(|n| follower(n, 2, false)).collect();
     for part in gone.chunks(200) {
-        bench.commit(part);
+        fixture.commit(part);
     }
-    assert!(kept(&bench).is_none());
-    assert_eq!(ask(&bench, &text, 50).count, 600);
-    bench.check();
+    assert!(cached(&fixture).is_none());
+    assert_eq!(ask(&fixture, &text, 50).count, 600);
+    fixture.check();
 }
 
 /// NOS-60: a question that would read too much is refused, never cut; from rows it is answered.
 #[test]
 fn a_question_that_reads_too_much_is_refused() {
-    let mut bench = Bench::with(Settings {
+    let mut fixture = Fixture::with(Settings {
         read_events_max: 10,
         ..Settings::default()
     });
     let events: Vec<Event> = (0..11)
         .map(|at| event(1, at, 1, &[&["t", "x"], &["l", "y"]], ""))
         .collect();
-    bench.commit(&events[..10]);
+    fixture.commit(&events[..10]);
     let both = filter(r##"{"#t":["x"],"#l":["y"]}"##);
     let one = filter(r##"{"#t":["x"]}"##);
-    let ask = |bench: &Bench, of: &osier_nostr::Filter| {
-        let (view, nobody, now) = (bench.view(), viewer(&[]), seconds(99));
+    let ask = |fixture: &Fixture, of: &osier_nostr::Filter| {
+        let (view, nobody, now) = (fixture.view(), viewer(&[]), seconds(99));
         let records = view.records(of, &nobody, now, 100);
         let counted = view.count(std::slice::from_ref(of), &nobody, now);
         (
@@ -447,10 +456,10 @@ fn a_question_that_reads_too_much_is_refused() {
             records.map(|records| records.len().unwrap()),
         )
     };
-    assert!(matches!(ask(&bench, &both), (Ok(10), Ok(10))));
-    bench.commit(&events[10..]);
-    assert!(matches!(ask(&bench, &one), (Ok(11), Ok(11))));
-    let (counted, records) = ask(&bench, &both);
+    assert!(matches!(ask(&fixture, &both), (Ok(10), Ok(10))));
+    fixture.commit(&events[10..]);
+    assert!(matches!(ask(&fixture, &one), (Ok(11), Ok(11))));
+    let (counted, records) = ask(&fixture, &both);
     for refused in [counted, records] {
         let error = refused.unwrap_err();
         assert!(error.is_too_much());
@@ -462,35 +471,35 @@ fn a_question_that_reads_too_much_is_refused() {
 /// events would have to be read for that there is no sketch, and a count all the same.
 #[test]
 fn a_sketch_that_reads_too_much_is_left_out() {
-    let mut bench = Bench::with(Settings {
+    let mut fixture = Fixture::with(Settings {
         read_events_max: 10,
         ..Settings::default()
     });
     let events: Vec<Event> = (0..20)
         .map(|at| event(1, at, 1, &[&["t", "x"], &["t", "z"]], ""))
         .collect();
-    let ask = |bench: &Bench| {
+    let ask = |fixture: &Fixture| {
         let any = filter(r##"{"#t":["x","z"]}"##);
-        let answer = bench.view().count(&[any], &viewer(&[]), seconds(99));
+        let answer = fixture.view().count(&[any], &viewer(&[]), seconds(99));
         answer.map(|answer| (answer.count, answer.sketch.is_some()))
     };
-    bench.commit(&events[..10]);
-    assert!(matches!(ask(&bench), Ok((10, true))));
-    bench.commit(&events[10..]);
-    assert!(matches!(ask(&bench), Ok((20, false))));
+    fixture.commit(&events[..10]);
+    assert!(matches!(ask(&fixture), Ok((10, true))));
+    fixture.commit(&events[10..]);
+    assert!(matches!(ask(&fixture), Ok((20, false))));
 }
 
 /// NOS-60: what one filter has no room for may have been sent for another.
 #[test]
 fn more_is_said_only_of_what_was_not_sent() {
-    let mut bench = Bench::new();
-    bench.commit(&[event(1, 1, 1, &[], ""), event(1, 2, 1, &[], "")]);
+    let mut fixture = Fixture::new();
+    fixture.commit(&[event(1, 1, 1, &[], ""), event(1, 2, 1, &[], "")]);
     let (one, all) = (r#"{"kinds":[1],"limit":1}"#, r#"{"kinds":[1]}"#);
     for texts in [[one, all], [all, one]] {
-        let (found, drained) = bench.req(&texts.map(page), &viewer(&[]), 9);
+        let (found, drained) = fixture.req(&texts.map(page), &viewer(&[]), 9);
         assert_eq!((found.len(), drained), (2, true));
     }
-    let (found, drained) = bench.req(&[one, one].map(page), &viewer(&[]), 9);
+    let (found, drained) = fixture.req(&[one, one].map(page), &viewer(&[]), 9);
     assert_eq!((found.len(), drained), (1, false));
 }
 
@@ -498,20 +507,20 @@ fn more_is_said_only_of_what_was_not_sent() {
 #[test]
 fn sketches_follow_the_rule_that_is_set() {
     for rule in [HllRule::Merged, HllRule::Draft] {
-        let mut bench = Bench::with(Settings {
+        let mut fixture = Fixture::with(Settings {
             hll_rule: rule,
             ..Settings::default()
         });
         let e = "0123456789abcdef".repeat(4);
         let events: Vec<Event> = (1..40).map(|n| event(n, 1, 7, &[&["e", &e]], "")).collect();
-        bench.commit(&events);
+        fixture.commit(&events);
         let asked = filter(&format!(r##"{{"kinds":[7],"#e":["{e}"]}}"##));
         let mut right = osier_nostr::Sketch::empty();
         let offset = rule.offset(&asked).unwrap();
         for event in &events {
             rule.add(&mut right, offset, &event.pubkey());
         }
-        let found = bench
+        let found = fixture
             .view()
             .count(&[asked], &viewer(&[]), seconds(9))
             .unwrap();
@@ -584,19 +593,19 @@ fn a_check_finds_what_was_changed() {
         }),
     ];
     for (table, damage) in damages {
-        let mut bench = Bench::new();
+        let mut fixture = Fixture::new();
         let note = event(1, 5, 1, &[&["expiration", "50"]], "");
         let address = format!("30000:{}:", author(1));
         let deletion = event(1, 6, 5, &[&["a", &address]], "");
-        bench.commit(&[note.clone(), event(1, 5, 0, &[], ""), deletion]);
-        bench.check();
+        fixture.commit(&[note.clone(), event(1, 5, 0, &[], ""), deletion]);
+        fixture.check();
         let write = |txn: &redb::WriteTransaction, _: &osier_store::LogItems<'_>| {
             damage(&mut Tables::open(txn)?, &note);
             Ok(())
         };
-        bench.store().project("damage", write).unwrap();
-        bench.vouch_again();
-        let report = bench.index.check(&mut |_, _| {}).unwrap();
+        fixture.store().project("damage", write).unwrap();
+        fixture.vouch_again();
+        let report = fixture.index.check(&mut |_, _| {}).unwrap();
         let tables: Vec<_> = report
             .findings
             .iter()
@@ -610,8 +619,8 @@ fn a_check_finds_what_was_changed() {
 #[test]
 fn a_check_finds_a_damaged_set() {
     for table in [schema::ORDER, schema::CHUNK] {
-        let mut bench = Bench::new();
-        bench.commit(&[event(1, 5, 1, &[], "")]);
+        let mut fixture = Fixture::new();
+        fixture.commit(&[event(1, 5, 1, &[], "")]);
         let write = |txn: &redb::WriteTransaction, _: &osier_store::LogItems<'_>| {
             type Key = &'static [u8; 44];
             let order: redb::TableDefinition<'_, Key, ()> =
@@ -631,9 +640,9 @@ fn a_check_finds_a_damaged_set() {
             }
             Ok(())
         };
-        bench.store().project("damage", write).unwrap();
-        bench.vouch_again();
-        let report = bench.index.check(&mut |_, _| {}).unwrap();
+        fixture.store().project("damage", write).unwrap();
+        fixture.vouch_again();
+        let report = fixture.index.check(&mut |_, _| {}).unwrap();
         assert!(!report.is_clean(), "{table}");
     }
 }
@@ -642,14 +651,14 @@ fn a_check_finds_a_damaged_set() {
 /// count.
 #[test]
 fn the_last_durable_batch_is_known_without_a_snapshot() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     for time in 1..4 {
-        bench.commit(&[event(1, time, 1, &[], "")]);
-        let newest = bench.index.view().unwrap().commit();
-        assert_eq!(bench.index.commit(), newest);
+        fixture.commit(&[event(1, time, 1, &[], "")]);
+        let newest = fixture.index.view().unwrap().commit();
+        assert_eq!(fixture.index.commit(), newest);
     }
-    let before = bench.index.commit();
-    bench
+    let before = fixture.index.commit();
+    fixture
         .index
         .db
         .pending
@@ -657,7 +666,10 @@ fn the_last_durable_batch_is_known_without_a_snapshot() {
     let fails = |_: &redb::WriteTransaction, _: &osier_store::LogItems<'_>| {
         Err::<(), redb::Error>(redb::Error::Corrupted("on purpose".to_owned()))
     };
-    assert!(bench.store().project("fail", fails).is_err());
-    bench.store().project("do nothing", |_, _| Ok(())).unwrap();
-    assert_eq!(bench.index.commit(), before);
+    assert!(fixture.store().project("fail", fails).is_err());
+    fixture
+        .store()
+        .project("do nothing", |_, _| Ok(()))
+        .unwrap();
+    assert_eq!(fixture.index.commit(), before);
 }

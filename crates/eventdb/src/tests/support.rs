@@ -57,12 +57,12 @@ pub(super) fn event(n: u8, at: u64, kind: u16, tags: &[&[&str]], content: &str) 
 
 /// Writes entries of events, one author a topic.
 #[derive(Debug)]
-pub(super) struct Pen {
+pub(super) struct EntryWriter {
     secret: NodeSecret,
     last: BTreeMap<TopicId, (Seq, EntryHash)>,
 }
 
-impl Pen {
+impl EntryWriter {
     pub(super) fn new(n: u64) -> Self {
         Self {
             secret: secret(n),
@@ -89,14 +89,14 @@ impl Pen {
 }
 
 /// A store, its index, and the oracle that has been told the same.
-pub(super) struct Bench {
+pub(super) struct Fixture {
     pub(super) index: EventIndex,
     pub(super) oracle: Oracle,
-    pub(super) pen: Pen,
+    pub(super) writer: EntryWriter,
     events: Vec<Event>,
 }
 
-impl Bench {
+impl Fixture {
     pub(super) fn new() -> Self {
         Self::with(Settings::default())
     }
@@ -129,7 +129,7 @@ impl Bench {
         Self {
             index,
             oracle,
-            pen: Pen::new(1),
+            writer: EntryWriter::new(1),
             events: Vec::new(),
         }
     }
@@ -146,7 +146,7 @@ impl Bench {
     pub(super) fn commit_in(&mut self, topic: TopicId, events: &[Event]) {
         let items = events.iter().map(Event::to_bytes).collect();
         let mut batch = Batch::new();
-        batch.push(self.pen.entry(topic, items));
+        batch.push(self.writer.entry(topic, items));
         for event in events {
             self.index.db().vouch(event);
             self.oracle.receive(event);
@@ -234,7 +234,7 @@ type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// The tables that are functions of the set of events, and of where the log holds them.
 pub(super) fn dump(view: &EventView) -> BTreeMap<&'static str, Rows> {
-    let tables = &view.inner().tables;
+    let tables = &view.snapshot().tables;
     let mut all = BTreeMap::new();
     macro_rules! rows {
         ($($name:ident),+) => {$(

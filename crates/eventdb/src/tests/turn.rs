@@ -2,20 +2,20 @@
 
 use osier_nostr::{Event, Page};
 
-use super::support::{Bench, event, filter, page, seconds, viewer};
+use super::support::{Fixture, event, filter, page, seconds, viewer};
 use crate::{Budget, EventView};
 
 /// What one turn may look at.
 const ROWS: usize = 100;
 
 /// A thousand notes of one author, and some reactions of another.
-fn bench() -> Bench {
-    let mut bench = Bench::new();
+fn fixture() -> Fixture {
+    let mut fixture = Fixture::new();
     let notes = (0..1_000).map(|at| event(1, at, 1, &[&["t", "x"]], ""));
     let likes = (0..200).map(|at| event(2, at, 7, &[&["t", "y"]], ""));
     let events: Vec<Event> = notes.chain(likes).collect();
-    events.chunks(200).for_each(|part| bench.commit(part));
-    bench
+    events.chunks(200).for_each(|part| fixture.commit(part));
+    fixture
 }
 
 /// How many turns it takes until the end.
@@ -42,8 +42,8 @@ fn of_all(view: &EventView, text: &str) -> [usize; 3] {
 /// Rows of other kinds are passed over, and cost their turns all the same.
 #[test]
 fn finding_nothing_takes_turns() {
-    let bench = bench();
-    let view = bench.view();
+    let fixture = fixture();
+    let view = fixture.view();
     let author = super::support::author(1);
     let nothing = format!(r#"{{"authors":["{author}"],"kinds":[7]}}"#);
     for turns in of_all(&view, &nothing) {
@@ -54,8 +54,8 @@ fn finding_nothing_takes_turns() {
 /// Rows that count as they are, and events that have to be read.
 #[test]
 fn finding_much_takes_turns() {
-    let bench = bench();
-    let view = bench.view();
+    let fixture = fixture();
+    let view = fixture.view();
     let [_, count, records] = of_all(&view, r##"{"#t":["x"]}"##);
     assert!((10..=13).contains(&count) && (10..=13).contains(&records));
     let author = super::support::author(1);
@@ -77,14 +77,14 @@ fn finding_much_takes_turns() {
 /// A turn holds few large events: their texts are copied and parsed.
 #[test]
 fn large_events_take_turns() {
-    let mut bench = Bench::new();
+    let mut fixture = Fixture::new();
     let text = "x".repeat(100_000);
     let large = (0..40).map(|at| event(1, at, 1, &[&["t", "x"]], &text));
     let large: Vec<Event> = large.collect();
-    large.chunks(5).for_each(|part| bench.commit(part));
+    large.chunks(5).for_each(|part| fixture.commit(part));
     let author = super::support::author(1);
     let both = format!(r##"{{"authors":["{author}"],"#t":["x"]}}"##);
-    for turns in of_all(&bench.view(), &both) {
+    for turns in of_all(&fixture.view(), &both) {
         assert!((40..=45).contains(&turns), "{turns}");
     }
 }
@@ -92,12 +92,12 @@ fn large_events_take_turns() {
 /// NOS-60: the end of an answer does not wait for all that might be behind a full page.
 #[test]
 fn looking_ahead_takes_a_turn_at_most() {
-    let mut bench = bench();
+    let mut fixture = fixture();
     let found = event(1, 2_000, 7, &[&["t", "y"]], "both");
-    bench.commit_one(&found);
+    fixture.commit_one(&found);
     let author = super::support::author(1);
     let both = format!(r##"{{"authors":["{author}"],"#t":["y"]}}"##);
-    let (view, nobody) = (bench.view(), viewer(&[]));
+    let (view, nobody) = (fixture.view(), viewer(&[]));
     let budget = Budget {
         rows: ROWS,
         ..Budget::default()
@@ -120,20 +120,20 @@ fn looking_ahead_takes_a_turn_at_most() {
         assert_eq!(events, [found.id()]);
         let end = end.unwrap();
         assert!(!end.drained && !end.more, "nobody knows");
-        assert!(bench.req(&[full], &nobody, 9).1, "a longer turn tells");
+        assert!(fixture.req(&[full], &nobody, 9).1, "a longer turn tells");
     }
 }
 
 /// What has expired and has not been purged is looked at in turns, too.
 #[test]
-fn what_has_expired_takes_turns() {
-    let mut bench = Bench::new();
+fn expired_events_count_against_the_budget() {
+    let mut fixture = Fixture::new();
     let brief: Vec<Event> = (0..600)
         .map(|at| event(1, at, 1, &[&["expiration", "50"]], ""))
         .collect();
-    brief.chunks(200).for_each(|part| bench.commit(part));
-    bench.commit(&[event(1, 1, 1, &[], "stays")]);
-    let (view, nobody) = (bench.view(), viewer(&[]));
+    brief.chunks(200).for_each(|part| fixture.commit(part));
+    fixture.commit(&[event(1, 1, 1, &[], "stays")]);
+    let (view, nobody) = (fixture.view(), viewer(&[]));
     let mut count = view.start_count(vec![filter("{}")], &nobody, seconds(60));
     let mut answer = None;
     let counted = turns(|| {

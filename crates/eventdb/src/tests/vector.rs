@@ -66,7 +66,7 @@ fn event_row() -> EventRow {
         time: seconds(1_700_000_000),
         kind: EventKind::REACTION,
         expires: expires("1700000001"),
-        place: PLACE,
+        position: PLACE,
     }
 }
 
@@ -122,7 +122,7 @@ fn encodings_are_those_of_the_vectors() {
 }
 
 #[test]
-fn what_is_written_is_read_back() {
+fn rows_round_trip() {
     assert_eq!(
         EventRow::decode(&event_row().encode()).unwrap(),
         event_row()
@@ -135,10 +135,10 @@ fn what_is_written_is_read_back() {
     };
     assert_eq!(EntryRow::decode(&entry.encode()).unwrap(), entry);
     assert!(EntryRow::decode(&[0; 7]).is_err());
-    assert_eq!(key::of_copy(&key::copy(&ID, &PLACE)), PLACE);
+    assert_eq!(key::decode_copy(&key::copy(&ID, &PLACE)), PLACE);
     let key = key::facet(&[1; 16], seconds(5), ID.as_bytes());
-    assert_eq!(key::of_facet(&key), Some((seconds(5), ID)));
-    assert_eq!(key::of_facet(&[0; 56]), None, "a time past the end");
+    assert_eq!(key::decode_facet(&key), Some((seconds(5), ID)));
+    assert_eq!(key::decode_facet(&[0; 56]), None, "a time past the end");
     // 1970 is a time, the last that fits is, and what is later is never.
     assert_eq!(expires("0").get(), Some(seconds(0)));
     assert_eq!(

@@ -107,7 +107,7 @@ impl Parts {
         reader.array(|reader| {
             self.count_value()?;
             let value = reader.string()?;
-            if letter.holds_hex() && EventId::from_hex(&value).is_none() {
+            if letter.requires_hex() && EventId::from_hex(&value).is_none() {
                 return Err(FilterInvalid::NotHex(echo(key)));
             }
             values.push(value.into());

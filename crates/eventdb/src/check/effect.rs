@@ -46,7 +46,7 @@ pub(super) fn compare(
         }
     }
     if !pruned {
-        for (table, found, right) in [
+        for (table, found, expected) in [
             ("nostr_newest", tables.newest.len()?, newest),
             ("nostr_deleted", tables.deleted.len()?, deleted),
             (
@@ -56,7 +56,7 @@ pub(super) fn compare(
             ),
             ("nostr_vanished", tables.vanished.len()?, vanished),
         ] {
-            report.expect(table, "number of rows", &found, &right);
+            report.expect(table, "number of rows", &found, &expected);
         }
     }
     Ok(())

@@ -28,14 +28,14 @@ use crate::{
 /// A resumable collection of records from one snapshot.
 #[derive(Debug)]
 pub struct Gathering {
-    asked: Asked,
+    request: Request,
     /// Planned on the first call.
     source: Option<Source>,
 }
 
 #[derive(Debug)]
-struct Asked {
-    asker: QueryContext,
+struct Request {
+    context: QueryContext,
     filter: Filter,
     /// The maximum number of records in memory.
     cap: u64,
@@ -55,7 +55,7 @@ struct Rows {
     /// Candidates to check one by one, newest first.
     merge: Merge,
     /// The filter's limit, or one more than the cap.
-    most: u64,
+    items_max: u64,
     items: Vec<Item>,
 }
 
@@ -65,8 +65,8 @@ struct Set {
     gated: Merge,
     expired: Expired,
     /// Changes not yet applied to the overlay, which needs them in order.
-    plus: BTreeSet<Item>,
-    minus: BTreeSet<Item>,
+    added: BTreeSet<Item>,
+    removed: BTreeSet<Item>,
     overlay: Overlay,
 }
 
@@ -78,13 +78,13 @@ impl Gathering {
         now: Seconds,
         cap: u64,
     ) -> Self {
-        let asked = Asked {
-            asker: QueryContext::new(view, viewer, now),
+        let request = Request {
+            context: QueryContext::new(view, viewer, now),
             filter,
             cap,
         };
         Self {
-            asked,
+            request,
             source: None,
         }
     }
@@ -92,7 +92,7 @@ impl Gathering {
     /// Reads about `rows` more index rows, and returns the records once they are complete. Fails if
     /// it has to load more than [`crate::Settings::read_events_max`] events.
     pub fn next(&mut self, rows: usize) -> Result<Option<Records>, EventDbError> {
-        self.gather(&mut WorkBudget::of(rows))
+        self.collect(&mut WorkBudget::new(rows))
             .context("gather records of")
     }
 
@@ -102,71 +102,79 @@ impl Gathering {
             None => 0,
             Some(Source::Rows(rows)) => rows.items.len() as u64,
             Some(Source::Set(set)) => {
-                (set.plus.len() + set.minus.len()) as u64 + set.overlay.held()
+                (set.added.len() + set.removed.len()) as u64 + set.overlay.held()
             }
         }
     }
 
-    fn gather(&mut self, turn: &mut WorkBudget) -> Result<Option<Records>, Cause> {
+    fn collect(&mut self, budget: &mut WorkBudget) -> Result<Option<Records>, Cause> {
         let mut source = match self.source.take() {
             Some(source) => source,
-            None => Source::of(&self.asked, turn)?,
+            None => Source::new(&self.request, budget)?,
         };
         let progress = match &mut source {
-            Source::Rows(rows) => rows.gather(&mut self.asked, turn)?,
-            Source::Set(set) => set.gather(&mut self.asked, turn)?,
+            Source::Rows(rows) => rows.collect(&mut self.request, budget)?,
+            Source::Set(set) => set.collect(&mut self.request, budget)?,
         };
         if progress.is_pending() {
             self.source = Some(source);
             return Ok(None);
         }
         Ok(Some(match source {
-            Source::Rows(rows) => rows.records(self.asked.cap),
+            Source::Rows(rows) => rows.records(self.request.cap),
             Source::Set(set) => set.records(),
         }))
     }
 }
 
 impl Source {
-    fn of(asked: &Asked, turn: &mut WorkBudget) -> Result<Self, Cause> {
-        let (inner, filter) = (asked.asker.inner(), &asked.filter);
-        let mut plan = Plan::of(inner, filter, &asked.asker.viewer, turn)?;
-        let set = sets::asked(inner.db.settings(), filter);
+    fn new(request: &Request, budget: &mut WorkBudget) -> Result<Self, Cause> {
+        let (snapshot, filter) = (request.context.snapshot(), &request.filter);
+        let mut plan = Plan::new(snapshot, filter, &request.context.viewer, budget)?;
+        let set = sets::for_filter(snapshot.db.settings(), filter);
         let set = set.filter(|_| filter.limit().is_none() && !filter.matches_nothing());
         if let Some(set) = set {
             plan.open.clear();
-            let overlay = Overlay::of(inner.set(set)?, plan::window(filter));
+            let overlay = Overlay::new(snapshot.set(set)?, plan::window(filter));
             return Ok(Self::Set(Box::new(Set {
-                gated: Merge::new(plan.cursors(inner)?),
-                expired: Expired::by(asked.asker.now),
-                plus: BTreeSet::new(),
-                minus: BTreeSet::new(),
+                gated: Merge::new(plan.cursors(snapshot)?),
+                expired: Expired::by(request.context.now),
+                added: BTreeSet::new(),
+                removed: BTreeSet::new(),
                 overlay: overlay.map_err(|error| unreadable(&error))?,
             })));
         }
-        let enough = asked.cap.saturating_add(1);
+        let enough = request.cap.saturating_add(1);
         Ok(Self::Rows(Box::new(Rows {
             // Order only matters when the client asks for the newest few.
             walk: plan.take_walk(|_| filter.limit().is_none()),
-            merge: Merge::new(plan.cursors(inner)?),
-            most: filter.limit().unwrap_or(u64::MAX).min(enough),
+            merge: Merge::new(plan.cursors(snapshot)?),
+            items_max: filter.limit().unwrap_or(u64::MAX).min(enough),
             items: Vec::new(),
         })))
     }
 }
 
 impl Rows {
-    fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        ready!(self.walk.each(&asked.asker, turn, |key, _| {
-            let (time, id) = key::of_facet(key).ok_or_else(|| damaged("a facet row"))?;
+    fn collect(
+        &mut self,
+        request: &mut Request,
+        budget: &mut WorkBudget,
+    ) -> Poll<Result<(), Cause>> {
+        ready!(self.walk.each(&request.context, budget, |key, _| {
+            let (time, id) = key::decode_facet(key).ok_or_else(|| damaged("a facet row"))?;
             self.items.push(key::item(time, &id));
-            Ok((self.items.len() as u64) < self.most)
+            Ok((self.items.len() as u64) < self.items_max)
         }))?;
-        while (self.items.len() as u64) < self.most {
-            let Some(candidate) = ready!(self.merge.next(asked.asker.inner(), turn))? else {
+        while (self.items.len() as u64) < self.items_max {
+            let Some(candidate) = ready!(self.merge.next(request.context.snapshot(), budget))?
+            else {
                 break;
             };
-            if asked.asker.gets(&asked.filter, &candidate, turn)? {
+            if request
+                .context
+                .matches(&request.filter, &candidate, budget)?
+            {
                 self.items.push(item(&candidate));
             }
         }
@@ -185,34 +193,42 @@ impl Rows {
 }
 
 impl Set {
-    fn gather(&mut self, asked: &mut Asked, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        while let Some(candidate) = ready!(self.gated.next(asked.asker.inner(), turn))? {
-            if asked.asker.gets(&asked.filter, &candidate, turn)? {
-                self.plus.insert(item(&candidate));
+    fn collect(
+        &mut self,
+        request: &mut Request,
+        budget: &mut WorkBudget,
+    ) -> Poll<Result<(), Cause>> {
+        while let Some(candidate) = ready!(self.gated.next(request.context.snapshot(), budget))? {
+            if request
+                .context
+                .matches(&request.filter, &candidate, budget)?
+            {
+                self.added.insert(item(&candidate));
             }
-            if self.plus.len() as u64 > asked.cap {
+            if self.added.len() as u64 > request.cap {
                 return Poll::Ready(Ok(()));
             }
         }
-        let window = plan::window(&asked.filter);
-        while let Some((id, row)) = ready!(self.expired.next(asked.asker.inner(), turn))? {
+        let window = plan::window(&request.filter);
+        while let Some((id, row)) = ready!(self.expired.next(request.context.snapshot(), budget))? {
             let item = key::item(row.time, &id);
-            turn.rows(1);
-            if window.holds(row.time) && self.overlay.is_over(&item)? {
-                self.minus.insert(item);
+            budget.charge_rows(1);
+            if window.contains(row.time) && self.overlay.base_contains(&item)? {
+                self.removed.insert(item);
             }
         }
-        self.lay(turn).map_err(|error| unreadable(&error).into())
+        self.fill_overlay(budget)
+            .map_err(|error| unreadable(&error).into())
     }
 
     /// Applies the changes to the overlay. Each costs a rank lookup.
-    fn lay(&mut self, turn: &mut WorkBudget) -> Poll<Result<(), ViewError>> {
-        while !turn.is_over() {
-            turn.rows(2);
-            if let Some(item) = self.minus.pop_first() {
-                self.overlay.leave_out(item)?;
-            } else if let Some(item) = self.plus.pop_first() {
-                self.overlay.put_in(item)?;
+    fn fill_overlay(&mut self, budget: &mut WorkBudget) -> Poll<Result<(), ViewError>> {
+        while !budget.is_exhausted() {
+            budget.charge_rows(2);
+            if let Some(item) = self.removed.pop_first() {
+                self.overlay.remove(item)?;
+            } else if let Some(item) = self.added.pop_first() {
+                self.overlay.insert(item)?;
             } else {
                 return Poll::Ready(Ok(()));
             }
@@ -221,7 +237,7 @@ impl Set {
     }
 
     fn records(self) -> Records {
-        match self.plus.len() {
+        match self.added.len() {
             0 => Records::indexed(self.overlay),
             // Leftovers mean that collection stopped at the cap.
             count => Records::too_many(count as u64),

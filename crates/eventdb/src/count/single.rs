@@ -3,7 +3,7 @@
 use std::task::{Poll, ready};
 
 use osier_nostr::{
-    CanonicalQuestion, CountAnswer, EventId, Filter, Sketch,
+    CommonQuery, CountAnswer, EventId, Filter, Sketch,
     nip::nip45::{HllRule, Offset},
 };
 use osier_store::{Bound, RangeSet, Storage};
@@ -18,17 +18,17 @@ use crate::{
     query_context::QueryContext,
     row::{EventRow, FacetRow, unreadable},
     sets, sketch,
-    view::Inner,
+    view::Snapshot,
     walk::Walk,
     work_budget::WorkBudget,
 };
 
 #[derive(Debug)]
-pub(super) struct One {
+pub(super) struct Single {
     filter: Filter,
     tally: Tally,
     /// Planned on the first call.
-    left: Option<Left>,
+    remaining: Option<Remaining>,
 }
 
 #[derive(Debug, Default)]
@@ -41,9 +41,9 @@ struct Tally {
 
 /// The remaining work, in order.
 #[derive(Debug)]
-struct Left {
+struct Remaining {
     /// Expired events to subtract from a cached count.
-    kept: Option<(Kept, Expired)>,
+    cached: Option<(Cached, Expired)>,
     /// Rows that are known to match.
     walk: Walk,
     /// Candidates to check one by one.
@@ -54,37 +54,37 @@ struct Left {
 
 /// The source of a cached count, which includes expired events until they are purged.
 #[derive(Debug)]
-enum Kept {
+enum Cached {
     Facet(Facet),
     Set(Box<RangeSet>, Window),
 }
 
-impl One {
-    pub(super) fn of(filter: Filter) -> Self {
+impl Single {
+    pub(super) fn new(filter: Filter) -> Self {
         Self {
             filter,
             tally: Tally::default(),
-            left: None,
+            remaining: None,
         }
     }
 
     pub(super) fn count(
         &mut self,
-        asker: &mut QueryContext,
-        turn: &mut WorkBudget,
+        context: &mut QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
         let (filter, tally) = (&self.filter, &mut self.tally);
-        let left = match &mut self.left {
-            Some(left) => left,
-            none => none.insert(Left::of(asker, filter, tally, turn)?),
+        let remaining = match &mut self.remaining {
+            Some(remaining) => remaining,
+            none => none.insert(Remaining::new(context, filter, tally, budget)?),
         };
-        ready!(left.take_expired(asker, filter, tally, turn))?;
-        ready!(left.walk.each(asker, turn, |_, row| {
+        ready!(remaining.subtract_expired(context, filter, tally, budget))?;
+        ready!(remaining.walk.each(context, budget, |_, row| {
             tally.add(row);
             Ok(true)
         }))?;
-        while let Some(candidate) = ready!(left.merge.next(asker.inner(), turn))? {
-            tally.look(asker, filter, &candidate, left.has_sketch, turn)?;
+        while let Some(candidate) = ready!(remaining.merge.next(context.snapshot(), budget))? {
+            tally.add_candidate(context, filter, &candidate, remaining.has_sketch, budget)?;
         }
         let sketch = tally.sketch.as_ref().map(|(_, _, sketch)| sketch.clone());
         Poll::Ready(Ok(CountAnswer {
@@ -94,56 +94,56 @@ impl One {
     }
 }
 
-impl Left {
+impl Remaining {
     /// Plans the count, and starts `tally` from a cached count if there is one.
-    fn of(
-        asker: &QueryContext,
+    fn new(
+        context: &QueryContext,
         filter: &Filter,
         tally: &mut Tally,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<Self, Cause> {
-        let inner = asker.inner();
-        let rule = inner.db.settings().hll_rule;
+        let snapshot = context.snapshot();
+        let rule = snapshot.db.settings().hll_rule;
         let offset = rule.offset(filter).filter(|_| !filter.tags().is_empty());
         tally.sketch = offset.map(|offset| (rule, offset, Sketch::empty()));
-        let kept = Kept::of(inner, filter, tally)?;
-        let mut plan = Plan::of(inner, filter, &asker.viewer, turn)?;
-        if kept.is_some() {
+        let cached = Cached::load(snapshot, filter, tally)?;
+        let mut plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
+        if cached.is_some() {
             // Only gated events remain: cached counts never include them.
             plan.open.clear();
         }
         // The paths left in the plan cover other kinds, so nothing is counted twice.
         let walk = plan.take_walk(|facets| tally.sketch.is_none() || facets.has_sketch);
-        let has_sketch = plan.open.iter().all(|way| match way {
+        let has_sketch = plan.open.iter().all(|path| match path {
             AccessPath::Facets(facets) => facets.has_sketch && facets.is_disjoint,
             AccessPath::List(_) | AccessPath::Set(..) => false,
         });
         Ok(Self {
-            kept: kept.map(|kept| (kept, Expired::by(asker.now))),
+            cached: cached.map(|cached| (cached, Expired::by(context.now))),
             walk,
-            merge: Merge::new(plan.cursors(inner)?),
+            merge: Merge::new(plan.cursors(snapshot)?),
             has_sketch,
         })
     }
 
     /// Subtracts events that have expired but are not purged yet.
-    fn take_expired(
+    fn subtract_expired(
         &mut self,
-        asker: &QueryContext,
+        context: &QueryContext,
         filter: &Filter,
         tally: &mut Tally,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<(), Cause>> {
-        let Some((kept, expired)) = &mut self.kept else {
+        let Some((cached, expired)) = &mut self.cached else {
             return Poll::Ready(Ok(()));
         };
-        while let Some((id, row)) = ready!(expired.next(asker.inner(), turn))? {
-            turn.rows(1);
-            if kept.holds(asker.inner(), filter, &id, &row)? {
+        while let Some((id, row)) = ready!(expired.next(context.snapshot(), budget))? {
+            budget.charge_rows(1);
+            if cached.contains(context.snapshot(), filter, &id, &row)? {
                 tally.count = tally.count.saturating_sub(1);
             }
         }
-        self.kept = None;
+        self.cached = None;
         Poll::Ready(Ok(()))
     }
 }
@@ -156,24 +156,24 @@ impl Tally {
         }
     }
 
-    fn look(
+    fn add_candidate(
         &mut self,
-        asker: &mut QueryContext,
+        context: &mut QueryContext,
         filter: &Filter,
         candidate: &Candidate,
         has_sketch: bool,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<(), Cause> {
         let row = candidate.row.filter(|row| has_sketch && row.rank > 0);
         if row.is_none() && candidate.is_certain {
-            self.want_signer(asker.read_max());
+            self.charge_signer(context.read_max());
         }
         if let (Some((rule, offset, sketch)), None) = (&mut self.sketch, row) {
-            if let Some(event) = asker.read(filter, candidate, turn)? {
+            if let Some(event) = context.load_limited(filter, candidate, budget)? {
                 self.count += 1;
                 rule.add(sketch, *offset, &event.pubkey());
             }
-        } else if asker.gets(filter, candidate, turn)? {
+        } else if context.matches(filter, candidate, budget)? {
             match row {
                 Some(row) => self.add(&row),
                 None => self.count += 1,
@@ -184,7 +184,7 @@ impl Tally {
 
     /// Charges for loading an event only for its signer (`NOS-60`). Over the limit, the count
     /// continues without a sketch.
-    fn want_signer(&mut self, read_max: u64) {
+    fn charge_signer(&mut self, read_max: u64) {
         self.signers += u64::from(self.sketch.is_some());
         if self.signers > read_max {
             self.sketch = None;
@@ -192,14 +192,18 @@ impl Tally {
     }
 }
 
-impl Kept {
+impl Cached {
     /// Loads the filter's cached count into `tally`, if there is one.
-    fn of(inner: &Inner, filter: &Filter, tally: &mut Tally) -> Result<Option<Self>, Cause> {
+    fn load(
+        snapshot: &Snapshot,
+        filter: &Filter,
+        tally: &mut Tally,
+    ) -> Result<Option<Self>, Cause> {
         if filter.matches_nothing() {
             return Ok(None);
         }
-        if let Some((question, facet)) = kept_for(filter)
-            && let Some(row) = sketch::kept(&inner.tables.sketch, question, &facet)?
+        if let Some((query, facet)) = cache_key(filter)
+            && let Some(row) = sketch::cached(&snapshot.tables.sketch, query, &facet)?
         {
             tally.count = row.count;
             if let Some((_, _, sketch)) = &mut tally.sketch {
@@ -207,9 +211,10 @@ impl Kept {
             }
             return Ok(Some(Self::Facet(facet)));
         }
-        let set = sets::asked(inner.db.settings(), filter).filter(|_| tally.sketch.is_none());
+        let set =
+            sets::for_filter(snapshot.db.settings(), filter).filter(|_| tally.sketch.is_none());
         let Some(set) = set else { return Ok(None) };
-        let (items, window) = (inner.set(set)?, plan::window(filter));
+        let (items, window) = (snapshot.set(set)?, plan::window(filter));
         let rank = |second: u64| {
             let rank = items.rank(&Bound::at_time(second));
             rank.map_err(|error| unreadable(&error))
@@ -218,9 +223,9 @@ impl Kept {
         Ok(Some(Self::Set(Box::new(items), window)))
     }
 
-    fn holds(
+    fn contains(
         &self,
-        inner: &Inner,
+        snapshot: &Snapshot,
         filter: &Filter,
         id: &EventId,
         row: &EventRow,
@@ -228,20 +233,20 @@ impl Kept {
         match self {
             Self::Facet(facet) => {
                 let key = key::facet(facet, row.time, id.as_bytes());
-                Ok(filter.reaches(row.kind) && inner.tables.facet.get(&key)?.is_some())
+                Ok(filter.reaches(row.kind) && snapshot.tables.facet.get(&key)?.is_some())
             }
             Self::Set(items, window) => {
                 let item = key::item(row.time, id);
-                Ok(window.holds(row.time) && items.from(&item, 1)?.first() == Some(&item))
+                Ok(window.contains(row.time) && items.from(&item, 1)?.first() == Some(&item))
             }
         }
     }
 }
 
 /// The query and facet under which the filter's count may be cached.
-fn kept_for(filter: &Filter) -> Option<(Option<CanonicalQuestion>, Facet)> {
-    if let Some((question, value)) = CanonicalQuestion::of_filter(filter) {
-        return sketch::facet_of(question, value).map(|facet| (Some(question), facet));
+fn cache_key(filter: &Filter) -> Option<(Option<CommonQuery>, Facet)> {
+    if let Some((query, value)) = CommonQuery::of_filter(filter) {
+        return sketch::facet_of(query, value).map(|facet| (Some(query), facet));
     }
     sketch::only_facet(filter).map(|facet| (None, facet))
 }
