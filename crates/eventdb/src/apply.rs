@@ -1,34 +1,35 @@
-//! The write path: what events that come and entries that go change in the index.
+//! The write path: updates the index as events enter and leave the log.
 //!
-//! Everything here is a function of the set of events (`NOS-27`, `NOS-101`): which of them came
-//! first, and how they were cut into batches, leaves no trace but in `entry`.
+//! The result depends only on the set of events (`NOS-27`, `NOS-101`). Arrival order and batching
+//! show only in the `entry` table.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
 };
 
-use osier_nostr::{Event, EventId, EventKind, Ledger, Letter, Seconds, UnverifiedEvent, effects};
+use osier_nostr::{
+    Effect, Effects, Event, EventId, EventKind, Ledger, Letter, Seconds, UnverifiedEvent, effects,
+};
 use osier_store::{Item, ItemPlace, ItemSource, LogItems, TopicNo};
 use redb::{CursorError, ReadableTable, Table, WriteTransaction};
 
 use crate::{
     cursor::Window,
     db::EventDb,
-    facet,
-    fact::{self, Concerns},
+    effect, facet,
     key::{self, Facet, FacetKey},
-    row::{EventRow, Expires, FACET_BYTES, FacetRow, damaged},
+    row::{EventRow, Expires, FACET_BYTES, damaged},
     schema::Tables,
     sets,
     sketch::SketchChanges,
-    verify::Arrival,
+    verify::LoggedEvent,
 };
 
-/// Events that are removed at once: what is loaded in memory.
+/// Events removed per step, to bound memory.
 const REMOVE_STEP: usize = 1_024;
 
-/// Rows of one facet from which on they are inserted as a run.
+/// The number of rows of one facet from which a cursor beats single inserts.
 const RUN_MIN: usize = 8;
 
 type FacetPair = (FacetKey, [u8; FACET_BYTES]);
@@ -40,11 +41,11 @@ pub(crate) struct Writer<'a> {
     pub(crate) txn: &'a WriteTransaction,
     pub(crate) tables: Tables<'a>,
     items: &'a LogItems<'a>,
-    /// The topic whose events are taken in; none if there are none.
+    /// The topic of the batch; `None` when only removing events.
     pub(crate) topic: Option<TopicNo>,
-    /// What they do to others.
-    pub(crate) brought: Ledger,
-    /// Up to when expired events have been taken out; they do not come in again.
+    /// The effects of this batch alone.
+    pub(crate) batch_effects: Ledger,
+    /// Events that expired by this time have been purged and must not return.
     pub(crate) purged: Seconds,
 }
 
@@ -63,52 +64,51 @@ impl<'a> Writer<'a> {
             tables,
             items,
             topic,
-            brought: Ledger::default(),
+            batch_effects: Ledger::default(),
             purged,
         })
     }
 
-    /// Takes in events; returns those that were not held before and are shown, with the first of
-    /// their places.
-    pub(crate) fn arrive(&mut self, arrivals: Vec<Arrival>) -> Result<Vec<Arrival>, redb::Error> {
+    /// Indexes a batch. Returns the new visible events, each at its first position.
+    pub(crate) fn insert_batch(
+        &mut self,
+        batch: Vec<LoggedEvent>,
+    ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let mut unknown = Vec::new();
-        for (id, mut same) in by_id(arrivals) {
-            same.sort_unstable_by_key(|arrival| arrival.place);
-            let held = self
-                .tables
-                .event
-                .get(id.as_bytes())?
-                .map(|row| EventRow::decode(row.value()));
-            match held.transpose()? {
-                Some(row) => self.again(&id, row, same.iter().map(|arrival| arrival.place))?,
-                None => unknown.push(same),
+        for (id, mut copies) in by_id(batch) {
+            copies.sort_unstable_by_key(|logged| logged.position);
+            match self.tables.event_row(&id)? {
+                Some(row) => {
+                    self.add_copies(&id, row, copies.iter().map(|logged| logged.position))?;
+                }
+                None => unknown.push(copies),
             }
         }
-        let mut suspects = BTreeSet::new();
-        for event in unknown.iter().filter_map(|same| same.first()) {
-            self.record(&event.event, &mut suspects)?;
+        let mut affected = BTreeSet::new();
+        for event in unknown.iter().filter_map(|copies| copies.first()) {
+            self.record(&event.event, &mut affected)?;
         }
-        self.remove_hidden(&suspects)?;
-        self.insert_shown(unknown)
+        self.remove_hidden(&affected)?;
+        self.insert_visible(unknown)
     }
 
-    /// An event that is held has come again: the first of its places is the one it is read from,
-    /// so that the order of arrival leaves no trace.
-    fn again(
+    /// Records more copies of an indexed event. The lowest position becomes the primary one, so
+    /// arrival order does not matter.
+    fn add_copies(
         &mut self,
         id: &EventId,
         mut row: EventRow,
-        places: impl Iterator<Item = ItemPlace>,
+        positions: impl Iterator<Item = ItemPlace>,
     ) -> Result<(), redb::Error> {
-        for place in places {
-            if place == row.place {
+        for position in positions {
+            if position == row.position {
                 continue;
             }
             self.tables
                 .copy
-                .insert(&key::copy(id, &row.place.max(place)), ())?;
-            if place < row.place {
-                row.place = place;
+                .insert(&key::copy(id, &row.position.max(position)), ())?;
+            if position < row.position {
+                row.position = position;
                 self.tables.event.insert(id.as_bytes(), &row.encode())?;
                 self.db.cache.take(id);
             }
@@ -116,178 +116,208 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Records what an event does to others; collects which events it may hide.
+    /// Stores an event's effects and collects the events they may hide.
     fn record(
         &mut self,
         event: &Event,
-        suspects: &mut BTreeSet<EventId>,
+        affected: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
         for effect in effects(event, &self.db.settings().urls) {
-            match fact::record(&mut self.tables, &effect)? {
-                Concerns::Nothing => {}
-                Concerns::Event(id) => {
-                    suspects.insert(id);
-                }
-                Concerns::Key {
-                    pubkey,
-                    known,
-                    until,
-                } => {
-                    let hex = pubkey.to_string();
-                    let since = known.map_or(Seconds::ZERO, |known| known.after(1));
-                    let window = Window { since, until };
-                    let wraps = |kind| kind == EventKind::GIFT_WRAP;
-                    self.within(&key::author(&pubkey), window, &|_| true, suspects)?;
-                    self.within(&key::tag(Letter::P, &hex), window, &wraps, suspects)?;
-                    self.within(&key::involved(&pubkey), window, &|_| true, suspects)?;
-                }
+            if self.find_affected(&effect, affected)? {
+                effect::insert(&mut self.tables, &effect)?;
             }
-            self.brought.record(effect);
+            self.batch_effects.record(effect);
         }
         Ok(())
     }
 
-    /// Events with a facet in a stretch of time.
-    fn within(
+    /// Collects the events that an effect may hide. Returns false if a stored effect implies it.
+    fn find_affected(
+        &self,
+        effect: &Effect,
+        affected: &mut BTreeSet<EventId>,
+    ) -> Result<bool, redb::Error> {
+        match effect {
+            Effect::Replaces { address, version } => {
+                let newest = self.tables.newest(address)?;
+                if newest.is_some_and(|newest| !version.beats(&newest)) {
+                    return Ok(false);
+                }
+                affected.extend(newest.map(|newest| newest.id));
+            }
+            Effect::DeletesEvent { id, by } => {
+                if self.tables.deletes_event(id, by)? {
+                    return Ok(false);
+                }
+                affected.insert(*id);
+            }
+            Effect::DeletesAddress { address, until } => {
+                if self.tables.address_deleted_until(address)? >= Some(*until) {
+                    return Ok(false);
+                }
+                // Only the newest version of an address is indexed.
+                affected.extend(self.tables.newest(address)?.map(|newest| newest.id));
+            }
+            &Effect::Vanishes { pubkey, until } => {
+                let known = self.tables.vanished_until(&pubkey)?;
+                if known >= Some(until) {
+                    return Ok(false);
+                }
+                // An earlier request has already removed everything up to its own time.
+                let since = known.map_or(Seconds::ZERO, |known| known.after(1));
+                let window = Window { since, until };
+                let mentions = key::tag(Letter::P, &pubkey.to_string());
+                self.collect_ids(&key::author(&pubkey), window, None, affected)?;
+                self.collect_ids(&mentions, window, Some(EventKind::GIFT_WRAP), affected)?;
+                self.collect_ids(&key::involved(&pubkey), window, None, affected)?;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Collects a facet's events within a window, optionally of one kind.
+    fn collect_ids(
         &self,
         facet: &Facet,
         window: Window,
-        kinds: &dyn Fn(EventKind) -> bool,
+        kind: Option<EventKind>,
         found: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
-        let (from, to) = window.keys(facet);
-        for row in self.tables.facet.range::<&FacetKey>(&from..=&to)? {
+        for row in self.tables.facet_rows(window.keys(facet))? {
             let (key, row) = row?;
-            if kinds(FacetRow::decode(row.value()).kind) {
-                let (_, id) = key::of_facet(key.value()).ok_or_else(|| damaged("a facet row"))?;
+            if kind.is_none_or(|kind| kind == row.kind) {
+                let (_, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
                 found.insert(id);
             }
         }
         Ok(())
     }
 
-    /// Takes out those of some events that are hidden for good by now.
-    fn remove_hidden(&mut self, suspects: &BTreeSet<EventId>) -> Result<(), redb::Error> {
-        let mut gone = Vec::new();
-        for id in suspects {
+    /// Removes the given events if they are now permanently hidden.
+    fn remove_hidden(&mut self, affected: &BTreeSet<EventId>) -> Result<(), redb::Error> {
+        let mut stale = Vec::new();
+        for id in affected {
             let Some(event) = self.load(id)? else {
                 continue;
             };
             if let Some(hidden) = self.hidden(&event)? {
                 self.purge_hidden(&event, hidden)?;
-                gone.push(event);
+                stale.push(event);
             }
-            if gone.len() == REMOVE_STEP {
-                self.change(&[], &std::mem::take(&mut gone))?;
+            if stale.len() == REMOVE_STEP {
+                self.change(&[], &std::mem::take(&mut stale))?;
             }
         }
-        self.change(&[], &gone)
+        self.change(&[], &stale)
     }
 
-    fn insert_shown(&mut self, unknown: Vec<Vec<Arrival>>) -> Result<Vec<Arrival>, redb::Error> {
-        let mut shown = Vec::new();
-        for same in unknown {
-            let places: Vec<ItemPlace> = same.iter().map(|it| it.place).collect();
-            let mut same = same.into_iter();
-            let Some(first) = same.next() else { continue };
+    fn insert_visible(
+        &mut self,
+        unknown: Vec<Vec<LoggedEvent>>,
+    ) -> Result<Vec<LoggedEvent>, redb::Error> {
+        let mut visible = Vec::new();
+        for copies in unknown {
+            let positions: Vec<ItemPlace> = copies.iter().map(|it| it.position).collect();
+            let mut copies = copies.into_iter();
+            let Some(first) = copies.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
-                self.doom_at(&first.event, hidden, &places)?;
+                if self.is_hidden_in_topic(&first.event, hidden)? {
+                    self.queue_drop(&first.event, hidden, &positions)?;
+                }
                 continue;
             }
-            for other in same {
+            for other in copies {
                 self.tables
                     .copy
-                    .insert(&key::copy(&first.event.id(), &other.place), ())?;
+                    .insert(&key::copy(&first.event.id(), &other.position), ())?;
             }
-            shown.push(first);
+            visible.push(first);
         }
-        self.change(&shown, &[])?;
-        Ok(shown)
+        self.change(&visible, &[])?;
+        Ok(visible)
     }
 
-    /// The text of an event that is in the index.
+    /// Loads an event if it is indexed.
     pub(crate) fn load(&self, id: &EventId) -> Result<Option<Event>, redb::Error> {
-        let Some(row) = self.tables.event.get(id.as_bytes())? else {
+        let Some(row) = self.tables.event_row(id)? else {
             return Ok(None);
         };
         if let Some(event) = self.db.cache.get(id) {
             return Ok(Some(event));
         }
-        let place = EventRow::decode(row.value())?.place;
-        read_text(self.items, place).map(Some)
+        read_event(self.items, row.position).map(Some)
     }
 
-    /// An entry's item has left the log.
-    pub(crate) fn dropped(&mut self, event: &Event, place: &ItemPlace) -> Result<(), redb::Error> {
+    /// Forgets a copy that has left the log, and the event with its last copy.
+    pub(crate) fn dropped(
+        &mut self,
+        event: &Event,
+        position: &ItemPlace,
+    ) -> Result<(), redb::Error> {
         let id = event.id();
-        let row = self
-            .tables
-            .event
-            .get(id.as_bytes())?
-            .map(|row| EventRow::decode(row.value()));
-        let Some(mut row) = row.transpose()? else {
+        let Some(mut row) = self.tables.event_row(&id)? else {
             return Ok(());
         };
-        if row.place != *place {
-            self.tables.copy.remove(&key::copy(&id, place))?;
+        if row.position != *position {
+            self.tables.copy.remove(&key::copy(&id, position))?;
             return Ok(());
         }
         let Some(next) = self.first_copy(&id)? else {
             return self.change(&[], std::slice::from_ref(event));
         };
         self.tables.copy.remove(&key::copy(&id, &next))?;
-        row.place = next;
+        row.position = next;
         self.tables.event.insert(id.as_bytes(), &row.encode())?;
         self.db.cache.take(&id);
         Ok(())
     }
 
     fn first_copy(&self, id: &EventId) -> Result<Option<ItemPlace>, redb::Error> {
-        let (from, to) = copies(id);
-        let first = self
-            .tables
-            .copy
-            .range::<&[u8; 45]>(&from..=&to)?
-            .next()
-            .transpose()?;
-        Ok(first.map(|(key, _)| key::of_copy(key.value())))
+        let (from, to) = key::copies(id);
+        let first = self.tables.copy.range::<&[u8; 45]>(&from..=&to)?.next();
+        Ok(first
+            .transpose()?
+            .map(|(key, _)| key::decode_copy(key.value())))
     }
 
-    /// Writes the rows of events that come and removes those of events that go, table by table in
-    /// key order.
-    pub(crate) fn change(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
-        if come.is_empty() && go.is_empty() {
+    /// Inserts and removes the events' rows, table by table and in key order for locality.
+    pub(crate) fn change(
+        &mut self,
+        added: &[LoggedEvent],
+        removed: &[Event],
+    ) -> Result<(), redb::Error> {
+        if added.is_empty() && removed.is_empty() {
             return Ok(());
         }
         let mut sketches = SketchChanges::default();
-        self.event_rows(come, go)?;
-        self.facet_rows(come, go, &mut sketches)?;
-        self.set_items(come, go)?;
+        self.event_rows(added, removed)?;
+        self.facet_rows(added, removed, &mut sketches)?;
+        self.set_items(added, removed)?;
         sketches.write(&mut self.tables, self.db.settings())?;
-        for arrival in come {
-            self.db.cache.insert(&arrival.event);
+        for logged in added {
+            self.db.cache.insert(&logged.event);
         }
-        for event in go {
+        for event in removed {
             self.db.cache.take(&event.id());
         }
         Ok(())
     }
 
-    fn event_rows(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
-        for event in go {
+    fn event_rows(&mut self, added: &[LoggedEvent], removed: &[Event]) -> Result<(), redb::Error> {
+        for event in removed {
             let id = event.id();
             self.tables.event.remove(id.as_bytes())?;
             if let Some(at) = Expires::of(event).get() {
                 self.tables.expiry.remove(&key::expiry(at, &id))?;
             }
-            let (from, to) = copies(&id);
+            let (from, to) = key::copies(&id);
             self.tables
                 .copy
                 .retain_in::<&[u8; 45], _>(&from..=&to, |_, ()| false)?;
         }
-        let mut rows: Vec<_> = come
+        let mut rows: Vec<_> = added
             .iter()
-            .map(|it| (it.event.id(), event_row(it)))
+            .map(|it| (it.event.id(), EventRow::new(&it.event, it.position)))
             .collect();
         rows.sort_unstable_by_key(|(id, _)| *id);
         for (id, row) in rows {
@@ -301,34 +331,32 @@ impl<'a> Writer<'a> {
 
     fn facet_rows(
         &mut self,
-        come: &[Arrival],
-        go: &[Event],
+        added: &[LoggedEvent],
+        removed: &[Event],
         sketches: &mut SketchChanges,
     ) -> Result<(), redb::Error> {
         let settings = self.db.settings();
-        let mut gone: Vec<FacetKey> = Vec::new();
-        for event in go {
+        let mut stale: Vec<FacetKey> = Vec::new();
+        for event in removed {
             let facets = facet::of(settings, event);
-            sketches.go(settings, event, &facets);
+            sketches.remove(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
-            gone.extend(
-                facets
-                    .iter()
-                    .map(|(of, _)| key::facet(of, time, id.as_bytes())),
-            );
+            for (facet, _) in &facets {
+                stale.push(key::facet(facet, time, id.as_bytes()));
+            }
         }
-        gone.sort_unstable();
-        for key in &gone {
+        stale.sort_unstable();
+        for key in &stale {
             self.tables.facet.remove(key)?;
         }
         let mut rows: Vec<FacetPair> = Vec::new();
-        for Arrival { event, .. } in come {
+        for LoggedEvent { event, .. } in added {
             let facets = facet::of(settings, event);
-            sketches.come(settings, event, &facets);
+            sketches.add(settings, event, &facets);
             let (time, id) = (event.created_at(), event.id());
-            let row =
-                |(of, row): &(Facet, FacetRow)| (key::facet(of, time, id.as_bytes()), row.encode());
-            rows.extend(facets.iter().map(row));
+            for (facet, row) in &facets {
+                rows.push((key::facet(facet, time, id.as_bytes()), row.encode()));
+            }
         }
         rows.sort_unstable();
         for run in rows.chunk_by(|(one, _), (two, _)| one[..16] == two[..16]) {
@@ -343,16 +371,16 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn set_items(&mut self, come: &[Arrival], go: &[Event]) -> Result<(), redb::Error> {
+    fn set_items(&mut self, added: &[LoggedEvent], removed: &[Event]) -> Result<(), redb::Error> {
         let settings = self.db.settings();
         let mut changed: BTreeMap<u32, (Vec<Item>, Vec<Item>)> = BTreeMap::new();
-        for Arrival { event, .. } in come {
+        for LoggedEvent { event, .. } in added {
             for set in sets::of(settings, event) {
                 let item = key::item(event.created_at(), &event.id());
                 changed.entry(set).or_default().0.push(item);
             }
         }
-        for event in go {
+        for event in removed {
             for set in sets::of(settings, event) {
                 let item = key::item(event.created_at(), &event.id());
                 changed.entry(set).or_default().1.push(item);
@@ -362,11 +390,7 @@ impl<'a> Writer<'a> {
             added.sort_unstable();
             removed.sort_unstable();
             let key = set.to_be_bytes();
-            let version = self
-                .tables
-                .set
-                .get(&key)?
-                .map_or(0, |row| u64::from_be_bytes(*row.value()));
+            let version = self.tables.version_of_set(set)?;
             self.db
                 .sets
                 .edit(self.txn, set, version, &added, &removed)?;
@@ -376,18 +400,21 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Reads an event that this node has verified before it was put in the index.
-pub(crate) fn read_text(items: &impl ItemSource, place: ItemPlace) -> Result<Event, redb::Error> {
+/// Reads an indexed event from the log. It was verified before it was indexed.
+pub(crate) fn read_event(
+    items: &impl ItemSource,
+    position: ItemPlace,
+) -> Result<Event, redb::Error> {
     let item = items
-        .item(place)?
+        .item(position)?
         .ok_or_else(|| damaged("an event that the log should hold"))?;
     let text = std::str::from_utf8(&item).map_err(|_| damaged("an event's text"))?;
     let event = UnverifiedEvent::parse(text).map_err(|_| damaged("an event's text"))?;
     Ok(event.trust_stored())
 }
 
-/// Inserts sorted rows of one facet. What is new is mostly newer than what is there: then all of
-/// them fall into one gap of the table, and its pages are filled once.
+/// Inserts sorted rows of one facet. New events are usually the newest, so the rows tend to fall
+/// into one gap and each page is written once.
 fn insert_run(table: &mut FacetTable<'_>, run: &[FacetPair]) -> Result<(), redb::Error> {
     let mut rest = run;
     while let Some((first, _)) = rest.first() {
@@ -406,27 +433,10 @@ fn insert_run(table: &mut FacetTable<'_>, run: &[FacetPair]) -> Result<(), redb:
     Ok(())
 }
 
-fn by_id(arrivals: Vec<Arrival>) -> BTreeMap<EventId, Vec<Arrival>> {
-    let mut by_id: BTreeMap<EventId, Vec<Arrival>> = BTreeMap::new();
-    for arrival in arrivals {
-        by_id.entry(arrival.event.id()).or_default().push(arrival);
+fn by_id(batch: Vec<LoggedEvent>) -> BTreeMap<EventId, Vec<LoggedEvent>> {
+    let mut by_id: BTreeMap<EventId, Vec<LoggedEvent>> = BTreeMap::new();
+    for logged in batch {
+        by_id.entry(logged.event.id()).or_default().push(logged);
     }
     by_id
-}
-
-fn event_row(arrival: &Arrival) -> EventRow {
-    EventRow {
-        time: arrival.event.created_at(),
-        kind: arrival.event.kind(),
-        expires: Expires::of(&arrival.event),
-        place: arrival.place,
-    }
-}
-
-/// All copies of an event.
-pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
-    let (mut from, mut to) = ([0; 45], [0xff; 45]);
-    from[..32].copy_from_slice(id.as_bytes());
-    to[..32].copy_from_slice(id.as_bytes());
-    (from, to)
 }

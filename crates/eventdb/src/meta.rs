@@ -1,6 +1,5 @@
-//! What the index is: whether it is of this version and these settings, and how far it is.
+//! The meta table: format, settings digest and progress.
 
-use osier_core::TopicId;
 use osier_nostr::{Commit, Seconds, nip::nip45::HllRule};
 use redb::{ReadableTable, Table, WriteTransaction};
 
@@ -8,18 +7,18 @@ use crate::{row::damaged, schema, settings::Settings};
 
 type Text = &'static str;
 type Bytes = &'static [u8];
+type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
-/// The format of the tables. An index of another one is built anew (`NOS-101`).
+/// An index of another format is rebuilt (`NOS-101`).
 pub(crate) const FORMAT: u32 = 2;
 
 const STATE: &str = "state";
 const COMMIT: &str = "commit";
 const PURGED: &str = "purged";
 const BEHIND: &str = "behind";
-const FORGETS: &str = "forgets";
+const PRUNED: &str = "forgets";
 
-/// The state row of an index of this format with these settings: an index that says otherwise
-/// holds something else.
+/// The state row: the format, and a digest of the settings that affect the index.
 pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     let mut add = |name: &str, value: &str| {
@@ -28,76 +27,60 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
             hasher.update(text.as_bytes());
         }
     };
-    settings
-        .urls
-        .iter()
-        .for_each(|url| add("url", url.as_str()));
-    settings
-        .gate
-        .kinds()
-        .for_each(|kind| add("gate", &kind.get().to_string()));
+    for url in settings.urls.iter() {
+        add("url", url.as_str());
+    }
+    for kind in settings.gate.kinds() {
+        add("gate", &kind.get().to_string());
+    }
     let rule = match settings.hll_rule {
         HllRule::Merged => "merged",
         HllRule::Draft => "draft",
     };
     add("hll", rule);
     for topic in settings.topics.iter().flatten() {
-        add("topic", &TopicId::to_string(topic));
+        add("topic", &topic.to_string());
     }
-    add(
-        "topics",
-        if settings.topics.is_some() {
-            "these"
-        } else {
-            "all"
-        },
-    );
+    match settings.topics {
+        Some(_) => add("topics", "these"),
+        None => add("topics", "all"),
+    }
     for filter in &settings.compared {
         add("compared", &filter.to_json());
     }
-    let mut state = FORMAT.to_be_bytes().to_vec();
-    state.extend_from_slice(hasher.finalize().as_bytes());
-    state
+    [&FORMAT.to_be_bytes()[..], hasher.finalize().as_bytes()].concat()
 }
 
-/// Whether the index is what it should be; the other tables may be opened only then.
+/// Whether the stored state matches. Only then may the other tables be opened.
 pub(crate) fn is_current(txn: &WriteTransaction, state: &[u8]) -> Result<bool, redb::Error> {
     let meta = txn.open_table(schema::meta)?;
     let row = meta.get(STATE)?;
     Ok(row.is_some_and(|row| row.value() == state))
 }
 
-/// Says that it is.
-pub(crate) fn set_state(
-    meta: &mut Table<'_, Text, Bytes>,
-    state: &[u8],
-) -> Result<(), redb::Error> {
+pub(crate) fn set_state(meta: &mut MetaTable<'_>, state: &[u8]) -> Result<(), redb::Error> {
     meta.insert(STATE, state)?;
     Ok(())
 }
 
-/// The last batch that the index holds.
+/// The last indexed commit.
 pub(crate) fn commit(meta: &impl ReadableTable<Text, Bytes>) -> Result<Commit, redb::Error> {
     number(meta, COMMIT).map(Commit)
 }
 
-/// Counts a batch.
-pub(crate) fn next_commit(meta: &mut Table<'_, Text, Bytes>) -> Result<Commit, redb::Error> {
+/// Allocates the next commit number.
+pub(crate) fn next_commit(meta: &mut MetaTable<'_>) -> Result<Commit, redb::Error> {
     let next = commit(meta)?.0 + 1;
     meta.insert(COMMIT, next.to_be_bytes().as_slice())?;
     Ok(Commit(next))
 }
 
-/// Whether the log holds more than the index: then nothing is known to be drained (`NOS-60`).
+/// Whether the index lags the log, in which case no scan is drained (`NOS-60`).
 pub(crate) fn is_behind(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
     Ok(meta.get(BEHIND)?.is_some())
 }
 
-/// Says whether it does.
-pub(crate) fn set_behind(
-    meta: &mut Table<'_, Text, Bytes>,
-    behind: bool,
-) -> Result<(), redb::Error> {
+pub(crate) fn set_behind(meta: &mut MetaTable<'_>, behind: bool) -> Result<(), redb::Error> {
     if behind {
         meta.insert(BEHIND, [].as_slice())?;
     } else {
@@ -106,31 +89,25 @@ pub(crate) fn set_behind(
     Ok(())
 }
 
-/// Whether events have left the log, or with a topic that was left: what they did to others cannot
-/// be learnt again.
-pub(crate) fn forgets(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
-    Ok(meta.get(FORGETS)?.is_some())
+/// Whether events ever left the log, so that their effects cannot be recomputed.
+pub(crate) fn is_pruned(meta: &impl ReadableTable<Text, Bytes>) -> Result<bool, redb::Error> {
+    Ok(meta.get(PRUNED)?.is_some())
 }
 
-/// Says that they have, for good.
-pub(crate) fn set_forgets(meta: &mut Table<'_, Text, Bytes>) -> Result<(), redb::Error> {
-    if !forgets(meta)? {
-        meta.insert(FORGETS, [].as_slice())?;
+pub(crate) fn set_pruned(meta: &mut MetaTable<'_>) -> Result<(), redb::Error> {
+    if !is_pruned(meta)? {
+        meta.insert(PRUNED, [].as_slice())?;
     }
     Ok(())
 }
 
-/// Up to when expired events have been taken out.
+/// The time through which expired events have been purged.
 pub(crate) fn purged(meta: &impl ReadableTable<Text, Bytes>) -> Result<Seconds, redb::Error> {
     let until = number(meta, PURGED)?;
-    Seconds::new(until).ok_or_else(|| damaged("when it was purged"))
+    Seconds::new(until).ok_or_else(|| damaged("the purge time"))
 }
 
-/// Expired events up to here are out.
-pub(crate) fn set_purged(
-    meta: &mut Table<'_, Text, Bytes>,
-    until: Seconds,
-) -> Result<(), redb::Error> {
+pub(crate) fn set_purged(meta: &mut MetaTable<'_>, until: Seconds) -> Result<(), redb::Error> {
     meta.insert(PURGED, until.get().to_be_bytes().as_slice())?;
     Ok(())
 }

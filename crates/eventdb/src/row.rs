@@ -1,4 +1,4 @@
-//! Values (`NOS-101`). All but one have a fixed length; what cannot be is damage.
+//! Row encodings (`NOS-101`). All but [`EntryRow`] have a fixed length.
 
 use osier_nostr::{
     Commit, Event, EventId, EventKind, REGISTERS, Seconds, Sketch,
@@ -6,84 +6,81 @@ use osier_nostr::{
 };
 use osier_store::{ItemPlace, ViewError};
 
-use crate::{key, limit};
+use crate::{
+    key::{self, concat, part},
+    limit,
+};
 
-/// Bytes of an event row.
 pub(crate) const EVENT_BYTES: usize = 28;
-/// Bytes of a facet row.
 pub(crate) const FACET_BYTES: usize = 9;
-/// Bytes of a sketch row.
 pub(crate) const SKETCH_BYTES: usize = 16 + REGISTERS;
 
-/// A row that does not say what it must.
+/// The error for a missing or undecodable row.
 pub(crate) fn damaged(what: &str) -> redb::Error {
     redb::Error::Corrupted(format!("the event index: {what} cannot be read"))
 }
 
-/// A set that cannot be read.
 pub(crate) fn unreadable(error: &ViewError) -> redb::Error {
     redb::Error::Corrupted(error.to_string())
 }
 
-/// When an event expires; never is none.
+/// An event's expiration time, if any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Expires(Option<Seconds>);
 
 impl Expires {
-    /// What lies too far ahead is never.
-    fn at(at: Option<Seconds>) -> Self {
-        Self(at.filter(|at| at.get() <= limit::EXPIRATION_MAX))
-    }
-
-    /// As an event says.
     pub(crate) fn of(event: &Event) -> Self {
-        Self::at(nip40::expiration(event))
+        Self(nip40::expiration(event).filter(|at| at.get() <= limit::EXPIRATION_MAX))
     }
 
-    /// When, if ever.
     pub(crate) fn get(self) -> Option<Seconds> {
         self.0
     }
 
-    /// Whether it has (`NOS-27`).
-    pub(crate) fn is_over(self, now: Seconds) -> bool {
+    /// Whether the event has expired (`NOS-27`).
+    pub(crate) fn is_expired(self, now: Seconds) -> bool {
         self.0.is_some_and(|at| at <= now)
     }
 
-    // 0 is never, others are one more than they say: an event may expire in 1970.
+    // Offset by one: 0 means never, but an event may expire at time 0.
     fn encode(self) -> [u8; 5] {
         let number = self.0.map_or(0, |at| at.get() + 1);
-        let mut bytes = [0; 5];
-        bytes.copy_from_slice(&number.to_be_bytes()[3..]);
-        bytes
+        part(&number.to_be_bytes(), 3)
     }
 
     fn decode(bytes: [u8; 5]) -> Self {
-        let mut number = [0; 8];
-        number[3..].copy_from_slice(&bytes);
-        let number = u64::from_be_bytes(number);
+        let number = u64::from_be_bytes(concat(&[&[0; 3], &bytes]));
         Self(number.checked_sub(1).and_then(Seconds::new))
     }
 }
 
-/// What is known of an event without its text.
+/// An event's metadata and position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EventRow {
     pub(crate) time: Seconds,
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
-    /// The first of the places where the log holds it.
-    pub(crate) place: ItemPlace,
+    /// The lowest log position that holds the event.
+    pub(crate) position: ItemPlace,
 }
 
 impl EventRow {
+    pub(crate) fn new(event: &Event, position: ItemPlace) -> Self {
+        Self {
+            time: event.created_at(),
+            kind: event.kind(),
+            expires: Expires::of(event),
+            position,
+        }
+    }
+
     pub(crate) fn encode(&self) -> [u8; EVENT_BYTES] {
-        let mut row = [0; EVENT_BYTES];
-        row[..8].copy_from_slice(&self.time.get().to_be_bytes());
-        row[8..10].copy_from_slice(&self.kind.get().to_be_bytes());
-        row[10..15].copy_from_slice(&self.expires.encode());
-        row[15..].copy_from_slice(&key::place(&self.place));
-        row
+        concat(&[
+            &self.time.get().to_be_bytes(),
+            &self.kind.get().to_be_bytes(),
+            &self.expires.encode(),
+            &key::position(&self.position),
+        ])
     }
 
     pub(crate) fn decode(row: &[u8; EVENT_BYTES]) -> Result<Self, redb::Error> {
@@ -92,30 +89,25 @@ impl EventRow {
             time: time.ok_or_else(|| damaged("an event's time"))?,
             kind: EventKind::new(u16::from_be_bytes(part(row, 8))),
             expires: Expires::decode(part(row, 10)),
-            place: key::of_place(&part(row, 15)),
+            position: key::decode_position(&part(row, 15)),
         })
     }
 }
 
-/// What is known of an event from one of its facet rows.
+/// The metadata repeated under each facet, so that most queries need no second lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FacetRow {
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
-    /// For a tag: which register its signer raises in a sketch for the tag, and to what. A rank of
-    /// 0 for other facets.
+    /// The signer's contribution to a tag's sketch. The rank is 0 for other facets.
     pub(crate) register: u8,
     pub(crate) rank: u8,
 }
 
 impl FacetRow {
     pub(crate) fn encode(&self) -> [u8; FACET_BYTES] {
-        let mut row = [0; FACET_BYTES];
-        row[..2].copy_from_slice(&self.kind.get().to_be_bytes());
-        row[2..7].copy_from_slice(&self.expires.encode());
-        row[7] = self.register;
-        row[8] = self.rank;
-        row
+        let kind = self.kind.get().to_be_bytes();
+        concat(&[&kind, &self.expires.encode(), &[self.register, self.rank]])
     }
 
     pub(crate) fn decode(row: &[u8; FACET_BYTES]) -> Self {
@@ -128,29 +120,25 @@ impl FacetRow {
     }
 }
 
-/// A version of an address.
 pub(crate) fn encode_version(version: &Version) -> [u8; 40] {
-    let mut row = [0; 40];
-    row[..8].copy_from_slice(&version.created_at.get().to_be_bytes());
-    row[8..].copy_from_slice(version.id.as_bytes());
-    row
+    let time = version.created_at.get().to_be_bytes();
+    concat(&[&time, version.id.as_bytes()])
 }
 
-/// The version that a row spells.
 pub(crate) fn decode_version(row: &[u8; 40]) -> Version {
     Version {
-        // Out of range is later than all.
+        // Saturate rather than fail.
         created_at: Seconds::new(u64::from_be_bytes(part(row, 0))).unwrap_or(Seconds::MAX),
         id: EventId::from_bytes(part(row, 8)),
     }
 }
 
-/// A second up to which something is gone.
+/// Decodes the cutoff of a deletion or vanish request.
 pub(crate) fn decode_until(row: [u8; 8]) -> Seconds {
     Seconds::new(u64::from_be_bytes(row)).unwrap_or(Seconds::MAX)
 }
 
-/// What an entry brought: its batch, and which of its items were not held before.
+/// An entry's commit, and the indexes of the items that were new events.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EntryRow {
     pub(crate) commit: Commit,
@@ -159,9 +147,7 @@ pub(crate) struct EntryRow {
 
 impl EntryRow {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut row = self.commit.0.to_be_bytes().to_vec();
-        row.extend_from_slice(&self.first);
-        row
+        [&self.commit.0.to_be_bytes()[..], &self.first].concat()
     }
 
     pub(crate) fn decode(row: &[u8]) -> Result<Self, redb::Error> {
@@ -175,23 +161,20 @@ impl EntryRow {
     }
 }
 
-/// A sketch that is kept for a question.
+/// A cached count and sketch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SketchRow {
-    /// Events that match, exactly.
+    /// Always exact.
     pub(crate) count: u64,
-    /// How often one has gone that may have raised a register: the sketch is of some more.
+    /// Removed events that may have set a register, making the sketch an overestimate.
     pub(crate) lowered: u64,
     pub(crate) sketch: Sketch,
 }
 
 impl SketchRow {
     pub(crate) fn encode(&self) -> [u8; SKETCH_BYTES] {
-        let mut row = [0; SKETCH_BYTES];
-        row[..8].copy_from_slice(&self.count.to_be_bytes());
-        row[8..16].copy_from_slice(&self.lowered.to_be_bytes());
-        row[16..].copy_from_slice(self.sketch.registers());
-        row
+        let (count, lowered) = (self.count.to_be_bytes(), self.lowered.to_be_bytes());
+        concat(&[&count, &lowered, self.sketch.registers()])
     }
 
     pub(crate) fn decode(row: &[u8; SKETCH_BYTES]) -> Self {
@@ -201,11 +184,4 @@ impl SketchRow {
             sketch: Sketch::from_registers(part(row, 16)),
         }
     }
-}
-
-/// The bytes of a row from `at` on. The caller's `N` is within the row.
-fn part<const N: usize>(row: &[u8], at: usize) -> [u8; N] {
-    let mut out = [0; N];
-    out.copy_from_slice(&row[at..at + N]);
-    out
 }

@@ -1,11 +1,11 @@
-//! Writing and reading what relays send.
+//! Parsing and serializing relay messages.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use super::{CountAnswer, RelayMessage, Writer};
+use super::{CountAnswer, RelayMessage, Writer, next};
 use crate::{
     escape,
-    event::{EventMalformed, UnverifiedEvent, rescue_id},
+    event::{EventMalformed, UnverifiedEvent, recover_id},
     json::{Int, Malformed, Reader},
     key::EventId,
     nip::nip67::Hints,
@@ -14,85 +14,50 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// Why a text is no message of a relay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RelayMessageInvalid {
-    /// Not the JSON that was expected.
     #[error(transparent)]
     Json(#[from] Malformed),
-    /// An event that is none, or that is over our bounds.
+    /// A malformed or oversized event.
     #[error("in an EVENT, {why}")]
     Event {
-        /// Which one, if its id can be made out.
+        /// Its id, if that can be recovered.
         id: Option<EventId>,
-        /// What is wrong with it.
         why: EventMalformed,
     },
-    /// A verb that we do not know; a client ignores it.
+    /// Clients should ignore such a message.
     #[error("the message is not known")]
     UnknownVerb,
-    /// An id, a count or a frame in another form.
     #[error("{0} has another form")]
     Form(&'static str),
 }
 
 impl RelayMessage {
-    /// As it is sent.
     pub fn to_json(&self) -> String {
-        match self {
-            Self::Event { id, event } => Writer::new("EVENT")
-                .string(id.as_str())
-                .json(event.json())
-                .finish(),
+        let writer = match self {
+            Self::Event { id, event } => Writer::with_id("EVENT", id).json(event.json()),
             Self::Ok {
                 id,
                 accepted,
                 reason,
-            } => {
-                let start = Writer::new("OK").string(&id.to_string());
-                start
-                    .json(if *accepted { "true" } else { "false" })
-                    .string(reason.text())
-                    .finish()
-            }
-            Self::Eose { id, hints } => {
-                let start = Writer::new("EOSE").string(id.as_str());
-                hints
-                    .to_json()
-                    .map_or(start.0.clone(), |hints| format!("{},{hints}", start.0))
-                    + "]"
-            }
-            Self::Closed { id, reason } => Writer::new("CLOSED")
-                .string(id.as_str())
+            } => Writer::new("OK")
+                .hex(id.as_bytes())
+                .json(if *accepted { "true" } else { "false" })
+                .string(reason.text()),
+            Self::Eose { id, hints } => Writer::with_id("EOSE", id).extend(hints.to_json()),
+            Self::Closed { id, reason } => Writer::with_id("CLOSED", id).string(reason.text()),
+            Self::Notice(reason) => Writer::new("NOTICE").string(reason.text()),
+            Self::Count { id, answer } => Writer::with_id("COUNT", id).json(&count_json(answer)),
+            Self::Auth { challenge } => Writer::new("AUTH").string(challenge),
+            Self::NegMsg { id, frame } => Writer::with_id("NEG-MSG", id).hex(frame),
+            Self::NegErr { id, reason, cap } => Writer::with_id("NEG-ERR", id)
                 .string(reason.text())
-                .finish(),
-            Self::Notice(reason) => Writer::new("NOTICE").string(reason.text()).finish(),
-            Self::Count { id, answer } => Writer::new("COUNT")
-                .string(id.as_str())
-                .json(&count_json(answer))
-                .finish(),
-            Self::Auth { challenge } => Writer::new("AUTH").string(challenge).finish(),
-            Self::NegMsg { id, frame } => Writer::new("NEG-MSG")
-                .string(id.as_str())
-                .hex(frame)
-                .finish(),
-            Self::NegErr { id, reason, cap } => {
-                let start = Writer::new("NEG-ERR")
-                    .string(id.as_str())
-                    .string(reason.text());
-                cap.map(|cap| cap.to_string())
-                    .iter()
-                    .fold(start, |out, cap| out.json(cap))
-                    .finish()
-            }
-        }
+                .extend(cap.map(|cap| cap.to_string())),
+        };
+        writer.finish()
     }
 
-    /// Reads a text frame of a relay. What follows the known elements is ignored, and so are
-    /// hints that are not known (NIP-67).
-    ///
-    /// # Errors
-    /// If it is not a message that we know; the relay is at fault, and the connection stays.
+    /// Parses a text frame, ignoring extra elements and unknown hints (NIP-67).
     pub fn parse(text: &str) -> Result<Self, RelayMessageInvalid> {
         let mut reader = Reader::new(text);
         reader.expect(b'[', "an array")?;
@@ -160,10 +125,6 @@ fn count_json(answer: &CountAnswer) -> String {
     out
 }
 
-fn next(reader: &mut Reader<'_>) -> Result<(), Malformed> {
-    reader.expect(b',', "a comma and another element")
-}
-
 fn string(reader: &mut Reader<'_>) -> Result<String, Malformed> {
     next(reader)?;
     reader.string().map(String::from)
@@ -178,7 +139,7 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, RelayMessageInvalid
     next(reader)?;
     let rest = reader.rest();
     UnverifiedEvent::read(reader).map_err(|why| RelayMessageInvalid::Event {
-        id: rescue_id(rest),
+        id: recover_id(rest),
         why,
     })
 }
@@ -195,7 +156,7 @@ fn optional_reason(reader: &mut Reader<'_>) -> Result<Reason, Malformed> {
     reader.string().map(|text| Reason::from_peer(&text))
 }
 
-/// Hints of any shape: what is no list of strings says nothing.
+/// Accepts any JSON value, but only strings in a list are hints.
 fn hints(reader: &mut Reader<'_>) -> Result<Hints, Malformed> {
     let mut hints = Hints::default();
     if !reader.take(b',') {
