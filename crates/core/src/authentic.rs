@@ -1,8 +1,7 @@
-//! Rule V (`ENT-10`): an entry is authentic if its own signature verifies strictly, or if an
-//! authentic entry of the same author links to it by `prev`.
+//! Entry authentication, "rule V" (`ENT-10`). An entry is authentic if its signature verifies
+//! strictly, or if an authentic entry by the same author links to it through `prev`.
 //!
-//! The hash covers the signature bytes, so nobody but the author can vary them. A batch therefore
-//! costs one signature an author and a hash link for each of the rest.
+//! The link covers the signature bytes too, so a batch costs only one signature check per author.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +11,18 @@ use crate::{
     id::{EntryHash, NodeId},
 };
 
-/// A batch, judged.
 #[derive(Debug, Default)]
 pub struct Authenticity {
-    /// Authentic, in the order of the batch.
+    /// In batch order.
     pub verified: Vec<Verified<Entry>>,
-    /// Neither signed well nor linked to so far. They wait for a successor in a bounded area and
-    /// are never served.
+    /// Neither validly signed nor linked yet. These may await a successor but are never served.
     pub waiting: Vec<SignedEntry>,
 }
 
-/// Judges a batch by rule V.
+/// Splits a batch into authentic and unproven entries.
 ///
-/// `linked_by` says whether a stored, authentic entry of this author names this hash as its `prev`:
-/// such an entry needs no signature of its own if it claims that author. It is asked by author,
-/// because strangers may name the same hash: their link must not hide an honest one, or nodes
-/// disagree for ever.
+/// `linked_by` tells whether a stored entry by the given author has the hash as its `prev`. It
+/// takes the author so that a stranger's link to the same hash cannot hide the honest one.
 pub fn authenticate(
     batch: Vec<SignedEntry>,
     keys: &mut KeyCache,
@@ -44,9 +39,8 @@ pub fn authenticate(
     result
 }
 
-/// The verdict on each place of the batch, in O(n log n) whatever its shape: a place is judged by
-/// itself at most once (one look-up in the store, one signature), and raised by a better branch at
-/// most once, so all walks together take at most two steps a place and one more a tip.
+/// Returns whether each entry is authentic, in O(n log n) for any shape of batch: an entry is
+/// checked at most once, and upgraded through another branch at most once.
 fn judge(
     batch: &[SignedEntry],
     keys: &mut KeyCache,
@@ -57,8 +51,7 @@ fn judge(
     for tip in chains.tips() {
         let mut linked = false;
         let mut next = Some(tip);
-        // Down the chain until a verdict stands that this branch cannot better. Hash links cannot
-        // form a circle.
+        // Walk back until this branch cannot improve a result. Hash links cannot form a cycle.
         while let Some(at) = next {
             let entry = &batch[at];
             linked = match judged[at] {
@@ -78,11 +71,11 @@ fn judge(
     chains.stands_for.iter().map(verdict).collect()
 }
 
-/// How the entries of a batch hang together.
+/// The `prev` links within a batch, by index.
 struct Chains {
-    /// The first place that holds the same entry: equal entries share a verdict.
+    /// The index of the entry's first occurrence: duplicates share a result.
     stands_for: Vec<usize>,
-    /// Where the predecessor is, if it is in the batch and claims the same author.
+    /// The predecessor's index, if it is in the batch and claims the same author.
     before: Vec<Option<usize>>,
 }
 
@@ -104,7 +97,7 @@ impl Chains {
         }
     }
 
-    /// Entries that no other names as its predecessor, each once.
+    /// The distinct entries without a successor.
     fn tips(&self) -> impl Iterator<Item = usize> {
         let mut is_tip: Vec<bool> = (0..self.before.len())
             .map(|at| self.stands_for[at] == at)

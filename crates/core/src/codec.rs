@@ -1,7 +1,5 @@
-//! Canonical encoding: postcard, with every way of writing one value but the shortest refused.
-//!
-//! postcard by itself accepts trailing bytes and long varints (`ENV-2`), so a decoder here encodes
-//! what it read and compares.
+//! Canonical postcard encoding (`ENV-2`). Postcard accepts trailing bytes and overlong varints, so
+//! decoding re-encodes the value and compares.
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -18,13 +16,13 @@ pub enum Malformed {
         /// The bound in bytes.
         limit: usize,
     },
-    /// Does not decode: cut off, or a value outside its type.
+    /// Truncated, or contains an out-of-range value.
     #[error("{what} does not decode: cut off or out of range")]
     Undecodable {
         /// What was being read.
         what: &'static str,
     },
-    /// Decodes, but is not the one encoding of its value.
+    /// Decodes, but is not the canonical encoding.
     #[error("{what} is not in canonical form")]
     NotCanonical {
         /// What was being read.
@@ -40,18 +38,12 @@ pub enum Malformed {
     },
 }
 
-/// The canonical bytes of a value.
-///
-/// # Panics
-/// Never for our own wire types: they hold no map or sequence of unknown length.
+/// Encodes a value. Panics on a map or sequence of unknown length, which no wire type has.
 pub fn encode_canonical<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     postcard::to_stdvec(value).expect("our wire types have known lengths")
 }
 
-/// Reads a value that must fill `bytes` exactly and be in canonical form.
-///
-/// # Errors
-/// `Malformed` names what is wrong; the sender of the bytes is at fault.
+/// Decodes a value that must be canonical and fill `bytes` exactly. `what` labels errors.
 pub fn decode_canonical<T: Serialize + DeserializeOwned>(
     what: &'static str,
     bytes: &[u8],

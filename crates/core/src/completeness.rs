@@ -1,13 +1,12 @@
-//! How much of a topic's history a node knows to hold.
+//! Whether a node has a topic's whole history.
 //!
-//! [`Coverage`](crate::Coverage) says what a node has dropped. A node that never received anything
-//! has dropped nothing, too, so that is not enough to call a history complete.
+//! [`Coverage`](crate::Coverage) is not enough: an empty node has pruned nothing either.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{id::NodeId, time::Timestamp};
 
-/// What a provider says of its own history at the end of a session (`CMP-3`).
+/// A provider's statement about its own history, sent in its marker (`CMP-3`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Completeness {
     /// It has never held the whole history, or has lost a part of it since.
@@ -28,12 +27,12 @@ pub enum Completeness {
     },
 }
 
-/// An archive that cannot be reached, and with which a node was in sync when it left.
+/// An unreachable archive that was in sync when it left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Away {
-    /// Which.
+    /// The archive's id.
     pub node: NodeId,
-    /// Since when, by the clock of the node that says so.
+    /// When it left, by the reporting node's clock.
     pub since: Timestamp,
 }
 

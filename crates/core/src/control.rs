@@ -1,5 +1,4 @@
-//! What the owner of a topic says about it, in entries of kind control (`ENT-33`):
-//! whose marker counts, who may write, and which topics make up a space.
+//! Control records: the owner's grants, revocations and space manifests (`ENT-33`).
 
 mod wire;
 
@@ -15,53 +14,44 @@ use crate::{
     writing::{Leave, Writing},
 };
 
-/// One word of the owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "wire::Word", into = "wire::Word")]
 pub enum Control {
-    /// The node's marker counts, in this rank and role; in a granted topic it may write.
+    /// Trusts a node as a provider and, in a granted topic, lets it write.
     Grant {
-        /// Who.
         node: NodeId,
         /// Lower is asked first.
         rank: u16,
-        /// What it is trusted to keep.
         role: Role,
     },
-    /// It no longer does; in a granted topic it may write no more.
+    /// Withdraws trust and write access.
     Revoke {
-        /// Who.
         node: NodeId,
-        /// The last entry of the node that counts in a granted topic: its place in the node's
-        /// chain, and which entry. None: nothing of it counts.
+        /// The node's last entry that still counts in a granted topic. `None` excludes them all.
         last: Option<(Seq, EntryHash)>,
     },
-    /// The topic is the control topic of a space.
+    /// Makes this topic the control topic of a space.
     Space(Manifest),
 }
 
-/// Which topics make up a space: a list that is replaced as a whole.
+/// The topics of a space. Each version replaces the whole list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     version: u64,
     topics: Vec<SpaceTopic>,
 }
 
-/// A topic of a space, with what it takes to join it: who reads the manifest may read the topics.
+/// A topic of a space. Includes the secret, so the manifest grants read access.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpaceTopic {
-    /// The topic's owner.
     pub owner: NodeId,
-    /// Its secret.
     pub secret: TopicSecret,
-    /// Its name, of 1 to 128 bytes.
+    /// 1 to 128 bytes.
     pub name: String,
-    /// Who may write there.
     pub writing: Writing,
 }
 
 impl SpaceTopic {
-    /// The topic of a ticket, without its addresses.
     pub fn of(ticket: &Ticket) -> Self {
         Self {
             owner: ticket.owner(),
@@ -71,20 +61,14 @@ impl SpaceTopic {
         }
     }
 
-    /// A ticket to join with, without addresses.
-    ///
-    /// # Errors
-    /// If the name is empty or longer than 128 bytes, or nobody could write there.
+    /// Builds a ticket without addresses. Fails like [`Ticket::of`].
     pub fn ticket(&self) -> Result<Ticket, TicketInvalid> {
         Ticket::of(self.writing, self.owner, self.secret.clone(), &self.name)
     }
 }
 
 impl Manifest {
-    /// The manifest of this version: the topics in the owner's order, each once.
-    ///
-    /// # Errors
-    /// If there are more than 1,024 topics, or one has no legal name.
+    /// Lists the topics in order, without duplicates. Fails if there are more than 1,024.
     pub fn new(version: u64, tickets: &[Ticket]) -> Result<Self, Malformed> {
         let mut topics: Vec<SpaceTopic> = Vec::new();
         for topic in tickets.iter().map(SpaceTopic::of) {
@@ -97,7 +81,7 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// Grows with each change; of two manifests the greater version counts.
+    /// The manifest with the greatest version wins.
     pub const fn version(&self) -> u64 {
         self.version
     }
@@ -138,11 +122,7 @@ impl Control {
         encode_canonical(self)
     }
 
-    /// Reads the item of a control entry.
-    ///
-    /// # Errors
-    /// If it is longer than 256 KiB, not canonical, of a kind that this version does not know, or
-    /// breaks a rule: the entry stays a member of the history and says nothing.
+    /// Parses a control entry's item. An entry that fails stays in the history but has no effect.
     pub fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
         let control: Self = decode_canonical("control entry", bytes, limit::CONTROL_BYTES_MAX)?;
         if let Self::Space(manifest) = &control {
@@ -151,7 +131,7 @@ impl Control {
         Ok(control)
     }
 
-    /// Whose writing the word is about, and what it says of it (`ENT-40`); none for a manifest.
+    /// The affected node and its resulting write access (`ENT-40`). `None` for a manifest.
     pub fn leave(&self) -> Option<(NodeId, Leave)> {
         match self {
             Self::Grant { node, .. } => Some((*node, Leave::All)),
@@ -160,8 +140,7 @@ impl Control {
         }
     }
 
-    /// What an entry says; none if it is not a control entry of one held item that can be read
-    /// (`ENT-33`). Whether its author has a say is for the caller to look at.
+    /// Returns the record in a valid control entry (`ENT-33`). The caller must check the author.
     pub fn of(entry: &Entry) -> Option<Self> {
         if entry.header().kind() != Kind::CONTROL {
             return None;

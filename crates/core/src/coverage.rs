@@ -8,12 +8,11 @@ use crate::set::OrderKey;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Coverage {
-    /// Everything of the topic that the provider has ever known.
+    /// Nothing has been pruned.
     Complete,
-    /// A ring: everything it has known at or above the floor. Below it only the authors' tips are
-    /// held.
+    /// Everything known at or above a floor. Below it, only the authors' tips are kept.
     From {
-        /// The lowest place in range order from which nothing has been dropped.
+        /// The lowest key from which nothing has been pruned.
         floor: OrderKey,
     },
 }
@@ -24,7 +23,7 @@ impl Coverage {
         matches!(self, Self::Complete)
     }
 
-    /// Whether everything that `other` covers is covered by this.
+    /// Whether this reaches back at least as far as `other`.
     pub fn reaches(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Complete, _) => true,
@@ -34,7 +33,7 @@ impl Coverage {
     }
 }
 
-/// The capacity in which a node serves a topic.
+/// How much history a node promises to keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
@@ -42,7 +41,7 @@ pub enum Role {
     Archive,
     /// Keeps a ring: the newest entries down to a floor.
     Replay,
-    /// Takes part and keeps what it has seen; nobody relies on it unless it is trusted.
+    /// Keeps what it sees, but promises nothing.
     Peer,
 }
 

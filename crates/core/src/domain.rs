@@ -1,15 +1,11 @@
-//! Every hash and signature context of Osier, in one table (`ENV-2`).
-//!
-//! Two uses never share a context, so bytes made for one can never be mistaken for another.
+//! Domain separation: every hash and signature has a context of its own (`ENV-2`).
 
-/// What a hash or a signature is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Domain {
-    /// Key derivation of an entry's hash over header bytes and signature.
+    /// Hash of an entry's header bytes and signature.
     EntryHash,
-    /// What an author signs of an entry.
+    /// Signature over an entry's header.
     EntrySignature,
-    /// Hash of one item.
     Item,
     /// Hash over an entry's item hashes.
     Body,
@@ -27,15 +23,12 @@ pub enum Domain {
     FrontierRoot,
     /// Digest over a list of holes.
     Holes,
-    /// A signed completion marker.
     Marker,
     /// A signed completion marker that says how complete the provider is.
     MarkerV2,
-    /// A signed failure marker.
     MarkerFailed,
-    /// A signed gossip message.
     Gossip,
-    /// Key of the seal of resume tokens, from the node's secret.
+    /// MAC key for resume tokens, from the node's secret.
     TokenSeal,
     /// Secret of a public topic from its name.
     PublicTopic,
@@ -44,7 +37,6 @@ pub enum Domain {
 }
 
 impl Domain {
-    /// The context string; each is used for exactly one purpose.
     pub const fn context(self) -> &'static str {
         match self {
             Self::EntryHash => "osier 2026 entry v1",
@@ -68,8 +60,7 @@ impl Domain {
         }
     }
 
-    /// BLAKE3 in derive-key mode over the parts, each taken as it is: callers give fixed-width
-    /// parts, or one variable part last.
+    /// BLAKE3 in derive-key mode. Parts are concatenated, so only the last may vary in length.
     pub fn hash(self, parts: &[&[u8]]) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new_derive_key(self.context());
         for part in parts {

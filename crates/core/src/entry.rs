@@ -1,6 +1,8 @@
 //! The entry: one signed, content-addressed record in an author's chain (`ENT-1`).
 
+#[deny(missing_docs)]
 mod header;
+#[deny(missing_docs)]
 mod wire;
 
 use bytes::Bytes;
@@ -20,16 +22,12 @@ use crate::{
     time::Timestamp,
 };
 
-/// An entry that keeps every rule but is not known to be authentic. Has no accessor for what it
-/// says beyond what placing it in a waiting area needs.
+/// A well-formed entry that is not yet authenticated. Its body is not accessible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignedEntry(Entry);
 
 impl SignedEntry {
-    /// Checks form, bounds and body of received bytes; not authenticity.
-    ///
-    /// # Errors
-    /// `Malformed`: whoever sent it is at fault.
+    /// Checks encoding, limits and body hash, but not the signature.
     pub fn parse(wire: WireEntry) -> Result<Self, Malformed> {
         let header: EntryHeader =
             decode_canonical("entry header", &wire.header, limit::ENTRY_HEADER_BYTES_MAX)?;
@@ -50,10 +48,7 @@ impl SignedEntry {
         }))
     }
 
-    /// Checks the entry's own signature.
-    ///
-    /// # Errors
-    /// If it does not hold; the entry may still be authentic by a link (rule V), so it comes back.
+    /// Checks the signature. Returns the entry on failure, as a successor may authenticate it.
     #[expect(
         clippy::result_large_err,
         reason = "the entry waits for a link, or is dropped at once"
@@ -65,32 +60,28 @@ impl SignedEntry {
         }
     }
 
-    /// For bytes that this node itself verified and stored: a store's rows, never a peer's bytes.
+    /// Skips verification. Only for entries read from the local store, never from a peer.
     pub fn trust_stored(self) -> Verified<Entry> {
         self.accept()
     }
 
-    /// The entry's hash.
     pub fn hash(&self) -> EntryHash {
         self.0.hash
     }
 
-    /// The author that it claims.
     pub fn claimed_author(&self) -> NodeId {
         self.0.header.author
     }
 
-    /// The topic that it claims.
     pub fn claimed_topic(&self) -> TopicId {
         self.0.header.topic
     }
 
-    /// The predecessor that it claims.
     pub fn claimed_prev(&self) -> Option<EntryHash> {
         self.0.header.prev
     }
 
-    /// What it claims to follow: its predecessor and its dependencies.
+    /// The predecessor and dependencies.
     pub fn claimed_links(&self) -> impl Iterator<Item = EntryHash> + '_ {
         self.0.header.links()
     }
@@ -100,7 +91,7 @@ impl SignedEntry {
         self.0.size()
     }
 
-    /// By itself, strictly (`ENT-1`).
+    /// Verifies the entry's own signature strictly (`ENT-1`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
         let Entry {
             header,
@@ -122,7 +113,7 @@ impl SignedEntry {
     }
 }
 
-/// `ENT-1`.
+/// An entry's identity covers its signature as well as its header (`ENT-1`).
 fn entry_hash(header: &[u8], signature: &SignatureBytes) -> EntryHash {
     EntryHash::from_bytes(Domain::EntryHash.hash(&[header, &signature.to_bytes()]))
 }
@@ -166,6 +157,7 @@ pub struct Entry {
     items: Vec<Item>,
 }
 
+#[deny(missing_docs)]
 impl Entry {
     /// The signed fields.
     pub fn header(&self) -> &EntryHeader {
@@ -192,8 +184,7 @@ impl Entry {
         &self.items
     }
 
-    /// Its place in the range order. Stamps beyond [`OrderKey::TIME_MAX`] are placed there
-    /// (`ENT-14`).
+    /// The key in range order, with the time clamped to [`OrderKey::TIME_MAX`] (`ENT-14`).
     pub fn order_key(&self) -> OrderKey {
         OrderKey {
             time: self.header.time.min(OrderKey::TIME_MAX),
@@ -206,7 +197,7 @@ impl Entry {
         self.header_bytes.len() + 200 + self.header.body_len as usize
     }
 
-    /// The form that travels. Cheap: bytes are shared.
+    /// Converts to the wire form without copying the body.
     pub fn to_wire(&self) -> WireEntry {
         WireEntry {
             header: self.header_bytes.clone(),
@@ -216,35 +207,28 @@ impl Entry {
     }
 }
 
-/// What an author decides of a new entry; signing makes it one.
+/// An entry before signing.
 #[derive(Debug, Clone)]
 pub struct EntryDraft {
-    /// The topic to write to.
     pub topic: TopicId,
     /// Position after the author's last entry.
     pub seq: Seq,
     /// The author's last entry; none exactly at the first position.
     pub prev: Option<EntryHash>,
-    /// Entries of other authors seen; sorted and cut to 64 when signing.
+    /// Entries seen from other authors. Signing sorts them and keeps at most 64.
     pub deps: Vec<EntryHash>,
-    /// The author's clock.
     pub time: Timestamp,
-    /// What the items are.
     pub kind: Kind,
     /// The body, 1 to 256 items, at most 1 MiB together.
     pub items: Vec<Bytes>,
 }
 
-/// A draft that cannot become an entry.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the entry cannot be written: {0}")]
 pub struct EntryError(#[from] Malformed);
 
 impl EntryDraft {
-    /// Signs the draft.
-    ///
-    /// # Errors
-    /// If it breaks a bound: no items, too many, or too large.
+    /// Signs the draft. Fails if it has no items, too many, or too large a body.
     pub fn sign(mut self, secret: &NodeSecret) -> Result<Verified<Entry>, EntryError> {
         self.deps.sort_unstable();
         self.deps.dedup();

@@ -13,11 +13,9 @@ use crate::{
     limit,
 };
 
-/// A signature that its named signer did not make over these bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the signature is not {signer}'s over these bytes")]
 pub struct SignatureInvalid {
-    /// Whose signature it claims to be.
     pub signer: NodeId,
 }
 
@@ -56,7 +54,6 @@ impl fmt::Debug for SignatureBytes {
 pub struct NodeSecret(SigningKey);
 
 impl NodeSecret {
-    /// The key with these 32 secret bytes; every value is legal.
     pub fn from_bytes(bytes: &[u8; 32]) -> Self {
         Self(SigningKey::from_bytes(bytes))
     }
@@ -71,7 +68,7 @@ impl NodeSecret {
         NodeId::from_bytes(self.0.verifying_key().to_bytes())
     }
 
-    /// A key that only this node can derive, for sealing its own tokens.
+    /// Derives a private subkey.
     pub fn derive(&self, domain: Domain) -> [u8; 32] {
         domain.hash(&[self.to_bytes().as_slice()])
     }
@@ -87,7 +84,7 @@ impl fmt::Debug for NodeSecret {
     }
 }
 
-/// What is signed: the context, then BLAKE3 of the bytes (`ENV-2`).
+/// The message to sign: the context, then BLAKE3 of the bytes (`ENV-2`).
 fn signed_message(domain: Domain, bytes: &[u8]) -> Vec<u8> {
     let mut message = domain.context().as_bytes().to_vec();
     message.extend_from_slice(blake3::hash(bytes).as_bytes());
@@ -101,13 +98,11 @@ pub struct KeyCache {
 }
 
 impl KeyCache {
-    /// An empty cache.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Strict ed25519 verification (`ENV-3`): never the batch predicate, which accepts crafted
-    /// signatures that this one refuses.
+    /// Verifies strictly (`ENV-3`). Batch verification would accept some crafted signatures.
     pub(crate) fn verify(
         &mut self,
         signer: NodeId,
@@ -136,12 +131,11 @@ impl KeyCache {
 pub trait Payload: Serialize + DeserializeOwned {
     /// The signature's context; no two payload types share one.
     const DOMAIN: Domain;
-    /// What to call it in errors.
+    /// The type's name in errors.
     const WHAT: &'static str;
 }
 
-/// A payload with its signer's signature, not yet checked. There is no way to read the payload
-/// but [`Signed::verify`].
+/// An unverified signed payload, readable only through [`Signed::verify`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Signed<T> {
@@ -169,11 +163,7 @@ impl<T: Payload> Signed<T> {
         }
     }
 
-    /// Checks size, signature and canonical form, in that order.
-    ///
-    /// # Errors
-    /// `EnvelopeError` says which failed; whoever sent the bytes is at fault, which need not be
-    /// the named signer.
+    /// Checks size, signature and encoding. An error blames the sender, not the claimed signer.
     pub fn verify(self, keys: &mut KeyCache) -> Result<Verified<T>, EnvelopeError> {
         if self.payload.len() > limit::ENVELOPE_PAYLOAD_BYTES_MAX {
             let limit = limit::ENVELOPE_PAYLOAD_BYTES_MAX;
@@ -191,7 +181,7 @@ impl<T: Payload> Signed<T> {
         })
     }
 
-    /// Whom the envelope claims as its signer: for routing a refusal, not for trust.
+    /// Unverified: never base trust on it.
     pub fn claimed_signer(&self) -> NodeId {
         self.signer
     }
@@ -208,13 +198,10 @@ impl<T> fmt::Debug for Signed<T> {
     }
 }
 
-/// An envelope that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EnvelopeError {
-    /// The bytes are not what they claim to be.
     #[error(transparent)]
     Malformed(#[from] Malformed),
-    /// The signature does not hold.
     #[error(transparent)]
     Signature(#[from] SignatureInvalid),
 }
@@ -227,12 +214,13 @@ pub struct Verified<T> {
     signer: NodeId,
 }
 
+#[deny(missing_docs)]
 impl<T> Verified<T> {
     pub(crate) fn new(value: T, signer: NodeId) -> Self {
         Self { value, signer }
     }
 
-    /// Who signed it: the only identity that counts.
+    /// The node that signed the value.
     pub fn signer(&self) -> NodeId {
         self.signer
     }

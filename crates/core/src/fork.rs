@@ -1,5 +1,4 @@
-//! Authors who have forked: one has signed two entries for one position of its chain. It cannot be
-//! undone, so it stays visible.
+//! Forks: an author signed two entries with the same seq. A fork is permanent.
 
 use serde::Serialize;
 
@@ -11,20 +10,20 @@ use crate::{
 /// Proof that an author wrote two entries with one seq. Both are held.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct ForkProof {
-    /// Who.
+    /// The author of both entries.
     pub author: NodeId,
-    /// Where the chain parts.
+    /// The position that both claim.
     pub seq: Seq,
-    /// One entry there.
+    /// One of the entries.
     pub first: EntryHash,
-    /// Another.
+    /// The other entry.
     pub second: EntryHash,
 }
 
 /// The authors of a topic who have forked.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Forks {
-    /// The first of them by id.
+    /// Proofs for the first few authors, ordered by id.
     pub shown: Vec<ForkProof>,
     /// How many more there are.
     pub more: u64,

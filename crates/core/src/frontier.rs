@@ -1,8 +1,7 @@
-//! Heads, tips and the state hash: a tree over the authors' tips that any node computes alike.
+//! The state hash: a Merkle radix tree over the authors' tips, keyed by id nibbles (`ENT-14`).
 //!
-//! The tree (`ENT-14`) is a radix tree over the nibbles of the author ids. A subtree with one
-//! author *is* that author's leaf; one with more is a branch over its 16 children. So the hash is
-//! a function of the set of tips alone, and a change of one author touches one path.
+//! A subtree with one author collapses to its leaf; any other is a 16-way branch. The hash thus
+//! depends only on the set of tips, and an update touches one path.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,11 +14,8 @@ use crate::{
 /// The last entry of an author's chain, or of one branch of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Head {
-    /// Whose chain.
     pub author: NodeId,
-    /// Position of the entry in the chain.
     pub seq: Seq,
-    /// The entry.
     pub hash: EntryHash,
 }
 
@@ -30,11 +26,9 @@ impl StateHash {
     }
 }
 
-/// An author's tips (`ENT-14`): entries of the author that no held entry of the author names as
-/// `prev`, sorted by (seq, hash). One for an honest author, more after a fork or above a gap.
+/// An author's entries without a stored successor (`ENT-14`). Several indicate a fork or a gap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthorTips {
-    /// Whose.
     pub author: NodeId,
     /// Sorted, unique, never empty.
     pub tips: Vec<(Seq, EntryHash)>,
@@ -65,10 +59,7 @@ pub fn frontier_root(authors: u64, top: &[u8; 32]) -> StateHash {
     StateHash::from_bytes(Domain::FrontierRoot.hash(&[&authors.to_be_bytes(), top]))
 }
 
-/// The state hash from all authors' tips, sorted by author: the slow, obvious form.
-///
-/// # Panics
-/// If the authors are not sorted and unique.
+/// Computes the state hash from scratch. Panics unless `authors` is sorted and unique.
 pub fn state_hash(authors: &[AuthorTips]) -> StateHash {
     assert!(
         authors.is_sorted_by(|a, b| a.author < b.author),

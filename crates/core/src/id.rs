@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER_PERMISSIVE;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// A text that is not the lower-case hex of an id of the expected length.
+/// The error from parsing an id that is not hex of the expected length.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("expected {expected_bytes} bytes of hex for a {what}, got {got:?}")]
 pub struct IdTextInvalid {
@@ -11,7 +11,7 @@ pub struct IdTextInvalid {
     pub what: &'static str,
     /// Its length in bytes.
     pub expected_bytes: usize,
-    /// What was given, cut to 80 characters.
+    /// The input, truncated to 80 characters.
     pub got: String,
 }
 
@@ -53,7 +53,7 @@ macro_rules! id {
             }
         }
 
-        /// Raw bytes on the wire, lower-case hex where people read.
+        /// Raw bytes in binary formats, lowercase hex in human-readable ones.
         impl Serialize for $name {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 if serializer.is_human_readable() {
@@ -95,13 +95,12 @@ macro_rules! id {
 }
 
 id!(
-    /// Names a topic: the unit of subscription and replication. Bound to owner, secret and name
-    /// (`ENT-22`).
+    /// Identifies a topic (`ENT-22`). Derived from its owner, secret and name.
     TopicId,
     32
 );
 id!(
-    /// Names an entry: BLAKE3 over its header bytes and signature (`ENT-1`).
+    /// Identifies an entry: BLAKE3 over its header bytes and signature (`ENT-1`).
     EntryHash,
     32
 );
@@ -121,18 +120,17 @@ id!(
     32
 );
 id!(
-    /// Names one sync session; 16 random bytes drawn by the provider.
+    /// Identifies a session; chosen at random by the provider.
     SessionId,
     16
 );
 id!(
-    /// Hash over all authors' tips: equal hashes mean that two nodes agree on one history, whatever
-    /// part of it each still holds (`ENT-14`).
+    /// Hash of all authors' tips (`ENT-14`). Equal hashes mean the same history, pruned or not.
     StateHash,
     32
 );
 id!(
-    /// Names one request for a session; 16 random bytes drawn by the client.
+    /// Identifies a session request; chosen at random by the client.
     RequestId,
     16
 );

@@ -1,41 +1,32 @@
-//! The vocabulary of Osier: what an entry is, who signed it, and what a topic's history adds up to.
+//! Osier's data model, free of clocks, randomness and I/O. Start at [`Entry`].
 //!
-//! Pure: nothing here reads a clock, draws randomness or touches the world.
-//!
-//! | module | what it holds |
+//! | modules | contents |
 //! | --- | --- |
-//! | `id` | topic, entry, node, session and request ids |
-//! | `domain` | every hash and signature context, in one table |
-//! | `codec` | canonical postcard: bounded decode, refuse what does not re-encode equal |
-//! | `entry` | header, items, body, hash |
-//! | `envelope` | `Signed<T>`, `Verified<T>` and the keys that make and check them |
-//! | `authentic` | rule V: which entries of a batch are authentic |
-//! | `fork` | authors who have signed two entries for one position |
-//! | `frontier` | heads, tips and the state hash |
-//! | `set` | the additive fingerprint of a set of entries, and the range order |
-//! | `control` | what a topic's owner says: grants, revocations, the manifest of a space |
-//! | `coverage` | what a provider's history reaches back to |
-//! | `completeness` | whether a node has the whole history |
-//! | `note` | what a node keeps of a topic besides its history |
-//! | `rate` | how often something may happen |
-//! | `ticket` | what joins a node to a topic |
-//! | `writing` | who may write in a topic, and what of a revoked node's chain still counts |
-//! | `time` | instants, durations, wall-clock stamps; no `now()` |
-//! | `limit` | every bound of the vocabulary with unit, reason and consequence |
-
-// The crate `osier` re-exports types from here.
-#![deny(missing_docs)]
+//! | `entry`, `authentic`, `fork` | entries and their validation |
+//! | `envelope`, `domain`, `codec` | signatures, hashes and canonical encoding |
+//! | `frontier`, `set` | fingerprints of a history |
+//! | `coverage`, `completeness` | how much of a history a node has |
+//! | `ticket`, `control`, `writing` | read access, trust and write access |
+//! | `note` | stored metadata of a topic |
+//! | `id`, `time`, `rate`, `refusal`, `limit` | small shared types and bounds |
+//!
+//! `deny(missing_docs)` marks the parts that the crate `osier` exposes.
 
 mod authentic;
+#[deny(missing_docs)]
 mod codec;
+#[deny(missing_docs)]
 mod completeness;
 mod control;
+#[deny(missing_docs)]
 mod coverage;
 mod domain;
 mod entry;
 mod envelope;
+#[deny(missing_docs)]
 mod fork;
 mod frontier;
+#[deny(missing_docs)]
 mod id;
 pub mod limit;
 mod note;
@@ -43,8 +34,11 @@ mod rate;
 mod set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+#[deny(missing_docs)]
 mod ticket;
+#[deny(missing_docs)]
 mod time;
+#[deny(missing_docs)]
 mod writing;
 
 pub use authentic::{Authenticity, authenticate};

@@ -1,20 +1,17 @@
-//! How often something may happen: a bucket of tokens that fills with time. Pure: time comes in.
+//! A token bucket rate limiter that takes the time as an argument.
 
 use crate::time::{Duration, Instant};
 
-/// So much in a span of time, and so much at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rate {
-    /// How often within [`Rate::per`]; 0 is never.
+    /// Tokens added every [`Rate::per`]; 0 allows nothing.
     pub count: u32,
-    /// The span of time.
     pub per: Duration,
-    /// How often at once, after a pause. At least 1 where `count` is.
+    /// The bucket's capacity, treated as at least 1.
     pub burst: u32,
 }
 
 impl Rate {
-    /// So often a second.
     pub const fn per_second(count: u32, burst: u32) -> Self {
         Self {
             count,
@@ -23,7 +20,6 @@ impl Rate {
         }
     }
 
-    /// So often a minute.
     pub const fn per_minute(count: u32, burst: u32) -> Self {
         Self {
             count,
@@ -32,7 +28,7 @@ impl Rate {
         }
     }
 
-    /// Time until one more may happen, at full use.
+    /// Nanoseconds per token.
     fn interval(self) -> u64 {
         match u64::from(self.count) {
             0 => u64::MAX,
@@ -41,14 +37,14 @@ impl Rate {
     }
 }
 
-/// How much of a [`Rate`] is used. One instant: the moment at which the bucket is full again.
+/// The state of a limiter, stored as the time at which it is full again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Bucket {
     full_at: Instant,
 }
 
 impl Bucket {
-    /// Takes a token; false when there is none, and then nothing has changed.
+    /// Takes a token, or returns `false` if there is none.
     pub fn take(&mut self, rate: Rate, now: Instant) -> bool {
         if rate.count == 0 {
             return false;
@@ -63,12 +59,11 @@ impl Bucket {
         fits
     }
 
-    /// Whether all its tokens are there: it can be forgotten.
+    /// A full bucket equals a new one, so it can be discarded.
     pub fn is_full(self, now: Instant) -> bool {
         self.full_at <= now
     }
 
-    /// When all its tokens are there again.
     pub fn full_at(self) -> Instant {
         self.full_at
     }

@@ -6,10 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{id::EntryHash, time::Timestamp};
 
-/// Count, and sum modulo 2^256 of the hashes, of a set of entries (`ENT-14`).
+/// The size of a set of entries, and the sum of their hashes modulo 2^256 (`ENT-14`).
 ///
-/// Two sets with equal sums are equal unless an author mined hashes for it; use it to find and to
-/// account for differences, never as the state hash that a marker rests on.
+/// An author can mine collisions, so use it to find differences, never in place of the state hash.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SetSum {
     count: u64,
@@ -17,7 +16,6 @@ pub struct SetSum {
 }
 
 impl SetSum {
-    /// The empty set.
     pub const EMPTY: Self = Self {
         count: 0,
         sum: [0; 32],
@@ -28,7 +26,6 @@ impl SetSum {
         Self { count, sum }
     }
 
-    /// Number of entries in the set.
     pub const fn count(&self) -> u64 {
         self.count
     }
@@ -38,12 +35,11 @@ impl SetSum {
         &self.sum
     }
 
-    /// Whether nothing is in the set.
     pub const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Puts one entry in. The caller knows that it was not in.
+    /// Adds an entry, which must not be in the set.
     pub fn insert(&mut self, hash: &EntryHash) {
         self.add(&Self {
             count: 1,
@@ -51,7 +47,7 @@ impl SetSum {
         });
     }
 
-    /// Takes one entry out. The caller knows that it was in.
+    /// Removes an entry, which must be in the set.
     pub fn remove(&mut self, hash: &EntryHash) {
         self.subtract(&Self {
             count: 1,
@@ -98,8 +94,9 @@ impl FromIterator<EntryHash> for SetSum {
     }
 }
 
-/// Place of an entry in the range order: its author's clock, then its hash (`ENT-14`).
+/// An entry's key in range order: its timestamp, then its hash (`ENT-14`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[deny(missing_docs)]
 pub struct OrderKey {
     /// The author's clock when it wrote the entry.
     pub time: Timestamp,
@@ -107,9 +104,9 @@ pub struct OrderKey {
     pub hash: EntryHash,
 }
 
+#[deny(missing_docs)]
 impl OrderKey {
-    /// The greatest time in the order. Negentropy keeps the last millisecond of all for infinity:
-    /// an entry placed there could never be exchanged.
+    /// The greatest usable time. Negentropy reserves `u64::MAX` for infinity.
     pub const TIME_MAX: Timestamp = Timestamp::from_millis(u64::MAX - 1);
 
     /// Before every entry.

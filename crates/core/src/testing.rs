@@ -37,7 +37,6 @@ impl Chain {
         Self::in_topic(n, topic())
     }
 
-    /// The chain of test node `n` in a topic.
     pub fn in_topic(n: u64, topic: TopicId) -> Self {
         Self {
             secret: secret(n),
@@ -53,12 +52,10 @@ impl Chain {
         self
     }
 
-    /// Writes the next entry.
     pub fn next(&mut self, body: &[u8]) -> Verified<Entry> {
         self.next_with(body, Vec::new())
     }
 
-    /// Writes the next entry with dependencies.
     pub fn next_with(&mut self, body: &[u8], deps: Vec<EntryHash>) -> Verified<Entry> {
         let seq = self
             .last
@@ -91,7 +88,7 @@ impl Chain {
     }
 }
 
-/// The same entry with a signature that does not hold, and so with another hash.
+/// Corrupts the signature, which also changes the hash.
 pub fn with_bad_signature(entry: SignedEntry) -> SignedEntry {
     let entry = entry.trust_stored();
     let mut signature = entry.signature();
@@ -105,7 +102,7 @@ pub fn with_bad_signature(entry: SignedEntry) -> SignedEntry {
 }
 
 impl TopicNotes {
-    /// Takes a note in, as a store does.
+    /// Applies a note, as a store would.
     pub fn keep(&mut self, note: &Note) {
         match note {
             Note::Completeness(record) => self.completeness = Some(*record),

@@ -19,7 +19,7 @@ use crate::{
 /// Starts every ticket's text.
 const PREFIX: &str = "osier1";
 
-/// A topic's shared secret: who holds it can read. Zeroized when dropped; never printed.
+/// The shared secret that grants read access to a topic. Zeroized on drop; never printed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicSecret([u8; 32]);
 
@@ -52,8 +52,7 @@ impl fmt::Debug for TopicSecret {
     }
 }
 
-/// What follows from a topic's secret: its id, its gossip swarm, its session proof. Zeroized when
-/// dropped.
+/// The topic id, gossip id and proof key derived from a topic's secret. Zeroized on drop.
 #[derive(Clone)]
 pub struct TopicKeys {
     topic: TopicId,
@@ -67,8 +66,7 @@ impl TopicKeys {
         Self::of(Writing::Open, owner, secret, name)
     }
 
-    /// Derives the keys of the topic with this owner, secret and name in which these may write: a
-    /// granted topic is another than the open one (`ENT-40`).
+    /// Derives a topic's keys (`ENT-40`). `writing` is part of the topic's identity.
     pub fn of(writing: Writing, owner: NodeId, secret: &TopicSecret, name: &str) -> Self {
         let secret_hash = blake3::hash(secret.as_bytes());
         let domain = match writing {
@@ -96,9 +94,8 @@ impl TopicKeys {
         self.gossip
     }
 
-    /// Proof of holding the secret, from `prover` to `verifier`, over one connection and request
-    /// (`SES-2`). `binding` is exported from the connection's key exchange, so both sides have put
-    /// a nonce into it and a proof cannot be carried to another connection.
+    /// Proves knowledge of the secret for one request (`SES-2`). `binding` is exported from the
+    /// connection's key exchange, so the proof cannot be replayed on another connection.
     pub fn proof(
         &self,
         prover: NodeId,
@@ -146,15 +143,15 @@ struct Bootstrap {
     address: String,
 }
 
-/// A text that is not a ticket.
+/// The error from parsing or building a [`Ticket`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TicketInvalid {
-    /// Does not start as a ticket does.
+    /// The ticket prefix is missing.
     #[error(
         "not a ticket: a ticket starts with {PREFIX:?}; copy it whole from `osier topic ticket`"
     )]
     Prefix,
-    /// Letters outside base32, or cut off.
+    /// Invalid base32 or a wrong checksum.
     #[error("the ticket is damaged: a letter is wrong or the end is missing; copy it again")]
     Damaged,
     /// The content breaks a rule.
@@ -171,8 +168,7 @@ impl Ticket {
         Self::of(Writing::Open, owner, secret, name)
     }
 
-    /// A ticket for the topic with this owner, secret and name in which these may write, without
-    /// addresses.
+    /// Like [`Ticket::new`], with a choice of write access.
     ///
     /// # Errors
     /// If the name is empty or longer than 128 bytes, or a granted topic has no owner.
@@ -201,8 +197,7 @@ impl Ticket {
         Self::new(NodeId::NOBODY, TopicSecret::public(name), name)
     }
 
-    /// Adds a node to dial and its address in text form; beyond 8, or longer than 256 bytes, it is
-    /// left out.
+    /// Adds a bootstrap address. Ignores it if it exceeds 256 bytes or there are already 8.
     #[must_use]
     pub fn with_address(mut self, node: NodeId, address: &str) -> Self {
         let fits = address.len() <= limit::TICKET_ADDRESS_BYTES_MAX;
@@ -240,7 +235,7 @@ impl Ticket {
         self.bootstrap.iter().map(|b| (b.node, b.address.as_str()))
     }
 
-    /// What follows from owner, secret, name and who may write.
+    /// Derives the topic's keys.
     pub fn keys(&self) -> TopicKeys {
         TopicKeys::of(self.writing, self.owner, &self.secret, &self.name)
     }

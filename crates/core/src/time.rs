@@ -44,8 +44,7 @@ impl Duration {
     }
 }
 
-/// A point on a node's own monotonic clock: nanoseconds since the node started.
-/// Two nodes' instants are never compared.
+/// Monotonic nanoseconds since the node started. Not comparable between nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Instant(u64);
 
@@ -75,8 +74,7 @@ impl Instant {
     }
 }
 
-/// Wall-clock time in milliseconds of the Unix epoch: a hint for people and for range order.
-/// It never decides validity, order of truth, or trust (`ENT-1`).
+/// Unix time in milliseconds, for display and range order; never for validity or trust (`ENT-1`).
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]

@@ -1,8 +1,7 @@
-//! Who may write in a topic (`ENT-40`).
+//! Write access (`ENT-40`).
 //!
-//! In a granted topic an entry *counts* if its author owns the topic, or the owner's last word on
-//! the author is a grant, or is a revocation and the entry is part of the chain that the revocation
-//! leaves. That is a function of the owner's words and the author's entries, whatever came first.
+//! In a granted topic an entry *counts* if its author is the owner or has a grant, or if it is in
+//! the chain that a revocation preserves. Arrival order does not matter.
 
 use std::{fmt, str::FromStr};
 
@@ -13,7 +12,7 @@ use crate::{
     id::{EntryHash, NodeId},
 };
 
-/// Who may write in a topic. Fixed at birth: it is bound into the topic's id.
+/// Who may write to a topic. It is part of the topic's id, so it cannot change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
 pub enum Writing {
     /// Every node that holds the topic's secret.
@@ -50,28 +49,26 @@ impl FromStr for Writing {
     }
 }
 
-/// What the owner's last word on a node leaves of what it writes (`ENT-40`).
+/// Which of a node's entries count, according to the owner's latest record (`ENT-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leave {
-    /// A grant: all of it.
+    /// Granted: all of them.
     All,
-    /// A revocation: the chain that ends in this entry, or nothing.
+    /// Revoked: only the chain that ends in this entry, if any.
     UpTo(Option<(Seq, EntryHash)>),
 }
 
-/// How far the chain that a revocation leaves is known (`ENT-40`): the entry that is known to be
-/// part of it and is not held yet, the nearest to the end.
-///
-/// What lies below that entry cannot be told from a branch yet, and counts until it can.
+/// A cursor that walks back along the chain that a revocation preserves (`ENT-40`). It points at
+/// the latest missing entry. Earlier entries count until they can be told apart from forks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RevocationPoint {
-    /// Zero when there is no such entry: the chain is known down to its start, or is empty.
+    /// Zero once the whole chain is known.
     seq: u64,
     hash: EntryHash,
 }
 
 impl RevocationPoint {
-    /// What a revocation leaves, while nothing of it is held.
+    /// Starts at the last entry that the revocation preserves.
     pub fn new(last: Option<(Seq, EntryHash)>) -> Self {
         match last {
             Some((seq, hash)) => Self {
@@ -85,17 +82,16 @@ impl RevocationPoint {
         }
     }
 
-    /// The same from stored parts.
     pub const fn from_parts(seq: u64, hash: EntryHash) -> Self {
         Self { seq, hash }
     }
 
-    /// The next entry of the chain, downwards: its place, and which entry. Zero: there is none.
+    /// The seq and hash of the missing entry; seq 0 if there is none.
     pub const fn next(&self) -> (u64, EntryHash) {
         (self.seq, self.hash)
     }
 
-    /// Takes in an entry of the chain; whether it was the next one.
+    /// Steps back if this is the missing entry, and returns whether it was.
     pub fn follow(&mut self, author: NodeId, hash: EntryHash, header: &EntryHeader) -> bool {
         let is_next = self.seq == header.seq().get()
             && self.hash == hash
@@ -110,8 +106,8 @@ impl RevocationPoint {
         is_next
     }
 
-    /// Whether an entry of the node, not yet known to be part of the chain, counts. Of a node some
-    /// of whose entries were dropped, up to `dropped`, what is not known to be part is none.
+    /// Whether an entry not yet seen on the chain counts. Up to seq `dropped`, where entries were
+    /// already discarded, only an exact match does.
     pub fn leaves(&self, seq: Seq, hash: EntryHash, dropped: u64) -> bool {
         let seq = seq.get();
         seq == self.seq && hash == self.hash || seq < self.seq && seq > dropped

@@ -1,4 +1,4 @@
-//! What a topic may use besides its own state while it handles one event.
+//! The engine's shared resources, lent to a topic for one event.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ use crate::{
     schedule::{Schedule, TopicTimer},
 };
 
-/// Time, randomness, keys, timers and outputs, for one event of one topic.
+/// The current time, plus the randomness, keys, timers and outbox that all topics share.
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     pub(crate) topic: TopicId,
@@ -53,7 +53,7 @@ impl Context<'_> {
         self.now.after(wait).after(Duration::from_nanos(jitter))
     }
 
-    /// Wakes the topic then. A timer that is set already is moved.
+    /// Sets a timer, replacing its previous deadline.
     pub(crate) fn wake_at(&mut self, timer: TopicTimer, at: Instant) {
         self.schedule.set((self.topic, timer), at);
     }

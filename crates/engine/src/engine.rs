@@ -1,5 +1,4 @@
-//! The engine: owns the topics and the schedule, and hands every [`Input`] to the topic that it is
-//! for. What it means is decided there.
+//! Owns the topics and their timers, and routes each [`Input`] to its topic.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -19,30 +18,27 @@ use crate::{
     topic::{Topic, TopicEvent},
 };
 
-/// One moment on both of a node's clocks.
+/// The current time on both clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// Monotonic; every deadline is on it.
+    /// Monotonic time, used for all deadlines.
     pub at: Instant,
-    /// The wall clock; it stamps own entries, numbers gossip, and decides nothing.
+    /// Wall-clock time, used for timestamps and gossip sequence numbers.
     pub wall: Timestamp,
 }
 
-/// What an engine starts from.
+/// The identity and random seed of an [`Engine`].
 #[derive(Debug)]
 pub struct EngineConfig {
-    /// The node's key: signs own entries and gossip.
+    /// Signs local entries and gossip.
     pub secret: NodeSecret,
-    /// 32 bytes from the operating system's randomness (or the simulator's seed): names of
-    /// sessions and requests must not be guessed.
+    /// Must be securely random outside the simulator: session and request ids derive from it.
     pub seed: [u8; 32],
 }
 
-/// The node's brain. Pure: it never waits, reads no clock and draws no randomness but its seed's.
+/// The sans-I/O state machine that makes all of a node's sync decisions.
 ///
-/// Call [`Engine::handle`] with every input as it comes and with [`Input::Tick`] at
-/// [`Engine::deadline`], then [`Engine::poll`] until it gives none and carry out each output.
-/// Time must not go backwards.
+/// Call [`Engine::handle`] for each input, then drain [`Engine::poll`] and execute the outputs.
 #[derive(Debug)]
 pub struct Engine {
     me: NodeId,
@@ -50,7 +46,7 @@ pub struct Engine {
     random: ChaCha20Rng,
     keys: KeyCache,
     topics: BTreeMap<TopicId, Topic>,
-    /// Own writes that were on their way to disk when their topic was closed.
+    /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
     schedule: Schedule,
@@ -59,7 +55,7 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// An engine without topics.
+    /// Creates an engine without topics.
     pub fn new(config: EngineConfig, now: Now) -> Self {
         Self {
             me: config.secret.node_id(),
@@ -75,10 +71,7 @@ impl Engine {
         }
     }
 
-    /// Takes one input.
-    ///
-    /// # Panics
-    /// If `now` is before an earlier call's.
+    /// Handles an input, then fires the timers that are due. Panics if time goes backwards.
     pub fn handle(&mut self, now: Now, input: Input) {
         assert!(now.at >= self.last, "time does not go backwards");
         self.last = now.at;
@@ -97,28 +90,28 @@ impl Engine {
         }
     }
 
-    /// The next thing to do; none when all is done.
+    /// Returns the next output to execute.
     pub fn poll(&mut self) -> Option<Output> {
         self.outbox.pop_front()
     }
 
-    /// When to call again with [`Input::Tick`] if nothing comes before.
+    /// When the driver must send [`Input::Tick`], unless another input arrives first.
     pub fn deadline(&self) -> Option<Instant> {
         self.schedule.deadline()
     }
 
-    /// Where a topic stands; none when this node does not take part in it.
+    /// Returns `None` if the topic is not open.
     pub fn state(&self, topic: TopicId, now: Now) -> Option<TopicState> {
         let topic = self.topics.get(&topic)?;
         Some(topic.state(self.me, now.at))
     }
 
-    /// The topics that this node takes part in.
+    /// The open topics.
     pub fn topics(&self) -> impl Iterator<Item = TopicId> + '_ {
         self.topics.keys().copied()
     }
 
-    /// Hands an event to a topic. One that is closed takes none.
+    /// Passes an event to a topic, if it is open.
     fn give(&mut self, id: TopicId, event: TopicEvent, now: Now) {
         let Some(topic) = self.topics.get_mut(&id) else {
             return;
@@ -144,7 +137,7 @@ impl Engine {
         }
     }
 
-    /// The open topic that an input is for.
+    /// Finds the open topic that an input belongs to.
     fn recipient(&mut self, input: &Input) -> Option<TopicId> {
         let topic = match input {
             Input::Publish { topic, .. }
@@ -162,7 +155,7 @@ impl Engine {
             Input::Pruned(report) => report.topic,
             Input::Session { key, .. } => self.routes.session(*key)?.topic,
             Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
-            // A request names no topic: it proves that the peer holds the secret of one (`SES-2`).
+            // A request identifies its topic only by proving knowledge of the secret (`SES-2`).
             Input::SessionAsked {
                 peer,
                 binding,
@@ -177,7 +170,7 @@ impl Engine {
         self.topics.contains_key(&topic).then_some(topic)
     }
 
-    /// Answers an input that no open topic takes, if anybody waits for an answer.
+    /// Answers an input whose topic is not open, so that its sender does not wait forever.
     fn decline(&mut self, input: Input) {
         match input {
             Input::Publish { command, topic, .. }
@@ -199,7 +192,7 @@ impl Engine {
         self.outbox.push_back(Output::Reply { command, result });
     }
 
-    /// Takes part in a topic; one that is open already stays as it is.
+    /// Does nothing if the topic is already open.
     fn open(&mut self, setup: TopicSetup, now: Now) {
         let id = setup.ticket.topic();
         if self.topics.contains_key(&id) {
@@ -210,7 +203,7 @@ impl Engine {
         self.give(id, TopicEvent::Start, now);
     }
 
-    /// Leaves a topic. Its sessions end, its waiting commands are refused.
+    /// Cancels the topic's sessions and rejects its queued commands.
     fn close(&mut self, id: TopicId, now: Now) {
         self.give(id, TopicEvent::Input(Input::Close { topic: id }), now);
         let Some(mut topic) = self.topics.remove(&id) else {
@@ -231,7 +224,7 @@ impl Engine {
         self.outbox.push_back(Output::LeaveGossip { topic: id });
     }
 
-    /// Whoever wrote in a topic that was closed meanwhile is told what became of it.
+    /// Replies to publishers whose commit outlived its topic.
     fn answer_orphaned(&mut self, batch: BatchId, result: &Result<Vec<TopicReport>, DiskError>) {
         let Some((topic, writes)) = self.orphaned.remove(&batch) else {
             return;

@@ -1,4 +1,4 @@
-//! What the engine asks of the world.
+//! The engine's requests to its driver.
 
 use std::sync::Arc;
 
@@ -17,64 +17,63 @@ use crate::{
     input::{AskId, BatchId, CommandId, SessionKey},
 };
 
-/// Everything that a node can do. The driver carries each out and reports what came of it.
+/// An action for the driver to execute.
 #[derive(Debug)]
 pub enum Output {
-    /// Put rows on disk. Answered by [`crate::Input::Durable`]. The driver may put several commits
-    /// into one transaction; it keeps their order.
+    /// Answered by [`crate::Input::Durable`]. The driver may merge commits but not reorder them.
     Commit(Commit),
-    /// Dial a provider if need be and open a session with it.
     OpenSession(OpenSession),
-    /// Grant the session that a peer asked for.
     GrantSession(GrantSession),
-    /// Refuse it.
-    RefuseSession { ask: AskId, refuse: Refuse },
-    /// Tell a session that one of its batches is durable (or is not, and it must fail).
+    RefuseSession {
+        ask: AskId,
+        refuse: Refuse,
+    },
+    /// Report the result of a commit to the session that supplied its entries.
     SessionDurable {
         key: SessionKey,
-        /// Its own number for the batch.
+        /// The session's own batch number.
         batch: u64,
         ok: bool,
-        /// Those of its entries that were not stored, since their authors may not write.
+        /// Entries that were not stored because their authors lack write access.
         withheld: Vec<EntryHash>,
     },
-    /// End a session.
     CancelSession {
         key: SessionKey,
         reason: FailureReason,
     },
-    /// Join the gossip swarm of a topic.
     JoinGossip {
         topic: TopicId,
         swarm: [u8; 32],
-        /// Nodes to join through, with addresses in text form, if known.
+        /// Nodes to join through, with their known addresses.
         bootstrap: Vec<(NodeId, Vec<String>)>,
     },
-    /// Join through more nodes.
+    /// Ask more nodes to become gossip neighbours.
     JoinPeers {
         topic: TopicId,
-        /// Nodes believed to take part, with addresses in text form, if known.
+        /// Each node with its known addresses.
         peers: Vec<(NodeId, Vec<String>)>,
     },
-    /// Leave the swarm.
-    LeaveGossip { topic: TopicId },
-    /// Send to the topic's swarm. Fits the payload room.
-    Broadcast { topic: TopicId, bytes: Bytes },
-    /// Hand an ephemeral item to who listens (`GOS-10`): its signer takes part in the topic, and
-    /// nothing else is known of it.
+    LeaveGossip {
+        topic: TopicId,
+    },
+    /// Gossip a message, which is known to fit the payload limit.
+    Broadcast {
+        topic: TopicId,
+        bytes: Bytes,
+    },
+    /// Deliver an ephemeral item from some member to local listeners (`GOS-10`).
     Ephemeral {
         topic: TopicId,
         kind: Kind,
         item: Bytes,
     },
-    /// Tell the topic's watchers, after every entry up to `upto` has been shown to them.
+    /// Send an event to the topic's watchers.
     Emit {
         topic: TopicId,
-        /// The last place in the log that precedes the event.
+        /// Watchers must see the log up to this position first.
         upto: Lsn,
         event: SyncEvent,
     },
-    /// Answer a command.
     Reply {
         command: CommandId,
         result: Result<Reply, CommandError>,
@@ -82,7 +81,7 @@ pub enum Output {
 }
 
 impl Output {
-    /// Refuses a request; `retry_after_ms` is 0 if asking again will not help.
+    /// A `retry_after_ms` of 0 means "do not retry".
     pub(crate) fn refusal(
         ask: AskId,
         to: &Hello,
@@ -98,55 +97,51 @@ impl Output {
     }
 }
 
-/// Rows that belong together: all or none are kept.
+/// One atomic write.
 #[derive(Debug)]
 pub struct Commit {
     pub batch: BatchId,
     pub topic: TopicId,
-    /// Entries, in the order in which they came.
+    /// In arrival order.
     pub entries: Vec<Verified<Entry>>,
-    /// A provider's token for these entries.
+    /// The provider's resume token that covers `entries`.
     pub token: Option<(NodeId, Token)>,
-    /// What the topic's owner says in those of the entries that are its control entries.
+    /// The owner's control records among `entries`.
     pub control: Vec<ControlRecord>,
-    /// A change of the trust list: rank and role, or none for distrust.
+    /// A trust list edit. The inner `None` distrusts the node.
     pub trust: Option<(NodeId, Option<(Rank, Role)>)>,
-    /// In a ring: own entries from here on are not known to be anywhere else, and must not be
-    /// dropped yet (`STO-12`).
+    /// The first local entry that a ring must keep because it has no known replica (`STO-12`).
     pub unreplicated: Option<(NodeId, Seq)>,
     pub notes: Vec<Note>,
 }
 
-/// What the topic's owner says in one of its control entries (`ENT-33`).
+/// A parsed control entry by the topic's owner (`ENT-33`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlRecord {
-    /// Where the entry stands in the owner's chain.
     pub seq: Seq,
     pub hash: EntryHash,
     pub control: Control,
 }
 
-/// A session to open as client.
+/// Dial a provider, if necessary, and open a session as its client.
 #[derive(Debug, Clone)]
 pub struct OpenSession {
     pub key: SessionKey,
     pub topic: TopicId,
     pub keys: TopicKeys,
     pub provider: NodeId,
-    /// Addresses to try, in text form; the driver may know others.
+    /// The driver may know further addresses.
     pub addresses: Vec<String>,
     pub request: RequestId,
-    /// This node's role in the topic.
     pub role: Role,
-    /// The token of the last session with this provider.
+    /// The resume token from the last session with this provider.
     pub token: Option<Token>,
-    /// Other nodes of the topic to tell it of.
+    /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
 }
 
 impl OpenSession {
-    /// What the session machine of node `me` is made of, once the provider is connected: `binding`
-    /// is of that connection, snapshots come from `source`.
+    /// Builds the session's configuration once the connection, and so its `binding`, exists.
     pub fn into_config(
         self,
         me: NodeId,
@@ -168,48 +163,44 @@ impl OpenSession {
     }
 }
 
-/// A session to serve.
+/// Serve a session that a peer requested.
 #[derive(Debug, Clone)]
 pub struct GrantSession {
     pub ask: AskId,
     pub key: SessionKey,
     pub topic: TopicId,
     pub keys: TopicKeys,
-    /// Its wire name.
+    /// The id used on the wire, whereas `key` is local.
     pub session: SessionId,
-    /// This node's role in the topic.
     pub role: Role,
-    /// How complete its history is.
     pub completeness: Completeness,
-    /// Other nodes of the topic to tell the client of.
+    /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
 }
 
-/// What came of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// The entries are durable: their hashes in order.
+    /// The hashes of the entries, now durable, in order.
     Published(Vec<EntryHash>),
     /// The change is durable.
     Done,
-    /// What became of an ephemeral item.
     PassedOn(PassedOn),
 }
 
-/// How far an ephemeral item has got (`GOS-10`). Nobody knows who hears it.
+/// The result of sending an ephemeral item (`GOS-10`). Delivery is never confirmed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PassedOn {
-    /// The swarm has it.
+    /// Handed to the gossip swarm.
     Sent,
-    /// No other node takes part now.
+    /// Not sent: there is no gossip neighbour.
     Alone,
-    /// It is over [`osier_proto::limit::EPHEMERAL_BYTES_MAX`]: no other node gets it.
+    /// Not sent: larger than [`osier_proto::limit::EPHEMERAL_BYTES_MAX`].
     TooLarge,
-    /// More than [`crate::limit::EPHEMERAL_SENT`]: no other node gets it.
+    /// Not sent: over the rate limit [`crate::limit::EPHEMERAL_SENT`].
     TooMany,
 }
 
-/// Why a node may not write in a topic.
+/// A node lacks write access to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "node {node} may not write in topic {topic}: {why} its owner, {owner}; ask the owner to run \
@@ -219,19 +210,16 @@ pub struct NotGranted {
     pub topic: TopicId,
     pub owner: NodeId,
     pub node: NodeId,
-    /// How it stands with the owner.
     pub why: NotGrantedBecause,
 }
 
-/// How a node that may not write stands with a topic's owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NotGrantedBecause {
-    /// No grant is known here. There may be one that has not come yet.
+    /// No grant is known locally, though one may be on its way.
     NeverGranted,
-    /// The owner's last word on the node is a revocation.
+    /// The owner's latest record for the node is a revocation.
     Revoked,
-    /// It came while the write was on its way: the entry is kept aside, and counts if the node is
-    /// granted again.
+    /// Revoked during the commit. The entry is quarantined, and a new grant would release it.
     RevokedMeanwhile,
 }
 
@@ -247,22 +235,18 @@ impl std::fmt::Display for NotGrantedBecause {
     }
 }
 
-/// A command that was not carried out. Nothing of it was kept.
+/// Why a command failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
-    /// The node does not take part in the topic.
     #[error("this node does not take part in topic {0}; join it with a ticket first")]
     UnknownTopic(TopicId),
-    /// The topic is granted, and this node is not its owner and has no grant (`ENT-40`).
+    /// The topic requires a grant, and this node has none (`ENT-40`).
     #[error("{0}")]
     MayNotWrite(NotGranted),
-    /// The entry breaks a bound.
     #[error("{0}")]
     Invalid(String),
-    /// Too many writes wait for the disk.
     #[error("too many writes are waiting for the disk; try again in a moment")]
     Overloaded,
-    /// The disk refused.
     #[error("the disk did not take the write: {0}")]
     Disk(String),
 }

@@ -1,5 +1,5 @@
-//! The node's own chain in a topic: one commit of own entries is in flight at a time, so a write
-//! that fails leaves no gap, and what waits meanwhile goes into the next commit together.
+//! Links and signs local entries. Only one commit is in flight at a time, so a failed write leaves
+//! no gap in the chain. Writes that queue up meanwhile share the next commit.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ use crate::{
     output::CommandError,
 };
 
-/// Entries that an application wants written.
+/// A publish command, with one list of items per entry.
 #[derive(Debug)]
 pub(crate) struct Write {
     pub(crate) command: CommandId,
@@ -22,37 +22,35 @@ pub(crate) struct Write {
     pub(crate) entries: Vec<Vec<Bytes>>,
 }
 
-/// Commands to answer when their entries are durable, with these.
+/// Commands that await a reply, with the hashes of their entries.
 pub(crate) type Writes = Vec<(CommandId, Vec<EntryHash>)>;
 
-/// Own entries on their way to disk.
+/// The commit that the disk is working on.
 #[derive(Debug)]
 struct InFlight {
     tip: Option<(Seq, EntryHash)>,
     commands: Writes,
 }
 
-/// A command with the entries signed for it.
 type Signed = (CommandId, Vec<Verified<Entry>>);
 
-/// What one commit of own entries holds, and which commands it could not take.
+/// The entries for the next commit, and the commands that were invalid.
 #[derive(Debug, Default)]
 pub(crate) struct Written {
     pub(crate) entries: Vec<Verified<Entry>>,
     pub(crate) refused: Vec<(CommandId, CommandError)>,
 }
 
-/// The writer of one topic.
 #[derive(Debug)]
 pub(crate) struct OwnChain {
     topic: TopicId,
     /// The last durable entry.
     tip: Option<(Seq, EntryHash)>,
-    /// The last entry that somebody else is known to have; none before anybody was asked.
+    /// The last entry known to be stored on another node.
     replicated: Option<Seq>,
     waiting: VecDeque<Write>,
     in_flight: Option<InFlight>,
-    /// The last entry seen of other authors, most recent last.
+    /// The latest entry of each other author, most recent last.
     deps: VecDeque<(NodeId, EntryHash)>,
 }
 
@@ -69,23 +67,22 @@ impl OwnChain {
         }
     }
 
-    /// The last durable entry.
     pub(crate) fn last(&self) -> Option<Seq> {
         self.tip.map(|(seq, _)| seq)
     }
 
-    /// Somebody else has the chain up to there.
+    /// Records that another node stores the chain up to `upto`.
     pub(crate) fn is_replicated(&mut self, upto: Option<Seq>) {
         self.replicated = self.replicated.max(upto);
     }
 
-    /// From where on nobody else is known to have it.
+    /// The first entry without a known replica.
     pub(crate) fn unreplicated(&self) -> Seq {
         self.replicated
             .map_or(Seq::FIRST, |seq| seq.next().unwrap_or(seq))
     }
 
-    /// Notes another author's entry: the next own entry depends on it.
+    /// Makes another author's entry a dependency of the next local entry.
     pub(crate) fn saw(&mut self, author: NodeId, hash: EntryHash) {
         self.deps.retain(|(known, _)| *known != author);
         if self.deps.len() == DEPS_TRACKED_MAX {
@@ -94,7 +91,6 @@ impl OwnChain {
         self.deps.push_back((author, hash));
     }
 
-    /// Queues a write.
     pub(crate) fn queue(&mut self, write: Write) -> Result<(), CommandError> {
         if self.waiting.len() >= PUBLISHES_WAITING_MAX {
             return Err(CommandError::Overloaded);
@@ -103,7 +99,7 @@ impl OwnChain {
         Ok(())
     }
 
-    /// Signs what waits, if nothing is in flight.
+    /// Signs the queued writes, unless a commit is in flight.
     pub(crate) fn next_commit(&mut self, secret: &NodeSecret, wall: Timestamp) -> Written {
         let mut written = Written::default();
         if self.in_flight.is_some() {
@@ -165,33 +161,32 @@ impl OwnChain {
         Ok((write.command, entries))
     }
 
-    /// The commit in flight is durable: which commands to answer, with their entries.
+    /// Advances the tip after a successful commit, and returns the commands to answer.
     pub(crate) fn durable(&mut self) -> Writes {
         let done = self.in_flight.take().expect("own writes were in flight");
-        // A peer may have shown a later entry of this chain meanwhile: it must not fork.
+        // A peer may have returned a later entry of ours meanwhile. Going back would fork.
         self.tip = self.tip.max(done.tip);
         done.commands
     }
 
-    /// Gives up the commit in flight: its commands. The chain stands where it stood.
+    /// Drops the commit in flight without advancing the tip, and returns its commands.
     pub(crate) fn abandon(&mut self) -> Writes {
         self.in_flight.take().map_or(Vec::new(), |it| it.commands)
     }
 
-    /// The node's own entry came back from a peer: this store has lost it (restored from a backup,
-    /// say). The chain goes on after it, or it would fork.
+    /// Continues after an own entry that the store had lost (say, in a restore), to avoid a fork.
     pub(crate) fn saw_own(&mut self, seq: Seq, hash: EntryHash) {
         if self.tip.is_none_or(|(mine, _)| mine < seq) {
             self.tip = Some((seq, hash));
         }
     }
 
-    /// Another author's entries have left the history: nothing is to depend on them.
+    /// Called when a revocation removes entries: depending on them would open holes.
     pub(crate) fn forget_deps(&mut self) {
         self.deps.clear();
     }
 
-    /// Commands that wait and will not be carried out: this node may no longer write, or leaves.
+    /// Empties the queue, and returns the commands to reject.
     pub(crate) fn refuse_waiting(&mut self) -> Vec<CommandId> {
         self.waiting.drain(..).map(|write| write.command).collect()
     }

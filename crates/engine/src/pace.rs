@@ -1,13 +1,11 @@
-//! A pace that is hopeless: a stream that moves, and will not be done in any time worth waiting for
-//! (`POL-17`).
+//! Detects transfers that make progress but are too slow to wait for (`POL-17`).
 
 use osier_core::Duration;
 
 use crate::limit::{CRAWLING_AFTER_MS, SESSION_RENEWED_AFTER, STREAM_MAX_MS};
 
-/// Whether a session of this age that has brought so many entries would, at this pace, need more
-/// than [`STREAM_MAX_MS`] for the rest. Not said of a young session. Where nobody knows how much
-/// there is, it may take half of a session's life.
+/// Whether the rest would take longer than [`STREAM_MAX_MS`] at the average rate so far. A transfer
+/// of unknown size gets half of a session's lifetime.
 pub(crate) fn is_hopeless(age: Duration, received: u64, expected: Option<u64>) -> bool {
     let Some(expected) = expected else {
         return age.times(2) > SESSION_RENEWED_AFTER;

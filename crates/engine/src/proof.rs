@@ -1,24 +1,22 @@
-//! The proof that the policy reads: what a provider's marker was found to prove, and when.
+//! Adapts a session's [`Evidence`] to the policy's [`Proof`] trait.
 
 use osier_core::{Completeness, Coverage, Instant, SessionId, StateHash};
 use osier_policy::Proof;
 use osier_proto::{Evidence, Mode, WIRE_VERSION_1};
 
-/// Evidence as the policy sees it. Only a session machine makes the evidence in it.
+/// Evidence that a provider was drained, with the time of the session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Drained {
     pub(crate) evidence: Evidence,
-    /// When the session began: of what came up later its word says nothing.
+    /// The evidence covers nothing that happened after this instant.
     pub(crate) began: Instant,
     pub(crate) ended: Instant,
-    /// What the provider says of its own history.
     pub(crate) completeness: Completeness,
 }
 
 impl Drained {
-    /// `by_owner` when the provider owns the topic.
     pub(crate) fn new(evidence: Evidence, by_owner: bool, began: Instant, ended: Instant) -> Self {
-        // Version 1 has no such field. There the owner counts as complete, for it made the topic.
+        // Version 1 markers lack the field. Assume that the topic's creator is complete.
         let completeness = if evidence.version() == WIRE_VERSION_1 && by_owner {
             Completeness::Complete { away: Vec::new() }
         } else {
@@ -32,8 +30,7 @@ impl Drained {
         }
     }
 
-    /// Whether this says nothing new after `old`, which then stands. `disputed` is a state of the
-    /// provider's that differed from others': that it has left it is news.
+    /// Whether this adds nothing to `old`. Leaving the `disputed` state does count as news.
     pub(crate) fn repeats(&self, old: &Self, disputed: Option<StateHash>) -> bool {
         let has_settled = disputed == Some(old.state()) && self.state() != old.state();
         self.evidence.mode() == Mode::Equal && self.completeness == old.completeness && !has_settled

@@ -1,4 +1,4 @@
-//! Which topic a session or a batch belongs to: the driver names them without their topic.
+//! Allocates session keys and batch ids, and maps them back to their topics.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,6 @@ use osier_core::{NodeId, TopicId};
 
 use crate::input::{BatchId, SessionKey};
 
-/// Where what is told of a session goes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Route {
     pub(crate) topic: TopicId,
@@ -14,14 +13,13 @@ pub(crate) struct Route {
     pub(crate) side: Side,
 }
 
-/// This node's part in a session.
+/// This node's side of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Client,
     Provider,
 }
 
-/// The names that this node has given out.
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
     last_session: u64,
@@ -42,12 +40,11 @@ impl Routes {
         self.sessions.get(&key).copied()
     }
 
-    /// The session is over.
     pub(crate) fn forget_session(&mut self, key: SessionKey) {
         self.sessions.remove(&key);
     }
 
-    /// Sessions that this node serves, to this client alone or to all.
+    /// Counts the inbound sessions of one client, or of all.
     pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
         let to_it = |route: &&Route| client.is_none_or(|client| route.peer == client);
         let served = self
@@ -64,12 +61,12 @@ impl Routes {
         batch
     }
 
-    /// The topic of a batch that is answered, or that will never be written.
+    /// Releases a batch id and returns its topic.
     pub(crate) fn end_batch(&mut self, batch: BatchId) -> Option<TopicId> {
         self.batches.remove(&batch)
     }
 
-    /// A topic is closed: its sessions, which are to be cancelled.
+    /// Removes a topic's sessions and returns them for cancellation.
     pub(crate) fn close(&mut self, topic: TopicId) -> Vec<SessionKey> {
         let closed = self.sessions.extract_if(.., |_, it| it.topic == topic);
         closed.map(|(key, _)| key).collect()

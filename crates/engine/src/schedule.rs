@@ -1,35 +1,32 @@
-//! Every timer of the engine, in one place: what is due, and when to wake.
+//! The timer queue that all topics share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Instant, NodeId, TopicId};
 
-/// What a topic is woken for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TopicTimer {
     /// The topic's watermark may be due.
     Watermark,
-    /// The verdict may change by the time alone: a search is over, a provider has become slow, or
-    /// may be asked at last.
+    /// Time alone may have changed the facts: a search, deadline or backoff has expired.
     Evaluate,
     /// A comparison with this peer may be due.
     Compare(NodeId),
-    /// It is time to choose a peer for the periodic comparison.
+    /// Pick a peer for the periodic comparison.
     Periodic,
-    /// Holes have had time to close by themselves.
+    /// The grace period for new holes is over.
     Holes,
-    /// Addresses have waited long enough for a commit to join.
+    /// Flush peer records that found no commit to share.
     SavePeers,
-    /// A provider may be asked again.
+    /// This provider's backoff is over.
     Retry(NodeId),
-    /// The provider of a session may have been silent for too long.
+    /// The deadline of the session with this provider.
     Silence(NodeId),
 }
 
-/// A timer of a topic.
 type Timer = (TopicId, TopicTimer);
 
-/// Timers by name and by time. Setting one moves it.
+/// Timers, indexed by deadline and by name.
 #[derive(Debug, Default)]
 pub(crate) struct Schedule {
     by_time: BTreeSet<(Instant, Timer)>,
@@ -37,14 +34,13 @@ pub(crate) struct Schedule {
 }
 
 impl Schedule {
-    /// Sets a timer, or moves it.
+    /// Replaces the timer's previous deadline, if any.
     pub(crate) fn set(&mut self, timer: Timer, at: Instant) {
         self.cancel(timer);
         self.by_time.insert((at, timer));
         self.by_name.insert(timer, at);
     }
 
-    /// Takes a timer off. One that is not set stays so.
     pub(crate) fn cancel(&mut self, timer: Timer) {
         if let Some(at) = self.by_name.remove(&timer) {
             self.by_time.remove(&(at, timer));
@@ -65,7 +61,6 @@ impl Schedule {
         self.by_name.contains_key(&timer)
     }
 
-    /// The next timer that is due, taken off.
     pub(crate) fn pop_due(&mut self, now: Instant) -> Option<Timer> {
         let (at, timer) = *self.by_time.first()?;
         if at > now {
@@ -75,7 +70,6 @@ impl Schedule {
         Some(timer)
     }
 
-    /// When the next timer is due.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         self.by_time.first().map(|(at, _)| *at)
     }

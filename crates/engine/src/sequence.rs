@@ -1,21 +1,21 @@
-//! Numbers of gossip messages (`GOS-4`). They grow with the signer's clock, over its
-//! restarts too, so that what it said before is known for old when somebody plays it again.
+//! Gossip sequence numbers (`GOS-4`). They follow the signer's clock, so they keep growing across
+//! restarts and expose replayed messages.
 
 use osier_core::{Duration, Instant, Timestamp};
 
 use crate::limit::GOSSIP_OLD_MS;
 
-/// Numbers in a millisecond of the signer's clock: more than it can sign messages.
+/// More numbers than a node can sign messages in a millisecond.
 const A_MILLISECOND: u64 = 1_000;
 
-/// The greatest number that a clock gives: there is room to count on from it.
+/// Leaves room to count upwards from any clock value.
 const CLOCK_MAX: u64 = u64::MAX / 2;
 
 /// Numbers this node's own messages in one topic.
 #[derive(Debug)]
 pub(crate) struct Numbers {
     last: u64,
-    /// Another in each life, so that two whose clocks begin alike do not say the same bytes.
+    /// Random per run, so that a restart with the same clock does not repeat a message.
     offset: u64,
 }
 
@@ -27,7 +27,7 @@ impl Numbers {
         }
     }
 
-    /// The next one: by the clock, or one more than the last where the clock has not moved on.
+    /// Strictly increasing, even if the clock is not.
     pub(crate) fn next(&mut self, wall: Timestamp) -> u64 {
         let clock = wall.as_millis().saturating_mul(A_MILLISECOND);
         let clock = clock.min(CLOCK_MAX) + self.offset;
@@ -36,13 +36,12 @@ impl Numbers {
     }
 }
 
-/// The number of the last message of one kind that was heard of a signer, and when.
+/// The highest sequence number seen from one signer for one kind of message, and when.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Latest(Option<(u64, Instant)>);
 
 impl Latest {
-    /// Whether a message is newer than all that are remembered. They are for a while only: the
-    /// signer's clock may have gone back.
+    /// Records `number` and returns whether it is new. The record expires: clocks can go back.
     pub(crate) fn takes(&mut self, number: u64, now: Instant) -> bool {
         let remembered = Duration::from_millis(GOSSIP_OLD_MS);
         let is_old = |(last, at): (u64, Instant)| number <= last && now < at.after(remembered);

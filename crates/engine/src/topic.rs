@@ -1,7 +1,7 @@
-//! One topic that this node takes part in: events in, outputs out.
+//! The state machine of one topic.
 //!
-//! [`Topic::handle`] is the only way to change it. What an event means is decided in the file named
-//! after it; whether history is complete is judged once, at the end, if a fact has changed.
+//! [`Topic::handle`] passes each event to a handler in a submodule. Handlers only update facts;
+//! completion is evaluated once, afterwards.
 
 mod access;
 mod behind;
@@ -50,17 +50,15 @@ use crate::{
     unauthentic::Unauthentic,
 };
 
-/// Everything that can happen to a topic.
 #[derive(Debug)]
 pub(crate) enum TopicEvent {
-    /// This node takes part in it from now on.
+    /// The topic was just opened.
     Start,
-    /// An input that the engine has routed here.
     Input(Input),
     Timer(TopicTimer),
 }
 
-/// What the store holds, as of the last durable batch.
+/// The store's state as of the last durable batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Held {
     pub(crate) summary: Summary,
@@ -68,7 +66,6 @@ pub(crate) struct Held {
     pub(crate) holes: u64,
 }
 
-/// A topic's whole state.
 #[derive(Debug)]
 pub(crate) struct Topic {
     keys: TopicKeys,
@@ -76,50 +73,45 @@ pub(crate) struct Topic {
     role: Role,
     rule: Rule,
     trust: TrustList,
-    /// What the owner has said: grants, revocations.
     words: AccessList,
     tokens: BTreeMap<NodeId, Token>,
     peers: BTreeMap<NodeId, Peer>,
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
-    /// Sessions that this node serves.
     inbound: BTreeMap<SessionKey, InboundSession>,
-    /// On their way to disk.
+    /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
     held: Held,
     pub(crate) own: OwnChain,
     completion: Completion,
     completeness: CompletenessRecord,
-    /// Until when the completeness that is on disk says that history was complete.
+    /// The `complete_until` that was last written to disk.
     completeness_kept_ms: u64,
     comparisons: Comparisons,
     trickle: Trickle,
     unauthentic: Unauthentic,
-    /// Numbers own gossip messages.
     numbers: Numbers,
-    /// How much of this node's share of ephemeral items is used.
+    /// Rate limiter for outgoing ephemeral items.
     ephemeral: Bucket,
     /// The newest entry held, in range order.
     newest: Option<OrderKey>,
-    /// The greatest stamp that was not in the future when it came, held or on its way to disk.
+    /// The latest timestamp committed, ignoring those that were in the future on arrival.
     recent: Option<Timestamp>,
-    /// Own entries that are on their way to disk, to be gossiped when they are there.
+    /// Local entries to gossip once they are durable.
     just_written: Vec<Verified<Entry>>,
-    /// Authors who have forked.
     forks: Forks,
-    /// Something that the verdict looks at has changed in the present event.
+    /// Set by a handler to have completion evaluated after the current event.
     facts_changed: bool,
-    /// This node stops: no session begins, and nobody is blamed for one that ends.
+    /// During shutdown no session starts, and no peer is blamed for one that ends.
     stopping: bool,
 }
 
 impl Topic {
-    /// A topic as it starts: nothing asked, everything from the store.
     pub(crate) fn new(setup: TopicSetup, me: NodeId, now: Now, random: &mut ChaCha20Rng) -> Self {
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
         let trust = access::trust_list(owner, setup.trust, &setup.words);
-        // A store of an older release does not say. There the owner made the topic.
+        // Older stores have no completeness record. Assume that the owner's is the original.
         let made_here = owner == me && setup.role == Role::Archive;
         let completeness = setup
             .notes
@@ -162,7 +154,7 @@ impl Topic {
         topic
     }
 
-    /// The only way in.
+    /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
         if self.completion.is_complete() {
             self.completeness.complete_until = cx.wall;
@@ -249,12 +241,12 @@ impl Topic {
         if std::mem::replace(&mut self.stopping, true) {
             return;
         }
-        // Gossip may have lost the last writes: nobody is to believe that it was in sync then.
+        // If gossip lost our last writes, peers must not conclude that they were in sync.
         self.broadcast_watermark(cx);
         self.save_notes(cx);
     }
 
-    /// The ids of the peers that match, for a caller that goes on to change them.
+    /// Collects ids, so that the caller can mutate `self` while iterating.
     fn peers_where(&self, matches: impl Fn(NodeId, &Peer) -> bool) -> Vec<NodeId> {
         let matching = self.peers.iter().filter(|(id, peer)| matches(**id, peer));
         matching.map(|(id, _)| *id).collect()
@@ -268,7 +260,7 @@ impl Topic {
         &self.keys
     }
 
-    /// Tells the topic's watchers, after the entries that are in the log now.
+    /// Emits an event that watchers will see after all entries now in the log.
     fn tell(&self, event: SyncEvent, cx: &mut Context<'_>) {
         cx.put(Output::Emit {
             topic: self.id(),
@@ -277,9 +269,8 @@ impl Topic {
         });
     }
 
-    /// The peer's record, made if need be. At the bound one that is neither trusted nor in use makes
-    /// room: those without a known address first, then the one unheard of for longest. Peers known
-    /// only from gossip are not in use, for signers are free to create.
+    /// Returns or creates a peer's record. A full table evicts an idle untrusted peer, preferring
+    /// one without an address: gossip signers are free to create.
     fn peer_mut(&mut self, node: NodeId, now: Instant) -> &mut Peer {
         if !self.peers.contains_key(&node) && self.peers.len() >= PEERS_PER_TOPIC_MAX {
             let is_idle = |(id, peer): &(&NodeId, &Peer)| {
@@ -294,9 +285,8 @@ impl Topic {
         self.peers.entry(node).or_insert_with(|| Peer::new(now))
     }
 
-    /// The stamp of own entries: this node's clock. A ring whose clock is behind others' would drop
-    /// what it has just written, before anybody has it; so it writes later than what it holds or
-    /// will hold by then, as far as its clock allows, nor below its floor (`STO-12`).
+    /// The timestamp for local entries, normally `wall` (`STO-12`). A ring with a slow clock would
+    /// prune its own writes at once, so it stamps them above its floor and its newest entry.
     fn stamp(&self, wall: Timestamp) -> Timestamp {
         let floor = match self.held.summary.coverage {
             Coverage::From { floor } => floor.time,
@@ -304,13 +294,13 @@ impl Topic {
             Coverage::Complete => return wall,
         };
         let near = self.recent.filter(|recent| *recent <= near_future(wall));
-        // A floor is the start of a millisecond, at most the one after the newest that counts.
+        // The floor can rise to one millisecond past the newest entry.
         let after = near.map(|recent| Timestamp::from_millis(recent.as_millis().saturating_add(1)));
         wall.max(floor).max(after.unwrap_or_default())
     }
 }
 
-/// What is stamped later is in the future, for a ring.
+/// The latest timestamp that a ring does not treat as being in the future.
 const fn near_future(wall: Timestamp) -> Timestamp {
     Timestamp::from_millis(
         wall.as_millis()
@@ -318,7 +308,7 @@ const fn near_future(wall: Timestamp) -> Timestamp {
     )
 }
 
-/// Up to where history hangs together for a start: the newest entry held.
+/// Treats history as contiguous up to the newest entry.
 fn held_before(newest: Option<OrderKey>) -> HeldBefore {
     newest.map_or(HeldBefore::Nothing, HeldBefore::UpTo)
 }

@@ -1,54 +1,47 @@
-//! When to send a watermark: the Trickle algorithm (RFC 6206). Often after a change, rarely while
-//! all agree, not at all when neighbours have already said the same (`GOS-8`).
+//! Schedules watermarks with Trickle, RFC 6206: frequent after a change, rare while all agree, and
+//! suppressed when others have sent the same (`GOS-8`).
 //!
-//! Trickle is made for a radio, where who speaks is heard at once. In a swarm a word takes some
-//! hops, and till it has come to all, others speak: in step with the number of nodes. So a node
-//! that hears too many at once takes its time from then on (`GOS-8`).
+//! Trickle assumes instant broadcast. Gossip takes several hops, so duplicates grow with the swarm.
+//! A node that hears too many therefore lengthens its minimum interval.
 
 use osier_core::{Duration, Instant};
 
-/// Shortest interval: a change is told within a second.
+/// A change is announced within a second.
 const INTERVAL_MIN: Duration = Duration::from_millis(1_000);
-/// Longest interval, 256 times the shortest: an idle topic costs a message in four minutes.
+/// An idle topic costs one message every four minutes.
 const INTERVAL_MAX: Duration = Duration::from_millis(256_000);
-/// Consistent messages heard in an interval that make ours superfluous (RFC 6206, "k").
+/// Consistent messages per interval that suppress ours ("k" in the RFC).
 const REDUNDANCY: u32 = 2;
-/// More than so many of those whom we could have spoken for, in one interval, are too many.
+/// More consistent messages than this per interval indicate a crowd.
 const CROWD_HEARD: u32 = 8;
-/// How often the shortest interval is doubled at first, where the word of an archive is enough. A
-/// swarm without one finds it too long and halves it.
+/// Initial doublings of a non-archive's minimum interval. They decay if no archive is heard.
 const CROWD_START: u32 = 2;
-/// How often the shortest interval is doubled at most: to 256 s. Wild guess.
+/// Caps the minimum interval at 256 s. Wild guess.
 const CROWD_MAX: u32 = 8;
-/// How intervals grow.
 const GROWTH: u64 = 2;
-/// How they grow where the word of an archive is enough. An archive's intervals grow as time since
-/// the change does, and it is silent for one and a half of them at most; half of three times that
-/// time is as long.
+/// An archive is silent for up to 1.5 of its intervals. Growing fourfold makes a member's listening
+/// half-interval at least that long, so the archive always sends first.
 const CROWD_GROWTH: u64 = 4;
 
-/// One topic's timer. All times are the caller's; `random` is any 64 random bits.
-///
-/// Public for models of swarms that are too large for engines: they must use the same timer.
+/// One topic's Trickle timer. `random` is always 64 random bits.
 #[derive(Debug, Clone)]
 pub struct Trickle {
     interval: Duration,
-    /// When to speak, until it has been decided; then when the interval ends.
+    /// The transmission time within the interval ("t" in the RFC).
     next: Instant,
     ends: Instant,
     decided: bool,
     spoke: bool,
-    /// Words that count against ours in this interval.
+    /// Consistent messages in this interval ("c" in the RFC).
     heard: u32,
-    /// Of these, words that ours would have made superfluous.
+    /// Those among them that ours could have suppressed.
     crowd_heard: u32,
-    /// How often the shortest interval is doubled.
+    /// Doublings of the minimum interval.
     crowd: u32,
 }
 
 impl Trickle {
-    /// Starts with the shortest interval: 1 s for an archive, 4 s for the others, so that an
-    /// archive's word is there before they would speak.
+    /// Starts at 1 s for an archive and 4 s for others, so that archives send first.
     pub fn new(now: Instant, is_archive: bool, random: u64) -> Self {
         let mut timer = Self {
             interval: INTERVAL_MIN,
@@ -90,18 +83,18 @@ impl Trickle {
         if self.decided { self.ends } else { self.next }
     }
 
-    /// A node said what we would have said, and one like us could be silent.
+    /// Counts a matching watermark from a node of equal weight.
     pub fn hear_consistent(&mut self) {
         self.heard = self.heard.saturating_add(1);
         self.crowd_heard = self.crowd_heard.saturating_add(1);
     }
 
-    /// One said it whose word is enough: we need not.
+    /// Suppresses this interval's watermark.
     pub fn hear_enough(&mut self) {
         self.heard = self.heard.max(REDUNDANCY);
     }
 
-    /// Something differs: back to the shortest interval, unless already there (step 6).
+    /// Returns to the minimum interval after an inconsistency (step 6).
     pub fn reset(&mut self, now: Instant, random: u64) {
         if self.interval > self.shortest() {
             self.learn();
@@ -109,7 +102,7 @@ impl Trickle {
         }
     }
 
-    /// Whether to speak now.
+    /// Advances the timer and returns whether to send a watermark now.
     pub fn on_time(&mut self, now: Instant, random: u64) -> bool {
         let mut speak = false;
         if !self.decided && now >= self.next {
@@ -126,7 +119,7 @@ impl Trickle {
         speak
     }
 
-    /// What the interval that ends says of the crowd: too many spoke, or ours was needed.
+    /// Adapts the minimum interval to the number of duplicates just heard.
     fn learn(&mut self) {
         if self.crowd_heard > CROWD_HEARD {
             let more = (self.crowd_heard / (CROWD_HEARD / 2)).ilog2();

@@ -1,5 +1,5 @@
-//! Gossiped entries whose own signature fails: each may still be vouched for by a successor
-//! (rule V, `ENT-10`). They wait here, bounded, and are never stored or served meanwhile.
+//! A bounded buffer for gossiped entries with a bad signature (`ENT-10`). A successor may still
+//! authenticate them; until then they are neither stored nor served.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,18 +7,16 @@ use osier_core::{EntryHash, NodeId, SignedEntry};
 
 use crate::limit::{GOSSIP_UNAUTHENTIC_MAX, GOSSIP_UNAUTHENTIC_PER_AUTHOR_MAX};
 
-/// The waiting area of one topic.
 #[derive(Debug, Default)]
 pub(crate) struct Unauthentic {
     waiting: BTreeMap<EntryHash, SignedEntry>,
-    /// Those that wait, oldest first.
+    /// Oldest first.
     order: VecDeque<EntryHash>,
     by_author: BTreeMap<NodeId, usize>,
 }
 
 impl Unauthentic {
-    /// Puts an entry to wait, in place of the oldest when the room is full. Above its author's
-    /// share it is dropped. Nothing is lost by either: a successor that comes names a hole.
+    /// Buffers an entry, within the limits. Dropping one is safe: its successor would open a hole.
     pub(crate) fn wait(&mut self, entry: SignedEntry) {
         let (hash, author) = (entry.hash(), entry.claimed_author());
         let share = self.by_author.get(&author).copied().unwrap_or_default();
@@ -35,7 +33,7 @@ impl Unauthentic {
         self.waiting.insert(hash, entry);
     }
 
-    /// Takes out the entry with this hash, if its author is the one who now vouches for it.
+    /// Removes an entry, provided that it is by `author`, whose successor links to it.
     pub(crate) fn take(&mut self, hash: &EntryHash, author: NodeId) -> Option<SignedEntry> {
         if self.waiting.get(hash)?.claimed_author() != author {
             return None;

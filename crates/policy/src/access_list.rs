@@ -1,4 +1,4 @@
-//! What the owner's words add up to: a function of their set (`ENT-33`).
+//! The combined effect of the owner's control records, independent of arrival order (`ENT-33`).
 
 use std::collections::BTreeMap;
 
@@ -9,21 +9,19 @@ use crate::{
     trust::{Rank, Standing},
 };
 
-/// Where a word stands among the owner's: of two on one matter the later counts.
+/// A record's position in the owner's chain. The later record wins.
 type Place = (Seq, EntryHash);
 
-/// The words of a topic's owner, as far as they have an effect. Who makes one sees to it that only
-/// the owner's words come in (`ENT-33`).
+/// Current grants and manifest (`ENT-33`). The caller must pass in only the owner's records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
-    /// The last word on each node; `None` is a revocation.
+    /// The latest record for each node; `None` is a revocation.
     standings: BTreeMap<NodeId, (Place, Option<Standing>)>,
     manifest: Option<(Place, Manifest)>,
 }
 
 impl AccessList {
-    /// What kept words add up to: of each the seq and hash of its entry and the entry's item. An
-    /// item that this version cannot read says nothing.
+    /// Rebuilds the list from stored control entries, skipping any that do not parse.
     pub fn read<'a>(kept: impl IntoIterator<Item = (Seq, EntryHash, &'a [u8])>) -> Self {
         let mut words = Self::default();
         for (seq, hash, item) in kept {
@@ -34,7 +32,7 @@ impl AccessList {
         words
     }
 
-    /// Takes in a word; whether it changes anything. In any order, also more than once.
+    /// Applies a record and returns whether it was newer. Idempotent and commutative.
     pub fn note(&mut self, seq: Seq, hash: EntryHash, control: Control) -> bool {
         let place = (seq, hash);
         match control {
@@ -71,20 +69,19 @@ impl AccessList {
         newer
     }
 
-    /// Whose marker the owner says counts, by node id (`ENT-33`).
+    /// The granted nodes, ordered by id (`ENT-33`).
     pub fn grants(&self) -> impl Iterator<Item = (NodeId, Standing)> + '_ {
         let standings = self.standings.iter();
         standings.filter_map(|(node, (_, standing))| Some((*node, (*standing)?)))
     }
 
-    /// Whether the owner's last word on a node is a grant; none if the owner has never spoken of
-    /// it. In a granted topic only a granted node, or the owner, may write (`ENT-40`).
+    /// `Some(true)` if granted, `Some(false)` if revoked, `None` if never mentioned (`ENT-40`).
     pub fn grant(&self, node: NodeId) -> Option<bool> {
         let (_, standing) = self.standings.get(&node)?;
         Some(standing.is_some())
     }
 
-    /// The space's manifest, if the topic is the control topic of one.
+    /// The manifest, if this is a space's control topic.
     pub fn manifest(&self) -> Option<&Manifest> {
         self.manifest.as_ref().map(|(_, manifest)| manifest)
     }

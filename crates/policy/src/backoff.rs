@@ -4,7 +4,7 @@ use osier_core::{Duration, Instant};
 
 use crate::limit;
 
-/// How often one provider has failed in a row, and since when its link has been up (`POL-17`).
+/// Exponential backoff for one provider (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Backoff {
     failures: u32,
@@ -12,7 +12,6 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Nothing has failed yet.
     pub const fn new() -> Self {
         Self {
             failures: 0,
@@ -25,17 +24,15 @@ impl Backoff {
         self.failures
     }
 
-    /// The provider answered and its link is up. Said again while it is up, it changes nothing.
+    /// Records that the link is up. Repeated calls keep the first time.
     pub fn up(&mut self, now: Instant) {
         self.up_since.get_or_insert(now);
     }
 
-    /// The provider failed: refused, cut, silent or lost. Returns when to try again.
+    /// Records a failure and returns when to retry.
     ///
-    /// The wait doubles with each failure, from 500 ms up to a minute, and lies between half of
-    /// that and all of it by `random`, any number drawn afresh, so that those who failed together
-    /// do not come back together. It is never shorter than `retry_after`, which the provider asked
-    /// for and which is honoured up to ten minutes; the same jitter comes on top of it.
+    /// The delay doubles from 500 ms to a minute, jittered to 50-100% so that clients spread out.
+    /// The provider's `retry_after` is a lower bound, capped at ten minutes and also jittered.
     #[must_use]
     pub fn failed(&mut self, now: Instant, retry_after: Option<Duration>, random: u64) -> Instant {
         let up_for = self.up_since.take().map(|since| now.since(since));
@@ -55,12 +52,11 @@ impl Backoff {
     }
 }
 
-/// How long after a start to wait before the first session, by `random`: at most 250 ms.
+/// The delay before the first session after a restart.
 pub fn start_jitter(random: u64) -> Duration {
     up_to(limit::START_JITTER_MAX, random)
 }
 
-/// A span from nothing to `most`, by `random`.
 fn up_to(most: Duration, random: u64) -> Duration {
     Duration::from_nanos(random % most.as_nanos().saturating_add(1).max(1))
 }

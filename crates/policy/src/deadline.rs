@@ -1,51 +1,41 @@
-//! When a provider counts as silent or slow, and when a search has failed.
-//!
-//! Every function is pure: the caller hands in what happened and compares with its own clock.
+//! Deadlines for slow and silent providers, and for finding one (`POL-17`).
 
 use osier_core::{Duration, Instant};
 
-/// How long a provider may take to its first progress (`POL-17`). A dial through a relay, a
-/// handshake and a snapshot on a busy disk fit; a user still waits for it.
+/// Timeout for first progress: enough for a relayed dial, a handshake and a busy disk.
 pub const SILENT_AFTER_START: Duration = Duration::from_secs(5);
 
-/// How long a provider may pause between two steps of progress once its first
-/// [`SILENT_AFTER_START`] is over (`POL-17`). Longer than a lost packet takes to be sent again at
-/// 150 ms round trip; a provider that writes an entry each 400 ms stays within it.
+/// Timeout between later steps of progress: enough for a retransmission at a 150 ms round trip.
 pub const SILENT_AFTER_PROGRESS: Duration = Duration::from_millis(500);
 
-/// How long a provider may take to its first progress before another is asked as well (`POL-17`).
-/// A provider that works says so after a second at the latest.
+/// Delay before a second provider is asked. A working one shows progress within a second.
 pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
 
-/// How long a topic looks for a trusted provider before it says that there is none (`POL-17`). As
-/// long as the wait for one that is there, so that "nobody" is not said sooner than "silent".
+/// Length of the search for a trusted provider. "None found" must not precede "silent".
 pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 
-/// How long a marker is kept whose signer is not trusted yet (`POL-2`): a grant that is on its
-/// way arrives within it. Then it is dropped.
+/// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-2`).
 pub const UNTRUSTED_MARKER_KEPT: Duration = Duration::from_secs(60);
 
 const _: () = assert!(SILENT_AFTER_PROGRESS.as_nanos() < SILENT_AFTER_START.as_nanos());
 const _: () = assert!(HEDGE_AFTER_START.as_nanos() < SILENT_AFTER_START.as_nanos());
 const _: () = assert!(NO_PROVIDER_AFTER.as_nanos() >= SILENT_AFTER_START.as_nanos());
 
-/// From this instant on a provider is silent: `start + 5 s` or `last progress + 500 ms`, whichever
-/// is later (`POL-17`). Only progress of the same session moves it.
+/// When a session that started at `since` times out.
 pub fn silent_at(since: Instant, last_progress: Instant) -> Instant {
     since
         .after(SILENT_AFTER_START)
         .max(last_progress.after(SILENT_AFTER_PROGRESS))
 }
 
-/// From this instant on a provider is slow, and another is asked as well (`POL-17`).
+/// When the session counts as slow, and another provider is asked in parallel.
 pub fn hedge_at(since: Instant, last_progress: Instant) -> Instant {
     since
         .after(HEDGE_AFTER_START)
         .max(last_progress.after(SILENT_AFTER_PROGRESS))
 }
 
-/// From this instant on a search without any trusted provider is over (`POL-17`). It starts with
-/// the topic, and afresh when the last trusted provider leaves.
+/// When the search for providers ends.
 pub const fn no_provider_at(search_start: Instant) -> Instant {
     search_start.after(NO_PROVIDER_AFTER)
 }

@@ -1,31 +1,18 @@
-//! When is history complete: trust, outcomes, rules, deadlines, verdicts.
+//! The completion policy: when a topic counts as synced, and which provider to ask.
 //!
-//! Pure: a verdict is a function of the present [`Facts`], so the order in which facts arrive
-//! cannot matter (`POL-6`). Nothing here keeps state between calls except [`TrustList`] and
-//! [`Backoff`], which their owner keeps. The rules are `POL-n` in `specs/05-completion.md`.
+//! Start at [`verdict()`], which applies a [`Rule`] to the current [`Facts`]. It is a pure
+//! function, so the order of events cannot matter (`POL-6`). There is no "complete" flag to set:
+//! [`Verdict::Synced`] carries a provider's [`Proof`], which only a session can create.
 //!
-//! | module | what it decides |
+//! | modules | contents |
 //! | --- | --- |
-//! | `trust` | whose marker counts, in what rank and role |
-//! | `outcome` | what is known of one provider, and what proves that it has drained |
-//! | `facts` | everything that a verdict looks at |
-//! | `rule` | which rule a topic follows, and its text form |
-//! | `verdict` | what the facts add up to |
-//! | `own_word` | whether an archive is complete by itself |
-//! | `tally` | who counts, best first; who is open; which providers agree |
-//! | `reason` | why a provider could not make the topic complete |
-//! | `plan` | whom to ask next |
-//! | `deadline` | when a provider counts as silent or slow, when a search has failed |
-//! | `backoff` | when to try again |
-//! | `access_list` | what the owner's grants, revocations and manifests add up to |
-//! | `space` | when a group of topics is complete |
-//! | `limit` | every bound with unit, reason and consequence |
+//! | `facts`, `outcome` | the input |
+//! | `trust`, `access_list` | which providers count |
+//! | `rule`, `self_check`, `candidate` | the completion rules |
+//! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
+//! | `plan`, `deadline`, `backoff` | whom to ask, and when |
 //!
-//! Deliberately absent: a boolean that says "complete". A [`Verdict::Synced`] carries the proof of
-//! the provider that it rests on, and only a session machine makes proofs.
-
-// The crate `osier` re-exports types from here.
-#![deny(missing_docs)]
+//! `deny(missing_docs)` marks the parts that the crate `osier` exposes.
 
 mod access_list;
 mod backoff;
@@ -36,6 +23,7 @@ mod outcome;
 mod own_word;
 mod plan;
 mod reason;
+#[deny(missing_docs)]
 mod rule;
 mod space;
 mod tally;

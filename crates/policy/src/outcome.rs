@@ -1,4 +1,4 @@
-//! What is known of one provider, and what proves that it has drained.
+//! The result of asking one provider.
 
 use std::fmt::Debug;
 
@@ -6,10 +6,8 @@ use osier_core::{Completeness, Coverage, Instant, OrderKey, SessionId, StateHash
 
 use crate::deadline::hedge_at;
 
-/// Evidence that a provider has sent all it holds, as of a named snapshot, and that all of it is
-/// stored here. Made only by the session machine; there is no boolean to set instead (`POL-2`).
+/// Evidence that a provider's whole snapshot is stored locally (`POL-2`).
 pub trait Proof: Clone + Debug + Eq {
-    /// The session that it ended.
     fn session(&self) -> SessionId;
 
     /// How far back the snapshot reaches.
@@ -18,41 +16,33 @@ pub trait Proof: Clone + Debug + Eq {
     /// The hash over all tips of the snapshot.
     fn state(&self) -> StateHash;
 
-    /// What the provider said of its own history.
+    /// The provider's statement about its own history.
     fn completeness(&self) -> &Completeness;
 }
 
-/// What is known of one provider of one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome<P> {
-    /// Not asked yet, or to be asked afresh.
+    /// Not asked yet, or due to be asked again.
     Unasked,
-    /// A session is open. A marker that is parked until its entries are stored leaves it so.
+    /// A session is open, or its entries are still being stored.
     Streaming {
-        /// When the session was asked for.
         since: Instant,
-        /// The last progress of *this* session; equal to `since` before the first.
+        /// Equal to `since` until this session makes progress.
         last_progress: Instant,
-        /// What the session is at.
         phase: Phase,
     },
-    /// It has sent all it holds, and that is proven.
+    /// Its whole snapshot is verified to be stored locally.
     Drained(P),
-    /// It ended, and something is missing.
+    /// The session ended with something missing.
     Cut(CutReason),
-    /// It would not serve.
     Refused {
-        /// Why.
         reason: RefuseReason,
-        /// The provider's own pacing: when to ask again; `None` if asking again will not help.
+        /// The provider's requested retry time; `None` means "do not retry".
         retry_at: Option<Instant>,
     },
-    /// Its deadline passed (`POL-17`). A late marker is still welcome: it makes this `Drained`.
-    Silent {
-        /// What the session was at.
-        phase: Phase,
-    },
-    /// The connection went while a session was open.
+    /// It missed its deadline (`POL-17`). A late marker still makes it `Drained`.
+    Silent { phase: Phase },
+    /// The dial or the connection failed.
     Lost,
 }
 
@@ -62,8 +52,7 @@ impl<P> Outcome<P> {
         matches!(self, Self::Unasked | Self::Streaming { .. })
     }
 
-    /// Whether it streams and brings nothing, or so little that another is to be asked as well
-    /// (`POL-17`).
+    /// Whether the session is slow enough to ask another provider in parallel (`POL-17`).
     pub fn is_slow(&self, now: Instant) -> bool {
         match self {
             Self::Streaming {
@@ -86,24 +75,20 @@ impl<P> Outcome<P> {
         )
     }
 
-    /// Whether it streams and is not slow.
     pub fn is_streaming_well(&self, now: Instant) -> bool {
         matches!(self, Self::Streaming { .. }) && !self.is_slow(now)
     }
 }
 
-/// What a session is at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Phase {
-    /// Asked; no answer yet.
+    /// Requested, with no answer yet.
     Hello,
-    /// Finding the difference.
     Finding,
-    /// Entries are on their way.
     Sending,
-    /// They are, and at this pace they will be for more than an hour.
+    /// Sending, but projected to take more than an hour.
     Crawling,
-    /// The marker is here; entries that it counts are not.
+    /// The marker has arrived ahead of entries that it counts.
     Parked,
 }
 
@@ -123,26 +108,24 @@ impl Phase {
 /// Why a session that was granted did not drain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CutReason {
-    /// The provider no longer holds what is below a floor, and we need it.
+    /// The provider has pruned entries that we need.
     Truncated {
-        /// Its floor, if it said.
+        /// Its floor, if known.
         floor: Option<OrderKey>,
     },
-    /// What the marker vouches for did not all come.
+    /// Entries covered by the marker did not arrive.
     Missing {
         /// Entries known to be missing; at least 1.
         entries: u64,
     },
-    /// Count or last entry of the session differ from what came, or the marker binds to another
-    /// session.
+    /// The marker does not match the session or the entries received.
     Rejected,
     /// The stream ended before a marker.
     Closed,
-    /// The provider gave the session up.
     Cancelled,
-    /// The provider broke a rule of the wire, or says that we did.
+    /// The provider violated the protocol, or says that we did.
     Fault,
-    /// This node's own disk failed: the provider is not to blame.
+    /// The local disk failed; the provider is not to blame.
     Disk,
 }
 

@@ -1,4 +1,4 @@
-//! Whether an archive can say by itself that its history is complete (`POL-5`).
+//! Decides whether an archive can vouch for its own completeness (`POL-5`).
 
 use std::collections::BTreeSet;
 
@@ -10,14 +10,13 @@ use crate::{
     tally::{self, Candidate},
 };
 
-/// What an archive can say by itself.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum OwnWord {
     /// It holds everything that any archive was known to hold.
     Complete,
-    /// It will, or will not, once these have answered; never empty.
+    /// Undecided until these nodes answer; never empty.
     Waits(Vec<NodeId>),
-    /// It lacks a part of the history, or an archive that is not here may hold more.
+    /// It lacks part of the history, or an unreachable archive may have more.
     Insufficient,
 }
 
@@ -41,9 +40,8 @@ pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_, P
     }
 }
 
-/// The nodes that may hold history which a node that has had everything lacks, in order: what its
-/// markers name (`CMP-3`). Unlike a verdict this cannot wait, so a session that is open with an
-/// archive that is in sync does not count, and neither do the latest entries of writers.
+/// The sorted nodes that may have history we lack, as listed in our markers (`CMP-3`). A marker
+/// cannot wait, so this ignores open sessions with in-sync archives, and writers' latest entries.
 pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
     let candidates = tally::candidates(facts);
     // A complete archive has accounted for the nodes that this one cannot reach.
@@ -62,9 +60,8 @@ pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
     unseen.into_iter().collect()
 }
 
-/// Who else may hold entries that this node lacks, and can be asked now. Writers are no archives,
-/// and whoever is away is not waited for; but those who are here are compared with first: after a
-/// start, because they may have accepted entries meanwhile, and when this node is behind.
+/// The connected peers to compare with first: known peers after a start, and trusted ones while
+/// behind. Unlike archives, they are not waited for when unreachable.
 fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> {
     let starts = facts.search == Search::Looking;
     let is_awaited = |provider: &crate::ProviderFacts<P>| {
@@ -77,13 +74,11 @@ fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> 
 }
 
 impl<P: Proof> Candidate<'_, P> {
-    /// Whether it is trusted to keep everything.
     pub(crate) fn is_archive(&self) -> bool {
         self.standing.role == Role::Archive
     }
 
-    /// Whether all that it holds, as far as is known, is held here: it has drained, or nothing was
-    /// missing when it last answered.
+    /// Whether it is drained, or was in sync at last contact.
     fn is_accounted_for(&self) -> bool {
         self.proof().is_some() || self.provider.in_sync
     }

@@ -1,8 +1,7 @@
-//! Whom to ask next.
+//! Chooses the providers to ask (`POL-17`).
 //!
-//! The best ranked provider carries the bulk alone. The others are asked once it has drained: they
-//! only verify, and usually find equal summaries. If it fails or is slow, the next one is asked
-//! (`POL-17`).
+//! The best ranked one transfers alone, and the next steps in if it fails or is slow. The others
+//! are asked once it has drained, when they usually have nothing left to send.
 
 use std::cmp::Reverse;
 
@@ -17,11 +16,8 @@ use crate::{
     tally::{self, Candidate},
 };
 
-/// Whom to open a session with now, in this order: connected ones, each once, none who streams or
-/// has drained. At most `in_flight_max` sessions with trusted providers are open together with
-/// those that stream already; 0 asks nobody.
-///
-/// Ask again after every fact that changed and at [`wake_at`].
+/// Returns the providers to open sessions with now, keeping trusted sessions within
+/// `in_flight_max`. Call again whenever a fact changes, and at [`wake_at`].
 pub fn next_to_ask<P: Proof>(
     rule: Rule,
     facts: &Facts<P>,
@@ -33,8 +29,8 @@ pub fn next_to_ask<P: Proof>(
     }
     let mut next = trusted_to_ask(rule, facts, now, in_flight_max);
     if facts.me.has_everything && facts.search == Search::Looking {
-        // Such a node waits for them before it says that it is complete (`POL-5`). All are asked at
-        // once, for one that is gone would use up the whole search.
+        // A starting archive waits for its known peers (`POL-5`). Ask them in parallel, or a dead
+        // one would use up the whole search.
         for (node, provider) in &facts.providers {
             let is_archive = provider.trust.is_some_and(|it| it.role == Role::Archive);
             if provider.may_have_news
@@ -66,6 +62,7 @@ fn trusted_to_ask<P: Proof>(
         .iter()
         .filter(|s| is_ready(s.provider, now))
         .collect();
+    // The bulk has arrived, so the rest can be verified in parallel.
     if candidates
         .iter()
         .any(|candidate| candidate.proof().is_some())
@@ -88,8 +85,7 @@ fn trusted_to_ask<P: Proof>(
     nodes(&ready)
 }
 
-/// When the next deadline or retry falls due, if nothing else happens before: a time later than
-/// `now`, or `None`.
+/// The next deadline or retry after `now`.
 pub fn wake_at<P>(facts: &Facts<P>, now: Instant) -> Option<Instant> {
     let times = facts.providers.values().flat_map(|provider| {
         let (first, second) = match &provider.outcome {
@@ -124,8 +120,8 @@ fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
     }
 }
 
-/// Untrusted ones, by node id: a node that knows no grants yet learns them from whoever holds
-/// them. What they send is judged entry by entry, and their markers do not count (`POL-2`).
+/// Falls back to untrusted peers, from which a new node can learn the grants (`POL-2`). Their
+/// entries are authenticated as usual, but their markers do not count.
 fn strangers<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
     let strangers = || {
         let all = facts.providers.iter();
@@ -142,7 +138,7 @@ const fn is_streaming<P>(provider: &ProviderFacts<P>) -> bool {
     provider.connected && matches!(provider.outcome, Outcome::Streaming { .. })
 }
 
-/// One that failed before comes after those who were not asked yet, whatever its rank.
+/// Sort key: providers that have failed go last, whatever their rank.
 const fn was_tried<P>(provider: &ProviderFacts<P>) -> bool {
     !matches!(provider.outcome, Outcome::Unasked)
 }

@@ -11,47 +11,39 @@ use crate::{
 /// Why no provider can make the topic complete now (`POL-6`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Failure {
-    /// No trusted provider is connected, and the time to look for one has passed.
+    /// No trusted provider connected before the search ended.
     NoProvider,
-    /// Trusted providers are connected, and none of them is left that could.
+    /// Trusted providers are connected, but cannot satisfy the rule.
     Exhausted,
 }
 
-/// Why one trusted provider could not (`POL-6`).
+/// Why one trusted provider did not satisfy the rule (`POL-6`). Most mirror an [`Outcome`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
-    /// There is no connection, and none was lost in mid-session.
+    /// Not connected, without a failed session.
     NotConnected,
-    /// The connection went in mid-session.
     Lost,
-    /// Its deadline passed.
     Silent {
-        /// What the session was at.
         phase: Phase,
     },
-    /// It ended, and something is missing.
     Cut(CutReason),
-    /// It would not serve.
     Refused {
-        /// Why.
         reason: RefuseReason,
-        /// When it will be asked again.
         retry_at: Option<Instant>,
     },
-    /// It drained, and has not the whole history itself, or may not have (`POL-5`).
+    /// Drained, but it may lack history itself (`POL-5`).
     Incomplete,
-    /// It drained, and its floor leaves a gap above what was held: ask someone deeper (`POL-6`).
+    /// Drained, but there is a gap between its floor and the local history (`POL-6`).
     TooShallow {
-        /// Its floor.
         floor: OrderKey,
     },
-    /// It drained, and the rule asks for more who agree (`POL-6`).
+    /// Drained, but too few providers agree with it (`POL-6`).
     NotEnough,
-    /// The rule counts only those trusted in another role (`POL-6`).
+    /// The rule counts only another role (`POL-6`).
     RoleNotCounted,
 }
 
-/// Why a seat whose role counts has come to nothing under a rule.
+/// Explains a candidate whose role counts for `rule`.
 pub(crate) fn reason<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reason {
     match &candidate.provider.outcome {
         Outcome::Lost => Reason::Lost,
@@ -67,7 +59,7 @@ pub(crate) fn reason<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reas
     }
 }
 
-/// Why one who drained did not suffice; who neither drained nor failed is not here.
+/// Explains a candidate that did not fail: it is either insufficient or disconnected.
 fn drained<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reason {
     match (rule, candidate.coverage()) {
         (_, None) if candidate.is_incomplete_archive() => Reason::Incomplete,

@@ -1,4 +1,4 @@
-//! Which rule a topic follows, and its text form.
+//! The completion rules and their text form.
 
 use std::{fmt, num::NonZeroU32, str::FromStr};
 
@@ -13,16 +13,16 @@ use crate::{
 /// When a topic's history is complete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Rule {
-    /// A connected archive has drained; without one, whoever reaches back far enough (`POL-6`).
+    /// An archive has drained or, failing that, a provider that reaches back far enough (`POL-6`).
     #[default]
     StorageFirst,
-    /// The first trusted provider has drained: fast, and coverage says how deep (`POL-6`).
+    /// Any trusted provider has drained (`POL-6`). Fast, but coverage may be partial.
     FirstTrusted,
-    /// More than half of the connected trusted providers have drained alike (`POL-6`).
+    /// More than half of the connected trusted providers drained in the same state (`POL-6`).
     StrictMajority,
-    /// That many have drained alike (`POL-6`).
+    /// A fixed number of providers drained in the same state (`POL-6`).
     Quorum {
-        /// How many.
+        /// The number of providers that must agree.
         n: NonZeroU32,
         /// Only those trusted in this role count; `None` for any.
         role: Option<Role>,
@@ -30,7 +30,7 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// What it makes of the seats, which are given best first.
+    /// Applies the rule to `candidates`, which are sorted best first.
     pub(crate) fn judge<'a, P: Proof>(
         self,
         candidates: &'a [Candidate<'a, P>],
@@ -44,7 +44,7 @@ impl Rule {
         }
     }
 
-    /// Whether those trusted in this role count for it (`POL-6`).
+    /// Whether providers with this role count towards the rule (`POL-6`).
     pub(crate) fn counts(self, role: Role) -> bool {
         match self {
             Self::Quorum { role: asked, .. } => asked.is_none_or(|asked| asked == role),
@@ -52,7 +52,7 @@ impl Rule {
         }
     }
 
-    /// Whether it cannot do without those trusted in this role, while there are any.
+    /// Whether the rule depends on providers with this role, if there are any.
     pub fn needs(self, role: Role) -> bool {
         match self {
             Self::StorageFirst => role == Role::Archive,
@@ -66,24 +66,22 @@ impl Rule {
     }
 }
 
-/// What a rule makes of the seats.
 pub(crate) enum RuleResult<'a, P> {
-    /// It is satisfied, on the word of this one.
+    /// Satisfied by this candidate's evidence.
     Synced(&'a Candidate<'a, P>),
-    /// It is not, and these may still change that; never empty.
+    /// Not satisfied yet, but these providers may change that; never empty.
     Waits(Vec<NodeId>),
-    /// It is not, and nobody who is here can change that.
+    /// Not satisfied, and no connected provider can change that.
     Ended,
 }
 
-/// `POL-6`.
 fn storage_first<'a, P: Proof + 'a>(
     candidates: &'a [Candidate<'a, P>],
     held: Held,
 ) -> RuleResult<'a, P> {
     let complete = |candidate: &&Candidate<'_, P>| candidate.coverage() == Some(Coverage::Complete);
     let complete = candidates.iter().find(complete);
-    // One that will not be done within the hour is not waited for beside one that is complete.
+    // Once one archive is complete, do not wait for another that needs over an hour.
     let is_awaited = |candidate: &&Candidate<'_, P>| {
         candidate.is_archive() && !(complete.is_some() && candidate.provider.outcome.is_crawling())
     };
@@ -103,8 +101,7 @@ fn storage_first<'a, P: Proof + 'a>(
     }
 }
 
-/// `POL-6`. "First" cannot mean first in time, or the order would matter: of those who drained,
-/// the one that reaches back furthest speaks.
+/// Picks the deepest drained provider (`POL-6`). Picking the earliest would depend on event order.
 fn first_trusted<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
     match tally::deepest(candidates) {
         Some(candidate) => RuleResult::Synced(candidate),
@@ -112,7 +109,6 @@ fn first_trusted<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleR
     }
 }
 
-/// `POL-6`.
 fn strict_majority<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
     let voters: Vec<_> = candidates
         .iter()
@@ -122,7 +118,6 @@ fn strict_majority<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> Rul
     agreement(&voters, |agreed| agreed * 2 > of)
 }
 
-/// `POL-6`.
 fn quorum<'a, P: Proof + 'a>(
     rule: Rule,
     candidates: &'a [Candidate<'a, P>],
@@ -136,7 +131,7 @@ fn quorum<'a, P: Proof + 'a>(
     agreement(&voters, |agreed| agreed >= enough)
 }
 
-/// Satisfied by a camp that is large enough; of several the one with the best member.
+/// Satisfied by a large enough group. Among several, the one with the best member wins.
 fn agreement<'a, P: Proof + 'a>(
     voters: &[&'a Candidate<'a, P>],
     enough: impl Fn(usize) -> bool,
@@ -179,14 +174,14 @@ impl fmt::Display for Rule {
     }
 }
 
-/// A text that names no rule.
+/// The error from parsing a [`Rule`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{got:?} is not a completion rule: use storage-first, first-trusted, strict-majority, \
      quorum:N or quorum:N:ROLE, with N at least 1 and ROLE archive, replay or peer"
 )]
 pub struct RuleTextInvalid {
-    /// What was given, cut to 80 characters.
+    /// The input, truncated to 80 characters.
     pub got: String,
 }
 

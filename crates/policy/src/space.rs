@@ -1,7 +1,4 @@
-//! When a group of topics is complete.
-//!
-//! A space is a control topic whose owner signs a manifest: a list of topics and a version
-//! (`POL-6`).
+//! Completion of a space: the topics listed in the manifest of a control topic (`POL-6`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,29 +6,25 @@ use osier_core::TopicId;
 
 use crate::{outcome::Proof, verdict::Verdict};
 
-/// What a space's verdict looks at.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceFacts {
-    /// The control topic.
     pub control: TopicState,
     /// The newest manifest that the control topic holds, if any.
     pub manifest: Option<SpaceManifest>,
-    /// The state of each topic that is joined; one that is missing is pending, one that the
-    /// manifest does not list is ignored.
+    /// A topic missing here is pending. One missing from the manifest is ignored.
     pub topics: BTreeMap<TopicId, TopicState>,
 }
 
-/// What the owner of a space signed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceManifest {
-    /// Grows with each change.
     pub version: u64,
     /// The topics of the space, without its control topic.
     pub topics: BTreeSet<TopicId>,
 }
 
-/// Where one topic stands, as far as a space cares.
+/// A topic's sync state, as seen by its space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[deny(missing_docs)]
 pub enum TopicState {
     /// Not settled.
     Pending,
@@ -51,34 +44,35 @@ impl<P: Proof> From<&Verdict<P>> for TopicState {
     }
 }
 
-/// What a space's facts add up to.
+/// The sync state of a space.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[deny(missing_docs)]
 pub enum SpaceVerdict {
-    /// The control topic is not settled: which topics there are is not known for sure.
+    /// The control topic is not settled, so the list of topics may be outdated.
     ControlPending,
-    /// The control topic is settled without being synced: nothing can be said of the space.
+    /// The control topic has failed or diverged.
     ControlDegraded,
     /// The control topic is synced and holds no manifest.
     NoManifest,
     /// Topics of the manifest are not settled.
     Pending {
-        /// Of which manifest.
+        /// The manifest's version.
         version: u64,
-        /// Which; by topic id, never empty.
+        /// The unsettled topics, ordered by id; never empty.
         waiting: Vec<TopicId>,
     },
     /// Every topic of the manifest is synced or settled.
     Synced {
-        /// Of which manifest.
+        /// The manifest's version.
         version: u64,
         /// How many topics it lists, degraded ones included.
         topics: usize,
-        /// Those that settled without being synced, by topic id.
+        /// The failed or diverged topics, ordered by id.
         degraded: Vec<TopicId>,
     },
 }
 
-/// What the facts of a space add up to: a pure function of them (`POL-6`).
+/// Combines the states of a space's topics (`POL-6`).
 pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
     match facts.control {
         TopicState::Pending => return SpaceVerdict::ControlPending,
@@ -106,24 +100,21 @@ pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
     }
 }
 
-/// What to tell an application when a space's verdict moves.
+/// A change of a space's verdict that applications should see.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SpaceChange {
-    /// It is synced, or synced otherwise than was said before.
+    /// A new or changed [`SpaceVerdict::Synced`].
     Synced {
-        /// Of which manifest.
         version: u64,
-        /// How many topics it lists.
         topics: usize,
-        /// Those that settled without being synced.
         degraded: Vec<TopicId>,
     },
-    /// It was synced and no longer is.
     Withdrawn(WithdrawReason),
 }
 
-/// Why a synced space no longer is.
+/// Why a space is no longer synced.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[deny(missing_docs)]
 pub enum WithdrawReason {
     /// A newer manifest lists topics that are not settled.
     ManifestGrew {
@@ -136,14 +127,14 @@ pub enum WithdrawReason {
     },
     /// Topics of the same manifest have fallen behind.
     TopicsBehind {
-        /// Which.
+        /// The topics waited for.
         waiting: Vec<TopicId>,
     },
     /// The control topic has fallen behind, failed or lost its manifest.
     ControlBehind,
 }
 
-/// What to tell when the verdict goes from `before` to `after`; `None` for nothing (`POL-6`).
+/// Returns the change to report, if any (`POL-6`).
 pub fn space_change(before: &SpaceVerdict, after: &SpaceVerdict) -> Option<SpaceChange> {
     if let SpaceVerdict::Synced {
         version,

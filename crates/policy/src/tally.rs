@@ -1,4 +1,4 @@
-//! Who counts, best first; who is open; which providers agree.
+//! Ranks the trusted providers and groups them by state.
 
 use osier_core::{Completeness, Coverage, NodeId, OrderKey, StateHash, limit::AWAY_LISTED_MAX};
 
@@ -25,14 +25,13 @@ pub(crate) struct Candidate<'a, P> {
 }
 
 impl<'a, P: Proof> Candidate<'a, P> {
-    /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-2`).
+    /// Its proof, which only counts while it is connected (`POL-2`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
         self.provider.proof()
     }
 
-    /// What its proof may be said to cover. Only an archive says `Complete`, since only an archive
-    /// undertakes to keep everything, and only while it is itself complete; else it vouches for
-    /// nothing (`POL-5`).
+    /// The coverage that its proof supports (`POL-5`). Only an archive promises to keep everything,
+    /// so only an archive yields `Complete`. An incomplete archive yields `None`.
     pub(crate) fn coverage(&self) -> Option<Coverage> {
         let proof = self.proof()?;
         match proof.coverage() {
@@ -51,13 +50,12 @@ impl<'a, P: Proof> Candidate<'a, P> {
         self.provider.connected && self.provider.outcome.is_open()
     }
 
-    /// Whether it has drained and is known to lack a part of the history, or may lack one.
+    /// Whether it has drained but may lack history itself.
     pub(crate) fn is_incomplete_archive(&self) -> bool {
         self.proof().is_some() && self.coverage().is_none()
     }
 
-    /// Whether it is to be counted among the connected. A silent one is as if it were not in the
-    /// trust list, until a late marker comes (`POL-17`).
+    /// Whether it counts towards the size of a majority (`POL-17`). Silent providers do not.
     pub(crate) const fn has_vote(&self) -> bool {
         self.provider.connected && !matches!(self.provider.outcome, Outcome::Silent { .. })
     }
@@ -78,8 +76,8 @@ pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
     candidates
 }
 
-/// An outdated provider lacks at most what the nodes that it names hold. A client that has drained
-/// those itself need not wait for the provider to catch up with them.
+/// An outdated provider lacks only entries of the nodes that it lists. If we have drained those
+/// too, we need not wait for it to catch up.
 fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     let has_drained = |node| {
         facts
@@ -97,7 +95,7 @@ fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     }
 }
 
-/// Those whose outcome is open, best first.
+/// The candidates that may still drain, best first.
 pub(crate) fn open<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<NodeId> {
@@ -107,7 +105,7 @@ pub(crate) fn open<'a, P: Proof + 'a>(
     open.map(|candidate| candidate.node).collect()
 }
 
-/// The drained one that reaches back furthest; of equals the best (`POL-6`).
+/// The drained candidate that reaches back furthest; ties go to the best (`POL-6`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Option<&'a Candidate<'a, P>> {
@@ -127,7 +125,7 @@ const fn floor(coverage: Coverage) -> Option<OrderKey> {
     }
 }
 
-/// The drained ones by state hash: each camp and its members best first (`POL-6`).
+/// Groups drained candidates by state hash, keeping the best first (`POL-6`).
 pub(crate) fn camps<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<AgreementGroup> {
@@ -147,13 +145,13 @@ pub(crate) fn camps<'a, P: Proof + 'a>(
     camps
 }
 
-/// The members of the camp with this state.
+/// The members of the group with this state.
 pub(crate) fn camp(camps: &[AgreementGroup], state: StateHash) -> &[NodeId] {
     let found = camps.iter().find(|camp| camp.state == state);
     found.map_or(&[], |camp| &camp.members)
 }
 
-/// How many; the trust list is bounded far below the range of `u32`.
+/// Never saturates in practice: the trust list is far smaller.
 pub(crate) fn count(nodes: &[NodeId]) -> u32 {
     u32::try_from(nodes.len()).unwrap_or(u32::MAX)
 }

@@ -1,4 +1,4 @@
-//! A proof without a session, and short ways to write facts down.
+//! A fake proof and shorthands for building facts.
 
 use osier_core::{
     Completeness, Coverage, EntryHash, Instant, NodeId, OrderKey, Role, SessionId, StateHash,
@@ -7,7 +7,6 @@ use osier_core::{
 
 use crate::{Facts, Held, Me, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing};
 
-/// What a test says that a provider has drained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Drain {
     pub(crate) coverage: Coverage,
@@ -50,7 +49,6 @@ pub(crate) const fn state(n: u8) -> StateHash {
     StateHash::from_bytes([n; 32])
 }
 
-/// The place in range order at this time.
 pub(crate) const fn place(ms: u64) -> OrderKey {
     OrderKey {
         time: Timestamp::from_millis(ms),
@@ -74,7 +72,7 @@ pub(crate) const fn drained(coverage: Coverage, state: u8) -> TestOutcome {
     })
 }
 
-/// Drained, and it lacks something itself, or may.
+/// Drained, with a partial history.
 pub(crate) const fn incomplete(state: u8) -> TestOutcome {
     Outcome::Drained(Drain {
         coverage: Coverage::Complete,
@@ -132,7 +130,7 @@ pub(crate) fn stranger(outcome: TestOutcome) -> TestProvider {
     }
 }
 
-/// A client that held nothing and has looked long enough.
+/// An empty client whose search is over.
 pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>) -> TestFacts {
     Facts {
         providers: providers.into_iter().collect(),

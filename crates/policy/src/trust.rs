@@ -1,7 +1,4 @@
-//! Whose marker counts: the node's own list, the owner's grants, the owner itself.
-//!
-//! One predicate, [`TrustList::trusted`], decides who serves, whose marker counts, and what the
-//! status shows (`POL-2`).
+//! Decides whose markers count, from the local list, grants and ownership (`POL-2`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,9 +10,7 @@ use osier_core::{NodeId, Role};
 
 use crate::limit;
 
-/// Everything that says whom a node trusts in one topic.
-///
-/// What it answers is a function of what it holds, not of the order of edits (`POL-6`).
+/// The trusted nodes of one topic (`POL-6`). Answers do not depend on the order of edits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustList {
     own: BTreeMap<NodeId, OwnMark>,
@@ -24,8 +19,7 @@ pub struct TrustList {
 }
 
 impl TrustList {
-    /// The list of a topic with this owner. [`NodeId::NOBODY`] owns a public topic: then nobody is
-    /// trusted until the node's own list says so.
+    /// Trusts only the owner. For a public topic, owned by [`NodeId::NOBODY`], trusts no node.
     pub fn new(owner: NodeId) -> Self {
         Self {
             own: BTreeMap::new(),
@@ -34,12 +28,12 @@ impl TrustList {
         }
     }
 
-    /// The standing of a node whose marker counts; `None` for one that is not trusted (`POL-2`).
+    /// Returns `None` if `node` is not trusted (`POL-2`).
     pub fn trusted(&self, node: NodeId) -> Option<Standing> {
         self.entry(node).map(|entry| entry.standing)
     }
 
-    /// The same with the source of the trust, for the status.
+    /// Like [`Self::trusted`], with the source of the trust.
     pub fn entry(&self, node: NodeId) -> Option<TrustEntry> {
         let (standing, source) = match self.own.get(&node) {
             Some(OwnMark::Distrust) => return None,
@@ -64,27 +58,17 @@ impl TrustList {
         entries
     }
 
-    /// Puts a node on the own list, which is stronger than any grant.
-    ///
-    /// # Errors
-    /// If the own list is full; nothing has changed then.
+    /// Trusts a node locally, overriding any grant.
     pub fn trust(&mut self, node: NodeId, standing: Standing) -> Result<(), TrustListFull> {
         self.mark(node, OwnMark::Trust(standing))
     }
 
-    /// Takes a node off the own list *and* denies it: no grant, present or future, brings it back,
-    /// and neither does owning the topic (`POL-2`). [`Self::forget`] lifts it.
-    ///
-    /// # Errors
-    /// If the own list is full; nothing has changed then.
+    /// Distrusts a node despite grants or ownership, until [`Self::forget`] (`POL-2`).
     pub fn distrust(&mut self, node: NodeId) -> Result<(), TrustListFull> {
         self.mark(node, OwnMark::Distrust)
     }
 
-    /// Sets what the own list says of a node: for loading a stored list.
-    ///
-    /// # Errors
-    /// If the own list is full; nothing has changed then.
+    /// Sets a node's entry in the local list.
     pub fn mark(&mut self, node: NodeId, mark: OwnMark) -> Result<(), TrustListFull> {
         if !self.has_room_for(node) {
             return Err(TrustListFull);
@@ -93,12 +77,12 @@ impl TrustList {
         Ok(())
     }
 
-    /// Whether the own list can say something of a node: it does already, or is not full.
+    /// Whether [`Self::mark`] would succeed.
     pub fn has_room_for(&self, node: NodeId) -> bool {
         self.own.len() < limit::TRUST_OWN_MAX || self.own.contains_key(&node)
     }
 
-    /// Has the own list say nothing of a node: grants and ownership decide again.
+    /// Removes a node from the local list, so that grants and ownership decide again.
     pub fn forget(&mut self, node: NodeId) {
         self.own.remove(&node);
     }
@@ -108,9 +92,8 @@ impl TrustList {
         self.own.iter().map(|(node, mark)| (*node, *mark))
     }
 
-    /// Replaces all grants by those that the control entries held now add up to. A revoked node is
-    /// simply not among them. Of two standings for one node the better counts, and of too many the
-    /// best are kept, so the order given cannot matter. Returns how many were left out.
+    /// Replaces all grants and returns how many exceeded the limit. The best standings win, among
+    /// duplicates too, so the input order does not matter.
     pub fn set_grants(&mut self, grants: impl IntoIterator<Item = (NodeId, Standing)>) -> usize {
         self.grants.clear();
         let mut best = BTreeSet::new();
@@ -131,8 +114,7 @@ impl TrustList {
         left_out
     }
 
-    /// A grant is stronger than bare ownership, so an owner can give itself a rank and role; the
-    /// owner without one is an archive (`POL-2`).
+    /// A grant overrides ownership, so an owner can choose its own rank and role (`POL-2`).
     fn granted(&self, node: NodeId) -> Option<(Standing, TrustSource)> {
         if let Some(standing) = self.grants.get(&node) {
             return Some((*standing, TrustSource::Grant));
@@ -141,41 +123,37 @@ impl TrustList {
     }
 }
 
-/// What the own list says of a node.
+/// An entry of the local list, which overrides the owner's grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OwnMark {
-    /// It is trusted, whatever the owner says.
     Trust(Standing),
-    /// It is not, whatever the owner says.
     Distrust,
 }
 
-/// In what rank and role a node is trusted. Ordered: the better standing is the smaller, by rank,
-/// then archive before replay before peer (`POL-17`).
+/// A trusted node's rank and role (`POL-17`). Smaller is better, comparing rank first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Standing {
-    /// Whom we ask first and who wins a disagreement.
+    /// Decides who is asked first and who wins a disagreement.
     pub rank: Rank,
     /// What it is trusted to keep.
     pub role: Role,
 }
 
 impl Standing {
-    /// What an owner has without a grant: archive, in the default rank, so that an owner can put
-    /// better connected archives before itself (`POL-2`).
+    /// An owner without a grant (`POL-2`). The default rank lets it put other archives first.
     pub const OWNER: Self = Self {
         rank: Rank::DEFAULT,
         role: Role::Archive,
     };
 }
 
-/// A place in the order of preference: the lower, the better.
+/// A provider's priority; lower is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Rank(u16);
 
+#[deny(missing_docs)]
 impl Rank {
-    /// The rank of an owner without a grant and of a node trusted without naming a rank: there is
-    /// room on both sides of it.
+    /// The rank used when none is given, with room on both sides.
     pub const DEFAULT: Self = Self(100);
 
     /// The rank with this number; every value is legal.
@@ -209,30 +187,23 @@ impl FromStr for Rank {
     }
 }
 
-/// A text that is not a rank.
+/// The error from parsing a [`Rank`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a rank is a number from 0 (best) to 65535")]
 pub struct RankTextInvalid;
 
-/// A trusted node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TrustEntry {
-    /// Who.
     pub node: NodeId,
-    /// In what rank and role.
     pub standing: Standing,
-    /// Who says so.
     pub source: TrustSource,
 }
 
-/// Who says that a node is trusted, strongest first.
+/// Why a node is trusted, strongest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TrustSource {
-    /// The node's own list.
     Own,
-    /// A grant by the owner.
     Grant,
-    /// It is the owner.
     Owner,
 }
 
@@ -247,7 +218,6 @@ impl TrustSource {
     }
 }
 
-/// The own list holds as many marks as it may.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the trust list of this topic is full ({} nodes)",

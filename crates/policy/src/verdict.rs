@@ -1,4 +1,4 @@
-//! What the facts add up to.
+//! Computes a topic's verdict from its facts.
 
 use osier_core::{Coverage, NodeId, StateHash};
 
@@ -11,42 +11,32 @@ use crate::{
     tally::{self, Candidate},
 };
 
-/// What a topic's facts add up to.
+/// Whether a topic's history is complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict<P> {
-    /// Not yet.
     Pending {
-        /// Whom the rule waits for, best first; empty while it waits for a provider to turn up.
+        /// The awaited providers, best first. Empty while waiting for one to connect.
         waiting: Vec<NodeId>,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
     /// The rule is satisfied.
     Synced {
-        /// On whose word.
         by: Voucher<P>,
-        /// How far back.
         coverage: Coverage,
-        /// Whether others say the same.
         convergence: Convergence,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for, and those who drained disagree (`POL-6`). Only the rules that
-    /// ask for agreement end so.
+    /// The rule requires agreement, and the providers have finished without it (`POL-6`).
     Diverged {
-        /// At least two, each with members best first, the camp of the best member first.
+        /// At least two, best first.
         camps: Vec<AgreementGroup>,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for (`POL-6`).
+    /// No provider is left that could satisfy the rule (`POL-6`).
     Failed {
-        /// Whether there was anyone at all.
         failure: Failure,
-        /// Each trusted provider, best first, and why not.
+        /// One for each trusted provider, best first.
         reasons: Vec<(NodeId, Reason)>,
-        /// Trusted, connected providers whose outcome is open; they do not count for the rule.
         still_pending: u32,
     },
 }
@@ -63,16 +53,13 @@ impl<P> Verdict<P> {
     }
 }
 
-/// On whose word a topic is synced.
+/// The node whose evidence a synced verdict rests on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Voucher<P> {
-    /// Our own: we are an archive that has everything any other was known to have (`POL-5`).
+    /// This node, an archive with everything that any other was known to have (`POL-5`).
     Own,
-    /// A provider's.
     Provider {
-        /// Who.
         node: NodeId,
-        /// What shows it.
         proof: P,
     },
 }
@@ -82,35 +69,34 @@ pub enum Voucher<P> {
 pub enum Convergence {
     /// All of them do.
     Converged {
-        /// How many. A provider that vouches is among them, and then they are at least 2.
+        /// How many agree. At least 2 if the voucher is a provider, since it is included.
         with: u32,
     },
-    /// Nobody else has drained, or there is nobody else.
+    /// There is no second history to compare with.
     Unverified,
     /// They do not.
     Diverged {
-        /// At least two, each with members best first, the camp of the best member first.
+        /// At least two, best first.
         camps: Vec<AgreementGroup>,
     },
 }
 
-/// Providers who drained in the same state.
+/// Providers that drained in the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgreementGroup {
-    /// What they agree on.
     pub state: StateHash,
     /// Best first; never empty.
     pub members: Vec<NodeId>,
 }
 
-/// What the present facts add up to under a rule: a pure function of them (`POL-6`).
+/// Applies `rule` to the current facts (`POL-6`).
 ///
-/// A verdict may go from `Synced` to `Pending`, when an archive turns up or a provider leaves.
-/// What was said before stays true of the snapshot that it named.
+/// `Synced` can revert to `Pending` when an archive appears or a provider leaves. The earlier
+/// verdict remains true of its snapshot.
 pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     let candidates = tally::candidates(facts);
     let still_pending = tally::count(&tally::open(&candidates));
-    // Where others must agree, the node's own word does only while it knows of nobody.
+    // Under a rule that requires agreement, a node vouches for itself only when alone.
     if candidates.is_empty() || !rule.asks_for_agreement() {
         match own_word(facts, &candidates) {
             OwnWord::Complete => return complete(rule, facts, &candidates, still_pending),
@@ -137,9 +123,8 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
 }
 
-/// Whether a search that goes on may bring an answer (`POL-17`): someone who is trusted may turn
-/// up, or, when nobody who is trusted is here, come to be; and an archive that has not everything
-/// itself may get it.
+/// Whether to defer failure: during the search a provider may still connect, gain trust, or finish
+/// its own sync (`POL-17`).
 fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool {
     let here = candidates
         .iter()
@@ -151,8 +136,7 @@ fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool
             || candidates.iter().any(Candidate::is_incomplete_archive))
 }
 
-/// This node has everything. Where a complete archive has drained, its proof says so, too, and is
-/// worth more to who looks than this node's own word.
+/// The verdict for a node that has everything. Prefers another archive's independent evidence.
 fn complete<P: Proof>(
     rule: Rule,
     facts: &Facts<P>,
@@ -198,7 +182,7 @@ fn synced<P: Proof>(
     }
 }
 
-/// `POL-6`. All drained trusted providers are heard, whether or not they count for the rule.
+/// Considers all drained trusted providers, even those that the rule ignores (`POL-6`).
 fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
@@ -209,7 +193,7 @@ fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     }
 }
 
-/// Nobody is left: a disagreement under a rule that asks for agreement, or a failure.
+/// The verdict when no provider is left to wait for.
 fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
     let camps = tally::camps(
         candidates
@@ -225,7 +209,7 @@ fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u
     failed(rule, candidates, still_pending)
 }
 
-/// `POL-6`.
+/// Lists why each trusted provider fell short (`POL-6`).
 fn failed<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
     let why = |candidate: &Candidate<'_, P>| {
         if rule.counts(candidate.standing.role) {

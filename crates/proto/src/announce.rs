@@ -1,7 +1,5 @@
-//! Gossip (`GOS-4`, `GOS-8`, `GOS-10`): signed hints, each small enough for its swarm.
-//!
-//! The identity is the signer, never the last hop. A message is a hint: what must arrive goes over
-//! a session.
+//! Signed gossip messages (`GOS-4`, `GOS-8`, `GOS-10`). They are hints; sessions provide
+//! reliability.
 
 use bytes::Bytes;
 use osier_core::{
@@ -12,44 +10,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::{limit::EPHEMERAL_BYTES_MAX, watermark::Watermark};
 
-/// A hint to everybody in a topic's swarm. Variant order is the wire: append only.
+/// Variant order is part of the wire format: append only.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Gossip {
-    /// An entry, whole.
+    /// A whole entry.
     Live(WireEntry),
-    /// An entry too large to be gossiped: pull it by a session.
+    /// An entry too large for gossip, to be fetched in a session.
     Announce {
         hash: EntryHash,
-        /// By whom.
         author: NodeId,
-        /// Where in the author's chain.
         seq: Seq,
-        /// Bytes of its body.
+        /// Body size in bytes.
         len: u32,
     },
-    /// What the signer holds.
     Watermark(Watermark),
     /// The signer serves the topic.
     Provider {
-        /// In which capacity.
         role: Role,
     },
-    /// Something of the moment: handed to who listens, and stored nowhere (`GOS-10`).
+    /// An item for current listeners, never stored (`GOS-10`).
     Ephemeral {
-        /// What it is, as for an entry's items.
         kind: Kind,
         item: Bytes,
     },
 }
 
-/// What a swarm carries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GossipMessage {
-    /// Which topic: a message cannot be carried to another swarm.
+    /// Prevents replay in another swarm.
     pub topic: TopicId,
-    /// Never twice the same by one signer: equal bytes are suppressed for 90 s and cost a link.
+    /// Unique per signer: the swarm drops duplicates for 90 s and prunes the link that sent them.
     pub sequence: u64,
-    /// The hint.
     pub body: Gossip,
 }
 
@@ -58,10 +49,10 @@ impl Payload for GossipMessage {
     const WHAT: &'static str = "gossip message";
 }
 
-/// Signs and encodes a message; none if it would not fit into `room` bytes of gossip payload
-/// (`GOS-4`): an oversize broadcast would silence every topic of the node.
+/// Signs and encodes a message, or returns `None` if it exceeds `room` bytes (`GOS-4`). An oversize
+/// broadcast would silence all of the node's topics.
 pub fn encode_gossip(secret: &NodeSecret, message: &GossipMessage, room: usize) -> Option<Bytes> {
-    // An entry may be larger than any envelope: it is not even signed.
+    // Check first: signing panics on a payload that exceeds the envelope limit.
     let fits = match &message.body {
         Gossip::Live(entry) => entry.size() <= room,
         Gossip::Ephemeral { item, .. } => item.len() <= EPHEMERAL_BYTES_MAX,
@@ -74,11 +65,7 @@ pub fn encode_gossip(secret: &NodeSecret, message: &GossipMessage, room: usize) 
     (bytes.len() <= room).then(|| bytes.into())
 }
 
-/// Checks size, form and signature of what a swarm delivered. Whether the signer counts is for
-/// others to say.
-///
-/// # Errors
-/// The bytes are of no use. The last hop need not be at fault.
+/// Checks size, encoding and signature, but not trust. The last hop is not to blame for errors.
 pub fn decode_gossip(
     bytes: &[u8],
     room: usize,

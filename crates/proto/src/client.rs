@@ -1,11 +1,10 @@
-//! The client's session machine: asks, receives, uploads, and judges the provider's marker.
+//! The client side of a session: requests, receives, uploads, and verifies the marker.
 //!
 //! ```text
-//! Asked -> Granted (finding -> receiving -> marker parked -> judged) -> uploads' tail -> over
+//! Asked -> Granted (finding -> receiving -> marker parked -> verified) -> Tail -> Over
 //! ```
 //!
-//! `ClientEnded` comes once, as soon as the marker is judged: uploads may still be on their way
-//! then, for the marker does not speak of them.
+//! `ClientEnded` is emitted as soon as the marker is checked. Uploads may continue after that.
 
 mod judge;
 mod receive;
@@ -37,24 +36,22 @@ use crate::{
     window,
 };
 
-/// What a client session is made of.
 pub struct ClientConfig {
     pub me: NodeId,
-    /// The node asked: the connection's authenticated peer.
+    /// The connection's authenticated peer.
     pub provider: NodeId,
     pub topic: TopicId,
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],
-    /// A name for the request: random, never used before.
+    /// Random and never reused.
     pub request: RequestId,
     /// This node's role in the topic.
     pub role: Role,
-    /// The token of the last session with this provider.
+    /// The resume token from the last session with this provider.
     pub token: Option<Token>,
-    /// Where snapshots come from.
     pub source: Arc<dyn Source>,
-    /// Other nodes of the topic to tell the provider of.
+    /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
 }
 
@@ -68,10 +65,10 @@ impl std::fmt::Debug for ClientConfig {
     }
 }
 
-/// One session, asked for.
+/// The client's state machine, driven through [`Session`].
 pub struct ClientSession {
     config: ClientConfig,
-    /// What was held when asking; what the provider was told, and what ranges compare.
+    /// The snapshot described in `Hello`, against which the difference is computed.
     view: Box<dyn View>,
     ours: Summary,
     state: State,
@@ -82,24 +79,22 @@ pub struct ClientSession {
 
 #[derive(Debug)]
 enum State {
-    /// The `Hello` is out.
+    /// `Hello` was sent.
     Asked,
-    /// Under way.
     Granted(Box<Granted>),
-    /// `ClientEnded` is out; what is left is to send what the provider lacks.
+    /// `ClientEnded` was emitted, and only uploads remain.
     Tail(Upload),
     Over,
 }
 
-/// A granted session.
 #[derive(Debug)]
 struct Granted {
     ack: HelloAck,
-    /// As begun, or `Ranges` once heads were not enough.
+    /// Differs from `ack.mode` after a fallback from heads to ranges.
     mode: Mode,
     finding: Finding,
     intake: Intake,
-    /// How many entries the provider will send in all, once known.
+    /// The total number of entries to receive, once known.
     expected: Option<u64>,
     upload: Upload,
     vouching: Vouching,
@@ -132,10 +127,7 @@ impl std::fmt::Debug for ClientSession {
 }
 
 impl ClientSession {
-    /// Takes a snapshot and asks for a session (`SES-2`).
-    ///
-    /// # Errors
-    /// When our own store cannot be read.
+    /// Takes a snapshot and queues `Hello` (`SES-2`).
     pub fn new(config: ClientConfig, now: Instant) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
         let ours = view.summary();
@@ -202,7 +194,7 @@ impl ClientSession {
         self.outbox.push(SessionOutput::Send(message));
     }
 
-    /// Tells that the session gets on although no entry has come, now and then.
+    /// Reports progress other than received entries, at a limited rate.
     fn progress_slowly(&mut self, now: Instant) {
         if self.has_ended() || !self.watch.tells(now) {
             return;
@@ -295,8 +287,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Judges what was gathered, if it is time: enough came, all that is to come has, or a marker
-    /// waits for it.
+    /// Authenticates the buffered entries if the buffer is due or no more are expected.
     fn admit(&mut self, now: Instant) -> Result<(), Fault> {
         let State::Granted(granted) = &mut self.state else {
             return Ok(());
@@ -310,7 +301,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Judges a parked marker as far as that is possible now.
+    /// Checks the parked marker, if any, and acts on the result.
     fn settle(&mut self, now: Instant) {
         if !matches!(&self.state, State::Granted(granted) if granted.parked.is_some()) {
             return;
@@ -329,7 +320,7 @@ impl ClientSession {
         }
     }
 
-    /// The one end, and the last word to the provider; uploads go on.
+    /// Ends the session and sends the verdict to the provider. Uploads continue.
     fn conclude(&mut self, verdict: Verdict, end: ClientEnd, now: Instant) {
         let state = match self.config.source.view(self.config.topic) {
             Ok(view) => view.summary().state,
@@ -358,7 +349,7 @@ impl ClientSession {
             self.state = State::Over;
             return;
         }
-        // A marker that does not bind is answered, so that the provider can log it.
+        // Tell the provider that its marker was rejected, so that it can log that.
         let parked = matches!(&self.state, State::Granted(granted) if granted.parked.is_some());
         if let (Some(session), true) = (self.session(), parked && fault.blames_peer()) {
             let (verdict, state) = (Verdict::Rejected, self.ours.state);
@@ -405,7 +396,7 @@ impl ClientSession {
     }
 }
 
-/// What both sides have said rules some modes out (`SES-5`).
+/// Rejects a mode or window that contradicts the two summaries (`SES-5`).
 fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), Rule> {
     let theirs = &ack.summary;
     let possible = match ack.mode {
@@ -485,8 +476,8 @@ impl Session for ClientSession {
             Err(error) => return self.end_by(error.into(), now),
         }
         if granted.mode == Mode::Empty {
-            // Nothing was held when it began, so nothing is compared with that. A store reuses no
-            // page that an older snapshot could read: a long join would blow its file up.
+            // An empty snapshot is not needed for comparison, so replace it. It would stop the
+            // store from reusing pages, and bloat the file during a long first sync.
             match source.view(self.config.topic) {
                 Ok(view) => self.view = view,
                 Err(error) => return self.end_by(error.into(), now),

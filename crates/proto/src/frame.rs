@@ -5,27 +5,18 @@ use osier_core::{Malformed, decode_canonical, encode_canonical};
 
 use crate::{limit::FRAME_BYTES_MAX, message::Message};
 
-/// Bytes of the length before each message.
 const LENGTH_BYTES: usize = 4;
 
-/// A frame that cannot be read; whoever sent it is at fault and the stream is of no further use.
+/// An unreadable frame. The sender is at fault, and the stream cannot be used further.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// The length is over the bound.
     #[error("a frame of {bytes} bytes, the limit is {FRAME_BYTES_MAX}")]
-    TooLong {
-        /// What the length field says.
-        bytes: usize,
-    },
-    /// The content is not one canonical message.
+    TooLong { bytes: usize },
     #[error(transparent)]
     Malformed(#[from] Malformed),
 }
 
-/// The bytes of one message on the stream.
-///
-/// # Panics
-/// If the message is over the frame bound: the machines keep theirs under it.
+/// Encodes a message. Panics above [`FRAME_BYTES_MAX`], which sessions never exceed.
 pub fn encode_frame(message: &Message) -> Bytes {
     let body = encode_canonical(message);
     assert!(
@@ -39,27 +30,22 @@ pub fn encode_frame(message: &Message) -> Bytes {
     frame.into()
 }
 
-/// Cuts a byte stream into messages. Holds at most one frame and what was pushed with it.
+/// Splits a byte stream into messages. Buffers at most one frame plus the latest chunk.
 #[derive(Debug, Default)]
 pub struct FrameDecoder {
     buffer: BytesMut,
 }
 
 impl FrameDecoder {
-    /// A decoder at the start of a stream.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes the next bytes of the stream.
     pub fn push(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next whole message; none until more bytes are pushed.
-    ///
-    /// # Errors
-    /// The sender is at fault; the decoder is of no further use.
+    /// Returns the next message, or `None` until more bytes are pushed.
     pub fn next_message(&mut self) -> Result<Option<Message>, FrameError> {
         let Some(length) = self.buffer.first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
@@ -80,7 +66,7 @@ impl FrameDecoder {
         )?))
     }
 
-    /// Bytes of a message that has not come whole; after [`FrameDecoder::next_message`] gave none.
+    /// The size of the incomplete frame, once [`Self::next_message`] has returned `None`.
     pub fn partial_bytes(&self) -> usize {
         self.buffer.len()
     }

@@ -1,4 +1,4 @@
-//! Frontiers (`SES-7`): what the other side lacks, judged from its tips.
+//! Computes what a peer lacks from its tips (`SES-7`).
 
 use osier_core::{AuthorTips, EntryHash, Head, NodeId, Seq, SetSum, StateHash, state_hash};
 
@@ -27,7 +27,7 @@ pub(crate) fn all_heads(view: &dyn View) -> Result<Option<Vec<Head>>, ViewError>
     }
 }
 
-/// Whether heads are in their one form.
+/// Checks that heads are sorted, unique and within the limit.
 pub(crate) fn check_form(heads: &[Head]) -> Result<(), Rule> {
     let sorted = heads.is_sorted_by(|a, b| a < b);
     if sorted && heads.len() <= HEADS_MAX {
@@ -51,42 +51,38 @@ pub(crate) fn state_of(heads: &[Head]) -> (StateHash, u64) {
     (state_hash(&authors), authors.len() as u64)
 }
 
-/// Entries of one side that the other lacks by its tips: what follows a place in each chain.
+/// The chain suffixes that the peer lacks, each given by author and the seq that it follows.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Tails {
     pub(crate) chains: Vec<(NodeId, Option<Seq>)>,
     pub(crate) sum: SetSum,
 }
 
-/// Works out what the other side lacks, slice by slice: for every author of ours, nothing if the
-/// tips are equal or we hold none of theirs (they are ahead, or on another branch), the whole chain
-/// if they have no tip, else what follows the last tip of theirs that we hold.
+/// Computes [`Tails`] incrementally. For each author, the peer needs the whole chain if it has no
+/// tip, else whatever follows its latest tip that we have.
 ///
-/// Forks and detached spans make this wrong. The sum shows it, and ranges follow.
+/// Forks and gaps can make this wrong. The set sums then differ, and the session uses ranges.
 #[derive(Debug)]
 pub(crate) struct TailsWalk {
     ours: Vec<Head>,
     theirs: Vec<Head>,
-    /// The first of our heads whose author has not been looked at.
+    /// The index in `ours` of the next author.
     at: usize,
-    /// A chain that has been begun, and after which position to go on.
+    /// The chain in progress, and the seq to continue after.
     chain: Option<(NodeId, Option<Seq>)>,
     tails: Tails,
 }
 
-/// Where a walk stands.
 #[derive(Debug)]
 pub(crate) enum Walked {
-    /// There is more to look at.
     More,
-    /// All that the other side lacks.
     Tails(Tails),
-    /// Counting it would take too long: ranges follow.
+    /// Too many entries to count; fall back to ranges.
     TooMuch,
 }
 
 impl TailsWalk {
-    /// Both sides' heads in their one form.
+    /// Both lists must pass [`check_form`].
     pub(crate) fn new(ours: Vec<Head>, theirs: Vec<Head>) -> Self {
         Self {
             ours,
@@ -105,7 +101,7 @@ impl TailsWalk {
         &self.theirs
     }
 
-    /// Looks at about so many entries or authors.
+    /// Processes about `slice` entries or authors.
     pub(crate) fn step(&mut self, view: &dyn View, slice: usize) -> Result<Walked, ViewError> {
         let mut looked = 0;
         while looked < slice {
@@ -159,16 +155,14 @@ impl TailsWalk {
     }
 }
 
-/// A stretch of an author's chain, all branches.
 #[derive(Debug)]
 pub(crate) struct ChainPage {
     pub(crate) hashes: Vec<EntryHash>,
-    /// The position after which to go on; none at the end.
+    /// The seq to continue after; `None` on the last page.
     pub(crate) rest: Option<Seq>,
 }
 
-/// The next page of a chain. Never ends between two entries of one position, for the next page
-/// begins after a position.
+/// Reads a page of a chain. Forks at one seq stay together, because the cursor is a seq.
 pub(crate) fn chain_page(
     view: &dyn View,
     author: &NodeId,
@@ -190,12 +184,12 @@ pub(crate) fn chain_page(
             let hashes = Vec::new();
             return Ok(ChainPage { hashes, rest });
         }
-        // More branches at one position than a page holds: a hostile author.
+        // A hostile author forked more often at one seq than fits in a page.
         max *= 8;
     }
 }
 
-/// What of an author's chain to send.
+/// The part of an author's chain to send.
 enum Tail {
     Nothing,
     Whole,

@@ -1,4 +1,6 @@
-//! Receiving entries (`SES-10`): form, topic and rule V, before anything is handed to the disk.
+//! Validates and authenticates received entries before they are stored (`SES-10`).
+//!
+//! Entries are parsed, buffered, authenticated in bulk, and tracked until they are durable.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -23,12 +25,12 @@ use crate::{
 /// The receiving side of one session.
 pub(crate) struct Intake {
     topic: TopicId,
-    /// Only what stands at or above it counts for the window; none counts all.
+    /// The lower bound of the compared window, if any.
     floor: Option<OrderKey>,
     keys: KeyCache,
-    /// Everything that came, authentic or not.
+    /// All entries received, authentic or not.
     arrived: Tally,
-    /// The authentic part of it that lies in the window.
+    /// The authentic entries within the window.
     counted: SetSum,
     gathered: Gathered,
     waiting: Waiting,
@@ -67,31 +69,30 @@ impl Intake {
         &self.arrived
     }
 
-    /// Sum of what has been handed out and lies in the window.
+    /// The sum of the authentic entries within the window.
     pub(crate) fn counted(&self) -> SetSum {
         self.counted
     }
 
-    /// Whether everything that came is judged, and durable if it is authentic.
+    /// Whether all received entries are checked, and the authentic ones durable.
     pub(crate) fn is_settled(&self) -> bool {
         self.in_flight.batches.is_empty() && self.gathered.entries.is_empty()
     }
 
-    /// Whether more may come: not while the disk is behind.
+    /// Backpressure: `false` while the disk is behind.
     pub(crate) fn has_room(&self) -> bool {
         self.in_flight.batches.len() < INGEST_BATCHES_IN_FLIGHT_MAX
             && self.in_flight.bytes < INGEST_BYTES_IN_FLIGHT_MAX
     }
 
-    /// When what was gathered is judged at the latest; none while there is nothing, or while the
-    /// disk has an earlier batch: what comes meanwhile goes with the next one, which is cheaper.
+    /// When to flush the buffer. `None` while the disk is busy, since larger batches are cheaper.
     pub(crate) fn judged_at(&self) -> Option<Instant> {
         let is_disk_free = self.in_flight.batches.is_empty();
         let since = self.gathered.since.filter(|_| is_disk_free)?;
         Some(since.after(Duration::from_millis(GATHER_MS)))
     }
 
-    /// Whether enough was gathered to be judged together, or has waited long enough.
+    /// Whether the buffer is large or old enough to flush.
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         let gathered = &self.gathered;
         gathered.entries.len() >= GATHER_ENTRIES
@@ -99,17 +100,17 @@ impl Intake {
             || self.judged_at().is_some_and(|at| now >= at)
     }
 
-    /// Whether entries wait for proof that their author signed them.
+    /// Whether any entry awaits an authenticating successor.
     pub(crate) fn has_waiting(&self) -> bool {
         !self.waiting.entries.is_empty()
     }
 
-    /// Whether some of those had to be forgotten.
+    /// Whether any such entry was evicted.
     pub(crate) fn has_forgotten(&self) -> bool {
         self.waiting.forgotten
     }
 
-    /// Checks form and topic of a batch, without any effect.
+    /// Checks a batch's size, encoding and topic.
     pub(crate) fn parse(&self, wire: Vec<WireEntry>) -> Result<Vec<SignedEntry>, Fault> {
         if wire.is_empty() || wire.len() > BATCH_ENTRIES_MAX {
             return Err(Rule::BatchForm.into());
@@ -125,8 +126,7 @@ impl Intake {
         Ok(entries)
     }
 
-    /// Takes in a parsed batch, to be judged together with what comes soon: by rule V only the last
-    /// entry of each author costs a signature, so that larger batches are cheaper.
+    /// Buffers a batch. A flush costs one signature check per author, however large it is.
     pub(crate) fn gather(
         &mut self,
         batch: Vec<SignedEntry>,
@@ -142,14 +142,13 @@ impl Intake {
         }
         self.gathered.since.get_or_insert(now);
         self.gathered.entries.extend(batch);
-        // Tokens of one log: the later one covers what the earlier did.
+        // A later token subsumes an earlier one.
         self.gathered.token = token.or(self.gathered.token.take());
         Ok(())
     }
 
-    /// Judges what was gathered by rule V; what is authentic is handed out. `compared` is the view
-    /// that the session began with: the peer has left out what that holds, also if the owner has
-    /// revoked its author since and it is gone from the log (`ENT-40`).
+    /// Authenticates the buffer and returns the entries to store. Links in the session's initial
+    /// snapshot, `compared`, count even if since revoked: the peer omits those entries (`ENT-40`).
     pub(crate) fn admit(
         &mut self,
         source: &dyn Source,
@@ -159,7 +158,7 @@ impl Intake {
         if entries.is_empty() {
             return Ok(None);
         }
-        // Links are looked up for the few that need one: a lookup each would double the cost.
+        // Skip store lookups here: they would double the cost, and few entries need one.
         let judged = authenticate(entries, &mut self.keys, &|_, _| false);
         let mut verified = judged.verified;
         self.waiting.push(judged.waiting);
@@ -168,13 +167,12 @@ impl Intake {
             let links = self.waiting.linked(&verified, &*view, compared)?;
             verified.extend(self.waiting.release(&links, &mut self.keys));
         }
-        // A token says that all up to its point is stored, so it is not kept while some wait.
+        // A token asserts that everything before it is stored, which waiting entries are not.
         let token = token.filter(|_| !self.has_waiting());
         Ok(self.hand_out(verified, token))
     }
 
-    /// Notes the outcome of a batch; those that wait are judged again, for what they wait for may
-    /// be stored now. A batch that was never handed out is ignored.
+    /// Marks a batch as durable, and returns the waiting entries that it authenticates.
     pub(crate) fn durable(
         &mut self,
         batch: u64,
@@ -210,18 +208,17 @@ impl Intake {
     }
 }
 
-/// Entries that came and are not judged yet.
+/// Entries received but not yet authenticated.
 #[derive(Default)]
 struct Gathered {
     entries: Vec<SignedEntry>,
     bytes: usize,
-    /// The last token that came with them.
     token: Option<Token>,
-    /// When the first of them came.
+    /// When the oldest entry arrived.
     since: Option<Instant>,
 }
 
-/// Batches that were handed out and are not durable, with their sizes.
+/// Batches being committed, with their sizes.
 #[derive(Default)]
 struct InFlight {
     batches: BTreeMap<u64, usize>,
@@ -244,19 +241,18 @@ impl InFlight {
     }
 }
 
-/// Entries that are not authentic yet, oldest first, bounded in number and bytes.
+/// Badly signed entries that await a successor, oldest first.
 #[derive(Default)]
 struct Waiting {
     entries: VecDeque<SignedEntry>,
     bytes: usize,
     forgotten: bool,
-    /// So many of them, the oldest, nothing vouched for in the log up to that place.
+    /// How many of the oldest entries had no link in the log as of this position.
     looked_up: (usize, Lsn),
 }
 
 impl Waiting {
-    /// Over the bound the oldest go: runs come in ascending order, and the next session goes on
-    /// from the top of the run.
+    /// Evicts the oldest on overflow: authentication runs backwards, so the newest resolve first.
     fn push(&mut self, entries: Vec<SignedEntry>) {
         for entry in entries {
             self.bytes += entry.size();
@@ -270,9 +266,8 @@ impl Waiting {
         }
     }
 
-    /// Those that an authentic entry of their author links to, directly or through others that
-    /// wait. What was authentic when the session began still is, whether it counts or not. The
-    /// disk is asked once for each entry and state of the log, not with each message of a peer.
+    /// Finds the entries that an authentic successor links to, directly or through waiting ones.
+    /// Lookups are cached per log position, so a peer cannot force them with every message.
     fn linked(
         &mut self,
         fresh: &[Verified<Entry>],
@@ -317,12 +312,12 @@ impl Waiting {
                 );
             }
         }
-        // What is linked is released now.
+        // The caller releases the linked entries next.
         self.looked_up = (all - linked.len(), last);
         Ok(linked)
     }
 
-    /// Takes out those that are linked: authentic without a look at their own signature.
+    /// Removes and returns the linked entries, whose own signatures do not matter.
     fn release(
         &mut self,
         links: &BTreeSet<EntryHash>,
@@ -336,7 +331,7 @@ impl Waiting {
             .partition(|entry| links.contains(&entry.hash()));
         self.entries = rest.into();
         self.bytes = self.entries.iter().map(SignedEntry::size).sum();
-        // Their links were looked up by author.
+        // `linked` has already matched the authors.
         let judged = authenticate(linked, keys, &|hash, _| links.contains(hash));
         assert!(judged.waiting.is_empty(), "what is linked is authentic");
         judged.verified

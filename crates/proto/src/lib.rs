@@ -1,7 +1,6 @@
-//! The sync wire: messages, frames, the two session machines, markers and watermarks.
+//! The sync protocol: its messages and both sans-I/O session state machines.
 //!
-//! Pure: a session is a state machine fed with messages and time. One QUIC stream carries one
-//! session of one topic (`specs/03-session.md`):
+//! One QUIC stream carries one session for one topic (`specs/03-session.md`):
 //!
 //! ```text
 //! client                                   provider
@@ -22,40 +21,19 @@
 //!   |----------------------------------------->|
 //! ```
 //!
-//! The client's end comes once its marker is judged; its uploads go on, so a driver goes by
-//! [`Session::is_over`] and not by the end.
+//! [`ClientSession`] and [`ProviderSession`] are driven through [`Session`]. They read the store
+//! through [`View`]; the driver supplies time and random ids, and does all writing.
 //!
-//! Both machines are [`Session`]s: inputs and the present time in, outputs out. Control messages
-//! are pushed through [`Session::poll`], bulk is pulled with [`Session::poll_bulk`] when the
-//! stream has room.
-//!
-//! | module | what it holds |
+//! | modules | contents |
 //! | --- | --- |
-//! | `message` | the wire enum and nothing else |
-//! | `version` | which wire versions are spoken |
-//! | `frame` | length-prefixed canonical frames |
-//! | `view` | the reads that a session needs of a store snapshot |
-//! | `session` | what both machines have in common for a driver |
-//! | `client` | the machine that asks, receives and judges; [`Evidence`] |
-//! | `provider` | the machine that serves one snapshot and signs for it |
-//! | `output` | what the machines ask of their driver; every end |
-//! | `proof` | who holds a topic's secret |
-//! | `heads` | what follows from two frontiers |
-//! | `window` | the part of the order that a ring takes part in |
-//! | `transfer` | sending entries in batches made on demand |
-//! | `intake` | receiving entries: form, topic, rule V |
-//! | `timer` | signs of life |
-//! | `marker` | the signed end of a session |
-//! | `peer_address` | where other nodes of the topic were reached |
-//! | `token` | resume tokens: sealed, opaque to the client |
-//! | `announce` | signed gossip: hints that fit their swarm |
-//! | `watermark` | what a node says that it holds |
-//! | `fault` | who is at fault; close codes |
-//! | `limit` | every bound of the wire |
-//! | `testing` | (feature `testing`) a store in memory; a pair of sessions, driven |
-//!
-//! Deliberately absent: clocks, randomness, sockets, disks, threads. Names of sessions and
-//! requests come in; stores are read through [`View`] and written by whoever drives.
+//! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
+//! | `client`, `provider` | the state machines; the client produces [`Evidence`] |
+//! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `heads`, `window` | finding the difference |
+//! | `transfer`, `intake` | sending and receiving entries |
+//! | `proof`, `timer`, `limit` | membership proofs, timeouts and bounds |
+//! | `announce`, `watermark` | gossip messages |
+//! | `testing` | an in-memory store and session pair (feature `testing`) |
 
 mod announce;
 mod client;

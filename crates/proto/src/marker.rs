@@ -1,5 +1,4 @@
-//! The signed end of a session (`CMP-6`). The provider is the envelope's signer; there is
-//! no provider field to rewrite.
+//! Markers: the signed end of a session (`CMP-6`). The signer is the provider.
 
 use osier_core::{
     Completeness, Coverage, Domain, EntryHash, EnvelopeError, Head, KeyCache, NodeId, Payload,
@@ -13,29 +12,23 @@ use crate::{
     token::Token,
 };
 
-/// What the provider sent (`CMP-6`). "Nothing" is a statement, not a missing value.
+/// The entries sent in the session (`CMP-6`). Sending none is stated explicitly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Streamed {
-    /// No entry was sent.
     Nothing,
-    /// Entries were sent.
     Entries { count: u64, last: EntryHash },
 }
 
-/// The snapshot that a marker speaks for.
+/// The snapshot that a marker describes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vouched {
-    /// Entries held.
     pub set: SetSum,
     /// Hash over all tips.
     pub state: StateHash,
-    /// Number of authors.
     pub authors: u64,
     /// All tips when there are at most 64; empty otherwise.
     pub heads: Vec<Head>,
-    /// How far back the snapshot reaches.
     pub coverage: Coverage,
-    /// Number of holes.
     pub hole_count: u64,
     /// All holes in hash order when there are at most 64; empty otherwise.
     pub holes: Vec<EntryHash>,
@@ -45,8 +38,7 @@ pub struct Vouched {
     pub window: Option<Window>,
 }
 
-/// Whether a marker's holes are listed (`CMP-5`): not when there are too many, and not to who holds
-/// the same entries, for holes follow from those.
+/// Whether holes are listed (`CMP-5`). A long list is omitted between equal sets, which imply it.
 pub(crate) fn lists_holes(count: u64, mode: Mode, coverage: &Coverage) -> bool {
     let follow = mode == Mode::Equal && coverage.is_complete();
     count <= MARKER_HEADS_MAX as u64 || (count <= HOLES_MAX as u64 && !follow)
@@ -59,20 +51,15 @@ pub(crate) fn holes_digest(holes: &[EntryHash]) -> [u8; 32] {
     Domain::Holes.hash(&[&bytes])
 }
 
-/// "I have sent you all I hold, as of this snapshot."
+/// The provider's statement that the client now has its whole snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistorySyncComplete {
     pub topic: TopicId,
-    /// Which session; the provider's random name for it.
     pub session: SessionId,
-    /// Who asked. With `request` it binds the marker to one request: overheard or replayed
-    /// elsewhere it proves nothing.
+    /// With `request`, prevents replaying the marker to another client or request.
     pub requester: NodeId,
-    /// The requester's random name for the request.
     pub request: RequestId,
-    /// What was sent.
     pub streamed: Streamed,
-    /// The snapshot that this speaks for.
     pub covers: Vouched,
     /// For the next session with the same provider.
     pub resume: Token,
@@ -80,7 +67,7 @@ pub struct HistorySyncComplete {
     pub completeness: Completeness,
 }
 
-/// The same in wire version 1, which says nothing of completeness.
+/// The marker of wire version 1, which lacks `completeness`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistorySyncCompleteV1 {
     pub topic: TopicId,
@@ -106,7 +93,7 @@ impl From<HistorySyncComplete> for HistorySyncCompleteV1 {
     }
 }
 
-/// Whoever does not say that it has everything is not taken to have it.
+/// A provider that does not state its completeness is assumed to be partial.
 impl From<HistorySyncCompleteV1> for HistorySyncComplete {
     fn from(marker: HistorySyncCompleteV1) -> Self {
         Self {
@@ -122,7 +109,7 @@ impl From<HistorySyncCompleteV1> for HistorySyncComplete {
     }
 }
 
-/// A marker as it came, of either version.
+/// An unverified marker of either version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum SignedMarker {
     V1(Signed<HistorySyncCompleteV1>),
@@ -130,7 +117,7 @@ pub(crate) enum SignedMarker {
 }
 
 impl SignedMarker {
-    /// Who signed it, and what it says.
+    /// Returns the signer and the content.
     pub(crate) fn verify(
         &self,
         keys: &mut KeyCache,
@@ -148,12 +135,11 @@ impl SignedMarker {
     }
 }
 
-/// "I could not."
+/// The provider's statement that it could not finish the session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistorySyncFailed {
     pub topic: TopicId,
     pub session: SessionId,
-    /// Who asked.
     pub requester: NodeId,
     pub request: RequestId,
     pub reason: FailureReason,
@@ -162,24 +148,20 @@ pub struct HistorySyncFailed {
 /// Why a granted session failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum FailureReason {
-    /// History below what was asked for is no longer held.
+    /// The requested history has been pruned.
     Truncated,
-    /// The token cannot be served.
     TokenUnserviceable,
-    /// Too much to do; ask again after this many milliseconds.
     Overloaded {
-        /// In milliseconds.
         retry_after_ms: u64,
     },
     /// This node no longer serves the topic.
     NotProvider,
     /// The node is shutting down.
     Restarting,
-    /// The store cannot be read.
     StoreError,
     /// The client or a better session ended it.
     Cancelled,
-    /// The client broke a rule of the wire.
+    /// The client violated the protocol.
     ClientFault,
 }
 

@@ -1,5 +1,5 @@
-//! The wire enum and nothing else. The order of variants and fields *is* the wire (`SES-1`):
-//! append only, one golden vector a variant.
+//! Session messages (`SES-1`). The order of variants and fields is the wire format: append only,
+//! and add a golden vector for each variant.
 
 use osier_core::{
     Coverage, EntryHash, Head, OrderKey, RequestId, Role, SessionId, SetSum, Signed, StateHash,
@@ -13,42 +13,40 @@ use crate::{
     token::Token,
 };
 
-/// Everything that a session's stream carries.
+/// A message on a session's stream. Each variant names its sender.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
     /// Client: asks for a session.
     Hello(Hello),
     /// Provider: grants it.
     HelloAck(HelloAck),
-    /// Provider: does not. A refusal is never "nothing to send".
+    /// Provider: refuses it. This never means "nothing to send".
     Refuse(Refuse),
     /// Both: frontiers, in mode `Heads`.
     Heads(Heads),
     /// Both: negentropy frames, in mode `Ranges`; the provider is the initiator.
     Range(RangeFrame),
-    /// Both: entries that the sender lacks and the receiver was found to hold; from the client
-    /// only after a marker, once, to repair what is missing.
+    /// Both: requests entries. The client sends it only once, as a repair after the marker.
     Want(Want),
     /// Provider: how many entries it will send in all.
     Expect(Expect),
     /// Both: entries.
     Entries(Entries),
-    /// Provider: its holes, before a marker that cannot carry them itself; after a marker, the end
-    /// of its answer to a `Want`: those of the wanted that it lacks too.
+    /// Provider: holes that do not fit in the marker or, ending a repair, the entries it lacks.
     Holes(Vec<EntryHash>),
-    /// Both: nothing to say but still at work.
+    /// Both: keep-alive.
     Alive(Alive),
-    /// Provider: the end, complete, in wire version 1.
+    /// Provider: the completion marker of wire version 1.
     CompleteV1(Signed<HistorySyncCompleteV1>),
-    /// Provider: the end, failed.
+    /// Provider: the failure marker.
     Failed(Signed<HistorySyncFailed>),
-    /// Client: what it made of the marker.
+    /// Client: its verdict on the marker.
     Received(Received),
-    /// Client: everything that was wanted of it, or found lacking by heads, has been sent.
+    /// Client: all uploads are sent.
     UploadEnd,
-    /// Provider: the end, complete.
+    /// Provider: the completion marker.
     Complete(Signed<HistorySyncComplete>),
-    /// Both, once: other nodes of the topic, and where they were reached.
+    /// Both, once: addresses of other members.
     Peers(Vec<PeerAddress>),
 }
 
@@ -57,9 +55,9 @@ pub enum Message {
 pub struct Hello {
     /// Wire versions that the client speaks, best first; at most 8.
     pub versions: Vec<u16>,
-    /// Names the request; drawn at random, never reused.
+    /// Random and never reused.
     pub request: RequestId,
-    /// Proof of holding the topic's secret; also says which topic, but only to one who holds it.
+    /// Proves knowledge of the topic's secret, and identifies the topic only to other members.
     pub proof: [u8; 32],
     /// The client's own role in the topic.
     pub role: Role,
@@ -118,15 +116,16 @@ impl Summary {
     }
 }
 
-/// How a session finds what to move (`SES-5`).
+/// How a session finds the difference (`SES-5`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[deny(missing_docs)]
 pub enum Mode {
     /// Both hold the same: straight to the marker.
     Equal,
     /// The client holds nothing: stream everything.
     Empty,
-    /// The token's point is still good and what follows makes the client equal: stream that.
+    /// The client has a prefix of the provider's log: stream the rest.
     Resume,
     /// Exchange frontiers.
     Heads,
@@ -137,26 +136,22 @@ pub enum Mode {
 /// A provider's grant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HelloAck {
-    /// The wire version chosen.
     pub version: u16,
-    /// Names the session; drawn at random, never reused.
+    /// Random and never reused.
     pub session: SessionId,
     /// The provider's proof of holding the topic's secret, over the same request.
     pub proof: [u8; 32],
-    /// In which capacity it serves.
     pub role: Role,
-    /// The snapshot that it will serve: the denominator, before the first entry.
+    /// The snapshot that will be served.
     pub summary: Summary,
-    /// How the difference is found.
     pub mode: Mode,
-    /// Set when the client sent a token that cannot be served: the mode is then another one.
+    /// Whether the client's token was unusable, forcing another mode.
     pub token_unserviceable: bool,
     /// The part of the order that is compared when either side is a ring; none for all of it.
     pub window: Option<Window>,
 }
 
-/// The part of a snapshot at or above a floor (`SES-9`): what a ring and its peer compare, so that
-/// nothing below the floor of either is traded again and again.
+/// The range compared when either side is a ring, so pruned entries are not resent (`SES-9`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     /// The higher of both floors.
@@ -168,7 +163,6 @@ pub struct Window {
 /// Why a session is not granted, and when to ask again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refuse {
-    /// Which request is refused.
     pub request: RequestId,
     pub reason: RefuseReason,
     /// When to ask again, in milliseconds; 0 when asking again will not help.
@@ -195,7 +189,6 @@ pub enum RefuseReason {
     Superseded,
 }
 
-/// A frontier.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heads {
     /// All tips, sorted by (author, seq, hash), unique, at most 4,096. From a client with more:
@@ -219,7 +212,7 @@ pub struct Want {
     pub last: bool,
 }
 
-/// The denominator of progress.
+/// Announces the size of the transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Expect {
     /// Entries that the provider will send in this session in all.
@@ -235,7 +228,7 @@ pub struct Entries {
     pub token: Option<Token>,
 }
 
-/// What a side is at.
+/// The sender's current activity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
@@ -247,26 +240,24 @@ pub enum Phase {
     Storing,
 }
 
-/// A sign of life.
+/// A keep-alive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alive {
-    /// What the sender is at.
     pub phase: Phase,
     /// Entries sent so far.
     pub sent: u64,
 }
 
-/// A client's last word.
+/// The client's reply to the marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Received {
     pub session: SessionId,
-    /// What came of it.
     pub verdict: Verdict,
-    /// The client's state after it.
+    /// The client's state after the session.
     pub state: StateHash,
 }
 
-/// What a client made of a marker.
+/// The result of verifying a marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Verdict {
     /// Everything that the marker vouches for is held.

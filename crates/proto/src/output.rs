@@ -1,4 +1,4 @@
-//! What the session machines ask of whoever drives them, and how a session can end.
+//! The outputs of a session, including the ways in which it can end.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,6 @@ use crate::{
     token::Token,
 };
 
-/// An output of a session machine.
 #[derive(Debug)]
 pub enum SessionOutput {
     /// Write this on the stream, before anything from `poll_bulk`.
@@ -22,42 +21,38 @@ pub enum SessionOutput {
     Started(Started),
     /// Store these in one transaction, the token with them, and answer with `durable`.
     Ingest(Ingest),
-    /// Entries have come; never goes back within a session.
+    /// Never decreases within a session.
     Progress {
-        /// Entries received.
         received: u64,
-        /// Entries that will come in all, once known.
+        /// The total to receive, once known.
         expected: Option<u64>,
     },
-    /// The other side knows of these nodes of the topic. Once, and only after `Started`.
+    /// Members shared by the peer. At most once, after `Started`.
     Peers(Vec<PeerAddress>),
-    /// A client session has its one end. It may still have uploads: drive it until `is_over`.
+    /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
-    /// A provider session has its one end.
+    /// Emitted once.
     ProviderEnded(ProviderEnd),
 }
 
-/// A granted session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Started {
-    /// The provider's name for it.
     pub session: SessionId,
-    /// How the difference is found at first.
+    /// The initial mode.
     pub mode: Mode,
     /// The other side's role.
     pub role: Role,
     /// What the other side holds.
     pub summary: Summary,
-    /// Whether a token was shown that the provider cannot serve.
+    /// Whether the provider could not use the client's token.
     pub token_unserviceable: bool,
 }
 
-/// Entries to store.
 #[derive(Debug)]
 pub struct Ingest {
-    /// Names the batch within the session; ascending.
+    /// Ascending within the session.
     pub batch: u64,
-    /// Authentic; in the order in which they came.
+    /// In arrival order.
     pub entries: Vec<Verified<Entry>>,
     /// To be stored in the same transaction, for the next session with this provider.
     pub token: Option<Token>,
@@ -68,51 +63,46 @@ pub struct Ingest {
 pub enum ClientEnd {
     /// Everything that the provider's snapshot holds is stored here, and that has been checked.
     Drained(Box<Evidence>),
-    /// A marker came and something that it speaks for is missing.
-    Cut { reason: CutReason },
+    /// The marker failed verification because something is missing.
+    Cut {
+        reason: CutReason,
+    },
     /// Not granted.
     Refused {
         reason: RefuseReason,
         /// When to ask again, in milliseconds; 0 when asking again will not help.
         retry_after_ms: u64,
     },
-    /// The provider said that it could not, or this side cancelled.
+    /// The provider sent a failure marker, or this side cancelled.
     Failed(FailureReason),
-    /// Somebody is at fault.
     Fault(Fault),
-    /// The stream ended before any marker, or before what the marker speaks for could be asked for.
+    /// The stream ended before the marker or a repair.
     Lost,
-    /// The provider said nothing for too long.
+    /// The session timed out.
     Silent,
 }
 
-/// What is missing of what a marker speaks for.
+/// The check that a marker failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CutReason {
-    /// Another number of entries came than the marker counts.
-    Count {
-        /// What the marker says.
-        said: u64,
-        /// What came.
-        received: u64,
-    },
-    /// The last entry of the marker is not the last that came.
+    /// The number of entries received differs from the marker's.
+    Count { said: u64, received: u64 },
+    /// The last entry received differs from the marker's.
     Last,
-    /// What was held and what came do not add up to the provider's set.
+    /// The local and received entries do not add up to the provider's set.
     Set,
-    /// The provider did not finish saying what it lacks.
+    /// The provider never sent its final `Want`.
     Wants,
-    /// A head that the marker speaks for is not held.
+    /// One of the provider's heads is missing.
     Head,
-    /// Holes here that the provider does not have, and did not fill.
+    /// We have holes that the provider neither shares nor filled.
     Holes {
-        /// How many, at least.
+        /// A lower bound.
         open: u64,
     },
-    /// Too many entries had to wait for proof that their author signed them.
+    /// Some entries could not be authenticated.
     Unauthentic,
-    /// Entries came whose authors may not write in this granted topic, as far as is known here
-    /// (`ENT-40`). Nobody is to blame: one side does not know all of the owner's words yet.
+    /// Some authors lack write access here (`ENT-40`). One side is missing control records.
     Withheld,
 }
 
@@ -133,22 +123,18 @@ impl ClientEnd {
 pub enum ProviderEnd {
     /// A marker was sent and the client has answered; its uploads are durable.
     Served {
-        /// What the client made of it.
         verdict: Verdict,
-        /// The client's state after it.
+        /// The client's state after the session.
         state: StateHash,
-        /// Entries sent.
         sent: u64,
-        /// Entries received.
         received: u64,
     },
-    /// Ended from here, and the client was told.
+    /// Cancelled locally.
     Failed(FailureReason),
-    /// Somebody is at fault.
     Fault(Fault),
-    /// The stream ended before the client's last word.
+    /// The stream ended before the client's verdict.
     Lost,
-    /// The client said nothing for too long.
+    /// The session timed out.
     Silent,
 }
 
@@ -164,8 +150,7 @@ impl ProviderEnd {
     }
 }
 
-/// Outputs that wait for the driver. One input adds a handful at most, and a driver drains them
-/// before it gives the next.
+/// Pending outputs. Needs no limit: an input adds only a few, and the driver then drains them.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     queue: VecDeque<SessionOutput>,
@@ -195,7 +180,7 @@ impl Outbox {
         self.queue.is_empty()
     }
 
-    /// Whether a message waits that goes before any bulk.
+    /// Whether a control message is pending, which must precede bulk data.
     pub(crate) fn has_sends(&self) -> bool {
         self.sends > 0
     }

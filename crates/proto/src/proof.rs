@@ -5,10 +5,9 @@ use subtle::{Choice, ConditionallySelectable, ConstantTimeEq};
 
 use crate::message::Hello;
 
-/// The topic that a `Hello` asks for; none when its sender holds the secret of none of these.
+/// Finds the topic whose secret a `Hello` proves. `binding` is exported from the TLS session.
 ///
-/// Every topic is tried, whatever fits, so that the time taken tells nothing. `binding` is what
-/// both ends export from the connection's TLS session.
+/// Always tries every topic, so that timing reveals nothing.
 pub fn find_topic<'a>(
     hello: &Hello,
     client: NodeId,
@@ -29,7 +28,7 @@ pub fn find_topic<'a>(
     bool::from(found).then(|| TopicId::from_bytes(topic))
 }
 
-/// Whether a proof is `prover`'s to `verifier`; takes the same time either way.
+/// Verifies a proof in constant time.
 pub(crate) fn holds(
     keys: &TopicKeys,
     prover: NodeId,

@@ -1,12 +1,11 @@
-//! The provider's session machine: serves one snapshot and signs for it.
+//! The provider side of a session: serves one snapshot and signs a marker for it.
 //!
 //! ```text
 //! accept -> Finding (Heads -> Ranges | Ranges | done at once) -> flow drained -> marker
 //!        -> at most one repair -> the client's Received, and its uploads durable -> Served
 //! ```
 //!
-//! Everything that the marker speaks for comes from the one view taken at `accept`. Uploads go to
-//! the disk beside it and never into what the marker says.
+//! The marker describes only the snapshot taken in `accept`, never the client's uploads.
 
 mod finding;
 mod plan;
@@ -42,29 +41,24 @@ use crate::{
     view::{Source, View, ViewError},
 };
 
-/// What a provider session is made of.
 pub struct ProviderConfig {
-    /// This node; it signs the marker.
+    /// Signs the marker.
     pub me: NodeSecret,
-    /// The node that asks: the connection's authenticated peer.
+    /// The connection's authenticated peer.
     pub client: NodeId,
-    /// Which topic: found by [`crate::find_topic`].
+    /// As found by [`crate::find_topic`].
     pub topic: TopicId,
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],
-    /// A name for the session: random, never used before.
+    /// Random and never reused.
     pub session: SessionId,
-    /// In which capacity this node serves.
     pub role: Role,
-    /// Where snapshots come from.
     pub source: Arc<dyn Source>,
-    /// Makes and opens resume tokens.
     pub seal: TokenSeal,
-    /// How complete this node's history is: as of before the snapshot is taken, or the marker would
-    /// speak of entries that the snapshot has not.
+    /// Must predate the snapshot, or the marker could vouch for entries that the snapshot lacks.
     pub completeness: Completeness,
-    /// Other nodes of the topic to tell the client of.
+    /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
 }
 
@@ -78,7 +72,7 @@ impl std::fmt::Debug for ProviderConfig {
     }
 }
 
-/// One session, served.
+/// The provider's state machine, driven through [`Session`].
 pub struct ProviderSession {
     config: ProviderConfig,
     request: RequestId,
@@ -116,10 +110,7 @@ impl std::fmt::Debug for ProviderSession {
 }
 
 impl ProviderSession {
-    /// Grants a request (`SES-5`): takes the snapshot, chooses the mode and says so.
-    ///
-    /// # Errors
-    /// The refusal to send instead.
+    /// Takes a snapshot and queues `HelloAck`, or returns the refusal to send (`SES-5`).
     #[expect(
         clippy::needless_pass_by_value,
         reason = "a request is answered once, so it is given away"
@@ -238,7 +229,7 @@ impl ProviderSession {
         self.sent.count()
     }
 
-    /// Whether either side keeps a ring, or is becoming one while the session lasts.
+    /// Whether either side has pruned, or may prune during the session.
     fn is_with_ring(&self) -> bool {
         let ring = Role::Replay;
         self.window.is_some() || self.config.role == ring || self.client_role == ring
@@ -255,7 +246,7 @@ impl ProviderSession {
         self.outbox.push(SessionOutput::ProviderEnded(end));
     }
 
-    /// Ends on a fault; the client is told that it failed, and why as far as it needs to know.
+    /// Ends the session. The client learns only which side was at fault.
     fn end_by(&mut self, fault: Fault, now: Instant) {
         let reason = match &fault {
             Fault::Local(_) => FailureReason::StoreError,
@@ -273,7 +264,7 @@ impl ProviderSession {
         self.send(Message::Alive(alive), now);
     }
 
-    /// A marker that was sent stands: nothing is said after it.
+    /// Sends a failure marker, unless the completion marker is already out.
     fn send_failed(&mut self, reason: FailureReason, now: Instant) {
         if self.marked {
             return;
@@ -363,7 +354,7 @@ impl ProviderSession {
     }
 
     fn on_upload_end(&mut self) -> Result<(), Fault> {
-        // Before the last `Want` nobody knows what all would be.
+        // Uploads cannot be complete before our final `Want`.
         if !matches!(self.finding, Finding::Done) || !self.uploads.is_open() {
             return Err(self.unexpected("UploadEnd"));
         }
@@ -381,7 +372,6 @@ impl ProviderSession {
         Ok(())
     }
 
-    /// Goes on as far as the last input allows, and ends when everything is done.
     fn settle(&mut self, now: Instant) {
         if self.over {
             return;

@@ -1,5 +1,4 @@
-//! For tests, here and in other crates (feature `testing`): a store in memory, and a pair of
-//! sessions driven against each other.
+//! Test support: an in-memory store, and a client and provider wired together.
 
 mod memory;
 mod pair;

@@ -1,4 +1,4 @@
-//! Signs of life (`SES-13`): when to give one, and when to give up waiting for one.
+//! Keep-alives and session timeouts (`SES-13`).
 
 use osier_core::{Duration, Instant};
 
@@ -7,35 +7,34 @@ use crate::limit::{
     SESSION_AGE_MAX_MS, WORKING_EVERY_MS, WORKING_MAX_MS,
 };
 
-/// Bytes of a session's stream that have moved.
+/// Bytes transferred on a session's stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Moved {
-    /// Some came: after the whole messages among them are taken, so many are left of one that has
-    /// not come whole.
+    /// Bytes were read.
     Read {
-        /// Bytes of the incomplete message so far.
+        /// The size of the incomplete message that remains buffered.
         partial: usize,
     },
-    /// The peer took so many.
+    /// Bytes were written.
     Wrote {
         bytes: usize,
-        /// How many wait to be taken after them.
+        /// Bytes still waiting to be written.
         waiting: usize,
     },
 }
 
-/// When each side last said something, and when anything last got on.
+/// Tracks when a session last sent, received and made progress.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Watch {
     began: Instant,
     spoke: Instant,
     heard: Instant,
     moved: Instant,
-    /// Bytes of the message that comes now that have been counted as progress.
+    /// Bytes of the incoming message already counted as progress.
     read: usize,
-    /// Bytes of what waits that were taken and have not been counted as progress.
+    /// Bytes written but not yet counted as progress.
     wrote: usize,
-    /// When progress that is not entries was last told.
+    /// When progress without entries was last reported.
     told: Instant,
 }
 
@@ -52,22 +51,20 @@ impl Watch {
         }
     }
 
-    /// This side has said something.
     pub(crate) fn spoke(&mut self, now: Instant) {
         self.spoke = self.spoke.max(now);
     }
 
-    /// The peer has, or could not have been heard until now.
+    /// Resets the silence timeout: the peer sent something, or we resumed reading.
     pub(crate) fn heard(&mut self, now: Instant) {
         self.heard = self.heard.max(now);
     }
 
-    /// The session got on: a message other than a sign of life, bulk taken, a batch stored.
+    /// Records progress: a message other than `Alive`, bulk data sent, or a batch stored.
     pub(crate) fn moved(&mut self, now: Instant) {
         self.moved = self.moved.max(now);
     }
 
-    /// A whole message has come.
     pub(crate) fn heard_message(&mut self, is_sign_of_life: bool, now: Instant) {
         self.heard(now);
         self.read = 0;
@@ -76,13 +73,12 @@ impl Watch {
         }
     }
 
-    /// Bytes of the stream have moved; whether that is progress (`SES-13`). Signs of life are short
-    /// and come whole, so they never are, however many there are.
+    /// Returns whether the bytes count as progress (`SES-13`). Keep-alives never add up to any.
     pub(crate) fn moved_bytes(&mut self, bytes: Moved, now: Instant) -> bool {
         self.heard(now);
         let is_progress = match bytes {
             Moved::Read { partial } => {
-                // A shorter piece is of another message than the one that was counted.
+                // A shorter remainder belongs to a new message.
                 let counted = if partial < self.read { 0 } else { self.read };
                 let is_progress = partial - counted >= PROGRESS_BYTES_MIN;
                 self.read = if is_progress { partial } else { counted };
@@ -105,7 +101,7 @@ impl Watch {
         is_progress
     }
 
-    /// Whether progress that is not entries is to be told now.
+    /// Returns whether a progress report is due, and restarts the interval if so.
     pub(crate) fn tells(&mut self, now: Instant) -> bool {
         let due = now >= self.told.after(Duration::from_millis(PROGRESS_EVERY_MS));
         if due {
@@ -114,12 +110,12 @@ impl Watch {
         due
     }
 
-    /// Whether a peer that says that it compares is still believed.
+    /// Whether the peer's "still comparing" keep-alives count as progress.
     pub(crate) fn may_work(&self, now: Instant) -> bool {
         now < self.moved.after(Duration::from_millis(WORKING_MAX_MS))
     }
 
-    /// Whether this side, which compares, should say so.
+    /// Whether a "still comparing" keep-alive is due.
     pub(crate) fn says_it_works(&self, now: Instant) -> bool {
         now >= self.spoke.after(Duration::from_millis(WORKING_EVERY_MS))
     }
@@ -129,16 +125,15 @@ impl Watch {
         self.spoke.after(Duration::from_millis(ALIVE_EVERY_MS))
     }
 
-    /// When the session is given up; silence counts only while this side reads.
+    /// When the session times out. Silence only counts while we are reading.
     pub(crate) fn gone_at(&self, reads: bool) -> Instant {
         let stalled = self.moved.after(Duration::from_millis(PEER_STALLED_MS));
         let silent = self.heard.after(Duration::from_millis(PEER_SILENT_MS));
-        // `SES-13`
+        // Even a healthy session must release its snapshot eventually (`SES-13`).
         let too_old = self.began.after(Duration::from_millis(SESSION_AGE_MAX_MS));
         too_old.min(if reads { stalled.min(silent) } else { stalled })
     }
 
-    /// When to look again at the latest.
     pub(crate) fn deadline(&self, reads: bool) -> Instant {
         self.alive_at().min(self.gone_at(reads))
     }

@@ -10,7 +10,7 @@ use crate::{
     view::{Lsn, StoreId},
 };
 
-/// Opaque bytes that the client keeps and shows again.
+/// Opaque bytes that the client stores and presents in its next session.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token(pub Vec<u8>);
 
@@ -20,7 +20,7 @@ impl std::fmt::Debug for Token {
     }
 }
 
-/// What is inside a token: a point in the provider's log.
+/// A token's content: a position in the provider's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResumePoint {
     /// The store that the log belongs to; a wiped store has another.
@@ -28,18 +28,17 @@ pub struct ResumePoint {
     pub topic: TopicId,
     /// Everything up to here has been sent.
     pub lsn: Lsn,
-    /// Entries up to here, so that what follows can be told without a scan.
+    /// The sum of the entries up to `lsn`, which saves a scan.
     pub prefix: SetSum,
-    /// What retention had removed by then.
+    /// The store's prune count at the time.
     pub pruned: u64,
 }
 
-/// Makes and opens this node's tokens. The client cannot read or change them.
+/// The MAC key that stops clients from forging or changing tokens.
 #[derive(Clone)]
 pub struct TokenSeal([u8; 32]);
 
 impl TokenSeal {
-    /// The seal of a node.
     pub fn new(secret: &NodeSecret) -> Self {
         Self(secret.derive(Domain::TokenSeal))
     }
@@ -55,7 +54,7 @@ impl TokenSeal {
         Token(bytes)
     }
 
-    /// Opens a token; none if it is not one of ours, whatever the reason.
+    /// Returns `None` unless this node issued the token.
     pub fn open(&self, token: &Token) -> Option<ResumePoint> {
         let (content, mac) = token.0.split_last_chunk::<16>()?;
         if token.0.len() > limit::TOKEN_BYTES_MAX {

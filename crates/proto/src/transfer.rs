@@ -1,4 +1,4 @@
-//! Sending entries (`SES-10`): what is planned, in batches that are made when there is room.
+//! Sends planned entries in batches that are built on demand (`SES-10`).
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,7 @@ use crate::{
     view::{Lsn, View, ViewError},
 };
 
-/// Count, sum and last of the entries that went one way.
+/// The count, sum and last hash of the entries sent or received.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Tally {
     set: SetSum,
@@ -59,18 +59,17 @@ pub(crate) struct Shipment {
 #[derive(Debug)]
 enum Piece {
     Entry(EntryHash),
-    /// What follows a place in an author's chain: read page by page, so that a long one costs no
-    /// memory.
+    /// A chain suffix, read page by page to bound memory.
     Chain(NodeId, Option<Seq>),
 }
 
 impl Shipment {
-    /// How much is remembered: entries, or chains of any length.
+    /// The queue's length. A whole chain counts as one.
     pub(crate) fn len(&self) -> usize {
         self.pieces.len()
     }
 
-    /// Plans what is known to be held, in log order if the view knows it, else as given.
+    /// Queues stored entries, in log order if there are few enough to sort.
     pub(crate) fn plan(
         &mut self,
         mut hashes: Vec<EntryHash>,
@@ -83,7 +82,7 @@ impl Shipment {
         Ok(())
     }
 
-    /// Plans what follows from heads: in log order if it is little, else chain by chain.
+    /// Queues chain suffixes: in log order if they are short, else chain by chain.
     pub(crate) fn plan_tails(&mut self, tails: Tails, view: &dyn View) -> Result<(), ViewError> {
         if tails.sum.count() > PLAN_SORT_MAX as u64 {
             let chains = tails.chains.into_iter();
@@ -103,9 +102,7 @@ impl Shipment {
         self.plan(hashes, view)
     }
 
-    /// The next batch; none when all is sent.
-    ///
-    /// An entry that was planned and is not in the same snapshot now is damage of our own store.
+    /// Builds the next batch, if any. A missing entry means that the store is corrupt.
     pub(crate) fn next_batch(
         &mut self,
         view: &dyn View,
@@ -130,7 +127,7 @@ impl Shipment {
         Ok((!batch.is_empty()).then_some(batch))
     }
 
-    /// Puts the next page of a chain in front, and its rest behind that.
+    /// Expands the first page of a chain at the front of the queue.
     fn unfold(
         &mut self,
         view: &dyn View,
@@ -153,7 +150,7 @@ fn in_log_order(hashes: Vec<EntryHash>, view: &dyn View) -> Result<Vec<EntryHash
     for hash in hashes {
         placed.push((view.place(&hash)?.unwrap_or(Lsn::START), hash));
     }
-    // Stable: where the view knows no places the given order stays.
+    // The sort is stable, so entries without a position keep their order.
     placed.sort_by_key(|(lsn, _)| *lsn);
     Ok(placed.into_iter().map(|(_, hash)| hash).collect())
 }

@@ -1,4 +1,4 @@
-//! The reads that a session needs of a topic, all from one snapshot.
+//! The read-only store interface that sessions use.
 
 use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
 use osier_reconcile::{Item, Storage};
@@ -6,18 +6,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::message::Summary;
 
-/// Local sequence number: an entry's place in this node's log of a topic, from 1. Never compared
-/// with another node's.
+/// An entry's position in this node's log of a topic, from 1. Not comparable between nodes.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize,
 )]
 pub struct Lsn(u64);
 
+#[deny(missing_docs)]
 impl Lsn {
     /// Before the first entry.
     pub const START: Self = Self(0);
 
-    /// The place with this number.
+    /// The position with this number.
     pub const fn new(lsn: u64) -> Self {
         Self(lsn)
     }
@@ -28,12 +28,11 @@ impl Lsn {
     }
 }
 
-/// Names one store for life; 16 random bytes drawn when it is made. A wiped store has a new one.
+/// A random id chosen when a store is created. A wiped store gets a new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct StoreId([u8; 16]);
 
 impl StoreId {
-    /// The id with these bytes.
     pub const fn from_bytes(bytes: [u8; 16]) -> Self {
         Self(bytes)
     }
@@ -43,43 +42,33 @@ impl StoreId {
     }
 }
 
-/// Where a snapshot stands in its store's log of a topic.
+/// A snapshot's position in its store's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StorePoint {
     pub store: StoreId,
-    /// The last place in the log; [`Lsn::START`] when empty.
+    /// [`Lsn::START`] if the log is empty.
     pub last: Lsn,
-    /// How many entries retention has removed so far. A resume token is only good while it stands.
+    /// The number of entries removed so far. A change invalidates resume tokens.
     pub pruned: u64,
 }
 
-/// A stretch of the log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LogPage {
-    /// Entries in log order with their places; places of pruned entries are passed over.
+    /// In log order. Pruned entries leave gaps in the positions.
     pub entries: Vec<(Lsn, WireEntry)>,
     /// Whether the snapshot holds nothing after the last of these.
     pub done: bool,
 }
 
-/// A read or a write that failed: our own disk is at fault.
+/// A failure of the local store.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot use the store while {doing}: {cause}")]
 pub struct ViewError {
-    /// What was being done.
     pub doing: &'static str,
-    /// The store's own words.
     pub cause: String,
 }
 
-/// One topic of one store, frozen. All methods answer from the same moment.
-///
-/// Costs are those of a store with an order index: nothing here is O(history) but the scans that
-/// say so.
-#[expect(
-    clippy::missing_errors_doc,
-    reason = "said once, at the first method that can fail"
-)]
+/// A consistent snapshot of one topic. Only the scans may take time linear in its size.
 pub trait View: Send {
     /// Entries, state hash, authors and coverage; O(1).
     fn summary(&self) -> Summary;
@@ -87,25 +76,20 @@ pub trait View: Send {
     /// Where the snapshot stands in the log; O(1).
     fn point(&self) -> StorePoint;
 
-    /// Whether the entry is held.
-    ///
-    /// # Errors
-    /// When the disk cannot be read; so for every method below.
+    /// Whether the entry is stored.
     fn holds(&self, hash: &EntryHash) -> Result<bool, ViewError>;
 
-    /// An entry with the items that are left of it.
+    /// Reads an entry, some of whose items may have been dropped.
     fn entry(&self, hash: &EntryHash) -> Result<Option<WireEntry>, ViewError>;
 
-    /// Entries after a place in the log, at most `entries_max` and, beyond the first, at most
-    /// `bytes_max` together.
+    /// Reads the log from `after`, within both limits. The first entry may exceed `bytes_max`.
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError>;
 
-    /// All tips of authors greater than `after`, sorted by (author, seq, hash); stops at a whole
-    /// author once `heads_min` are found, so an empty answer means there are no more.
+    /// The sorted tips of authors greater than `after`. Stops at the first author boundary after
+    /// `heads_min` tips; an empty result marks the end.
     fn heads(&self, after: Option<NodeId>, heads_min: usize) -> Result<Vec<Head>, ViewError>;
 
-    /// Held entries of an author with a seq greater than `after` (all of them for none), every
-    /// branch, ascending by (seq, hash), at most `max`.
+    /// Up to `max` of an author's entries following `after`, with forks, sorted by (seq, hash).
     fn chain(
         &self,
         author: &NodeId,
@@ -119,25 +103,22 @@ pub trait View: Send {
     /// Holes greater than `after` in hash order, at most `max`.
     fn holes(&self, after: Option<EntryHash>, max: usize) -> Result<Vec<EntryHash>, ViewError>;
 
-    /// The author whose held entry names this hash as its `prev` (rule V); none if nobody's does.
+    /// An author with a stored entry whose `prev` is `hash`.
     fn linked_by(&self, hash: &EntryHash) -> Result<Option<NodeId>, ViewError>;
 
-    /// Whether a held entry of `author` names this hash as its `prev` (rule V). A store in which
-    /// several authors can name one hash answers this itself: [`View::linked_by`] knows only one,
-    /// and a hostile author must not be able to hide an honest link by naming the same hash.
+    /// Whether `author` has a stored entry whose `prev` is `hash`. Override this if several authors
+    /// can link to one hash, or a hostile link could hide the honest one.
     fn links(&self, author: &NodeId, hash: &EntryHash) -> Result<bool, ViewError> {
         Ok(self.linked_by(hash)? == Some(*author))
     }
 
-    /// Where the entry stands in the log, for sending in log order; none if it is not held or the
-    /// store does not know. A wrong answer costs order, never correctness.
+    /// The entry's log position, if known. Affects only the sending order.
     fn place(&self, hash: &EntryHash) -> Result<Option<Lsn>, ViewError> {
         let _ = hash;
         Ok(None)
     }
 
-    /// Entries held that carry the owner's words and stand below a floor, tips or not, for a ring
-    /// and for those who join through one (`SES-9`); in the order of the owner's chain.
+    /// The owner's control entries below `floor`, in chain order (`SES-9`).
     fn low_words(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }
@@ -146,18 +127,14 @@ pub trait View: Send {
     fn order(&self) -> &dyn Storage<Error = ViewError>;
 }
 
-/// An entry's item in the range order. Negentropy keeps the time `u64::MAX` for itself, so an entry
-/// that claims it stands one millisecond earlier there: every store must use this (`SES-8`).
+/// The negentropy item for an entry (`SES-8`). Clamps the time, since `u64::MAX` is reserved.
 pub fn range_item(key: &OrderKey) -> Item {
     let time = key.time.as_millis().min(u64::MAX - 1);
     Item::new(time, *key.hash.as_bytes())
 }
 
-/// Where snapshots come from.
+/// Provides snapshots.
 pub trait Source: Send + Sync {
-    /// A snapshot of a topic as of the last durable batch. An unknown topic is an empty one.
-    ///
-    /// # Errors
-    /// When the disk cannot be read.
+    /// A snapshot as of the last durable batch. An unknown topic is empty.
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError>;
 }

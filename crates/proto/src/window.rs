@@ -14,7 +14,7 @@ pub(crate) fn common_floor(a: &Coverage, b: &Coverage) -> Option<OrderKey> {
     floor(a).max(floor(b))
 }
 
-/// Whether an entry's place lies in the window, as the range order sees it.
+/// Whether `key` is at or above the floor in range order.
 pub(crate) fn contains(floor: Option<&OrderKey>, key: &OrderKey) -> bool {
     floor.is_none_or(|floor| range_item(key) >= range_item(floor))
 }

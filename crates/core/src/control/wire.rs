@@ -1,5 +1,4 @@
-//! How the owner's words are written. Append only: the place of a variant is the wire, and one that
-//! a version does not know says nothing to it.
+//! The encoding of control records. Only append variants; old versions ignore unknown ones.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,8 +11,7 @@ use crate::{
     writing::Writing,
 };
 
-/// A word as it is written. A word has one form (`ENT-33`): the later variants are for what the
-/// earlier cannot say, so that what an older version wrote, and reads, stays as it was.
+/// Each record has one encoding: the earliest variant that can express it (`ENT-33`).
 #[derive(Serialize, Deserialize)]
 pub(super) enum Word {
     Grant {
@@ -24,14 +22,14 @@ pub(super) enum Word {
     Revoke {
         node: NodeId,
     },
-    /// All of whose topics are open.
+    /// All topics are open.
     Space(List<OpenTopic>),
     RevokeAfter {
         node: NodeId,
         after_seq: u64,
         head: EntryHash,
     },
-    /// One of whose topics at least is granted.
+    /// At least one topic is granted.
     SpaceOfAny(List<SpaceTopic>),
 }
 

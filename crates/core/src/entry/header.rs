@@ -1,4 +1,4 @@
-//! The signed part of an entry, and the rules that it keeps by itself (`ENT-1`).
+//! The signed part of an entry and its validation (`ENT-1`).
 
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,7 @@ impl Seq {
         self.0
     }
 
-    /// The next position; none at the end of the numbers.
+    /// The next position, or `None` on overflow.
     pub const fn next(self) -> Option<Self> {
         match self.0.checked_add(1) {
             Some(seq) => Some(Self(seq)),
@@ -46,7 +46,7 @@ pub struct Kind(u16);
 impl Kind {
     /// Application bytes.
     pub const APPLICATION: Self = Self(0);
-    /// Nostr events, one an item.
+    /// Nostr events, one per item.
     pub const NOSTR: Self = Self(1);
     /// Grants, revocations, manifests, retention.
     pub const CONTROL: Self = Self(2);
@@ -94,7 +94,7 @@ impl EntryHeader {
         self.seq
     }
 
-    /// The author's entry before it; none exactly for the first.
+    /// The author's previous entry; `None` only for the first.
     pub fn prev(&self) -> Option<EntryHash> {
         self.prev
     }
@@ -104,13 +104,12 @@ impl EntryHeader {
         &self.deps
     }
 
-    /// Everything that it names: `prev`, then `deps`. The entry is a member of the topic's history
-    /// whether or not these are held (`ENT-10`).
+    /// `prev`, then `deps` (`ENT-10`). The entry is valid even if these are missing.
     pub fn links(&self) -> impl Iterator<Item = EntryHash> + '_ {
         self.prev.into_iter().chain(self.deps.iter().copied())
     }
 
-    /// The author's clock: a hint, never a judge.
+    /// The author's clock, which is not verified.
     pub fn time(&self) -> Timestamp {
         self.time
     }
@@ -125,7 +124,7 @@ impl EntryHeader {
         self.body_len
     }
 
-    /// The rules that a header keeps by itself.
+    /// Checks the rules that need no body.
     pub(super) fn check(&self) -> Result<(), Malformed> {
         let rule = |rule| Malformed::Rule {
             what: "entry header",

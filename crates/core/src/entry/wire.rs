@@ -1,4 +1,4 @@
-//! An entry as it travels: items, held or dropped (`ENT-1`), and the bytes as signed.
+//! The wire form of an entry and its items (`ENT-1`).
 
 use std::fmt;
 
@@ -23,40 +23,39 @@ pub enum Item {
     Held(Bytes),
     /// It was dropped; its hash keeps the body verifiable.
     Dropped(ItemHash),
-    /// The same, and whoever dropped it says why. That is said, not signed: it is for people.
+    /// Dropped, with a reason. The reason is unsigned and only informational.
     Gone(ItemHash, DropReason),
 }
 
-/// Why an item was dropped: the rules of its kind hide it from everybody for good. The number of
-/// each is the wire and the disk.
+/// Why an item was permanently dropped. Variant order is part of the wire and disk formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DropReason {
-    /// Who may delete it did.
+    /// An authorised deletion removed it.
     Deleted,
-    /// Whose it was asked for everything of theirs to be forgotten.
+    /// Its author asked for all their data to be erased.
     Vanished,
     /// A newer version took its place.
     Replaced,
-    /// Its time was over.
+    /// It expired.
     Expired,
 }
 
 impl DropReason {
     const ALL: [Self; 4] = [Self::Deleted, Self::Vanished, Self::Replaced, Self::Expired];
 
-    /// Its number.
+    /// The encoded value.
     pub const fn to_byte(self) -> u8 {
         self as u8
     }
 
-    /// The reason with a number.
+    /// The inverse of [`Self::to_byte`].
     pub fn from_byte(byte: u8) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|reason| reason.to_byte() == byte)
     }
 
-    /// In one word.
+    /// The lowercase name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Deleted => "deleted",
@@ -84,7 +83,7 @@ impl Item {
         }
     }
 
-    /// Why it is not held, as far as whoever dropped it has said.
+    /// Why the item was dropped, if known.
     pub fn reason(&self) -> Option<DropReason> {
         match self {
             Self::Held(_) | Self::Dropped(_) => None,
@@ -92,14 +91,14 @@ impl Item {
         }
     }
 
-    /// The same without its bytes.
+    /// Returns the item with its bytes replaced by their hash.
     #[must_use]
     pub fn gone(&self, reason: DropReason) -> Self {
         Self::Gone(self.hash(), reason)
     }
 }
 
-/// An entry as it travels: header bytes as signed, signature, items. Not checked at all.
+/// An entry in wire form, not yet validated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WireEntry {
     pub(super) header: Bytes,
@@ -108,7 +107,7 @@ pub struct WireEntry {
     pub(super) items: Vec<Item>,
 }
 
-/// Stops at the bound: two bytes on the wire make an item of 40 in memory.
+/// Enforces the item limit while decoding: 2 bytes on the wire expand to 40 in memory.
 fn few_items<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Item>, D::Error> {
     struct Items;
     impl<'de> Visitor<'de> for Items {
@@ -133,7 +132,7 @@ fn few_items<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Item>, D:
 }
 
 impl WireEntry {
-    /// From parts kept apart in the store.
+    /// Reassembles an entry from its stored parts.
     pub fn from_parts(header: Bytes, signature: &[u8; 64], items: Vec<Item>) -> Self {
         Self {
             header,

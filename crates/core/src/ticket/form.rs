@@ -1,4 +1,4 @@
-//! How a ticket is written: version 1 of an open topic, version 2 of a granted one (`ENT-22`).
+//! Ticket encoding: version 1 for open topics, version 2 for granted ones (`ENT-22`).
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ use serde::{
 use super::{Bootstrap, Ticket, TopicSecret};
 use crate::{codec::Malformed, id::NodeId, writing::Writing};
 
-/// Owner, secret, name and addresses; as it always was.
+/// Owner, secret, name and addresses.
 const OPEN: u8 = 1;
-/// The same, and then who may write.
+/// The same fields, followed by [`Writing`].
 const ANY: u8 = 2;
 
-/// Refuses a ticket of a later version by name, before it is read as what it is not.
+/// Reports an unknown version as such, instead of as a decoding error.
 pub(super) fn check_version(content: &[u8]) -> Result<(), Malformed> {
     match content.first() {
         Some(&version) if version != OPEN && version != ANY => Err(Malformed::Rule {

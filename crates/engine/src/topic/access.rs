@@ -1,4 +1,4 @@
-//! Whose word counts and who may write: the node's own trust list, and what the owner has said.
+//! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
 use osier_policy::{AccessList, OwnMark, Rank, Standing, TrustEntry, TrustList, TrustListFull};
@@ -10,17 +10,15 @@ use crate::{
     output::{CommandError, ControlRecord, NotGranted, NotGrantedBecause, Reply},
 };
 
-/// A row of the node's own trust list: rank and role, or none for a node that is distrusted.
+/// A row of the local trust list. `None` distrusts the node.
 type OwnEntry = Option<(Rank, Role)>;
 
-/// A node, and what it is on that list from now on.
 pub(super) type TrustChange = (NodeId, OwnEntry);
 
-/// The trust list that a topic starts with.
 pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &AccessList) -> TrustList {
     let mut trust = TrustList::new(owner);
     for (node, entry) in own {
-        // A stored list was bounded when it was stored.
+        // Cannot overflow: the limit was enforced when the list was stored.
         let _ = set_trust(&mut trust, node, entry);
     }
     trust.set_grants(words.grants());
@@ -35,14 +33,12 @@ fn set_trust(trust: &mut TrustList, node: NodeId, entry: OwnEntry) -> Result<(),
     trust.mark(node, mark)
 }
 
-/// Nothing of the change was kept.
 fn list_full() -> CommandError {
     let cause = "the trust list is full: take a node off it first";
     CommandError::Invalid(cause.to_owned())
 }
 
 impl Topic {
-    /// Whether the peer's word counts: the one predicate for serving, counting and showing.
     pub(super) fn trusts(&self, node: NodeId) -> bool {
         self.trust.trusted(node).is_some()
     }
@@ -52,12 +48,12 @@ impl Topic {
         standing.is_some_and(|standing| standing.role == Role::Archive)
     }
 
-    /// Whether others go by this node's word as by an archive's.
+    /// Whether this node both acts as an archive and is trusted as one.
     pub(super) fn is_trusted_archive(&self, me: NodeId) -> bool {
         self.role == Role::Archive && self.is_archive(me)
     }
 
-    /// Why a node may not write here; none if it may (`ENT-40`).
+    /// Returns why `node` lacks write access, if it does (`ENT-40`).
     pub(super) fn may_not_write(&self, node: NodeId) -> Option<NotGranted> {
         let owner = self.ticket.owner();
         let why = match self.words.grant(node) {
@@ -74,7 +70,7 @@ impl Topic {
         })
     }
 
-    /// A person edits the node's own trust list. It takes effect when it is durable.
+    /// Edits the local trust list. The edit takes effect once it is durable.
     pub(super) fn change_trust(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
         if !self.trust.has_room_for(edit.0) {
             return cx.reply(id, Err(list_full()));
@@ -89,7 +85,7 @@ impl Topic {
         cx.reply(id, changed.map(|()| Reply::Done).map_err(|_| list_full()));
     }
 
-    /// The words of the topic's owner among these entries (`ENT-33`). Nobody owns a public topic.
+    /// Extracts the owner's control records (`ENT-33`).
     pub(super) fn control_records(&self, entries: &[Verified<Entry>]) -> Vec<ControlRecord> {
         let owner = self.ticket.owner();
         let by_owner = entries.iter().filter(|entry| entry.signer() == owner);
@@ -103,8 +99,7 @@ impl Topic {
         records.collect()
     }
 
-    /// Grants and revocations take effect, also in the middle of a session: the verdict looks at
-    /// whom is trusted now (`POL-6`).
+    /// Applies grants and revocations, which also affect running sessions (`POL-6`).
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
@@ -117,7 +112,7 @@ impl Topic {
         }
     }
 
-    /// The marker of a newly trusted provider counts from now on, unless it is too old (`POL-2`).
+    /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-2`).
     fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
         let is_complete = self.completion.is_complete();
         let doubted = self.completion.doubted;
@@ -134,7 +129,7 @@ impl Topic {
             if let Some(proof) = peer.proof().cloned() {
                 self.inherit(node, &proof, cx);
             } else if is_complete {
-                // Until now it was no archive, so history was complete without it.
+                // It was not an archive until now, so history was complete without it.
                 self.set_in_sync_until(node, Some(cx.wall), cx);
             }
         }

@@ -1,6 +1,6 @@
-//! Being behind: there is history that this node may not have (`CMP-33`).
+//! Resyncing after a sign that entries may be missing (`CMP-33`).
 //!
-//! "Synced" then no longer holds, and only a session that began after the last reason can end it.
+//! Only a session that starts after the latest such sign can make the topic synced again.
 
 use osier_core::{Duration, Instant};
 use osier_policy::{Outcome, Phase};
@@ -13,14 +13,13 @@ use crate::{
     schedule::TopicTimer,
 };
 
-/// What stands between a topic and "synced" until a session has looked into it.
+/// A suspected loss that no session has resolved yet.
 #[derive(Debug, Clone)]
 pub(super) struct Behind {
-    /// The last reason came then; a session that began before proves nothing about it.
+    /// When the latest sign of loss was seen.
     pub(super) since: Instant,
-    /// Whether watchers know.
+    /// Whether [`SyncEvent::Behind`] was emitted.
     pub(super) told: bool,
-    /// The reason that was told, or would have been.
     pub(super) cause: BehindCause,
     /// At least this many entries are missing; 0 when unknown.
     pub(super) lag_entries: u64,
@@ -45,34 +44,34 @@ impl ResyncBackoff {
         self.caught_up = Some(now);
     }
 
-    /// Time between a reason to be behind and the session that catches up, before jitter.
+    /// The delay before a resync, without jitter.
     fn settle(self) -> Duration {
         limit::BEHIND_SETTLE.times(1 << self.count)
     }
 }
 
 impl Topic {
-    /// There is history that this node may not have.
+    /// Withdraws "synced" and schedules sessions to fetch whatever is missing.
     pub(super) fn fall_behind(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
         let was_synced = self.completion.is_synced();
         if was_synced {
             self.completion.resync_backoff.fell_behind(cx.now);
         }
         if matches!(cause, BehindCause::GossipLagged | BehindCause::Gap) {
-            // The lost messages may have been anybody's.
+            // The lost messages could be from any peer.
             for peer in self.peers.values_mut() {
                 (peer.comparison.in_sync, peer.comparison.shown) = (false, None);
             }
         }
         let lag_entries = self.take_trusted_claims(cx);
         if !self.ask_trusted_again(cx) {
-            // No provider that counts is here, but other members may hold what is missing.
+            // No trusted provider is reachable, but other members may have the entries.
             for node in self.peers_where(|_, peer| peer.is_reached()) {
                 self.claims(node, Claim::entry(cx.now), cx);
             }
             return;
         }
-        // The end of the next session looks at the holes again.
+        // Holes are checked again when the next session ends.
         cx.cancel(TopicTimer::Holes);
         let before = self.completion.behind.take();
         self.completion.behind = Some(Behind {
@@ -87,7 +86,7 @@ impl Topic {
         self.facts_changed = true;
     }
 
-    /// One resync answers the claims of all trusted peers. How many entries they show to be missing.
+    /// Clears trusted peers' claims, since one resync covers them all. Returns the lag in entries.
     fn take_trusted_claims(&mut self, cx: &mut Context<'_>) -> u64 {
         let mut most = 0;
         for node in self.peers_where(|id, it| it.comparison.claim.is_some() && self.trusts(id)) {
@@ -100,8 +99,7 @@ impl Topic {
         most.saturating_sub(self.held.summary.set.count())
     }
 
-    /// Every trusted provider that has answered is to be asked again, after the time in which a
-    /// reason to be behind may settle by itself. Whether any can be reached.
+    /// Schedules new sessions with the trusted providers. Returns whether any is connected.
     pub(super) fn ask_trusted_again(&mut self, cx: &mut Context<'_>) -> bool {
         let at = cx.after_about(self.completion.resync_backoff.settle());
         self.completion.doubted = Some(cx.now);
@@ -114,20 +112,18 @@ impl Topic {
             }
             any = true;
             match &peer.outcome {
-                // Asked again when its backoff says so; till then nobody waits for it.
+                // A failed provider keeps its backoff and is not waited for.
                 Outcome::Refused { .. }
                 | Outcome::Cut(_)
                 | Outcome::Silent { .. }
                 | Outcome::Lost => {}
-                // A further reason does not put off what is due already, or nothing would ever be
-                // asked while reasons go on coming.
+                // Keep an existing deadline, or a stream of losses would postpone it forever.
                 _ if peer.session.is_none() => {
                     let due = peer.retry_at.filter(|due| *due > cx.now);
                     peer.retry_at = Some(due.unwrap_or(at));
                     peer.outcome = Outcome::Unasked;
                 }
-                // A verification is under way: from now on it is a session like any other, and
-                // another provider is asked as well if it is slow.
+                // Promote a running verification to a normal session, so that it can be hedged.
                 Outcome::Drained(_) => {
                     peer.outcome = Outcome::Streaming {
                         since: cx.now,
@@ -141,7 +137,7 @@ impl Topic {
         any
     }
 
-    /// Gives holes that no session accounts for some time to close: gossip reorders (`GOS-8`).
+    /// Starts a grace period for unexplained holes, since gossip reorders entries (`GOS-8`).
     pub(super) fn look_into_holes(&self, cx: &mut Context<'_>) {
         let is_planned = cx.schedule.is_set((cx.topic, TopicTimer::Holes));
         if self.held.holes > self.completion.holes_accepted && !is_planned {

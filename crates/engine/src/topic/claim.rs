@@ -1,7 +1,6 @@
-//! What peers say to hold that this node may not, until it is looked into (`GOS-8`).
+//! Claims: hints from a peer that it has entries that we lack (`GOS-8`).
 //!
-//! Gossip reorders, so a gap or a foreign watermark often mends itself within a round trip. A claim
-//! is only looked at after a settling time; what then still stands is a reason to be behind.
+//! Gossip reorders, so most resolve within a round trip. Only those that persist cause a resync.
 
 use osier_core::{Instant, NodeId, SetSum, StateHash};
 use osier_proto::Summary;
@@ -9,17 +8,15 @@ use osier_proto::Summary;
 use super::{Topic, peer::Peer};
 use crate::{context::Context, event::BehindCause, limit};
 
-/// What a peer has said to hold that this node may not.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Claim {
-    /// When it last named an entry, if it did.
+    /// When the peer last announced a single entry.
     named: Option<Instant>,
-    /// When it last said what it holds in all, and that.
+    /// The peer's latest summary, and when it arrived.
     holds: Option<(Instant, Summary)>,
 }
 
 impl Claim {
-    /// It names an entry.
     pub(super) fn entry(heard: Instant) -> Self {
         Self {
             named: Some(heard),
@@ -27,7 +24,6 @@ impl Claim {
         }
     }
 
-    /// It says what it holds.
     pub(super) fn all(heard: Instant, summary: Summary) -> Self {
         Self {
             named: None,
@@ -35,13 +31,13 @@ impl Claim {
         }
     }
 
-    /// What is left of it for one who holds this.
+    /// The part of the claim that the local state does not satisfy.
     fn without(self, mine: &Summary) -> Option<Self> {
         let holds = self.holds.filter(|(_, theirs)| !agree(mine, theirs));
         (self.named.is_some() || holds.is_some()).then_some(Self { holds, ..self })
     }
 
-    /// What is left of it when all that was heard before `since` is known.
+    /// The part of the claim that arrived at or after `since`.
     fn after(self, since: Instant) -> Option<Self> {
         let left = Self {
             named: self.named.filter(|at| *at >= since),
@@ -50,27 +46,27 @@ impl Claim {
         (left.named.is_some() || left.holds.is_some()).then_some(left)
     }
 
-    /// How many entries the peer holds, as far as it has said.
+    /// The peer's entry count, or 0 if unknown.
     pub(super) fn entries(&self) -> u64 {
         self.holds.map_or(0, |(_, summary)| summary.set.count())
     }
 
-    /// Whether it is of these very entries, and of no other.
+    /// Whether the claim describes exactly this snapshot.
     fn is_of(&self, state: StateHash, set: SetSum) -> bool {
         let holds = self.holds.map(|(_, summary)| (summary.state, summary.set));
         self.named.is_none() && holds == Some((state, set))
     }
 }
 
-/// Whether two hold the same. Equal tips do not make equal sets: a hole may be open on one side
-/// only. Rings with equal tips need not keep the same.
+/// Whether two nodes have the same history. Equal tips can hide a hole on one side, so the sets
+/// must match too, except for rings, which may have pruned differently.
 pub(super) fn agree(mine: &Summary, theirs: &Summary) -> bool {
     let whole = mine.coverage.is_complete() && theirs.coverage.is_complete();
     mine.state == theirs.state && (!whole || mine.set == theirs.set)
 }
 
 impl Topic {
-    /// A peer seems to hold something that this node does not. What it claimed before stays claimed.
+    /// Merges `new` into the peer's pending claim and schedules a check.
     pub(super) fn claims(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
         let known = &mut self.peer_mut(node, cx.now).comparison;
         let claim = known.claim.get_or_insert(new);
@@ -79,9 +75,8 @@ impl Topic {
         self.schedule_comparison(node, cx);
     }
 
-    /// What no session accounts for of what `of` claims: none with it that began later, and none
-    /// that drained a provider that counts, or `of` itself, in that very state. This node's own
-    /// state does not tell: a ring is never in that of one who keeps everything.
+    /// The part of a claim that no finished session covers. Checking the local state is not enough:
+    /// a ring may never match a full node.
     pub(super) fn unanswered(&self, of: NodeId, claim: Claim) -> Option<Claim> {
         let answer = self.peers.get(&of).and_then(Peer::proof);
         let claim = match answer {
@@ -96,13 +91,13 @@ impl Topic {
         (!drained_so).then_some(claim)
     }
 
-    /// What is left of a peer's claim now.
+    /// The part of a peer's claim that neither a session nor the local state covers.
     pub(super) fn standing_claim(&self, node: NodeId) -> Option<Claim> {
         let claim = self.peers.get(&node)?.comparison.claim?;
         self.unanswered(node, claim)?.without(&self.held.summary)
     }
 
-    /// A peer whose summary equals this node's is in sync, whatever this node takes in next.
+    /// Marks peers whose summary matches ours as in sync, before the next commit changes ours.
     pub(super) fn settle_claims(&mut self, cx: &mut Context<'_>) {
         let mine = self.held.summary;
         let mut in_sync = Vec::new();
@@ -116,8 +111,7 @@ impl Topic {
         }
     }
 
-    /// The settling time of a claim is over. It waits longer for a session that brings just that, and
-    /// if it is of a stranger who was asked a moment ago.
+    /// Acts on a claim whose grace period is over. A claim left in place is checked again later.
     pub(super) fn look_into_claim(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let standing = self.standing_claim(node);
         let peer = self.peer_mut(node, cx.now);
@@ -137,9 +131,8 @@ impl Topic {
         }
     }
 
-    /// Whether a session is under way that brings what `of` claims: with it or with a provider that
-    /// counts, of a snapshot in that very state. Nobody's session is waited for longer than a
-    /// moment: one that crawls, or a liar's, would hide what an honest signer says.
+    /// Whether a running session is fetching the claimed snapshot. The wait is bounded, so that a
+    /// slow or lying provider cannot mask an honest claim.
     fn is_being_settled(&self, of: NodeId, claim: &Claim, now: Instant) -> bool {
         let is_fresh = |(heard, _)| now.since(heard) <= limit::CLAIM_WAITS;
         claim.holds.is_some_and(is_fresh)

@@ -1,9 +1,7 @@
-//! The scheduler of comparisons: may this peer hold something else than this node, and when do the
-//! two compare?
+//! Decides when to compare histories with a peer again.
 //!
-//! Each peer has one next time, the earliest of the reasons that apply to it. A reason is derived
-//! from what is known of the peer, when it is scheduled and again when it is due: most settle by
-//! themselves in between.
+//! Each peer has one timer, set for the earliest [`ResyncReason`] that applies. The reason is
+//! checked again when the timer fires, because most resolve themselves.
 
 use osier_core::{Duration, Instant, NodeId, StateHash};
 use osier_proto::Summary;
@@ -11,21 +9,19 @@ use osier_proto::Summary;
 use super::{Topic, claim::Claim};
 use crate::{context::Context, limit, schedule::TopicTimer};
 
-/// Why to compare again with a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ResyncReason {
     /// It claims entries that this node may lack (`GOS-8`).
     ClaimsMore,
     /// It is an archive that was incomplete when it was drained (`POL-5`).
     Incomplete,
-    /// Trusted providers were drained in different states, and its state is not this node's. A write
-    /// between two sessions looks like that, too (`POL-6`).
+    /// Trusted providers disagree, perhaps only because of a write between sessions (`POL-6`).
     Differs,
     /// It holds less and does not catch up, so gossip may not reach it (`GOS-8`).
     Stale,
 }
 
-/// Every reason, with the time that it gets to settle by itself.
+/// Every reason, with its grace period.
 const REASONS: [(ResyncReason, Duration); 4] = [
     (ResyncReason::ClaimsMore, limit::BEHIND_SETTLE),
     (ResyncReason::Incomplete, limit::INCOMPLETE_AGAIN),
@@ -33,32 +29,31 @@ const REASONS: [(ResyncReason, Duration); 4] = [
     (ResyncReason::Stale, limit::STALE_PEER_AFTER),
 ];
 
-/// The pace of a whole topic, so that its cost does not grow with the number of peers.
+/// Topic-wide pacing, which keeps the cost independent of the number of peers.
 #[derive(Debug)]
 pub(super) struct Comparisons {
     /// Between two periodic comparisons; doubles while they find nothing.
     interval: Duration,
-    /// When this node's history last changed: earlier agreement does not cover that.
+    /// The last local change, which invalidates earlier agreement.
     changed: Instant,
     /// When a stale peer was last asked.
     last_nudge: Instant,
 }
 
-/// What is known of a peer's history beside this node's.
+/// How a peer's history relates to ours.
 #[derive(Debug, Clone)]
 pub(crate) struct Comparison {
     /// When it was last asked; periodic comparisons take turns.
     pub(super) asked: Instant,
-    /// Its latest summary, until this node holds the same or has news that it is outdated.
+    /// Its latest summary, until we match it or it becomes outdated.
     pub(super) shown: Option<Summary>,
-    /// What it claims that this node may lack, until that is looked into.
+    /// Its unresolved claim.
     pub(super) claim: Option<Claim>,
-    /// Whether this node was shown to hold all that the peer holds, and has had no reason to doubt
-    /// that since. Only while the peer is reachable.
+    /// Whether we are known to have all its entries. Only set while it is reachable.
     pub(super) in_sync: bool,
-    /// When it was last known to hold what this node holds, by its watermark or by a session.
+    /// When a watermark or session last showed equal histories.
     pub(super) agreed: Option<Instant>,
-    /// Its state and this node's when its watermark last showed a difference.
+    /// Its state and ours when its watermark last differed.
     pub(super) differed: Option<(StateHash, StateHash)>,
     pub(super) stale: Option<StalePeer>,
     pub(super) probe: Option<DivergenceProbe>,
@@ -77,9 +72,9 @@ pub(super) struct DivergenceProbe {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct StalePeer {
     since: Instant,
-    /// What it held then.
+    /// Its state at `since`.
     state: StateHash,
-    /// How many entries this node held then.
+    /// Our entry count at `since`.
     entries: u64,
 }
 
@@ -108,8 +103,8 @@ impl Comparison {
         }
     }
 
-    /// The backoff: from when the peer may be asked about these states, its own and this node's.
-    /// Never, if neither has changed since it was: two may differ for good.
+    /// The earliest time for a probe, given their state and ours. `None` if neither has changed
+    /// since the last probe: two nodes can differ permanently.
     fn may_probe_from(&self, states: (StateHash, StateHash), wait: Duration) -> Option<Instant> {
         let Some(last) = self.probe else {
             return Some(Instant::START);
@@ -135,14 +130,14 @@ impl Topic {
         }
     }
 
-    /// The same for every provider whose evidence stands.
+    /// Schedules a comparison with each drained trusted provider that needs one.
     pub(super) fn schedule_comparisons(&mut self, cx: &mut Context<'_>) {
         for node in self.peers_where(|id, peer| peer.proof().is_some() && self.trusts(id)) {
             self.schedule_comparison(node, cx);
         }
     }
 
-    /// If a reason applies to a peer: from when it may be asked, and about which state.
+    /// If `why` applies, returns the earliest time to ask and the state in question.
     fn applies(&self, why: ResyncReason, node: NodeId, me: NodeId) -> Option<(Instant, StateHash)> {
         let peer = self.peers.get(&node)?;
         let (known, ours) = (&peer.comparison, self.held.summary.state);
@@ -198,8 +193,7 @@ impl Topic {
         self.schedule_comparison(node, cx);
     }
 
-    /// This node's history has changed: others hear of it soon, and are compared with within a
-    /// minute.
+    /// Speeds up watermarks and periodic comparisons after a change to the local history.
     pub(super) fn holdings_changed(&mut self, cx: &mut Context<'_>) {
         self.reset_trickle(cx);
         self.comparisons.changed = cx.now;
@@ -207,13 +201,13 @@ impl Topic {
             self.comparisons.interval = limit::PERIODIC_MIN;
             self.schedule_periodic(cx);
         }
-        // Elsewhere every write would lead to sessions that change nothing.
+        // Only when diverged; otherwise every write would trigger useless sessions.
         if self.completion.is_diverged() {
             self.schedule_comparisons(cx);
         }
     }
 
-    /// A peer's watermark shows exactly what this node holds.
+    /// Handles a watermark that matches the local state.
     pub(super) fn heard_to_agree(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let is_awaited = self.applies(ResyncReason::Incomplete, node, cx.me);
         let known = &mut self.peer_mut(node, cx.now).comparison;
@@ -223,7 +217,7 @@ impl Topic {
         self.schedule_comparisons(cx);
     }
 
-    /// A peer's watermark shows less than this node holds.
+    /// Handles a watermark with fewer entries than we have.
     pub(super) fn heard_stale(&mut self, node: NodeId, said: &Summary, cx: &mut Context<'_>) {
         let entries = self.held.summary.set.count();
         let stale = &mut self.peer_mut(node, cx.now).comparison.stale;
@@ -244,10 +238,9 @@ impl Topic {
         cx.wake_at(TopicTimer::Periodic, at);
     }
 
-    /// Gossip can split into islands that each agree with themselves, and then no reason ever comes
-    /// up (`GOS-8`). So the drained provider that was asked longest ago is asked without one, unless
-    /// gossip shows that it agrees. Gossip is not enough for a ring with unreplicated entries
-    /// (`STO-12`).
+    /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-8`).
+    /// This catches gossip partitions, inside which everything looks consistent. A ring with
+    /// unreplicated entries always needs the session (`STO-12`).
     pub(super) fn periodic_due(&mut self, cx: &mut Context<'_>) {
         let (interval, changed) = (self.comparisons.interval, self.comparisons.changed);
         self.comparisons.interval = interval.times(2).min(limit::PERIODIC_MAX);

@@ -1,7 +1,7 @@
-//! Whether this node has the whole history, and what it tells others of that (`CMP-3`).
+//! Tracks whether this node has the whole history (`CMP-3`).
 //!
-//! It is stored knowledge: true of a topic that was made here, or once an archive that has everything
-//! has drained. Nothing else lets a node confirm that a history is complete.
+//! The flag is stored. It is set by creating the topic, by draining an archive that has it, or by
+//! an operator's declaration. Only a node with the flag can confirm completeness.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::{
 };
 
 impl Topic {
-    /// The stored flag. Retention overrides it: a floor is written with the removal that makes it.
+    /// The stored flag, unless retention has pruned entries since.
     pub(super) fn has_everything(&self) -> bool {
         self.completeness.has_everything && self.held.summary.coverage.is_complete()
     }
@@ -28,13 +28,13 @@ impl Topic {
         self.role == Role::Archive && self.has_everything()
     }
 
-    /// What a marker for this client says.
+    /// The completeness to state in a marker for `client`.
     pub(super) fn completeness_for(&self, client: NodeId, cx: &Context<'_>) -> Completeness {
         if !self.has_everything() {
             return Completeness::Partial;
         }
         let mut unseen = osier_policy::unseen(&self.facts(cx.me, cx.now));
-        // The client does not lack what only the client holds.
+        // The client cannot be missing its own entries.
         unseen.retain(|node| *node != client);
         if unseen.is_empty() {
             let away = self.peers.iter();
@@ -48,7 +48,7 @@ impl Topic {
         }
     }
 
-    /// The archives that do not answer, for watchers: this node's, and those that its voucher listed.
+    /// The unreachable archives: the voucher's list, corrected by local knowledge.
     pub(super) fn away(&self, of_voucher: &[Away]) -> Vec<Away> {
         let mut away: BTreeMap<_, _> = of_voucher.iter().map(|it| (it.node, it.since)).collect();
         for (node, peer) in &self.peers {
@@ -63,8 +63,7 @@ impl Topic {
         listed(away.into_iter())
     }
 
-    /// This node holds all that a provider holds, so it inherits the provider's knowledge. The entries
-    /// are durable by now: the flag is never on disk without them.
+    /// Adopts a drained archive's completeness. Its entries are durable before the flag is.
     pub(super) fn inherit(&mut self, provider: NodeId, proof: &Drained, cx: &mut Context<'_>) {
         let complete_until = match proof.completeness {
             _ if !self.is_archive(provider) || !proof.coverage().is_complete() => return,
@@ -81,7 +80,7 @@ impl Topic {
         }
     }
 
-    /// Notes whether this node holds all that a peer holds, be it reachable or not.
+    /// Records whether we have all of a peer's entries.
     pub(super) fn set_in_sync(&mut self, node: NodeId, in_sync: bool, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
         peer.comparison.in_sync = in_sync && peer.is_reached();
@@ -89,8 +88,8 @@ impl Topic {
         self.set_in_sync_until(node, until, cx);
     }
 
-    /// Stores until when this node was in sync with an archive that is away. Nothing is stored of a
-    /// reachable one: it may go on writing after this node has stopped.
+    /// Stores until when we were in sync with an unreachable archive. Nothing is stored for a
+    /// reachable one, which may keep writing after we stop.
     pub(super) fn set_in_sync_until(
         &mut self,
         node: NodeId,
@@ -109,8 +108,8 @@ impl Topic {
         }
     }
 
-    /// A session begins with a peer's summary. An archive that turns up with more entries ends
-    /// "synced" at once, for this is no gossip that may settle by itself.
+    /// Handles the summary in a session's handshake. An archive that arrives with more entries ends
+    /// "synced" immediately, since gossip will not deliver them.
     pub(super) fn shown_in_session(&mut self, node: NodeId, theirs: Summary, cx: &mut Context<'_>) {
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
@@ -125,7 +124,7 @@ impl Topic {
         self.settle_claims(cx);
     }
 
-    /// The note to write with a batch, if the last one is old.
+    /// Returns the record to add to a commit, if the stored one is stale.
     pub(super) fn completeness_due(&mut self) -> Option<Note> {
         let until = self.completeness.complete_until.as_millis();
         (until.saturating_sub(self.completeness_kept_ms) >= COMPLETE_KEPT_EVERY_MS).then(|| {
@@ -145,7 +144,7 @@ impl Topic {
         self.facts_changed = true;
     }
 
-    /// A person declares that this node holds all there is. It takes effect when it is durable.
+    /// Handles an operator's declaration that the local history is all there is.
     pub(super) fn declare_complete(&mut self, command: CommandId, cx: &mut Context<'_>) {
         if self.role != Role::Archive || !self.held.summary.coverage.is_complete() {
             let cause = "only an archive that has dropped nothing can be declared complete; join \
@@ -157,10 +156,10 @@ impl Topic {
         self.commit(Vec::new(), Origin::Declared(command, record), cx);
     }
 
-    /// Gives up whatever the archives that are away may hold.
+    /// Applies a durable declaration, writing off whatever unreachable archives hold.
     pub(super) fn declared(&mut self, record: CompletenessRecord, cx: &mut Context<'_>) {
         (self.completeness, self.facts_changed) = (record, true);
-        // A note that was queued behind the declaration holds the record from before it.
+        // A note queued after the declaration may have overwritten it with the old record.
         self.save_notes(cx);
         for node in self.peers_where(|_, peer| !peer.is_in_sync()) {
             self.set_in_sync_until(node, record.declared, cx);

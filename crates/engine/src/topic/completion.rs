@@ -1,7 +1,7 @@
-//! Whether history is complete: present facts, the policy's verdict on them, what watchers are told.
+//! Evaluates completion and reports it to watchers.
 //!
-//! The verdict is a pure function of the facts; this file only remembers what was told last, so
-//! that each thing is told once (`CMP-30`).
+//! The verdict is a pure function of the facts. This module remembers the last report, so that each
+//! change is emitted once (`CMP-30`).
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
@@ -24,38 +24,35 @@ use crate::{
     word,
 };
 
-/// What watchers were told last.
+/// The last verdict reported to watchers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Told {
-    /// Nothing that still stands: history is on its way.
+    /// None yet, or it was withdrawn.
     Syncing,
     Synced(Synced),
     Diverged(Vec<AgreementGroup>),
     Failed,
 }
 
-/// What has been told of a topic, and what has come up since.
 #[derive(Debug)]
 pub(super) struct Completion {
     told: Told,
     pub(super) behind: Option<Behind>,
-    /// The last reason to be behind, also one that nobody was there to be asked about, or that has
-    /// been settled.
+    /// The latest sign of loss. Sessions that started earlier prove nothing.
     pub(super) doubted: Option<Instant>,
-    /// Up to where history hung together before the present round.
+    /// How far history was contiguous before the current sessions.
     held_before: Held,
-    /// When the present search for providers began: at the start, or when the last trusted provider
-    /// that could be reached left (`POL-17`).
+    /// When the topic opened, or its last trusted provider left (`POL-17`).
     pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
     pub(super) has_provider: bool,
-    /// Holes that the last synced session accounted for, or that have been looked into.
+    /// How many holes are explained by a session or have already caused a resync.
     pub(super) holes_accepted: u64,
     pub(super) resync_backoff: ResyncBackoff,
 }
 
 impl Completion {
-    /// Holes from before a start have been looked into, or the sessions that follow it will.
+    /// Accepts existing holes, since the sessions at startup will examine them.
     pub(super) fn new(held: Held, holes: u64, opened: Instant) -> Self {
         Self {
             told: Told::Syncing,
@@ -81,7 +78,6 @@ impl Completion {
         self.behind.is_some()
     }
 
-    /// Why it is in doubt, for whoever asks now.
     pub(super) fn behind_state(&self, now: Instant) -> Option<BehindState> {
         let behind = self.behind.as_ref()?;
         Some(BehindState {
@@ -91,13 +87,12 @@ impl Completion {
         })
     }
 
-    /// Whether watchers were told last that those whom the rule counts disagree.
+    /// Whether a disagreement blocks the completion rule.
     pub(super) fn is_diverged(&self) -> bool {
         matches!(self.told, Told::Diverged(_))
     }
 
-    /// Whether watchers were told last that providers disagree, whether or not the rule asks for
-    /// agreement.
+    /// Whether providers disagree, even if the rule is satisfied.
     pub(super) fn is_disputed(&self) -> bool {
         match &self.told {
             Told::Synced(synced) => synced.convergence == Convergence::Diverged,
@@ -106,7 +101,6 @@ impl Completion {
         }
     }
 
-    /// Those who disagree, as watchers were told.
     pub(super) fn camps(&self) -> Vec<(StateHash, Vec<NodeId>)> {
         match &self.told {
             Told::Diverged(camps) => as_told(camps.clone()),
@@ -131,7 +125,7 @@ impl Completion {
         }
     }
 
-    /// What stands, if it was told of the same voucher's same session.
+    /// The current report, if it rests on the same session as `new`.
     fn told_before(&self, new: &Synced) -> Option<&Synced> {
         self.synced()
             .filter(|old| (old.provider, old.session) == (new.provider, new.session))
@@ -139,7 +133,7 @@ impl Completion {
 }
 
 impl Topic {
-    /// The present facts.
+    /// Collects the policy's input.
     pub(super) fn facts(&self, me: NodeId, now: Instant) -> Facts<Drained> {
         // Every trusted node has a record, and none is evicted.
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
@@ -166,8 +160,7 @@ impl Topic {
         }
     }
 
-    /// Up to where history hung together before. What a ring has dropped since leaves no gap: it is
-    /// not kept.
+    /// How far history was contiguous. Entries that our own ring pruned do not count as a gap.
     fn held_before(&self) -> Held {
         match (self.completion.held_before, self.held.summary.coverage) {
             (Held::UpTo(place), Coverage::From { floor }) => Held::UpTo(place.max(floor)),
@@ -175,7 +168,7 @@ impl Topic {
         }
     }
 
-    /// Facts have changed: judges them, tells what is new, asks who is to be asked.
+    /// Computes the verdict, reports any change, and opens the sessions that are still needed.
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
         self.note_search(cx.now);
         self.dial_lost(cx);
@@ -190,7 +183,7 @@ impl Topic {
         self.ask_more(cx);
     }
 
-    /// Begins the search for providers afresh when the last one that could be reached has left.
+    /// Restarts the search when the last trusted provider leaves.
     fn note_search(&mut self, now: Instant) {
         let connected = |(node, peer): (&NodeId, &Peer)| peer.is_connected() && self.trusts(*node);
         let has_provider = self.peers.iter().any(connected);
@@ -199,7 +192,7 @@ impl Topic {
         }
     }
 
-    /// Opens the sessions that the plan wants, and wakes the topic when time alone changes it.
+    /// Opens the sessions that the policy plans, and sets the timer for its next deadline.
     fn ask_more(&mut self, cx: &mut Context<'_>) {
         let facts = self.facts(cx.me, cx.now);
         let room = limit::SESSIONS_ASKED_PER_TOPIC_MAX;
@@ -217,7 +210,7 @@ impl Topic {
         }
     }
 
-    /// Tells watchers what the verdict changes, once.
+    /// Emits the events that lead from the last report to `verdict`.
     fn tell_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
         let is_synced = matches!(verdict, Verdict::Synced { .. });
         let is_settled = is_synced || matches!(verdict, Verdict::Diverged { .. });
@@ -237,7 +230,7 @@ impl Topic {
             Verdict::Diverged { camps, .. } => tell_diverged(&before, camps),
             Verdict::Failed { reasons, .. } => self.tell_failed(&reasons),
         };
-        // A reason to be behind ends with a verdict.
+        // Only fresh evidence resolves a suspected loss; a failure does not.
         let behind = self.completion.behind.take_if(|_| is_settled);
         let withdrawn = withdrawal(&before, &told);
         self.completion.told = told;
@@ -254,8 +247,7 @@ impl Topic {
         }
     }
 
-    /// What was synced no longer is, whatever the verdict comes to. Whoever has answered before is
-    /// asked again.
+    /// Retracts "synced" and asks the providers again.
     fn withdraw(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
         self.ask_trusted_again(cx);
         let behind = self.completion.behind.get_or_insert(Behind {
@@ -265,16 +257,16 @@ impl Topic {
             lag_entries: 0,
         });
         if !std::mem::replace(&mut behind.told, true) {
-            // What began before this was told proves nothing about it.
+            // The reported age starts with the event.
             behind.since = cx.now;
             let lag_entries = 0;
             self.tell(SyncEvent::Behind { cause, lag_entries }, cx);
         }
     }
 
-    /// A session that is told for the first time accounts for the holes that its provider has, too,
-    /// and for no other: gossip may have opened one since they were compared (`GOS-8`). Till that is
-    /// looked into, history does not hang together any further. A ring's holes are below its floor.
+    /// Accepts only the holes that the provider shares (`GOS-8`). Gossip may have opened others
+    /// since the session, and contiguous history does not advance until those are checked. A ring's
+    /// holes lie below its floor.
     fn account_for(&mut self, synced: &Synced) {
         let holes = self.held.holes;
         if self.completion.told_before(synced).is_none() {
@@ -287,7 +279,7 @@ impl Topic {
         }
     }
 
-    /// The word that watchers get.
+    /// Builds the payload of [`SyncEvent::HistorySynced`].
     fn synced(
         &self,
         by: Voucher<Drained>,
@@ -306,6 +298,7 @@ impl Topic {
                 (node, Some(proof.session()), proof.state(), dangling, away)
             }
         };
+        // The policy compares providers with each other; watchers also need the local state.
         let convergence = match convergence {
             osier_policy::Convergence::Diverged { .. } => Convergence::Diverged,
             _ if session.is_some() && state_hash != mine => Convergence::Unverified,
@@ -316,7 +309,7 @@ impl Topic {
             osier_policy::Convergence::Unverified => Convergence::Unverified,
         };
 
-        // Not further back than this node itself holds it, whoever vouches for more (`CMP-30`).
+        // Never report more than the local store covers (`CMP-30`).
         let own = self.held.summary.coverage;
         Synced {
             provider,
@@ -335,21 +328,21 @@ impl Topic {
         }
     }
 
-    /// What stands while the verdict is open.
+    /// What to keep reporting while the verdict is pending.
     fn while_pending(&self) -> Told {
         match &self.completion.told {
-            // While a doubt is looked into, what was told is kept to compare with.
+            // Kept during a resync, for comparison with its result.
             told @ (Told::Synced(_) | Told::Diverged(_)) if self.completion.is_behind() => {
                 told.clone()
             }
-            // That another is asked, or asked again, takes nothing back (`CMP-33`).
+            // Opening another session does not retract valid evidence (`CMP-33`).
             told @ Told::Synced(synced) if self.is_still_vouched_for(synced) => told.clone(),
             _ => Told::Syncing,
         }
     }
 
-    /// Whether who vouched for it still does, by the same session; this node itself for as long as
-    /// it has everything and no archive has left with more.
+    /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
+    /// it has everything and no archive has left out of sync.
     fn is_still_vouched_for(&self, synced: &Synced) -> bool {
         let Some(session) = synced.session else {
             let is_missed = |peer: &Peer| !peer.is_connected() && !peer.is_in_sync();
@@ -403,7 +396,7 @@ impl Topic {
     }
 }
 
-/// Why what was told to be synced does not stand any more, if it does not.
+/// Returns the cause if this transition retracts "synced".
 fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
     match (before, now) {
         (Told::Synced(synced), Told::Syncing | Told::Failed) => match synced.session {
@@ -414,10 +407,9 @@ fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
     }
 }
 
-/// Told again only when it says something else: another voucher, extent or agreement, other archives
-/// away, or an end of doubt. `own` is this node's own coverage.
+/// Reports "synced", unless that would repeat the current report. `own` is the local coverage.
 fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Vec<SyncEvent>) {
-    // A ring that goes on dropping what it does not keep says nothing new.
+    // A ring's floor rises constantly, which is not news.
     let by_own_floor = new.coverage == own && !own.is_complete();
     let same = completion.told_before(&new).is_some_and(|old| {
         (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
@@ -430,7 +422,7 @@ fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Ve
     });
     let mut events = Vec::new();
     if !same {
-        // Nobody is deeper than a ring wants to be.
+        // When our own floor is the limit, a deeper provider would not help.
         if !new.coverage.is_complete() && !by_own_floor {
             let (provider, coverage) = (new.provider, new.coverage);
             events.push(SyncEvent::HistoryTruncated { provider, coverage });
@@ -449,7 +441,6 @@ fn tell_diverged(told: &Told, camps: Vec<AgreementGroup>) -> (Told, Vec<SyncEven
     (new, vec![SyncEvent::Diverged { camps }])
 }
 
-/// Camps as watchers are told of them.
 pub(super) fn as_told(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
     let pairs = camps.into_iter().map(|camp| (camp.state, camp.members));
     pairs.collect()

@@ -1,4 +1,4 @@
-//! Gossip: hints out, hints in (`GOS-4`). Whatever must arrive goes over a session.
+//! Sends and receives gossip (`GOS-4`). It is best effort; sessions repair any loss.
 
 use osier_core::{Entry, NodeId, Role, SignedEntry, Verified, WireEntry, authenticate};
 use osier_proto::{Gossip, GossipMessage, Watermark, decode_gossip, encode_gossip};
@@ -15,20 +15,19 @@ use crate::{
     schedule::TopicTimer,
 };
 
-/// What another's watermark that agrees with ours is worth against one of ours (`GOS-8`).
+/// How much a matching watermark counts towards suppressing ours (`GOS-8`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WatermarkWeight {
-    /// Ours is superfluous.
+    /// One suppresses ours.
     Enough,
-    /// Two of them make it so.
+    /// Two suppress ours.
     Half,
-    /// Ours is wanted all the same.
+    /// Never suppresses ours.
     Nothing,
 }
 
 impl Topic {
-    /// Tells the swarm of own entries that are durable: whole when they fit, by name otherwise
-    /// (`GOS-4`).
+    /// Broadcasts durable local entries, or only announces those that are too large (`GOS-4`).
     pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
         for entry in entries {
             if !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
@@ -44,7 +43,7 @@ impl Topic {
         }
     }
 
-    /// Signs and sends; false when the message does not fit the payload room.
+    /// Signs and sends a message. Returns `false` if it is too large.
     pub(super) fn broadcast(&mut self, body: Gossip, cx: &mut Context<'_>) -> bool {
         let message = GossipMessage {
             topic: self.id(),
@@ -64,7 +63,6 @@ impl Topic {
         true
     }
 
-    /// The watermark's timer has come.
     pub(super) fn watermark_due(&mut self, cx: &mut Context<'_>) {
         if self.trickle.on_time(cx.now, cx.random_u64()) {
             self.broadcast_watermark(cx);
@@ -78,19 +76,17 @@ impl Topic {
         self.broadcast(Gossip::Watermark(Watermark { summary, last }), cx);
     }
 
-    /// Moves the topic's timer to where its Trickle state wants it.
     pub(super) fn schedule_watermark(&self, cx: &mut Context<'_>) {
         cx.wake_at(TopicTimer::Watermark, self.trickle.deadline());
     }
 
-    /// Others are to hear soon what this node holds.
+    /// Brings the next watermark forward.
     pub(super) fn reset_trickle(&mut self, cx: &mut Context<'_>) {
         self.trickle.reset(cx.now, cx.random_u64());
         self.schedule_watermark(cx);
     }
 
-    /// Bytes from the swarm. What is wrong with them is nobody's fault that we could name: the
-    /// last hop need not be the sender, so they are dropped.
+    /// Handles incoming gossip. Invalid messages blame nobody: the last hop only forwarded them.
     pub(super) fn gossip(&mut self, bytes: &[u8], cx: &mut Context<'_>) {
         let Ok(message) = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, cx.keys) else {
             return;
@@ -111,7 +107,7 @@ impl Topic {
             Gossip::Watermark(watermark) => self.heard_watermark(signer, &watermark, cx),
             Gossip::Provider { role } => peer.role_said = role,
             Gossip::Ephemeral { kind, item } => {
-                // A signer over its rate costs nobody more than the check of an envelope.
+                // Excess items cost us only the signature check.
                 if peer.ephemeral.take(EPHEMERAL_TAKEN, cx.now) {
                     let topic = message.topic;
                     cx.put(Output::Ephemeral { topic, kind, item });
@@ -129,7 +125,7 @@ impl Topic {
         }
         let judged = authenticate(vec![entry], cx.keys, &|_, _| false);
         let mut accepted = judged.verified;
-        // What waited for exactly this successor is authentic with it (rule V), and so on down.
+        // An authentic entry also authenticates its waiting predecessors (`ENT-10`).
         let mut next = accepted
             .first()
             .and_then(|e| Some((e.header().prev()?, e.signer())));
@@ -149,7 +145,6 @@ impl Topic {
         }
     }
 
-    /// A signed summary of what a node holds.
     fn heard_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let (mine, theirs) = (self.held.summary, heard.summary);
         if agree(&mine, &theirs) {
@@ -165,11 +160,11 @@ impl Topic {
         let is_answered = self.unanswered(signer, claim).is_none();
         let differ = Some((theirs.state, mine.state));
         let peer = self.peer_mut(signer, cx.now);
-        // Two that differ for good must not keep the whole swarm talking.
+        // React only to a new difference, or a permanent one would keep the swarm busy.
         if std::mem::replace(&mut peer.comparison.differed, differ) != differ {
             self.reset_trickle(cx);
         }
-        // Who holds less hears our watermark and asks us.
+        // A peer with fewer entries will hear our watermark and open the session itself.
         if theirs.set.count() < mine.set.count() {
             self.heard_stale(signer, &theirs, cx);
         } else if !is_answered {

@@ -1,4 +1,4 @@
-//! Sessions that peers ask for: whom to serve, and what to say to the others.
+//! Admission and bookkeeping for the sessions that this node serves.
 
 use osier_core::{NodeId, Seq, SessionId};
 use osier_policy::{Outcome, RefuseReason as Refused};
@@ -13,18 +13,17 @@ use crate::{
     routes::Side,
 };
 
-/// A session that this node granted.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InboundSession {
     client: NodeId,
-    /// Whether the client keeps everything, and has it from the beginning.
+    /// Whether the client never prunes, and so counts as a replica.
     keeps_all: bool,
-    /// The last own entry that counted when it began.
+    /// The last local entry when the session started.
     own: Option<Seq>,
 }
 
 impl Topic {
-    /// A peer that has proven to hold the topic's secret asks for a session.
+    /// Grants or refuses a request. The client has already proven that it knows the secret.
     pub(super) fn session_asked(
         &mut self,
         ask: AskId,
@@ -38,7 +37,7 @@ impl Topic {
         }
     }
 
-    /// Why a session is not granted, and when to ask again; none if it is.
+    /// Returns the reason and retry delay in milliseconds, if the request must be refused.
     fn refusal(&self, client: NodeId, cx: &Context<'_>) -> Option<(RefuseReason, u64)> {
         let overloaded = Some((RefuseReason::Overloaded, limit::OVERLOADED_RETRY_MS));
         if self.stopping {
@@ -46,12 +45,11 @@ impl Topic {
         }
         let is_full = cx.routes.served(None) >= limit::SESSIONS_SERVED_MAX
             || cx.routes.served(Some(client)) >= limit::SESSIONS_PER_PEER_MAX;
-        // One that takes the place of another needs no further one.
+        // Replacing a session needs no free slot.
         if is_full && self.gives_way(client).is_none() {
             return overloaded;
         }
-        // SES-5: of two that were opened at once, the smaller node's goes on; one that is already
-        // under way is not doubled.
+        // One session per pair (`SES-5`): a running one wins, else that of the smaller node id.
         let peer = self.peers.get(&client).filter(|peer| peer.is_answering());
         let mine = peer.and_then(|peer| peer.session.as_ref());
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
@@ -60,8 +58,8 @@ impl Topic {
         overloaded.filter(|_| self.is_being_filled(client, cx))
     }
 
-    /// Whether another trusted provider is half-way through bringing what this one would upload,
-    /// too. It is asked when that is done (`POL-17`).
+    /// Whether another provider is already sending the entries that `client` would upload
+    /// (`POL-17`).
     fn is_being_filled(&self, client: NodeId, cx: &Context<'_>) -> bool {
         self.trusts(client)
             && self.peers.iter().any(|(node, peer)| {
@@ -71,30 +69,28 @@ impl Topic {
             })
     }
 
-    /// What gives way when a client that is served asks again (`SES-5`): not its first session,
-    /// which may still take uploads, but one that came after it.
+    /// The session that a new request replaces (`SES-5`). The client's oldest may still be
+    /// uploading, so this is its second.
     fn gives_way(&self, client: NodeId) -> Option<SessionKey> {
         let inbound = self.inbound.iter();
         let mut served = inbound.filter(|(_, session)| session.client == client);
         served.nth(1).map(|(key, _)| *key)
     }
 
-    /// Whether a peer is being served: entries move both ways in that session.
+    /// Sessions transfer both ways, so serving a peer also fetches its entries.
     pub(super) fn is_serving(&self, client: NodeId) -> bool {
         self.inbound
             .values()
             .any(|session| session.client == client)
     }
 
-    /// Whether this is a peer whose word does not count and whom this node is serving: that session
-    /// moves what either lacks, and a second one would move it twice.
+    /// Such a peer needs no outbound session: we get its entries anyway and ignore its evidence.
     pub(super) fn is_served_stranger(&self, client: NodeId) -> bool {
         !self.trusts(client) && self.is_serving(client)
     }
 
     fn grant(&mut self, ask: AskId, client: NodeId, hello: &Hello, cx: &mut Context<'_>) {
-        // Who asks again has heard the end of the session before, or has come back from a crash and
-        // will not.
+        // A client that asks again has either finished that session or crashed.
         if let Some(key) = self.gives_way(client) {
             self.inbound.remove(&key);
             cx.routes.forget_session(key);
@@ -109,7 +105,7 @@ impl Topic {
         };
         self.inbound.insert(key, session);
         let peer = self.peer_mut(client, cx.now);
-        // The client is here and knows the topic, whatever its last answer was.
+        // The request disproves an earlier "unreachable" or "unknown topic".
         let is_outdated = match peer.outcome {
             Outcome::Lost | Outcome::Unasked => peer.link != Link::Up,
             Outcome::Refused { reason, .. } => {
@@ -141,7 +137,6 @@ impl Topic {
         self.shown_in_session(client, hello.summary, cx);
     }
 
-    /// A session that this node served has ended.
     pub(super) fn inbound_ended(
         &mut self,
         key: SessionKey,

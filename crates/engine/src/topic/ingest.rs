@@ -1,7 +1,7 @@
-//! Writes on their way to disk, and what follows when they are there.
+//! The commit path for entries and all other writes.
 //!
-//! Nothing is acknowledged before it is durable: a batch leaves as `Commit`, comes back as
-//! `Durable`, and only then is anyone told.
+//! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
+//! gossiped or shown to watchers before that.
 
 use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Seq, Verified};
 use osier_proto::{Summary, Token};
@@ -14,37 +14,36 @@ use crate::{
     output::{CommandError, Commit, ControlRecord, Output, Reply},
 };
 
-/// Where a batch came from, and so who is told when it is durable.
+/// The source of a batch, which is notified of the result.
 #[derive(Debug)]
 pub(super) enum Origin {
-    /// The node's own writes.
     Own,
     Gossip,
-    /// A session with a peer, and the session's own number for the batch.
+    /// A session, its own batch number, and the resume token.
     Session((NodeId, SessionKey), u64, Option<Token>),
-    /// The last token of a session that has drained.
+    /// The final resume token of a drained session.
     Token(NodeId, Token),
     Trust(CommandId, TrustChange),
-    /// A person has declared that history is complete.
+    /// An operator's declaration that history is complete.
     Declared(CommandId, CompletenessRecord),
-    /// Completeness and known peers by themselves.
+    /// Only the completeness record and known peers.
     Notes,
 }
 
-/// A batch on its way to disk.
+/// A commit in flight.
 #[derive(Debug)]
 pub(super) struct Batch {
     origin: Origin,
-    /// Author, hash and place of each entry: what own entries will depend on.
+    /// Author, hash and seq of each entry, for the dependencies of later local entries.
     authors: Vec<(NodeId, EntryHash, Seq)>,
-    /// The greatest place in range order among them.
+    /// The greatest order key among the entries.
     newest: Option<OrderKey>,
-    /// What the topic's owner says in them.
+    /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
 }
 
 impl Topic {
-    /// Hands entries to the disk, with whatever else belongs to their origin.
+    /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
     pub(super) fn commit(
         &mut self,
         entries: Vec<Verified<Entry>>,
@@ -92,20 +91,20 @@ impl Topic {
         self.commit(Vec::new(), Origin::Notes, cx);
     }
 
-    /// The batch of own writes that is on its way to disk; there is at most one.
+    /// The commit of local entries in flight; there is at most one.
     pub(crate) fn own_batch(&self) -> Option<BatchId> {
         let mut batches = self.batches.iter();
         batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
     }
 
-    /// Batches with entries that have not been reported, oldest first.
+    /// The commits in flight that contain entries, oldest first.
     pub(super) fn entries_waiting(&self) -> impl DoubleEndedIterator<Item = BatchId> {
         let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.authors.is_empty();
         let waiting = self.batches.iter().filter(with_entries);
         waiting.map(|(batch, _)| *batch)
     }
 
-    /// A batch is on disk, or is not.
+    /// Handles the result of a commit.
     pub(super) fn durable(
         &mut self,
         batch: BatchId,
@@ -157,20 +156,19 @@ impl Topic {
             }
         }
         if missed {
-            // What may be written now was dropped when it came: whoever has it must be asked.
+            // A new grant admits entries that were dropped earlier, so fetch them again.
             self.fall_behind(BehindCause::Gap, cx);
         }
     }
 
-    /// A ring holds less than it did. A report of a topic that was left and taken up again meanwhile
-    /// speaks of another log.
+    /// Applies a pruning report, unless it dates from before the topic was reopened.
     pub(super) fn pruned(&mut self, report: &RingReport, cx: &mut Context<'_>) {
         if self.held.last == report.last {
             self.holds(report.summary, report.holes, cx);
         }
     }
 
-    /// Takes in what the store says it holds now, and tells watchers what is new.
+    /// Updates the cached store state and announces new entries to watchers.
     fn take_report(
         &mut self,
         report: TopicReport,
@@ -237,23 +235,21 @@ impl Topic {
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
-            // A token or a note that is not kept costs a later start some time.
+            // Losing a token or a note only slows down a later start.
             Origin::Token(..) | Origin::Notes => {}
         }
     }
 
-    /// What the store says that it holds now.
     fn holds(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
         self.held.summary = summary;
         self.held.holes = holes;
-        // Of holes that have closed nothing is left for those that open later.
+        // A closed hole must not leave an allowance for a new one.
         self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
         self.settle_claims(cx);
     }
 }
 
-/// Entries of a batch that the store has not taken: a ring takes none that is older than what it
-/// keeps (`STO-12`).
+/// The entries that a ring rejected as older than its floor (`STO-12`).
 fn not_appended(waiting: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
     let hashes = waiting.authors.iter().map(|(_, hash, _)| hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);

@@ -1,6 +1,5 @@
-//! Where other nodes of the topic were reached: kept over restarts, told in sessions, and dialled
-//! when a topic has nobody else. So members find each other when the node that they joined through
-//! is gone.
+//! The topic's address book. It is stored and exchanged in sessions, so that members still find
+//! each other when their bootstrap node is gone.
 
 use std::cmp::Reverse;
 
@@ -23,8 +22,7 @@ use crate::{
 };
 
 impl Topic {
-    /// The peers that a topic starts with: those that were kept, those in the ticket, and whoever is
-    /// trusted.
+    /// Fills the peer table from the store, the ticket and the trust list.
     pub(super) fn remember_peers(&mut self, kept: Vec<KnownPeer>, me: NodeId, now: Instant) {
         for known in kept {
             let peer = self.peer_mut(known.node, now);
@@ -50,8 +48,8 @@ impl Topic {
         self.peers.remove(&me);
     }
 
-    /// Who holds a token was here before: a node that starts again, perhaps with many others, which
-    /// must not all ask at one moment (`POL-17`). A joiner asks at once.
+    /// Jitters the first sessions after a restart (`POL-17`). A new member has no tokens and asks
+    /// at once.
     pub(super) fn pace_restart(&mut self, cx: &mut Context<'_>) {
         let at = cx.now.after(start_jitter(cx.random_u64()));
         if !self.tokens.is_empty() {
@@ -68,7 +66,7 @@ impl Topic {
         }
     }
 
-    /// The peers to look for the topic at, the one reached last first.
+    /// The peers to bootstrap from, most recently reached first.
     pub(super) fn recent_peers(&self) -> Vec<NodeId> {
         let mut peers: Vec<_> = self.peers.iter().collect();
         peers.sort_by_key(|(id, it)| Reverse((it.reached, it.addresses.len(), self.trusts(**id))));
@@ -76,7 +74,6 @@ impl Topic {
         peers.into_iter().map(|(node, _)| *node).collect()
     }
 
-    /// Each of these peers with its addresses, the one that worked last first.
     pub(super) fn addresses_of(&self, nodes: &[NodeId]) -> Vec<(NodeId, Vec<String>)> {
         let located = |id: &NodeId| Some((*id, self.peers.get(id)?.addresses.clone()));
         nodes.iter().filter_map(located).collect()
@@ -88,7 +85,6 @@ impl Topic {
         cx.put(Output::JoinPeers { topic, peers });
     }
 
-    /// The driver has reached a member at this address.
     pub(super) fn reached_at(&mut self, node: NodeId, address: String, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
         let age_ms = cx.wall.as_millis().abs_diff(peer.reached_kept.as_millis());
@@ -101,7 +97,7 @@ impl Topic {
         }
     }
 
-    /// Other members for a peer that may need them: archives first, then the most recent.
+    /// The members to share in a session: archives first, then the most recently reached.
     pub(super) fn peers_to_tell(&self, to: NodeId, cx: &Context<'_>) -> Vec<PeerAddress> {
         let known = self.peers.iter().filter_map(|(node, peer)| {
             let age_ms = cx.wall.as_millis().saturating_sub(peer.reached.as_millis());
@@ -117,8 +113,7 @@ impl Topic {
         told
     }
 
-    /// A peer has told of other members. Node ids are free to make up, so an untrusted one is stored
-    /// only once it has been reached.
+    /// Merges a peer's list. Node ids are free to create, so untrusted ones are not stored yet.
     pub(super) fn hear_of_peers(&mut self, mut told: Vec<PeerAddress>, cx: &mut Context<'_>) {
         told.retain(|known| known.node != cx.me);
         let mut to_meet = NEIGHBORS_WANTED.saturating_sub(self.neighbors());
@@ -130,7 +125,7 @@ impl Topic {
             if peer.is_reached() || known.addresses.is_empty() {
                 continue;
             }
-            // Hearsay never displaces the address that worked last, nor anything newer than itself.
+            // Second-hand addresses never displace the last working one, or newer ones.
             let held = peer.addresses.len();
             let at = if reached > peer.reached {
                 held.min(1)
@@ -152,8 +147,8 @@ impl Topic {
         }
     }
 
-    /// Stores a peer's record: an archive's at once, for completeness and tickets depend on it, and
-    /// any other with the next commit, so that a swarm that forms does not cost a disk sync each.
+    /// Stores an archive's record at once, since completeness and tickets depend on it. Others wait
+    /// for the next commit, to avoid a disk sync per joining peer.
     pub(super) fn keep_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.unsaved.is_empty() {
             cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_KEPT_WITHIN));
@@ -164,7 +159,6 @@ impl Topic {
         }
     }
 
-    /// The records that wait for a commit.
     pub(super) fn take_unsaved(&mut self, cx: &mut Context<'_>) -> Vec<Note> {
         cx.cancel(TopicTimer::SavePeers);
         let unsaved = std::mem::take(&mut self.unsaved).into_iter();

@@ -1,5 +1,4 @@
-//! Peers come and go: as gossip neighbours, and on connections for sessions. A peer is reachable while
-//! it has either.
+//! Reachability and redialling. A peer is reachable through gossip or a session connection.
 
 use osier_core::{Instant, NodeId};
 use osier_policy::Outcome;
@@ -16,10 +15,10 @@ use crate::{
 };
 
 impl Topic {
-    /// The one place where a peer becomes reachable or unreachable.
+    /// Applies `edit` to a peer and handles any resulting change in reachability.
     pub(super) fn relink(&mut self, node: NodeId, edit: impl Fn(&mut Peer), cx: &mut Context<'_>) {
         self.facts_changed = true;
-        // A node that stops closes its own links: the peer has not left.
+        // During shutdown we close the links ourselves; the peer has not left.
         let is_running = !self.stopping;
         let peer = self.peer_mut(node, cx.now);
         let was_reached = peer.is_reached();
@@ -48,8 +47,8 @@ impl Topic {
 
     pub(super) fn neighbor_up(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
-        // Gossip brings no past, so a peer that was away is asked at once. So is one that did not
-        // know the topic: it takes part now.
+        // Gossip carries no history, so sync with a returning peer at once. A refusal is obsolete
+        // too: the peer has evidently joined the topic.
         if !peer.is_connected() || matches!(peer.outcome, Outcome::Refused { .. }) {
             peer.ask_afresh();
         }
@@ -75,7 +74,7 @@ impl Topic {
         self.peers.values().filter(|peer| peer.neighbor).count()
     }
 
-    /// A session with a peer has been granted, by either side.
+    /// Called when either side grants a session.
     pub(super) fn connected(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
         (peer.heard, peer.reached) = (cx.now, cx.wall);
@@ -90,15 +89,15 @@ impl Topic {
         self.welcome(node, cx);
     }
 
-    /// The last connection for sessions with a peer has closed. Its sessions end by themselves.
+    /// Called when the last session connection closes. Its sessions report their own ends.
     pub(super) fn connection_lost(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.peers.get(&node).is_some_and(|it| it.link == Link::Up) {
             self.relink(node, |peer| peer.link = Link::Down { told: false }, cx);
         }
     }
 
-    /// A peer has a new link. An archive lets a stranger ask first: two sessions at once would move a
-    /// cold joiner's history twice (`POL-17`).
+    /// An archive lets a new untrusted peer ask first: simultaneous sessions would transfer the
+    /// history twice (`POL-17`).
     fn welcome(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
@@ -110,9 +109,8 @@ impl Topic {
         }
     }
 
-    /// The peers to dial while they are unreachable: trusted ones and those of the ticket always,
-    /// other known ones while the topic has no trusted provider. A trusted archive is dialled by
-    /// them instead. Without a neighbour, gossip dials them all.
+    /// The peers to redial: trusted and bootstrap nodes, plus recent peers while there is no
+    /// trusted provider. A trusted archive skips the latter, because they dial it.
     fn wanted_peers(&self, me: NodeId) -> Vec<NodeId> {
         let mut wanted = self.peers_where(|id, _| self.trusts(id));
         wanted.extend(self.ticket.bootstrap().map(|(node, _)| node));
@@ -123,14 +121,14 @@ impl Topic {
         wanted
     }
 
-    /// Gives every wanted peer that is unreachable a time to be dialled at.
+    /// Schedules a redial for every wanted peer that is unreachable.
     pub(super) fn dial_lost(&mut self, cx: &mut Context<'_>) {
         for node in self.wanted_peers(cx.me) {
             if let Some(peer) = self.peers.get_mut(&node)
                 && !peer.is_connected()
                 && peer.session.is_none()
                 && peer.retry_at.is_none()
-                // One that refused without naming a time is not asked again (`POL-17`).
+                // A refusal without a retry time is final (`POL-17`).
                 && !matches!(peer.outcome, Outcome::Refused { retry_at: None, .. })
             {
                 // Its connection may have closed while its last session was settling.
@@ -146,19 +144,19 @@ impl Topic {
         cx.wake_at(TopicTimer::Retry(node), at);
     }
 
-    /// A peer's backoff is over.
+    /// Called when a peer's backoff expires.
     pub(super) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let standing = self.trust.trusted(node);
-        // A peer that the rule can do without waits for room: hundreds of writers may be away.
+        // Optional providers wait for a free slot: hundreds of writers may be offline.
         let is_crowded = self.is_full() && !standing.is_some_and(|it| self.rule.needs(it.role));
-        // Another provider may be sending what this one would send, too (`POL-17`).
+        // Another provider may already be sending the same entries (`POL-17`).
         let is_carried =
             standing.is_some() && self.peers.keys().any(|it| self.carries(*it, cx.now));
         let Some(peer) = self.peers.get_mut(&node) else {
             return;
         };
         if peer.session.is_none() && (is_crowded || is_carried) {
-            // This node puts it off, so the peer's deadline does not run.
+            // The delay is ours, so it must not count against the peer's deadline.
             peer.unanswered = None;
             let at = if is_crowded && !peer.is_connected() {
                 cx.after_about(limit::CROWDED_RETRY)

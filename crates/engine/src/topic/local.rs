@@ -1,5 +1,4 @@
-//! What this node writes itself: entries under its own key, told to the swarm when they are durable,
-//! and ephemeral items, which are stored nowhere (`GOS-10`).
+//! Publishing: local entries, and ephemeral items, which are only gossiped (`GOS-10`).
 
 use bytes::Bytes;
 use osier_core::{Entry, EntryHash, Kind, Verified};
@@ -28,8 +27,9 @@ impl Topic {
         }
     }
 
-    /// Signs and commits what waits, if no own commit is in flight.
+    /// Signs and commits the queued writes, unless a local commit is in flight.
     pub(super) fn write_own(&mut self, cx: &mut Context<'_>) {
+        // A revocation may have arrived while the writes were queued.
         if let Some(why) = self.may_not_write(cx.me) {
             for command in self.own.refuse_waiting() {
                 cx.reply(command, Err(CommandError::MayNotWrite(why)));
@@ -46,7 +46,7 @@ impl Topic {
         }
     }
 
-    /// Own entries are durable: answer, gossip, go on with what waits.
+    /// Runs once local entries are durable: replies, gossips them, and starts the next commit.
     pub(super) fn own_stored(
         &mut self,
         withheld: &[EntryHash],
@@ -56,7 +56,7 @@ impl Topic {
         let mut entries: Vec<Verified<Entry>> = std::mem::take(&mut self.just_written);
         let is_kept = |hash| !withheld.contains(&hash) && !dropped.contains(&hash);
         entries.retain(|entry| is_kept(entry.hash()));
-        // The chain goes on from what was kept aside, too: it must not fork.
+        // The tip also advances past quarantined entries, or a later grant would reveal a fork.
         for (command, hashes) in self.own.durable() {
             let is_among = |of: &[EntryHash]| hashes.iter().any(|hash| of.contains(hash));
             let result = if is_among(withheld) {
@@ -79,7 +79,6 @@ impl Topic {
         self.write_own(cx);
     }
 
-    /// Sends an own ephemeral item to whoever listens now, and says how far it got.
     pub(super) fn send_ephemeral(
         &mut self,
         command: CommandId,

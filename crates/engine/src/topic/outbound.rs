@@ -1,4 +1,4 @@
-//! Sessions that this node opens: how they move, when their provider is silent, what each came to.
+//! The sessions that this node opens as client: their progress, deadlines and cancellation.
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
 use osier_policy::{Outcome, Phase, silent_at};
@@ -23,29 +23,26 @@ use crate::{
     schedule::TopicTimer,
 };
 
-/// A session that this node has open as client.
 #[derive(Debug)]
 pub(crate) struct OutboundSession {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
     pub(crate) opened: Instant,
-    /// When it last moved.
     pub(crate) moved: Instant,
-    /// Whether it only looks whether a provider that has drained still agrees: till it finds
-    /// otherwise, what that provider vouched for stands.
+    /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
-    /// Whether its pace is hopeless (`POL-17`).
+    /// Whether the transfer is too slow to wait for (`POL-17`).
     crawls: bool,
-    /// Whether its provider was silent once, and went on.
+    /// Whether the provider resumed after missing a deadline.
     was_silent: bool,
     told: Reported,
-    /// Batches of it that are on their way to disk: then the wait is ours, not the provider's.
+    /// Commits in flight. While there are any, a pause is not the provider's fault.
     storing: u32,
-    /// The last own entry that counted when it began.
+    /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
 }
 
-/// What watchers have heard of a session.
+/// Throttles a session's events.
 #[derive(Debug, Default)]
 struct Reported {
     progress: Option<Instant>,
@@ -53,7 +50,6 @@ struct Reported {
 }
 
 impl OutboundSession {
-    /// What the provider said when it granted the session.
     pub(crate) fn granted(&self) -> Option<&Granted> {
         match &self.stage {
             Stage::Dialing { .. } => None,
@@ -69,14 +65,13 @@ impl OutboundSession {
         }
     }
 
-    /// Whether it waits for this node's disk.
     fn waits_for_disk(&self) -> bool {
         self.storing > 0 || matches!(self.stage, Stage::Settling(..))
     }
 }
 
 impl Topic {
-    /// Opens a session with a provider. One that `verifies` leaves the provider's outcome as it is.
+    /// Opens a session. With `verifies`, the provider keeps its current outcome meanwhile.
     pub(super) fn open_session(&mut self, provider: NodeId, verifies: bool, cx: &mut Context<'_>) {
         if self.stopping {
             return;
@@ -129,14 +124,14 @@ impl Topic {
         }));
     }
 
-    /// Something came of a session with a peer, whichever side opened it.
+    /// Handles an event from an inbound or outbound session.
     pub(super) fn session_event(
         &mut self,
         key: SessionKey,
         event: SessionEvent,
         cx: &mut Context<'_>,
     ) {
-        // A session loses its route when it ends, so this is the peer's present one.
+        // Ended sessions have no route, which filters out their late events.
         let Some(Route { peer, side, .. }) = cx.routes.session(key) else {
             return;
         };
@@ -190,7 +185,7 @@ impl Topic {
         self.peers.get_mut(&provider)?.session.as_mut()
     }
 
-    /// A batch of a session is on disk, or is not.
+    /// Passes a commit's result, with the withheld entries, back to its session.
     pub(super) fn session_stored(
         &mut self,
         (peer, key): (NodeId, SessionKey),
@@ -234,7 +229,7 @@ impl Topic {
         peer.role_said = role;
         peer.progress.session = Some(session);
         if verifies && mode != Mode::Equal {
-            // Gossip has not brought the two together, so they had better be neighbours.
+            // Gossip failed to keep us in sync, so link up directly.
             if !peer.neighbor {
                 self.join_through(&[provider], cx);
             }
@@ -268,7 +263,7 @@ impl Topic {
         };
         let age = cx.now.since(outbound.opened);
         if age >= limit::SESSION_RENEWED_AFTER {
-            // Both sides release their snapshots; the next session goes on from what is stored.
+            // Release both snapshots. The next session resumes from the stored entries.
             return self.cancel_session(provider, SessionResult::Superseded(0), cx);
         }
         let crawls = pace::is_hopeless(age, received, expected);
@@ -307,9 +302,8 @@ impl Topic {
         }
     }
 
-    /// A provider brings entries: sessions with trusted ones that are slow or silent are given up,
-    /// for what they sent from now on would come twice. They are asked again when this one is done
-    /// (`POL-17`).
+    /// Cancels slow sessions that would duplicate the transfer from `carrier` (`POL-17`). Their
+    /// providers are asked again afterwards.
     fn cancel_slower_sessions(&mut self, carrier: NodeId, cx: &mut Context<'_>) {
         if !self.carries(carrier, cx.now) {
             return;
@@ -337,14 +331,14 @@ impl Topic {
         }
     }
 
-    /// Whether a trusted peer's session is bringing history now.
+    /// Whether `node` is trusted and streaming at an acceptable rate.
     pub(super) fn carries(&self, node: NodeId, now: Instant) -> bool {
         let peer = self.peers.get(&node);
         peer.is_some_and(|peer| peer.outcome.is_streaming_well(now)) && self.trusts(node)
     }
 
-    /// Only progress of this session puts off its deadline; and a provider that was silent and goes
-    /// on is waited for again, with the patience of a start from then on (`POL-17`).
+    /// Extends the session's deadline (`POL-17`). A provider that resumes after a timeout gets the
+    /// longer initial timeout from then on, so that its status does not flap.
     fn session_moved(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
@@ -371,7 +365,7 @@ impl Topic {
         cx.wake_at(TopicTimer::Silence(provider), silent_at(since, cx.now));
     }
 
-    /// A session's deadline has come.
+    /// Called when a session's deadline expires.
     pub(super) fn provider_is_silent(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
@@ -392,7 +386,7 @@ impl Topic {
         }
     }
 
-    /// The provider has done its part, and this node's disk has not: that is told, too, once.
+    /// Extends the deadline, because the delay is local, and reports a stalled disk once.
     fn disk_is_slow(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let again = cx.now.after(osier_policy::SILENT_AFTER_PROGRESS);
         cx.wake_at(TopicTimer::Silence(provider), again);
@@ -409,8 +403,7 @@ impl Topic {
         self.tell_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
     }
 
-    /// The machine of a session has ended. One that has drained waits until its entries are
-    /// reported.
+    /// Ends a session. A drained one first waits until watchers have been told of its entries.
     fn client_ended(&mut self, provider: NodeId, end: ClientEnd, cx: &mut Context<'_>) {
         let last_batch = self.entries_waiting().next_back();
         if let (Some(last), ClientEnd::Drained(evidence)) = (last_batch, &end)
@@ -437,7 +430,7 @@ impl Topic {
         }
     }
 
-    /// Whether the topic has all the sessions that it may open. Silent ones do not count.
+    /// Whether all session slots are taken. Silent sessions do not count.
     pub(super) fn is_full(&self) -> bool {
         let open = self.peers.values().filter(|peer| peer.is_answering());
         open.count() >= limit::SESSIONS_ASKED_PER_TOPIC_MAX

@@ -1,5 +1,4 @@
-//! One peer of a topic: whether it can be reached, the session that this node has open with it, and
-//! what that came to.
+//! Per-peer state: reachability, the outbound session and its outcome.
 
 use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
 use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_KEPT};
@@ -8,7 +7,7 @@ use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 use super::{compare::Comparison, outbound::OutboundSession};
 use crate::{input::BatchId, proof::Drained, sequence::Latest};
 
-/// Whether sessions reach a peer.
+/// The state of the connection used for sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Link {
     /// Not tried since the topic was opened.
@@ -17,38 +16,32 @@ pub(crate) enum Link {
     Up,
     /// The last try failed, or the connection has closed.
     Down {
-        /// Whether watchers know that it cannot be reached: further tries are no news.
+        /// Whether the failure was reported. Failed retries are not reported again.
         told: bool,
     },
 }
 
-/// What a session with a provider is at.
 #[derive(Debug)]
 pub(crate) enum Stage {
-    /// Asked for; no answer yet.
+    /// Requested but not yet granted.
     Dialing {
-        /// Whether a token was shown.
         with_token: bool,
     },
-    /// Granted.
     Streaming(Granted),
-    /// Drained, and over once this batch is durable: watchers see entries before the evidence for
-    /// them (`CMP-30`).
+    /// Drained, but waiting for this batch: watchers must see entries before evidence (`CMP-30`).
     Settling(Granted, BatchId, Box<Evidence>),
 }
 
-/// What a provider said when it granted a session.
+/// The provider's answer in the handshake.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Granted {
-    /// Its name for the session.
     pub(crate) session: SessionId,
-    /// What its snapshot holds.
     pub(crate) snapshot: Summary,
-    /// Whether it keeps everything, and has it from the beginning.
+    /// Whether the provider never prunes, and so counts as a replica.
     pub(crate) keeps_all: bool,
 }
 
-/// How far the present or last session got, for people.
+/// Progress of the current or last session, for the status.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct SessionProgress {
     pub(crate) session: Option<SessionId>,
@@ -56,42 +49,37 @@ pub(crate) struct SessionProgress {
     pub(crate) expected: Option<u64>,
 }
 
-/// A peer, trusted or not.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    /// Where it may be, in text form, the address that worked last first.
+    /// The address that worked last comes first.
     pub(crate) addresses: Vec<String>,
-    /// When it was last reached, by the wall clock, by this node or by whoever told of it.
+    /// The last contact, by this node or by the peer that shared the address.
     pub(crate) reached: Timestamp,
     /// [`Peer::reached`] as it is on disk.
     pub(crate) reached_kept: Timestamp,
-    /// Of an archive that is away: until when this node is known to have held all that it held
-    /// (`POL-5`).
+    /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
     pub(crate) in_sync_until: Option<Timestamp>,
-    /// Whether it was known before the topic was opened, and has not been compared with since: it
-    /// may have accepted entries meanwhile.
+    /// Known from an earlier run and not compared since, so it may have new entries.
     pub(crate) may_have_news: bool,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
     pub(crate) link: Link,
     pub(crate) outcome: Outcome<Drained>,
-    /// Since when it is asked without an answer: sessions that give way to its own and are opened
-    /// again do not put off its deadline (`POL-17`).
+    /// The first unanswered request (`POL-17`). Superseded sessions do not extend the deadline.
     pub(crate) unanswered: Option<Instant>,
-    /// The session that this node has open with it as client.
     pub(crate) session: Option<OutboundSession>,
     pub(crate) progress: SessionProgress,
-    /// The role that it says it has.
+    /// Self-declared, and only used for display.
     pub(crate) role_said: Role,
-    /// Its last word on what it holds, and on its role.
+    /// One for watermarks and announcements, one for role messages.
     said: [Latest; 2],
     pub(crate) backoff: Backoff,
-    /// Not to be asked before this.
+    /// The earliest time for the next session.
     pub(crate) retry_at: Option<Instant>,
     pub(crate) comparison: Comparison,
-    /// How much of its share of ephemeral items is used.
+    /// Rate limiter for its ephemeral items.
     pub(crate) ephemeral: Bucket,
-    /// When it was last heard of; the peer unheard of for longest is forgotten first.
+    /// The last sign of life, which decides eviction order.
     pub(crate) heard: Instant,
 }
 
@@ -119,7 +107,7 @@ impl Peer {
         }
     }
 
-    /// The proof of its last session, while it stands.
+    /// The evidence from its last session, while valid.
     pub(crate) fn proof(&self) -> Option<&Drained> {
         match &self.outcome {
             Outcome::Drained(proof) => Some(proof),
@@ -132,8 +120,8 @@ impl Peer {
         self.in_sync_until.is_some() || self.comparison.in_sync && self.comparison.claim.is_none()
     }
 
-    /// A marker whose signer was not trusted is kept for a while only (`POL-2`), and not over a
-    /// reason to be behind (`CMP-33`): after that it is as if the peer had not been asked.
+    /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-2`) or
+    /// predates a sign of loss (`CMP-33`).
     pub(crate) fn drop_old_marker(&mut self, now: Instant, doubted: Option<Instant>) {
         let is_old = self.proof().is_some_and(|proof| {
             now > proof.ended.after(UNTRUSTED_MARKER_KEPT)
@@ -145,8 +133,7 @@ impl Peer {
         }
     }
 
-    /// Whether a gossip message is an old one of this signer: it has said something later since, of
-    /// what passes (`GOS-4`). Entries prove themselves, and what is of the moment has a rate.
+    /// Detects replayed gossip (`GOS-4`). Entries are idempotent, and ephemeral items rate-limited.
     pub(crate) fn has_said_since(&mut self, message: &GossipMessage, now: Instant) -> bool {
         let [holdings, role] = &mut self.said;
         let latest = match message.body {
@@ -162,9 +149,8 @@ impl Peer {
         self.said = [Latest::default(); 2];
     }
 
-    /// Whether it can be reached as far as is known. A peer that has not been tried counts until
-    /// its deadline says otherwise; one that was lost counts again when it answers, not when it is
-    /// dialed: what is synced must not be taken back for each try.
+    /// Whether the peer is reachable or untried. A lost peer counts again only once it answers, so
+    /// that redialling it does not retract "synced".
     pub(crate) fn is_connected(&self) -> bool {
         self.neighbor || !matches!(self.link, Link::Down { .. })
     }
@@ -174,14 +160,13 @@ impl Peer {
         self.neighbor || self.link == Link::Up
     }
 
-    /// It cannot be reached: what it vouched for does not stand, nor when it comes back.
+    /// Called when the peer becomes unreachable. It must be drained again after it returns.
     pub(crate) fn invalidate_evidence(&mut self) {
         if self.proof().is_some() {
             self.outcome = Outcome::Lost;
         }
     }
 
-    /// Whether it may be asked now.
     pub(crate) fn may_ask(&self, now: Instant) -> bool {
         self.session.is_none() && self.retry_at.is_none_or(|at| at <= now)
     }

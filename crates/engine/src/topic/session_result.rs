@@ -1,4 +1,4 @@
-//! What the end of a session means: the provider's outcome, what to tell, when to ask again.
+//! Turns the end of an outbound session into a provider outcome, events and a retry time.
 
 use osier_core::{Duration, NodeId, SessionId};
 use osier_policy::{CutReason, Outcome, Phase, RefuseReason as Refused};
@@ -16,27 +16,25 @@ use crate::{
     word,
 };
 
-/// Every way in which a session that this node opened can end.
 #[derive(Debug)]
 pub(crate) enum SessionResult {
-    /// Everything that the provider vouches for is here.
+    /// The provider's whole snapshot is verified to be stored locally.
     Drained(Box<Evidence>),
-    /// The provider could not be reached, or is gone, for this cause.
+    /// The dial or the connection failed, with this cause.
     Lost(String),
     /// Something is missing, or the provider broke a rule.
     Cut(CutReason, DegradedReason),
-    /// The provider would not serve: ask again after so many milliseconds, or with 0 not at all
-    /// (`POL-17`).
+    /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-17`).
     Refused(Refused, u64, DegradedReason),
     Silent,
-    /// Given up because another provider sends the same: ask again when that is done.
+    /// Cancelled because another provider is sending the same entries.
     LeftToAnother,
-    /// It gave way to another session with the same provider: ask again after so many milliseconds.
+    /// Replaced by another session with this provider, with a retry delay in milliseconds.
     Superseded(u64),
 }
 
 impl Topic {
-    /// The one end of the session that this node has open with a provider.
+    /// Called exactly once for each outbound session.
     pub(super) fn on_session_end(
         &mut self,
         provider: NodeId,
@@ -75,7 +73,7 @@ impl Topic {
         self.facts_changed = true;
     }
 
-    /// Sets the provider's outcome and its next try. Why it is degraded, if that is news.
+    /// Sets the provider's outcome and retry time. Returns the degradation to report, if any.
     fn conclude(
         &mut self,
         node: NodeId,
@@ -109,7 +107,7 @@ impl Topic {
                 let paced = pacing.and_then(|_| backoff(pacing));
                 (Outcome::Refused { reason, retry_at }, Some(told), paced)
             }
-            // The plan asks whom it can reach; one that was being dialled needs a time of its own.
+            // The plan only picks connected providers; the others need a retry timer.
             SessionResult::LeftToAnother if is_connected => (Outcome::Unasked, None, None),
             SessionResult::LeftToAnother => {
                 (Outcome::Unasked, None, Some(now.after(CARRIED_RETRY)))
@@ -124,7 +122,7 @@ impl Topic {
             self.retry_at(node, at, cx);
         }
         let peer = self.peer_mut(node, now);
-        // A verification that was put off leaves the evidence standing.
+        // A postponed verification leaves the old evidence valid.
         if peer.proof().is_some() && matches!(outcome, Outcome::Unasked | Outcome::Refused { .. }) {
             return None;
         }
@@ -159,7 +157,7 @@ impl Topic {
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
         peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
-        // The snapshot may lack what has come to light since the session began.
+        // The snapshot predates the latest sign of loss, so it proves nothing.
         if Some(session.opened) < doubted {
             return peer.ask_afresh();
         }
@@ -170,7 +168,7 @@ impl Topic {
         self.set_in_sync(node, true, cx);
     }
 
-    /// Tells that a trusted provider cannot be counted on now.
+    /// Emits [`SyncEvent::HistorySyncDegraded`], for trusted providers only.
     pub(super) fn tell_degraded(
         &mut self,
         provider: NodeId,

@@ -1,4 +1,8 @@
-//! Judging a marker (`CMP-6`, `CMP-8`): against what was received and stored, never at its word.
+//! Verifies a marker against the entries received and stored (`CMP-6`, `CMP-8`).
+//!
+//! The marker must belong to this session (`binding`). It is then *parked* until its entries are
+//! durable. Finally the counts must match, its heads must be stored, and the provider must share
+//! our holes. Only then is [`Evidence`] created.
 
 mod bound;
 mod evidence;
@@ -22,16 +26,16 @@ use crate::{
     window,
 };
 
-/// A marker that binds to this session and waits to be judged.
+/// A marker that belongs to this session and awaits verification.
 #[derive(Debug)]
 pub(super) struct Parked {
     signed: SignedMarker,
     marker: HistorySyncComplete,
-    /// Whether the entry that the marker calls the last is the last that came, or came since.
+    /// Whether the marker's last entry arrived last, or after the marker.
     last_seen: bool,
-    /// When it was parked, or the last entry landed since.
+    /// When the marker or the latest entry arrived.
     since: Instant,
-    /// Count, last and set have been found right; what a repair brings later changes nothing.
+    /// Set once the counts match, so that a later repair cannot upset them.
     counted: Option<Counted>,
 }
 
@@ -59,7 +63,7 @@ impl Parked {
         self.signed == *signed
     }
 
-    /// Entries that come after their marker.
+    /// Records entries that arrive after the marker.
     pub(super) fn landed(&mut self, entries: &[SignedEntry], now: Instant) {
         self.since = self.since.max(now);
         if let Streamed::Entries { last, .. } = self.marker.streamed {
@@ -79,29 +83,29 @@ impl Parked {
     }
 }
 
-/// What is missing may be asked for once (`CMP-8`).
+/// The client's single chance to request missing entries after the marker (`CMP-8`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,
     Asked {
         outstanding: BTreeSet<EntryHash>,
-        /// What the entries that came for it name.
+        /// The links of the entries received in reply.
         named: BTreeSet<EntryHash>,
-        /// Whether all that the marker counts was here by then.
+        /// Whether the counts already matched when we asked.
         whole: bool,
     },
     /// The provider has answered.
     Answered {
-        /// It lacks these too.
+        /// Requested entries that it lacks too.
         lacking: BTreeSet<EntryHash>,
-        /// It owes these: it did not say so and did not send them, or what it sent names them. None
-        /// when it was asked before all was here: then it owes whatever is missing.
+        /// Entries that it neither sent nor disclaimed, or that its reply links to. `None` if we
+        /// asked before the counts matched; then it owes everything that is missing.
         owed: Option<BTreeSet<EntryHash>>,
     },
 }
 
 impl Repair {
-    /// Only what was asked for, once.
+    /// Accepts each requested entry once, and no others.
     pub(super) fn check(&mut self, entries: &[SignedEntry]) -> Result<(), Rule> {
         let Self::Asked {
             outstanding, named, ..
@@ -116,7 +120,7 @@ impl Repair {
         if asked { Ok(()) } else { Err(Rule::NotAsked) }
     }
 
-    /// The end of the answer: what was asked for, did not come, and is not held there.
+    /// Handles the end of the reply, which lists the requested entries that the provider lacks.
     pub(super) fn answered(&mut self, holes: Vec<EntryHash>, is_ring: bool) -> Result<(), Rule> {
         let Self::Asked {
             outstanding,
@@ -130,7 +134,7 @@ impl Repair {
         if !lacking.is_subset(outstanding) {
             return Err(Rule::HolesForm);
         }
-        // What follows from an entry that a ring has kept, it may have dropped.
+        // A ring may have pruned the entries that its reply links to.
         let named = named.iter().filter(|_| !is_ring);
         let owed = outstanding.difference(&lacking).chain(named).copied();
         let owed = whole.then(|| owed.collect());
@@ -139,21 +143,20 @@ impl Repair {
     }
 }
 
-/// What came of a look at a parked marker.
 #[derive(Debug)]
 pub(super) enum Judgement {
-    /// Something is still on its way.
+    /// Entries are still in transit or not yet durable.
     Wait,
-    /// These are missing: ask for them.
+    /// Request these missing entries.
     Ask(Vec<EntryHash>),
     Drained(Box<Evidence>),
     Cut(CutReason),
-    /// The stream ended, and what is missing could not be asked for: nobody is to blame.
+    /// The stream ended before a repair was possible; nobody is to blame.
     Lost,
 }
 
 impl Granted {
-    /// When a parked marker's patience ends; none while something is certain to come first.
+    /// When to stop waiting for the marker's entries. `None` during a commit or a repair.
     pub(super) fn judged_at(&self) -> Option<Instant> {
         let parked = self.parked.as_ref()?;
         let waits = self.intake.is_settled() && !matches!(self.repair, Repair::Asked { .. });
@@ -162,7 +165,7 @@ impl Granted {
 }
 
 impl ClientSession {
-    /// One look at the parked marker.
+    /// Runs the checks on the parked marker as far as they can go now.
     pub(super) fn judge(&mut self, now: Instant) -> Result<Judgement, Fault> {
         let State::Granted(granted) = &mut self.state else {
             return Ok(Judgement::Wait);
@@ -201,8 +204,7 @@ impl ClientSession {
         }
     }
 
-    /// `CMP-8`: as many as the marker says, the right last one, and a sum that proves that nothing
-    /// of the provider's set is missing.
+    /// Checks the number of entries, the last entry and the set sum (`CMP-8`).
     fn count(&self) -> Result<Count, Fault> {
         let State::Granted(granted) = &self.state else {
             return Ok(Count::Short);
@@ -221,12 +223,12 @@ impl ClientSession {
             return Ok(Count::Wrong(CutReason::Unauthentic));
         }
         if granted.intake.has_waiting() && granted.withheld.is_any() {
-            // What vouches for them may be what was withheld.
+            // The successor that authenticates them may be among the withheld entries.
             return Ok(Count::Wrong(CutReason::Withheld));
         }
         if granted.intake.has_waiting() {
-            // All has come and is stored, so nothing can vouch for them any more. A ring may have
-            // dropped the successor that did, here or there, and a window may not show it.
+            // No successor can arrive now. That is a violation, unless a ring is involved: the
+            // successor may be pruned or outside the window.
             let sides = [
                 (self.config.role, self.ours.coverage),
                 (granted.ack.role, granted.ack.summary.coverage),
@@ -249,8 +251,7 @@ impl ClientSession {
         })
     }
 
-    /// What was held when asking, with what came, without what the provider lacks, is the
-    /// provider's set: all of it, or what ranges compared of it.
+    /// Whether `ours + received - uploads` equals the provider's set, within the compared window.
     fn adds_up(&self, granted: &Granted) -> Result<bool, ViewError> {
         let whole = (
             self.ours.set,
@@ -269,7 +270,7 @@ impl ClientSession {
         Ok(total == theirs)
     }
 
-    /// Too few came. Ask once for what can be named, if the provider still listens.
+    /// Handles a short count: requests the entries that we can identify, if still possible.
     fn repair_or_cut(&mut self, gone: bool) -> Result<Judgement, Fault> {
         let State::Granted(granted) = &self.state else {
             return Ok(Judgement::Wait);
@@ -286,8 +287,7 @@ impl ClientSession {
         Ok(Judgement::Ask(missing.into_iter().collect()))
     }
 
-    /// `CMP-8`, on a view as of now: every vouched head is held, and every hole of
-    /// ours is a hole of theirs.
+    /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`).
     fn judge_holdings(&mut self, gone: bool) -> Result<Judgement, Fault> {
         let view = self.config.source.view(self.config.topic)?;
         let State::Granted(granted) = &self.state else {
@@ -308,9 +308,8 @@ impl ClientSession {
         let missing: BTreeSet<EntryHash> = heads.union(&open).copied().collect();
         if missing.is_empty() {
             let (now, covers) = (view.summary(), &parked.marker.covers);
-            // Sums can be forged by an author who mines for it; tips cannot. A ring remembers links
-            // of entries that it has dropped, so who holds just what it holds may see more tips,
-            // whichever of the two it is.
+            // Set sums can be forged by mining, but the state hash cannot. Rings are exempt: they
+            // remember pruned links, so equal sets can have different tips.
             let whole = covers.coverage.is_complete() && now.coverage.is_complete();
             if whole && now.set == covers.set && now.state != covers.state {
                 return Ok(Judgement::Cut(CutReason::Set));
@@ -346,21 +345,20 @@ impl ClientSession {
     }
 }
 
-/// What the count says.
 enum Count {
     Right(Counted),
-    /// Not yet, or never.
+    /// Too few so far.
     Short,
     Wrong(CutReason),
 }
 
 impl Granted {
-    /// The window that ranges compared; none when everything was accounted for.
+    /// The window that ranges compared; `None` if the whole set was compared.
     pub(super) fn compared(&self) -> Option<Window> {
         self.ack.window.filter(|_| self.mode == Mode::Ranges)
     }
 
-    /// The heads that the provider vouches for, as far as it showed them.
+    /// The provider's heads, from the exchange and from the marker.
     fn vouched_heads(&self) -> impl Iterator<Item = Head> + '_ {
         let carried = self.parked.iter().flat_map(|p| &p.marker.covers.heads);
         self.vouching.heads.iter().chain(carried).copied()
@@ -378,9 +376,7 @@ impl Granted {
         carried || answered || listed(&self.vouching.holes)
     }
 
-    /// Whether a hole has opened since the provider was asked. All that it vouches for was here by
-    /// then, so such a hole is gossip's and no matter of this session, unless the answer itself
-    /// names it.
+    /// Whether gossip opened this hole after the repair request, so the provider does not owe it.
     fn is_later(&self, hole: &EntryHash) -> bool {
         let Repair::Answered { owed, .. } = &self.repair else {
             return false;
@@ -388,8 +384,7 @@ impl Granted {
         owed.as_ref().is_some_and(|owed| !owed.contains(hole))
     }
 
-    /// How many holes the provider has and does not list, if they must be this side's: what was
-    /// held here with what came was just the provider's set, and holes follow from that.
+    /// The provider's count of unlisted holes, if both sets, and hence their holes, are equal.
     fn shared_unlisted(&self) -> Option<u64> {
         let parked = self.parked.as_deref()?;
         let covers = &parked.marker.covers;
@@ -412,8 +407,7 @@ fn short(granted: &Granted) -> Judgement {
     })
 }
 
-/// Vouched heads that are not covered: not held, and for a ring nothing as late of their author
-/// either, for what is a tip there may be a dropped predecessor here.
+/// The heads that we lack. A ring may have pruned one, so a later entry by its author suffices.
 fn uncovered(
     view: &dyn View,
     heads: impl Iterator<Item = Head>,
@@ -432,16 +426,15 @@ fn uncovered(
     Ok(missing)
 }
 
-/// This side's holes.
 #[derive(Debug, Default)]
 struct Holes {
-    /// Those that the provider may fill, up to a page more than can be asked for.
+    /// Holes that the provider may fill. Collection stops once they exceed one `Want`.
     open: BTreeSet<EntryHash>,
-    /// How many both sides have.
+    /// The number of holes that both sides have.
     dangling: u64,
 }
 
-/// Looks at every hole here. A ring's own are below its floor and no matter.
+/// Classifies the local holes. A ring's lie below its floor and are ignored.
 fn holes(view: &dyn View, granted: &Granted) -> Result<Holes, ViewError> {
     let mut holes = Holes::default();
     if view.hole_count() == 0 || !view.summary().coverage.is_complete() {

@@ -1,4 +1,4 @@
-//! What a granted client does with the provider's messages, up to the marker.
+//! The client's message handlers, from the handshake to the marker.
 
 use osier_core::{EntryHash, Head, Instant, SetSum, Signed};
 use osier_reconcile::{FrameLimit, Responder, Split};
@@ -22,14 +22,14 @@ use crate::{
     window,
 };
 
-/// What of the difference is not known yet.
+/// The stage of finding the difference.
 #[derive(Debug)]
 pub(super) enum Finding {
-    /// The provider's heads are awaited.
+    /// Waiting for the provider's heads.
     HeadsAwaited,
-    /// They are here: what the provider lacks is worked out, and then answered.
+    /// Computing what the provider lacks.
     HeadsCompared(Box<TailsWalk>),
-    /// Ours are out; the provider goes on by them (`Expect`) or by ranges.
+    /// Our heads are sent. The provider replies with `Expect`, or falls back to ranges.
     HeadsAnswered,
     /// The provider drives a range exchange.
     Ranges(Responder),
@@ -51,16 +51,16 @@ fn responder() -> Responder {
     Responder::with_rounds_max(limit, RANGE_ROUNDS_MAX).with_split(Split::FrugalResponder)
 }
 
-/// What the provider said that its marker is judged by.
+/// What the provider has sent besides entries and the marker.
 #[derive(Debug, Default)]
 pub(super) struct Vouching {
     /// Its heads, if they were exchanged.
     pub(super) heads: Vec<Head>,
     /// Its holes, sent before the marker.
     pub(super) holes: Vec<EntryHash>,
-    /// It has told of other nodes.
+    /// Whether `Peers` was received.
     pub(super) told_peers: bool,
-    /// It will say nothing more.
+    /// Whether its side of the stream has ended.
     pub(super) closed: bool,
 }
 
@@ -90,7 +90,7 @@ impl ClientSession {
         }
     }
 
-    /// The granted state, or the fault that the message has no place.
+    /// Returns the granted state, or rejects `message` as unexpected.
     fn granted_for(&mut self, message: &'static str) -> Result<&mut Granted, Fault> {
         let unexpected = self.unexpected(message);
         match &mut self.state {
@@ -118,13 +118,13 @@ impl ClientSession {
                 let walk = TailsWalk::new(ours, theirs.heads);
                 granted.finding = Finding::HeadsCompared(Box::new(walk));
             }
-            // Too many of ours: the answer is empty, the sums do not add up, ranges follow.
+            // We have too many heads. An empty reply makes the provider fall back to ranges.
             None => self.answer_heads(Vec::new(), None, now)?,
         }
         Ok(())
     }
 
-    /// A slice of working out what the provider lacks; false when there is nothing to work out.
+    /// Runs one slice of the heads comparison. Returns `false` if there is none to run.
     pub(super) fn compare(&mut self, now: Instant) -> Result<bool, Fault> {
         let State::Granted(granted) = &mut self.state else {
             return Ok(false);
@@ -165,7 +165,7 @@ impl ClientSession {
         Ok(())
     }
 
-    /// A provider that says that it compares, while it is its turn, works for this session.
+    /// A keep-alive counts as progress only while it is the provider's turn to compare.
     fn on_alive(&mut self, alive: Alive, now: Instant) {
         let State::Granted(granted) = &self.state else {
             return;
@@ -191,7 +191,7 @@ impl ClientSession {
             return Err(Rule::RangeLong.into());
         }
         if matches!(granted.finding, Finding::HeadsAnswered) {
-            // Heads were not enough: what was planned by them is void.
+            // The provider fell back to ranges, so discard the plan based on heads.
             granted.finding = Finding::Ranges(responder());
             granted.mode = Mode::Ranges;
             granted.upload.restart();
@@ -214,7 +214,7 @@ impl ClientSession {
         if !matches!(granted.finding, Finding::Ranges(_)) || granted.parked.is_some() {
             return Err(unexpected);
         }
-        // One that names nothing and goes on would be progress for ever.
+        // Empty non-final requests could keep the session alive forever.
         if want.hashes.is_empty() && !want.last {
             return Err(Rule::Want.into());
         }
@@ -227,7 +227,7 @@ impl ClientSession {
             }
         }
         granted.upload.plan_wanted(want.hashes, &*self.view)?;
-        // An honest provider asks for no more while half as many are on their way.
+        // An honest provider pauses at half of this limit.
         let is_too_much = granted.upload.outstanding() > PLANNED_HASHES_MAX;
         if granted.upload.wanted() > self.ours.set.count() || is_too_much {
             return Err(Rule::Want.into());
@@ -345,7 +345,7 @@ impl ClientSession {
             return Err(unexpected);
         }
         if let Some(parked) = &granted.parked {
-            // Repeats change nothing; a second, different word is one too many.
+            // An identical repeat is harmless.
             return if parked.is(&marker) {
                 Ok(())
             } else {

@@ -1,4 +1,4 @@
-//! What the client sends: entries that the provider was found to lack (`SES-11`).
+//! Sends the entries that the provider lacks (`SES-11`).
 
 use osier_core::{EntryHash, SetSum};
 
@@ -9,14 +9,13 @@ use crate::{
     view::{View, ViewError},
 };
 
-/// The client's uploads.
 #[derive(Debug)]
 pub(super) struct Upload {
     shipment: Shipment,
-    /// Sum of all that was planned: what the provider's snapshot lacks of ours.
+    /// The sum of all planned entries, sent or not.
     planned: SetSum,
     sent: Tally,
-    /// Whether entries may go out: at once by ranges, after the provider's answer by heads.
+    /// Whether sending may start: at once with ranges, after `Expect` with heads.
     flowing: bool,
     /// Whether nothing more will be planned.
     complete: bool,
@@ -35,7 +34,7 @@ impl Upload {
         }
     }
 
-    /// Ranges begin afresh: forgets what was planned by heads, of which nothing was sent.
+    /// Discards the plan on a fallback from heads to ranges.
     pub(super) fn restart(&mut self) {
         assert_eq!(
             self.sent.count(),
@@ -61,13 +60,13 @@ impl Upload {
         self.shipment.plan(hashes, view)
     }
 
-    /// All is planned, and may flow.
+    /// Marks the plan as final and starts sending.
     pub(super) fn open(&mut self) {
         self.flowing = true;
         self.complete = true;
     }
 
-    /// Whether the provider has said all that it lacks.
+    /// Whether the plan is final.
     pub(super) fn is_complete(&self) -> bool {
         self.complete
     }
@@ -76,7 +75,7 @@ impl Upload {
         self.planned.count()
     }
 
-    /// How many hashes are remembered.
+    /// The length of the send queue.
     pub(super) fn outstanding(&self) -> usize {
         self.shipment.len()
     }
@@ -89,7 +88,7 @@ impl Upload {
         self.sent.count()
     }
 
-    /// Whether everything has been sent, and that has been said.
+    /// Whether everything is sent, including `UploadEnd` if needed.
     pub(super) fn is_done(&self) -> bool {
         self.complete && (self.ended || self.planned.is_empty())
     }

@@ -1,4 +1,4 @@
-//! Finding what both sides lack: heads (`SES-7`), then or instead ranges (`SES-8`).
+//! The provider's side of finding the difference, by heads (`SES-7`) or ranges (`SES-8`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,29 +24,26 @@ use crate::{
     window,
 };
 
-/// What is not known yet.
+/// The stage of finding the difference.
 #[derive(Debug)]
 pub(super) enum Finding {
-    /// Nothing: both sides' lacks are planned.
     Done,
-    /// The client's heads are awaited; these are ours.
+    /// We sent these heads and await the client's.
     Heads(Vec<Head>),
-    /// They are here: what the client lacks is worked out. Beside it what the client will upload.
+    /// Computing what the client lacks. The sum is its announced upload.
     Comparing(Box<TailsWalk>, SetSum),
     /// The client's range frame is awaited, or ours is held back.
     Ranges(Box<Ranges>),
 }
 
-/// A range exchange that this side drives.
 #[derive(Debug)]
 pub(super) struct Ranges {
     initiator: Initiator,
-    /// The next frame, while too much is planned already.
+    /// The next frame, held back while the transfer queues are too long.
     held: Option<Vec<u8>>,
 }
 
 impl ProviderSession {
-    /// Sets out on a plan.
     pub(super) fn begin(&mut self, plan: Plan, now: Instant) -> Result<(), ViewError> {
         match plan {
             Plan::Equal => {}
@@ -58,7 +55,7 @@ impl ProviderSession {
                 let last = self.view.point().last;
                 self.flow = Flow::Log(LogFlow::new(after, last, prefix));
                 if mode == Mode::Resume {
-                    // A prefix that is no subset was sealed by ourselves: the count is for show.
+                    // We sealed the prefix ourselves, so it should be a subset of our set.
                     let entries = self.ours.set.count().saturating_sub(prefix.count());
                     self.send(Message::Expect(Expect { entries }), now);
                 }
@@ -89,7 +86,7 @@ impl ProviderSession {
         Ok(())
     }
 
-    /// A slice of working out what the client lacks; false when there is nothing to work out.
+    /// Runs one slice of the heads comparison. Returns `false` if there is none to run.
     pub(super) fn compare(&mut self, now: Instant) -> Result<bool, Fault> {
         let Finding::Comparing(walk, surplus) = &mut self.finding else {
             return Ok(false);
@@ -121,8 +118,7 @@ impl ProviderSession {
         Ok(true)
     }
 
-    /// The client will hold exactly what we hold, once it has what we send, and without what it
-    /// sends.
+    /// Whether `theirs + tails - surplus` equals our set, meaning that heads found everything.
     fn adds_up(&self, tails: &Tails, surplus: SetSum) -> bool {
         let mut total = self.theirs.set;
         total.add(&tails.sum);
@@ -130,13 +126,12 @@ impl ProviderSession {
         total == self.ours.set
     }
 
-    /// In a window, tips and the owner's words below the floor are out of the ranges' sight: they
-    /// are sent when the client shows no tip as late.
+    /// Plans the tips and control records that the client needs but that lie below the window.
     fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), Fault> {
         let Some(window) = self.window else {
             return Ok(());
         };
-        // Sorted, so the last of an author is its latest.
+        // Heads are sorted, so each author's latest tip wins.
         let shown: BTreeMap<NodeId, Seq> = theirs.iter().map(|tip| (tip.author, tip.seq)).collect();
         let is_unseen = |head: &&Head| shown.get(&head.author).is_none_or(|seq| *seq < head.seq);
         let unseen: Vec<Head> = ours.iter().filter(is_unseen).copied().collect();
@@ -147,9 +142,8 @@ impl ProviderSession {
                 low.insert(head.hash);
             }
         }
-        // So are the owner's words, to one that does not show the latest of the owner's entries;
-        // and those on an author of whom the client shows other tips. It may have missed the word
-        // and hold a later one: then its floor hides the word from the ranges.
+        // Send a control record if the client lacks the owner's latest entry, or has different tips
+        // for the affected author: it may have missed the record but received a later one.
         let held: BTreeSet<&Head> = ours.iter().collect();
         let seen: BTreeSet<&Head> = theirs.iter().collect();
         let apart: BTreeSet<NodeId> = held
@@ -253,7 +247,7 @@ impl ProviderSession {
         Ok(shipment.plan(found, &*self.view)?)
     }
 
-    /// Asks for what we lack. The client's lists name it, so it can hold no more than it said.
+    /// Requests the entries that we lack. They cannot outnumber the client's summary.
     fn want(&mut self, need: Vec<EntryHash>, last: bool, now: Instant) -> Result<(), Fault> {
         let fresh: BTreeSet<EntryHash> = need.into_iter().collect();
         self.uploads.want(&fresh);
@@ -283,7 +277,7 @@ impl ProviderSession {
         }
     }
 
-    /// Sends the frame held back once there is room to plan what it may find.
+    /// Sends the held frame once the queues have room for its results.
     pub(super) fn release_range(&mut self, now: Instant) {
         let room = self.planned() < PLANNED_HASHES_MAX / 2
             && self.uploads.outstanding() < PLANNED_HASHES_MAX / 2;
@@ -296,7 +290,7 @@ impl ProviderSession {
     }
 }
 
-/// Whether an entry is held, for plans of what a peer names.
+/// Splits `hashes` into stored and missing entries.
 pub(super) fn held(
     view: &dyn View,
     hashes: &[EntryHash],

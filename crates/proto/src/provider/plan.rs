@@ -1,4 +1,4 @@
-//! Which mode a session begins in (`SES-5`), decided from both summaries and the token.
+//! Chooses a session's initial mode from both summaries and the token (`SES-5`).
 
 use osier_core::{Head, SetSum, TopicId};
 
@@ -14,11 +14,10 @@ use crate::{
     window,
 };
 
-/// How a session begins.
 #[derive(Debug)]
 pub(super) enum Plan {
     Equal,
-    /// Stream the log after a place; `prefix` is what the client holds of it.
+    /// Stream the log from `after`; the client already has `prefix`.
     Log {
         mode: Mode,
         after: Lsn,
@@ -46,7 +45,7 @@ pub(super) struct Chosen {
     pub(super) token_unserviceable: bool,
 }
 
-/// Chooses, cheapest first.
+/// Picks the cheapest mode that applies.
 pub(super) fn choose(
     view: &dyn View,
     hello: &Hello,
@@ -74,7 +73,7 @@ pub(super) fn choose(
         let set = window::set_above(view, &floor)?;
         chosen.window = Some(Window { floor, set });
     }
-    // A ring's tips below its floor are no part of the window, so they are exchanged.
+    // Ranges cannot see a ring's tips below its floor, so exchange heads first.
     if (floor.is_some() && ours.authors.max(theirs.authors) <= HEADS_MAX as u64)
         || heads_are_worth_it(&ours, &theirs)
     {
@@ -83,7 +82,7 @@ pub(super) fn choose(
     Ok(chosen)
 }
 
-/// Whether what the token says still holds in this store (`CMP-20`).
+/// Whether the token still describes this store's log (`CMP-20`).
 fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool {
     let now = view.point();
     point.store == now.store
@@ -92,9 +91,8 @@ fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool 
         && point.lsn <= now.last
 }
 
-/// A client that followed gossip after its token holds more of our log than the token says. Moves
-/// the point to where the log counts as many entries as the client holds, if what lies between
-/// accounts for them exactly; what it costs is bounded in entries and in bytes.
+/// Advances `point` past the entries that the client has since received by gossip, if a bounded
+/// scan finds a log prefix that equals the client's set.
 fn move_on(point: &mut ResumePoint, view: &dyn View, theirs: &SetSum) -> Result<(), ViewError> {
     let Some(mut ahead) = theirs.count().checked_sub(point.prefix.count()) else {
         return Ok(());
@@ -143,7 +141,7 @@ fn without_comparing(
             prefix: SetSum::EMPTY,
         });
     }
-    // What follows the point makes the client equal exactly when it holds what precedes it.
+    // Resuming is correct only if the client has exactly the prefix.
     point
         .filter(|point| point.prefix == theirs.set)
         .map(|point| Plan::Log {
@@ -153,8 +151,7 @@ fn without_comparing(
         })
 }
 
-/// Heads cost bytes by the author, ranges round trips by the logarithm of the set. With equal
-/// tips heads would tell nothing.
+/// Heads cost bytes per author, and ranges O(log n) round trips. Equal tips reveal nothing.
 fn heads_are_worth_it(ours: &Summary, theirs: &Summary) -> bool {
     let authors = ours.authors.max(theirs.authors);
     let bytes = authors.saturating_mul(HEAD_BYTES);

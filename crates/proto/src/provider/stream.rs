@@ -1,4 +1,4 @@
-//! What the provider sends in bulk, in order: entries, holes, the marker, at most one repair.
+//! The provider's bulk output, in order: entries, holes, the marker, at most one repair.
 
 use std::collections::VecDeque;
 
@@ -20,18 +20,15 @@ use crate::{
     view::{Lsn, ViewError},
 };
 
-/// Entries to send.
+/// The source of the entries to send.
 #[derive(Debug)]
 pub(super) enum Flow {
-    /// None.
     Nothing,
-    /// The log after a place.
     Log(LogFlow),
-    /// These.
     Hashes(Shipment),
 }
 
-/// A stretch of the log that is being sent.
+/// A cursor over the log.
 #[derive(Debug)]
 pub(super) struct LogFlow {
     at: Lsn,
@@ -52,7 +49,7 @@ impl LogFlow {
     }
 }
 
-/// The one chance of a client to ask again for what is missing (`CMP-8`).
+/// The client's single chance to request missing entries after the marker (`CMP-8`).
 #[derive(Debug)]
 pub(super) enum Repair {
     Unused,
@@ -64,7 +61,6 @@ pub(super) enum Repair {
 }
 
 impl ProviderSession {
-    /// The next bulk message, whatever is due.
     pub(super) fn next_bulk(&mut self) -> Result<Option<Message>, Fault> {
         if let Some(batch) = self.next_flow()? {
             return Ok(Some(Message::Entries(batch)));
@@ -152,8 +148,7 @@ impl ProviderSession {
         })
     }
 
-    /// A log that does not add up to its own summary is damage of our store: no marker is signed
-    /// over it.
+    /// Refuses to sign a marker if the log contradicts its summary, which means corruption.
     fn check_sent(&self) -> Result<(), ViewError> {
         match &self.flow {
             Flow::Log(log) if log.prefix != self.ours.set => Err(log_damaged()),
@@ -221,7 +216,7 @@ impl ProviderSession {
         })
     }
 
-    /// A client asks once, after the marker, for what it finds missing.
+    /// Handles the client's repair request.
     pub(super) fn on_want(&mut self, want: &Want) -> Result<(), Fault> {
         let fresh = matches!(self.repair, Repair::Unused);
         if !self.marked || !fresh || self.received.is_some() {
@@ -242,7 +237,7 @@ impl ProviderSession {
         let Repair::Serving { shipment, lacking } = &mut self.repair else {
             return Ok(None);
         };
-        // Not counted in what the marker says: that stands.
+        // The marker is already signed, so repairs are not counted.
         let mut uncounted = Tally::default();
         if let Some(entries) = shipment.next_batch(&*self.view, &mut uncounted)? {
             let token = None;
@@ -267,6 +262,6 @@ pub(super) struct Holes {
     count: u64,
     few: Vec<EntryHash>,
     digest: [u8; 32],
-    /// What travels before the marker.
+    /// The `Holes` messages to send before the marker.
     parts: VecDeque<Vec<EntryHash>>,
 }

@@ -1,4 +1,4 @@
-//! What the client sends to the provider (`SES-11`): only what was asked for or announced.
+//! Receives the client's uploads, accepting only requested or announced entries (`SES-11`).
 
 use std::collections::BTreeSet;
 
@@ -12,26 +12,24 @@ use crate::{
     view::{Source, View, ViewError},
 };
 
-/// What is to come.
 #[derive(Debug)]
 enum Wanted {
     Nothing,
-    /// Entries that add up to this, by heads.
+    /// In heads mode: entries with this sum.
     Sum(SetSum),
-    /// Exactly these, by ranges.
+    /// In ranges mode: exactly these entries.
     Hashes {
         outstanding: BTreeSet<EntryHash>,
         count: u64,
     },
 }
 
-/// The client's uploads.
 #[derive(Debug)]
 pub(super) struct Uploads {
     wanted: Wanted,
     intake: Intake,
     ended: bool,
-    /// Some of what came was not stored, since its authors may not write (`ENT-40`).
+    /// Whether any upload was not stored because its author lacks write access (`ENT-40`).
     withheld: bool,
 }
 
@@ -64,7 +62,6 @@ impl Uploads {
         *count += hashes.len() as u64;
     }
 
-    /// What vouches for others may be among what was not stored.
     pub(super) fn note_withheld(&mut self) {
         self.withheld = true;
     }
@@ -82,7 +79,7 @@ impl Uploads {
         self.intake.arrived().count()
     }
 
-    /// How many hashes are remembered.
+    /// How many requested hashes have not arrived.
     pub(super) fn outstanding(&self) -> usize {
         match &self.wanted {
             Wanted::Hashes { outstanding, .. } => outstanding.len(),
@@ -90,7 +87,7 @@ impl Uploads {
         }
     }
 
-    /// Whether entries may come.
+    /// Whether more entries are expected.
     pub(super) fn is_open(&self) -> bool {
         self.wanted() > 0 && !self.ended
     }
@@ -99,7 +96,7 @@ impl Uploads {
         self.intake.has_room()
     }
 
-    /// Whether all has come and is durable.
+    /// Whether all uploads have arrived and are durable.
     pub(super) fn is_done(&self) -> bool {
         !self.is_open() && self.intake.is_settled()
     }
@@ -136,7 +133,7 @@ impl Uploads {
         Ok(self.intake.admit(source, compared)?)
     }
 
-    /// The client says that this was all.
+    /// Handles `UploadEnd`.
     pub(super) fn end(&mut self) -> Result<(), Rule> {
         let whole = match &self.wanted {
             Wanted::Nothing => false,
@@ -159,9 +156,8 @@ impl Uploads {
         self.intake.durable(batch, source, compared)
     }
 
-    /// Once all has come and is durable, nothing may be left that nobody signed. Where a ring takes
-    /// part it may: it can hold an entry whose successor, which vouches for it, it has dropped.
-    /// Such an entry is not stored, and nobody is blamed.
+    /// Blames the client for entries that remain unauthenticated at the end, unless their successor
+    /// may have been pruned, withheld or evicted.
     pub(super) fn check(&self, with_ring: bool) -> Result<(), Fault> {
         let unsigned = self.ended && self.intake.is_settled() && self.intake.has_waiting();
         let excused = with_ring || self.withheld || self.intake.has_forgotten();

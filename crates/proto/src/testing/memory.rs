@@ -1,4 +1,4 @@
-//! The slow and obvious store: maps, and a walk for every question.
+//! A simple, slow reference store.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,7 @@ use crate::{
     view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item},
 };
 
-/// A store in memory, with a snapshot for who asks.
+/// An in-memory [`Source`].
 #[derive(Debug)]
 pub struct MemorySource {
     topics: Mutex<BTreeMap<TopicId, Arc<Log>>>,
@@ -66,12 +66,12 @@ impl MemorySource {
         })
     }
 
-    /// How often its snapshots were asked for links; a disk is read for each.
+    /// The number of link lookups, each of which would be a disk read.
     pub fn links_asked(&self) -> u64 {
         self.links_asked.load(Ordering::Relaxed)
     }
 
-    /// An empty store with these entries.
+    /// A store with these entries.
     pub fn with<'a>(id: u8, entries: impl IntoIterator<Item = &'a Verified<Entry>>) -> Arc<Self> {
         let source = Self::new(id);
         entries.into_iter().for_each(|entry| source.insert(entry));
@@ -89,7 +89,7 @@ impl MemorySource {
         }
     }
 
-    /// Forgets everything; the store is another one from now on.
+    /// Clears the store and gives it a new id.
     pub fn wipe(&self, id: u8) {
         lock(&self.topics).clear();
         *lock(&self.store) = StoreId::from_bytes([id; 16]);
@@ -110,7 +110,7 @@ impl MemorySource {
         log.coverage = Coverage::From { floor };
     }
 
-    /// Takes an entry out, as a revocation does: snapshots of before still have it.
+    /// Removes an entry, as a revocation does. Earlier snapshots keep it.
     pub fn withdraw(&self, entry: &Verified<Entry>) {
         let mut topics = lock(&self.topics);
         let log = Arc::make_mut(topics.entry(entry.header().topic()).or_default());
@@ -120,7 +120,7 @@ impl MemorySource {
         }
     }
 
-    /// From now on no snapshot can be taken, or again.
+    /// Makes taking a snapshot fail, or work again.
     pub fn set_broken(&self, broken: bool) {
         self.broken.store(broken, Ordering::Relaxed);
     }

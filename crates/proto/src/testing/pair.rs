@@ -19,44 +19,36 @@ use crate::{
     token::{Token, TokenSeal},
 };
 
-/// Where a message goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
-    /// From the client.
     ToProvider,
-    /// From the provider.
     ToClient,
 }
 
-/// What becomes of a message on its way.
+/// What the network does with a message.
 #[derive(Debug)]
 pub enum Transit {
-    /// These arrive in its place: itself, nothing, or others.
+    /// Delivers these messages instead.
     Deliver(Vec<Message>),
-    /// The connection breaks here: what went before arrives, nothing after it does.
+    /// Breaks the connection. Earlier messages still arrive.
     Cut,
 }
 
 type Tamper = Box<dyn FnMut(Direction, Message) -> Transit>;
 
-/// Who meets whom. Test node 1 is the client, test node 2 the provider.
+/// Test node 1 is the client, and test node 2 the provider.
 #[derive(Debug, Clone)]
 pub struct PairConfig {
-    /// The client's store.
     pub client: Arc<MemorySource>,
-    /// The provider's store.
     pub provider: Arc<MemorySource>,
-    /// Which topic's entries are exchanged.
     pub topic: TopicKeys,
-    /// What the provider holds instead, when it is not a member.
+    /// Overrides the provider's keys, to make it a non-member.
     pub provider_topic: Option<TopicKeys>,
-    /// The token that the client shows.
     pub token: Option<Token>,
-    /// Names request and session; another pair takes another.
+    /// Seeds the request and session ids.
     pub nonce: u8,
-    /// Who the provider is: its key signs.
+    /// The test node whose key signs the marker.
     pub provider_node: u64,
-    /// What the provider says of its history.
     pub completeness: Completeness,
     /// Nodes of the topic that both sides know.
     pub peers: Vec<PeerAddress>,
@@ -87,21 +79,18 @@ impl PairConfig {
         }
     }
 
-    /// The client shows this token.
     #[must_use]
     pub fn with_token(mut self, token: &Token) -> Self {
         self.token = Some(token.clone());
         self
     }
 
-    /// Another request and session.
     #[must_use]
     pub fn with_nonce(mut self, nonce: u8) -> Self {
         self.nonce = nonce;
         self
     }
 
-    /// What the client is made of.
     pub fn client_config(&self) -> ClientConfig {
         ClientConfig {
             me: secret(1).node_id(),
@@ -117,7 +106,6 @@ impl PairConfig {
         }
     }
 
-    /// What the provider is made of.
     pub fn provider_config(&self) -> ProviderConfig {
         let me = secret(self.provider_node);
         let keys = self.provider_topic.as_ref().unwrap_or(&self.topic);
@@ -140,16 +128,14 @@ impl PairConfig {
 /// Two sessions and the queues between them.
 pub struct Pair {
     config: PairConfig,
-    /// The asking machine.
     pub client: ClientSession,
-    /// The serving machine, once it has granted.
+    /// `None` until the request is granted.
     pub provider: Option<ProviderSession>,
     to_provider: VecDeque<Message>,
     to_client: VecDeque<Message>,
     tamper: Tamper,
     cut: bool,
     told: (bool, bool),
-    /// The present.
     pub now: Instant,
     /// Round trips until the client's end.
     pub round_trips: u32,
@@ -157,11 +143,9 @@ pub struct Pair {
     pub bytes: u64,
     /// Names of the messages sent, in order.
     pub sent: Vec<(Direction, &'static str)>,
-    /// Every end of the client: one when all is well.
+    /// A correct session ends exactly once.
     pub client_ends: Vec<ClientEnd>,
-    /// Every end of the provider.
     pub provider_ends: Vec<ProviderEnd>,
-    /// How the client's session was granted.
     pub started: Vec<Started>,
     /// The client's progress, in order.
     pub progress: Vec<(u64, Option<u64>)>,
@@ -171,8 +155,7 @@ pub struct Pair {
     pub stored: u64,
     /// The newest token that came with entries.
     pub token: Option<Token>,
-    /// Whether the client's disk answers at once; if not, batches wait for
-    /// [`Pair::store_waiting`].
+    /// If `false`, the client's batches wait for [`Pair::store_waiting`].
     pub disks_answer: bool,
     /// How long a slice of either machine's work takes, in milliseconds.
     pub work_takes_ms: u64,
@@ -186,10 +169,7 @@ impl std::fmt::Debug for Pair {
 }
 
 impl Pair {
-    /// A pair on a network that keeps everything as it is.
-    ///
-    /// # Panics
-    /// When the client's store is broken.
+    /// A pair on a perfect network. Panics if the client's store is broken.
     pub fn new(config: PairConfig) -> Self {
         Self::with_tamper(
             config,
@@ -197,10 +177,7 @@ impl Pair {
         )
     }
 
-    /// A pair on a network that does this with every message.
-    ///
-    /// # Panics
-    /// When the client's store is broken.
+    /// Like [`Pair::new`], passing every message through `tamper`.
     pub fn with_tamper(config: PairConfig, tamper: Tamper) -> Self {
         let now = Instant::START;
         let client =
@@ -231,10 +208,7 @@ impl Pair {
         }
     }
 
-    /// Runs to the end of both sides, letting time pass when nothing else moves.
-    ///
-    /// # Panics
-    /// When a session does not end: that is a bug of a machine.
+    /// Runs both sides to the end, advancing time when idle. Panics if they never finish.
     pub fn run(&mut self) -> &mut Self {
         for _ in 0..100_000 {
             if self.is_over() {
@@ -247,8 +221,7 @@ impl Pair {
         panic!("a session does not end: {self:?}");
     }
 
-    /// One round trip: what the client has to say, then what the provider answers. False when
-    /// nothing moved.
+    /// Runs one round trip. Returns `false` if nothing happened.
     pub fn step(&mut self) -> bool {
         if self.client_ends.is_empty() {
             self.round_trips += 1;
@@ -303,21 +276,16 @@ impl Pair {
         }
     }
 
-    /// Breaks the connection.
     pub fn cut(&mut self) {
         self.cut = true;
     }
 
-    /// Whether both sides are done.
     pub fn is_over(&self) -> bool {
         let provider = self.provider.as_ref().is_none_or(Session::is_over);
         self.client.is_over() && provider && self.to_provider.is_empty()
     }
 
-    /// The evidence of a drained client.
-    ///
-    /// # Panics
-    /// When the client had another end, or more than one.
+    /// Panics unless the client ended exactly once, as drained.
     pub fn evidence(&self) -> &Evidence {
         match self.client_ends.as_slice() {
             [ClientEnd::Drained(evidence)] => evidence,
@@ -325,10 +293,7 @@ impl Pair {
         }
     }
 
-    /// The client's one end.
-    ///
-    /// # Panics
-    /// When it had none or several.
+    /// Panics unless the client ended exactly once.
     pub fn client_end(&self) -> &ClientEnd {
         match self.client_ends.as_slice() {
             [end] => end,
@@ -451,7 +416,7 @@ impl Pair {
         }
     }
 
-    /// Tells each side once that the other will say nothing more; true if somebody was told.
+    /// Reports a closed stream to each side once. Returns whether it reported any.
     fn tell_closed(&mut self) -> bool {
         let provider_gone = self.provider.as_ref().is_some_and(Session::is_over);
         let mut moved = false;

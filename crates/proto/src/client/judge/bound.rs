@@ -1,4 +1,4 @@
-//! Whether a marker binds to this session (`CMP-6`) and agrees with what was said (`CMP-7`).
+//! Checks that a marker belongs to this session (`CMP-6`) and is consistent (`CMP-7`).
 
 use osier_core::{EntryHash, NodeId, RequestId, SessionId, Signed, TopicId};
 
@@ -14,8 +14,7 @@ use crate::{
 };
 
 impl ClientSession {
-    /// Checks that a marker binds to this session and to no other (`CMP-6`), and that it does not
-    /// contradict itself or what was said before (`CMP-7`).
+    /// Returns the marker's content if it is validly signed and matches the handshake.
     pub(in crate::client) fn bound(
         &mut self,
         signed: &SignedMarker,
@@ -54,7 +53,6 @@ impl ClientSession {
         Ok(marker)
     }
 
-    /// The same of a failure marker.
     pub(in crate::client) fn bound_failure(
         &mut self,
         signed: Signed<HistorySyncFailed>,
@@ -97,7 +95,7 @@ impl ClientSession {
     }
 }
 
-/// Digests and lists of one marker fit each other (`CMP-7`).
+/// Checks the marker's lists against its own digests (`CMP-7`).
 fn check_content(
     covers: &Vouched,
     holes_before: &[EntryHash],

@@ -1,4 +1,4 @@
-//! The proof that a provider has been drained (`CMP-8`). Only the judge can make one.
+//! Proof that a provider was drained (`CMP-8`). Only marker verification can construct it.
 
 use osier_core::{Completeness, Coverage, EntryHash, NodeId, SessionId, SetSum, StateHash};
 
@@ -9,7 +9,7 @@ use crate::{
     token::Token,
 };
 
-/// Count, last and set are right (`CMP-8`).
+/// Witness that count, last entry and set sum match (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Counted(());
 
@@ -19,7 +19,7 @@ impl Counted {
     }
 }
 
-/// Every head that the provider vouches for is held (`CMP-8`).
+/// Witness that all of the provider's heads are stored (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Covered(());
 
@@ -29,7 +29,7 @@ impl Covered {
     }
 }
 
-/// Every hole is the provider's too (`CMP-8`).
+/// Witness that the provider shares all our holes (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Closed {
     dangling: u64,
@@ -41,7 +41,7 @@ impl Closed {
     }
 }
 
-/// What was checked before a provider counts as drained. There is no other way to make one.
+/// Proof that a provider's whole snapshot is stored locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Evidence {
     provider: NodeId,
@@ -72,7 +72,7 @@ impl Evidence {
             provider,
             session: marker.session,
             mode: granted.mode,
-            // What was not compared is not known to be complete.
+            // Nothing is known about entries below the window.
             coverage: match granted.compared() {
                 None => marker.covers.coverage,
                 Some(Window { floor, .. }) => Coverage::From { floor },
@@ -90,7 +90,6 @@ impl Evidence {
         }
     }
 
-    /// Who was drained.
     pub fn provider(&self) -> NodeId {
         self.provider
     }
@@ -99,13 +98,11 @@ impl Evidence {
         self.session
     }
 
-    /// How the difference was found.
     pub fn mode(&self) -> Mode {
         self.mode
     }
 
-    /// How complete the provider says its history to be; `Partial` when it does not say, which is so
-    /// in [`WIRE_VERSION_1`](crate::WIRE_VERSION_1).
+    /// The provider's statement about its own history; always `Partial` in wire version 1.
     pub fn completeness(&self) -> &Completeness {
         &self.completeness
     }
@@ -115,8 +112,7 @@ impl Evidence {
         self.version
     }
 
-    /// How far back this reaches: the provider's floor, or this node's own if that is higher and
-    /// only what lies above was compared.
+    /// The provider's coverage, narrowed to the window if one was compared.
     pub fn coverage(&self) -> Coverage {
         self.coverage
     }
@@ -136,12 +132,12 @@ impl Evidence {
         self.state
     }
 
-    /// This node's state when it judged.
+    /// The local state at verification.
     pub fn own_state(&self) -> StateHash {
         self.own_state
     }
 
-    /// Whether both states agree. With a surplus they only will once that has been stored there.
+    /// Whether both states are equal, which they are not while there is a surplus.
     pub fn is_converged(&self) -> bool {
         self.state == self.own_state
     }
@@ -156,7 +152,7 @@ impl Evidence {
         self.surplus
     }
 
-    /// Holes that both sides have: named by some entry, held by neither. They block nobody.
+    /// The number of holes that both sides have. They do not block completion.
     pub fn dangling(&self) -> u64 {
         self.dangling
     }

@@ -1,6 +1,5 @@
-//! Entries that came in a session and were not stored, since their authors may not write in this
-//! granted topic as far as is known (`ENT-40`). What the owner says later in the session can let
-//! them in; else what the provider vouches for is not what is held here, and nobody is to blame.
+//! Entries received but not stored because their authors lack write access (`ENT-40`). Unless a
+//! grant arrives later in the session, it ends as cut, without blame.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +10,10 @@ use crate::{
     view::{View, ViewError},
 };
 
-/// What was withheld in one session.
 #[derive(Debug, Default)]
 pub(in crate::client) struct Withheld {
     entries: BTreeSet<EntryHash>,
-    /// There were more than are remembered.
+    /// Set when `entries` overflowed.
     more: bool,
 }
 
@@ -30,12 +28,12 @@ impl Withheld {
         }
     }
 
-    /// Whether anything was withheld, stored since or not.
+    /// Whether any entry was withheld, even if it was stored later.
     pub(super) fn is_any(&self) -> bool {
         !self.entries.is_empty()
     }
 
-    /// Whether something of it is still not stored.
+    /// Whether any withheld entry is still not stored.
     pub(super) fn is_open(&self, view: &dyn View) -> Result<bool, ViewError> {
         if self.more {
             return Ok(true);
