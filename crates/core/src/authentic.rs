@@ -102,12 +102,10 @@ impl Chains {
         let mut is_tip: Vec<bool> = (0..self.before.len())
             .map(|at| self.stands_for[at] == at)
             .collect();
-        self.before
-            .iter()
-            .flatten()
-            .for_each(|&at| is_tip[at] = false);
-        let tips = is_tip.into_iter().enumerate();
-        tips.filter_map(|(at, is_tip)| is_tip.then_some(at))
+        for &at in self.before.iter().flatten() {
+            is_tip[at] = false;
+        }
+        (0..is_tip.len()).filter(move |&at| is_tip[at])
     }
 }
 

@@ -38,6 +38,13 @@ pub enum Malformed {
     },
 }
 
+impl Malformed {
+    /// `what` breaks `rule`.
+    pub const fn rule(what: &'static str, rule: &'static str) -> Self {
+        Self::Rule { what, rule }
+    }
+}
+
 /// Encodes a value. Panics on a map or sequence of unknown length, which no wire type has.
 pub fn encode_canonical<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     postcard::to_stdvec(value).expect("our wire types have known lengths")

@@ -92,10 +92,7 @@ impl Manifest {
     }
 
     fn check(&self) -> Result<(), Malformed> {
-        let rule = |rule| Malformed::Rule {
-            what: "space manifest",
-            rule,
-        };
+        let rule = |rule| Malformed::rule("space manifest", rule);
         if self.topics.len() > limit::SPACE_TOPICS_MAX {
             return Err(rule("ENT-33: at most 1,024 topics"));
         }

@@ -23,13 +23,17 @@ impl Coverage {
         matches!(self, Self::Complete)
     }
 
+    /// The floor, or `None`, which sorts lowest, if nothing has been pruned.
+    pub const fn floor(&self) -> Option<OrderKey> {
+        match self {
+            Self::Complete => None,
+            Self::From { floor } => Some(*floor),
+        }
+    }
+
     /// Whether this reaches back at least as far as `other`.
     pub fn reaches(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Complete, _) => true,
-            (Self::From { .. }, Self::Complete) => false,
-            (Self::From { floor }, Self::From { floor: other }) => floor <= other,
-        }
+        self.floor() <= other.floor()
     }
 }
 

@@ -34,17 +34,12 @@ impl SignedEntry {
         header.check()?;
         check_body(&header, &wire.items)?;
         let hash = entry_hash(&wire.header, &wire.signature);
-        let WireEntry {
-            header: header_bytes,
-            signature,
-            items,
-        } = wire;
         Ok(Self(Entry {
             header,
-            header_bytes,
-            signature,
+            header_bytes: wire.header,
+            signature: wire.signature,
             hash,
-            items,
+            items: wire.items,
         }))
     }
 
@@ -93,18 +88,8 @@ impl SignedEntry {
 
     /// Verifies the entry's own signature strictly (`ENT-1`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
-        let Entry {
-            header,
-            header_bytes,
-            signature,
-            ..
-        } = &self.0;
-        keys.verify(
-            header.author,
-            Domain::EntrySignature,
-            header_bytes,
-            signature,
-        )
+        let (author, bytes) = (self.0.header.author, &self.0.header_bytes);
+        keys.verify(author, Domain::EntrySignature, bytes, &self.0.signature)
     }
 
     pub(crate) fn accept(self) -> Verified<Entry> {
@@ -119,10 +104,7 @@ fn entry_hash(header: &[u8], signature: &SignatureBytes) -> EntryHash {
 }
 
 fn check_body(header: &EntryHeader, items: &[Item]) -> Result<(), Malformed> {
-    let rule = |rule| Malformed::Rule {
-        what: "entry body",
-        rule,
-    };
+    let rule = |rule| Malformed::rule("entry body", rule);
     if items.len() != usize::from(header.items) {
         return Err(rule("ENT-1: as many items as the header says"));
     }

@@ -31,6 +31,7 @@ mod id;
 pub mod limit;
 mod note;
 mod rate;
+mod refusal;
 mod set;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -38,7 +39,6 @@ pub mod testing;
 mod ticket;
 #[deny(missing_docs)]
 mod time;
-#[deny(missing_docs)]
 mod writing;
 
 pub use authentic::{Authenticity, authenticate};
@@ -60,6 +60,7 @@ pub use id::{
 };
 pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
 pub use rate::{Bucket, Rate};
+pub use refusal::RefuseReason;
 pub use set::{OrderKey, SetSum};
 pub use ticket::{Ticket, TicketInvalid, TopicKeys, TopicSecret};
 pub use time::{Duration, Instant, Timestamp};

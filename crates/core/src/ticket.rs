@@ -246,10 +246,7 @@ impl Ticket {
     }
 
     fn check(&self) -> Result<(), Malformed> {
-        let rule = |rule| Malformed::Rule {
-            what: "ticket",
-            rule,
-        };
+        let rule = |rule| Malformed::rule("ticket", rule);
         if self.writing == Writing::Granted && self.owner == NodeId::NOBODY {
             return Err(rule("ENT-40: a granted topic has an owner"));
         }

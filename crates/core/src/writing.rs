@@ -14,6 +14,7 @@ use crate::{
 
 /// Who may write to a topic. It is part of the topic's id, so it cannot change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[deny(missing_docs)]
 pub enum Writing {
     /// Every node that holds the topic's secret.
     #[default]
@@ -22,6 +23,7 @@ pub enum Writing {
     Granted,
 }
 
+#[deny(missing_docs)]
 impl Writing {
     /// The word used on the command line and in JSON.
     pub const fn as_str(self) -> &'static str {
@@ -70,16 +72,8 @@ pub struct RevocationPoint {
 impl RevocationPoint {
     /// Starts at the last entry that the revocation preserves.
     pub fn new(last: Option<(Seq, EntryHash)>) -> Self {
-        match last {
-            Some((seq, hash)) => Self {
-                seq: seq.get(),
-                hash,
-            },
-            None => Self {
-                seq: 0,
-                hash: EntryHash::MIN,
-            },
-        }
+        let (seq, hash) = last.map_or((0, EntryHash::MIN), |(seq, hash)| (seq.get(), hash));
+        Self { seq, hash }
     }
 
     pub const fn from_parts(seq: u64, hash: EntryHash) -> Self {

@@ -46,12 +46,10 @@ impl Routes {
 
     /// Counts the inbound sessions of one client, or of all.
     pub(crate) fn served(&self, client: Option<NodeId>) -> usize {
-        let to_it = |route: &&Route| client.is_none_or(|client| route.peer == client);
-        let served = self
-            .sessions
+        self.sessions
             .values()
-            .filter(|it| it.side == Side::Provider);
-        served.filter(to_it).count()
+            .filter(|it| it.side == Side::Provider && client.is_none_or(|client| it.peer == client))
+            .count()
     }
 
     pub(crate) fn next_batch(&mut self, topic: TopicId) -> BatchId {

@@ -93,7 +93,7 @@ pub(crate) const fn refused(reason: RefuseReason) -> &'static str {
         RefuseReason::NotProvider => "it does not serve this topic",
         RefuseReason::Restarting => "it is starting or stopping",
         RefuseReason::StoreError => "it cannot read its store",
-        RefuseReason::TokenUnserviceable => "it cannot go on from the last session",
+        RefuseReason::Superseded => "it is already syncing with this node",
     }
 }
 

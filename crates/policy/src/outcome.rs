@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+pub use osier_core::RefuseReason;
 use osier_core::{Completeness, Coverage, Instant, OrderKey, SessionId, StateHash};
 
 use crate::deadline::hedge_at;
@@ -127,24 +128,4 @@ pub enum CutReason {
     Fault,
     /// The local disk failed; the provider is not to blame.
     Disk,
-}
-
-/// Why a provider would not serve. "The other session of the same pair goes on instead" is not
-/// among them: that leaves the outcome to the other session.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum RefuseReason {
-    /// It does not know the topic, or will not say.
-    UnknownTopic,
-    /// No wire version in common.
-    Version,
-    /// Too much to do.
-    Overloaded,
-    /// It does not serve the topic.
-    NotProvider,
-    /// Its store is not open yet, or is closing.
-    Restarting,
-    /// Its store cannot be read.
-    StoreError,
-    /// It cannot serve our resume token.
-    TokenUnserviceable,
 }

@@ -79,8 +79,9 @@ fn storage_first<'a, P: Proof + 'a>(
     candidates: &'a [Candidate<'a, P>],
     held: Held,
 ) -> RuleResult<'a, P> {
-    let complete = |candidate: &&Candidate<'_, P>| candidate.coverage() == Some(Coverage::Complete);
-    let complete = candidates.iter().find(complete);
+    let complete = candidates
+        .iter()
+        .find(|it| it.coverage() == Some(Coverage::Complete));
     // Once one archive is complete, do not wait for another that needs over an hour.
     let is_awaited = |candidate: &&Candidate<'_, P>| {
         candidate.is_archive() && !(complete.is_some() && candidate.provider.outcome.is_crawling())

@@ -99,30 +99,20 @@ fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
 pub(crate) fn open<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<NodeId> {
-    let open = candidates
+    candidates
         .into_iter()
-        .filter(|candidate| candidate.is_open());
-    open.map(|candidate| candidate.node).collect()
+        .filter_map(|it| it.is_open().then_some(it.node))
+        .collect()
 }
 
 /// The drained candidate that reaches back furthest; ties go to the best (`POL-6`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Option<&'a Candidate<'a, P>> {
-    let drained = candidates
+    candidates
         .into_iter()
-        .filter_map(|candidate| Some((candidate, floor(candidate.coverage()?))));
-    drained
-        .min_by_key(|(_, floor)| *floor)
-        .map(|(candidate, _)| candidate)
-}
-
-/// `None`, the lowest, when nothing has been dropped.
-const fn floor(coverage: Coverage) -> Option<OrderKey> {
-    match coverage {
-        Coverage::Complete => None,
-        Coverage::From { floor } => Some(floor),
-    }
+        .filter(|it| it.coverage().is_some())
+        .min_by_key(|it| it.coverage()?.floor())
 }
 
 /// Groups drained candidates by state hash, keeping the best first (`POL-6`).

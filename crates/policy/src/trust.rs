@@ -50,9 +50,7 @@ impl TrustList {
     /// Every trusted node, best first.
     pub fn entries(&self) -> Vec<TrustEntry> {
         let named = self.own.keys().chain(self.grants.keys()).chain(&self.owner);
-        let mut nodes: Vec<NodeId> = named.copied().collect();
-        nodes.sort_unstable();
-        nodes.dedup();
+        let nodes: BTreeSet<NodeId> = named.copied().collect();
         let mut entries: Vec<_> = nodes.into_iter().filter_map(|n| self.entry(n)).collect();
         entries.sort_unstable_by_key(|entry| (entry.standing, entry.node));
         entries
@@ -85,11 +83,6 @@ impl TrustList {
     /// Removes a node from the local list, so that grants and ownership decide again.
     pub fn forget(&mut self, node: NodeId) {
         self.own.remove(&node);
-    }
-
-    /// What the own list says, by node id: for storing it.
-    pub fn own(&self) -> impl Iterator<Item = (NodeId, OwnMark)> {
-        self.own.iter().map(|(node, mark)| (*node, *mark))
     }
 
     /// Replaces all grants and returns how many exceeded the limit. The best standings win, among

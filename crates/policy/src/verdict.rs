@@ -170,7 +170,7 @@ fn synced<P: Proof>(
 ) -> Verdict<P> {
     let proof = candidate
         .proof()
-        .expect("a rule is satisfied by a drained seat");
+        .expect("a rule is satisfied by a drained candidate");
     Verdict::Synced {
         by: Voucher::Provider {
             node: candidate.node,

@@ -74,11 +74,7 @@ pub fn decode_gossip(
     let signed: Signed<GossipMessage> = decode_canonical("gossip envelope", bytes, room)?;
     let message = signed.verify(keys)?;
     match broken_rule(&message.body) {
-        Some(rule) => Err(Malformed::Rule {
-            what: "gossip message",
-            rule,
-        }
-        .into()),
+        Some(rule) => Err(Malformed::rule("gossip message", rule).into()),
         None => Ok(message),
     }
 }

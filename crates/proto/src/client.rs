@@ -13,25 +13,26 @@ mod upload;
 use std::sync::Arc;
 
 pub use judge::Evidence;
-use judge::{Judgement, Parked, Repair, Withheld};
+use judge::{Counted, Judgement, Parked, Repair, Withheld};
 use osier_core::{
-    EntryHash, Instant, KeyCache, NodeId, OrderKey, RequestId, Role, SessionId, TopicId, TopicKeys,
+    EntryHash, Instant, NodeId, OrderKey, RequestId, Role, StateHash, TopicId, TopicKeys,
 };
 use receive::{Finding, Vouching};
 use upload::Upload;
 
 use crate::{
+    channel::Channel,
     fault::{Fault, Incompatible, Rule},
     intake::Intake,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
-    output::{ClientEnd, Outbox, SessionOutput, Started},
+    output::{ClientEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::{Moved, Watch},
+    timer::Moved,
     token::Token,
-    version::{SPOKEN, WIRE_VERSION_1},
+    version::SPOKEN,
     view::{Source, View, ViewError},
     window,
 };
@@ -70,11 +71,8 @@ pub struct ClientSession {
     config: ClientConfig,
     /// The snapshot described in `Hello`, against which the difference is computed.
     view: Box<dyn View>,
-    ours: Summary,
     state: State,
-    outbox: Outbox,
-    watch: Watch,
-    keys: KeyCache,
+    channel: Channel,
 }
 
 #[derive(Debug)]
@@ -90,6 +88,8 @@ enum State {
 #[derive(Debug)]
 struct Granted {
     ack: HelloAck,
+    /// The summary sent in `Hello`.
+    ours: Summary,
     /// Differs from `ack.mode` after a fallback from heads to ranges.
     mode: Mode,
     finding: Finding,
@@ -99,11 +99,21 @@ struct Granted {
     upload: Upload,
     vouching: Vouching,
     parked: Option<Box<Parked>>,
+    /// Set once the marker's counts match, so that a later repair cannot upset them.
+    counted: Option<Counted>,
     repair: Repair,
     withheld: Withheld,
 }
 
 impl Granted {
+    fn reply(&self, verdict: Verdict, state: StateHash) -> Message {
+        Message::Received(Received {
+            session: self.ack.session,
+            verdict,
+            state,
+        })
+    }
+
     fn floor(&self) -> Option<OrderKey> {
         self.ack.window.map(|window| window.floor)
     }
@@ -130,7 +140,6 @@ impl ClientSession {
     /// Takes a snapshot and queues `Hello` (`SES-2`).
     pub fn new(config: ClientConfig, now: Instant) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
-        let ours = view.summary();
         let proof = config
             .keys
             .proof(config.me, config.provider, &config.binding, config.request);
@@ -139,30 +148,17 @@ impl ClientSession {
             request: config.request,
             proof,
             role: config.role,
-            summary: ours,
+            summary: view.summary(),
             token: config.token.clone(),
         };
         let mut session = Self {
             config,
             view,
-            ours,
             state: State::Asked,
-            outbox: Outbox::default(),
-            watch: Watch::new(now),
-            keys: KeyCache::new(),
+            channel: Channel::new(now),
         };
-        session.send(Message::Hello(hello), now);
+        session.channel.send(Message::Hello(hello), now);
         Ok(session)
-    }
-
-    /// The session's name, once granted and until it has its end.
-    pub fn session(&self) -> Option<SessionId> {
-        self.granted().map(|granted| granted.ack.session)
-    }
-
-    /// How the difference is found, once granted and until the end.
-    pub fn mode(&self) -> Option<Mode> {
-        self.granted().map(|granted| granted.mode)
     }
 
     fn granted(&self) -> Option<&Granted> {
@@ -182,29 +178,19 @@ impl ClientSession {
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Rule::Unexpected {
-            message,
-            at: self.at(),
-        }
-        .into()
-    }
-
-    fn send(&mut self, message: Message, now: Instant) {
-        self.watch.spoke(now);
-        self.outbox.push(SessionOutput::Send(message));
+        Fault::unexpected(message, self.at())
     }
 
     /// Reports progress other than received entries, at a limited rate.
     fn progress_slowly(&mut self, now: Instant) {
-        if self.has_ended() || !self.watch.tells(now) {
+        if self.has_ended() || !self.channel.watch.tells(now) {
             return;
         }
         let granted = self.granted();
-        let progress = SessionOutput::Progress {
+        self.channel.push(SessionOutput::Progress {
             received: granted.map_or(0, |granted| granted.intake.arrived().count()),
             expected: granted.and_then(|granted| granted.expected),
-        };
-        self.outbox.push(progress);
+        });
     }
 
     fn has_ended(&self) -> bool {
@@ -214,7 +200,16 @@ impl ClientSession {
     fn end(&mut self, end: ClientEnd) {
         assert!(!self.has_ended(), "a session ends once");
         self.state = State::Over;
-        self.outbox.push(SessionOutput::ClientEnded(end));
+        self.channel.push(SessionOutput::ClientEnded(end));
+    }
+
+    /// Stops the session. If only uploads were left, its earlier result stands.
+    fn abort(&mut self, end: ClientEnd) {
+        if self.has_ended() {
+            self.state = State::Over;
+        } else {
+            self.end(end);
+        }
     }
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
@@ -223,7 +218,23 @@ impl ClientSession {
             (State::Over, _) | (State::Tail(_), Message::Alive(_)) => Ok(()),
             (State::Asked, Message::HelloAck(ack)) => self.on_ack(ack, now),
             (State::Asked, Message::Refuse(refuse)) => self.on_refuse(&refuse),
-            (State::Granted(_), message) => self.on_granted(message, now),
+            (State::Granted(granted), Message::Alive(alive)) => {
+                // A keep-alive is progress only while the provider has something to compare.
+                let is_comparing =
+                    granted.finding.awaits_provider() && alive.phase == Phase::Finding;
+                if is_comparing && self.channel.watch.may_work(now) {
+                    self.progress_slowly(now);
+                }
+                Ok(())
+            }
+            (State::Granted(granted), Message::Failed(marker)) => {
+                let reason = granted.bound_failure(marker, &self.config)?;
+                self.end(ClientEnd::Failed(reason));
+                Ok(())
+            }
+            (State::Granted(granted), message) => {
+                granted.on_message(message, &self.config, &*self.view, &mut self.channel, now)
+            }
             (State::Asked | State::Tail(_), _) => Err(self.unexpected(name)),
         }
     }
@@ -255,12 +266,11 @@ impl ClientSession {
         if !proven {
             return Err(Rule::Proof.into());
         }
-        check_mode(&self.ours, &ack, config.token.is_some())?;
+        let ours = self.view.summary();
+        check_mode(&ours, &ack, config.token.is_some())?;
         let peers = std::mem::take(&mut self.config.peers);
-        if ack.version > WIRE_VERSION_1 && !peers.is_empty() {
-            self.send(Message::Peers(peers), now);
-        }
-        self.outbox.push(SessionOutput::Started(Started {
+        self.channel.send_peers(peers, ack.version, now);
+        self.channel.push(SessionOutput::Started(Started {
             session: ack.session,
             mode: ack.mode,
             role: ack.role,
@@ -280,9 +290,11 @@ impl ClientSession {
             upload: Upload::begin(ack.mode),
             vouching: Vouching::default(),
             parked: None,
+            counted: None,
             repair: Repair::Unused,
             withheld: Withheld::default(),
             ack,
+            ours,
         }));
         Ok(())
     }
@@ -296,19 +308,19 @@ impl ClientSession {
         let last = all || granted.parked.is_some() || granted.vouching.closed;
         if last || granted.intake.is_due(now) {
             let ingest = granted.intake.admit(&*self.config.source, &*self.view)?;
-            self.outbox.extend(ingest.map(SessionOutput::Ingest));
+            self.channel.extend(ingest.map(SessionOutput::Ingest));
         }
         Ok(())
     }
 
     /// Checks the parked marker, if any, and acts on the result.
     fn settle(&mut self, now: Instant) {
-        if !matches!(&self.state, State::Granted(granted) if granted.parked.is_some()) {
+        let State::Granted(granted) = &mut self.state else {
             return;
-        }
-        match self.judge(now) {
+        };
+        match granted.judge(&self.config, &*self.view, now) {
             Ok(Judgement::Wait) => {}
-            Ok(Judgement::Ask(hashes)) => self.ask_again(hashes, now),
+            Ok(Judgement::Ask(hashes)) => self.channel.send(granted.ask_again(hashes), now),
             Ok(Judgement::Drained(evidence)) => {
                 self.conclude(Verdict::Drained, ClientEnd::Drained(evidence), now);
             }
@@ -329,48 +341,23 @@ impl ClientSession {
         let State::Granted(granted) = std::mem::replace(&mut self.state, State::Asked) else {
             unreachable!("only a granted session is concluded");
         };
-        let session = granted.ack.session;
         self.end(end);
+        self.channel.send(granted.reply(verdict, state), now);
         if !granted.upload.is_done() {
             self.state = State::Tail(granted.upload);
         }
-        self.send(
-            Message::Received(Received {
-                session,
-                verdict,
-                state,
-            }),
-            now,
-        );
     }
 
     fn end_by(&mut self, fault: Fault, now: Instant) {
-        if self.has_ended() {
-            self.state = State::Over;
-            return;
-        }
         // Tell the provider that its marker was rejected, so that it can log that.
-        let parked = matches!(&self.state, State::Granted(granted) if granted.parked.is_some());
-        if let (Some(session), true) = (self.session(), parked && fault.blames_peer()) {
-            let (verdict, state) = (Verdict::Rejected, self.ours.state);
-            self.send(
-                Message::Received(Received {
-                    session,
-                    verdict,
-                    state,
-                }),
-                now,
-            );
+        if let Some(granted) = self.granted()
+            && granted.parked.is_some()
+            && fault.blames_peer()
+        {
+            let reply = granted.reply(Verdict::Rejected, granted.ours.state);
+            self.channel.send(reply, now);
         }
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn store_failed(&mut self, now: Instant) {
-        let error = ViewError {
-            doing: "storing a batch",
-            cause: "the batch was not stored".to_owned(),
-        };
-        self.end_by(error.into(), now);
+        self.abort(ClientEnd::Fault(fault));
     }
 
     fn phase(&self) -> Phase {
@@ -423,7 +410,7 @@ impl Session for ClientSession {
             return;
         }
         let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.watch.heard_message(is_sign_of_life, now);
+        self.channel.watch.heard_message(is_sign_of_life, now);
         if !is_sign_of_life {
             self.progress_slowly(now);
         }
@@ -435,19 +422,21 @@ impl Session for ClientSession {
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
-        if !self.is_over() && self.watch.moved_bytes(bytes, now) {
+        if !self.is_over() && self.channel.watch.moved_bytes(bytes, now) {
             self.progress_slowly(now);
         }
     }
 
     fn work(&mut self, now: Instant) -> bool {
-        match self.compare(now) {
-            Ok(worked) => worked,
-            Err(fault) => {
-                self.end_by(fault, now);
-                true
-            }
+        let State::Granted(granted) = &mut self.state else {
+            return false;
+        };
+        match granted.compare(&*self.view, &mut self.channel, now) {
+            Ok(false) => return false,
+            Ok(true) => self.progress_slowly(now),
+            Err(fault) => self.end_by(fault, now),
         }
+        true
     }
 
     fn has_work(&self) -> bool {
@@ -463,16 +452,16 @@ impl Session for ClientSession {
 
     fn durable(&mut self, batch: u64, ok: bool, now: Instant) {
         let was_blocked = !self.wants_input();
-        self.watch.moved(now);
+        self.channel.watch.moved(now);
         let State::Granted(granted) = &mut self.state else {
             return;
         };
         if !ok {
-            return self.store_failed(now);
+            return self.end_by(ViewError::not_stored().into(), now);
         }
         let source = &*self.config.source;
         match granted.intake.durable(batch, source, &*self.view) {
-            Ok(ingest) => self.outbox.extend(ingest.map(SessionOutput::Ingest)),
+            Ok(ingest) => self.channel.extend(ingest.map(SessionOutput::Ingest)),
             Err(error) => return self.end_by(error.into(), now),
         }
         if granted.mode == Mode::Empty {
@@ -484,16 +473,14 @@ impl Session for ClientSession {
             }
         }
         if was_blocked && self.wants_input() {
-            self.watch.heard(now);
+            self.channel.watch.heard(now);
         }
         self.settle(now);
     }
 
     fn stream_closed(&mut self, now: Instant) {
         match &mut self.state {
-            State::Over => {}
-            State::Tail(_) => self.state = State::Over,
-            State::Asked => self.end(ClientEnd::Lost),
+            State::Asked | State::Tail(_) | State::Over => self.abort(ClientEnd::Lost),
             State::Granted(granted) => {
                 granted.vouching.closed = true;
                 let is_parked = granted.parked.is_some();
@@ -509,17 +496,11 @@ impl Session for ClientSession {
     }
 
     fn fault(&mut self, fault: Fault, now: Instant) {
-        if !self.is_over() {
-            self.end_by(fault, now);
-        }
+        self.end_by(fault, now);
     }
 
     fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        if self.has_ended() {
-            self.state = State::Over;
-        } else {
-            self.end(ClientEnd::Failed(reason));
-        }
+        self.abort(ClientEnd::Failed(reason));
     }
 
     fn on_time(&mut self, now: Instant) {
@@ -530,19 +511,15 @@ impl Session for ClientSession {
             return self.end_by(fault, now);
         }
         self.settle(now);
-        if !self.is_over() && now >= self.watch.gone_at(self.wants_input()) {
-            if self.has_ended() {
-                self.state = State::Over;
-            } else {
-                self.end(ClientEnd::Silent);
-            }
+        if !self.is_over() && now >= self.channel.watch.gone_at(self.wants_input()) {
+            self.abort(ClientEnd::Silent);
         }
-        if !self.is_over() && now >= self.watch.alive_at() && !self.outbox.has_sends() {
+        if !self.is_over() && self.channel.needs_keep_alive(now) {
             let alive = Alive {
                 phase: self.phase(),
                 sent: self.sent(),
             };
-            self.send(Message::Alive(alive), now);
+            self.channel.send(Message::Alive(alive), now);
         }
     }
 
@@ -550,24 +527,26 @@ impl Session for ClientSession {
         if self.is_over() {
             return None;
         }
-        let deadline = self.watch.deadline(self.wants_input());
+        let deadline = self.channel.watch.deadline(self.wants_input());
         let granted = self.granted();
         let gathered = granted.and_then(|granted| granted.intake.judged_at());
         let parked = granted.and_then(Granted::judged_at);
-        let sooner = gathered.into_iter().chain(parked).min();
-        Some(sooner.map_or(deadline, |sooner| deadline.min(sooner)))
+        [Some(deadline), gathered, parked]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
-        self.outbox.pop()
+        self.channel.pop()
     }
 
     fn has_output(&self) -> bool {
-        !self.outbox.is_empty()
+        !self.channel.is_empty()
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        if self.outbox.has_sends() {
+        if self.channel.has_sends() {
             return None;
         }
         let upload = match &mut self.state {
@@ -583,8 +562,8 @@ impl Session for ClientSession {
             }
         };
         if message.is_some() {
-            self.watch.spoke(now);
-            self.watch.moved(now);
+            self.channel.watch.spoke(now);
+            self.channel.watch.moved(now);
         }
         if matches!(&self.state, State::Tail(upload) if upload.is_done()) {
             self.state = State::Over;

@@ -166,6 +166,10 @@ impl CloseCode {
 }
 
 impl Fault {
+    pub(crate) fn unexpected(message: &'static str, at: &'static str) -> Self {
+        Rule::Unexpected { message, at }.into()
+    }
+
     pub const fn close_code(&self) -> CloseCode {
         match self {
             Self::Malformed(_) => CloseCode::Malformed,
@@ -200,11 +204,7 @@ impl From<osier_reconcile::ReconcileError<ViewError>> for Fault {
             E::Incompatible { version } => Incompatible::RangeVersion(version).into(),
             E::Misbehaved(rule) => Rule::Ranges(rule).into(),
             E::Storage(error) => Self::Local(error),
-            E::Ended => Rule::Unexpected {
-                message: "Range",
-                at: "the ranges are settled",
-            }
-            .into(),
+            E::Ended => Self::unexpected("Range", "the ranges are settled"),
         }
     }
 }

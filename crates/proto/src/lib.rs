@@ -27,7 +27,7 @@
 //! | modules | contents |
 //! | --- | --- |
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
-//! | `client`, `provider` | the state machines; the client produces [`Evidence`] |
+//! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
@@ -36,6 +36,7 @@
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
 mod announce;
+mod channel;
 mod client;
 mod fault;
 mod frame;

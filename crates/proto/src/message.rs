@@ -1,6 +1,7 @@
 //! Session messages (`SES-1`). The order of variants and fields is the wire format: append only,
 //! and add a golden vector for each variant.
 
+pub use osier_core::RefuseReason;
 use osier_core::{
     Coverage, EntryHash, Head, OrderKey, RequestId, Role, SessionId, SetSum, Signed, StateHash,
     WireEntry,
@@ -14,7 +15,7 @@ use crate::{
 };
 
 /// A message on a session's stream. Each variant names its sender.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
 pub enum Message {
     /// Client: asks for a session.
     Hello(Hello),
@@ -81,26 +82,9 @@ pub struct Summary {
 }
 
 impl Message {
-    /// The message's name, for faults and logs.
-    pub const fn name(&self) -> &'static str {
-        match self {
-            Self::Hello(_) => "Hello",
-            Self::HelloAck(_) => "HelloAck",
-            Self::Refuse(_) => "Refuse",
-            Self::Heads(_) => "Heads",
-            Self::Range(_) => "Range",
-            Self::Want(_) => "Want",
-            Self::Expect(_) => "Expect",
-            Self::Entries(_) => "Entries",
-            Self::Holes(_) => "Holes",
-            Self::Alive(_) => "Alive",
-            Self::CompleteV1(_) => "CompleteV1",
-            Self::Failed(_) => "Failed",
-            Self::Received(_) => "Received",
-            Self::UploadEnd => "UploadEnd",
-            Self::Complete(_) => "Complete",
-            Self::Peers(_) => "Peers",
-        }
+    /// The variant's name, for errors and logs.
+    pub fn name(&self) -> &'static str {
+        self.into()
     }
 }
 
@@ -167,26 +151,6 @@ pub struct Refuse {
     pub reason: RefuseReason,
     /// When to ask again, in milliseconds; 0 when asking again will not help.
     pub retry_after_ms: u64,
-}
-
-/// Why a session is not granted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RefuseReason {
-    /// No topic of this node fits the proof; also said to one without the secret.
-    UnknownTopic,
-    /// No wire version in common.
-    Version,
-    /// Too many sessions.
-    Overloaded,
-    /// This node does not serve the topic.
-    NotProvider,
-    /// The store is not open yet, or is closing.
-    Restarting,
-    /// The store cannot be read.
-    StoreError,
-    /// The other side's own session of the same pair and topic goes on instead.
-    Superseded,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,5 @@
 //! The outputs of a session, including the ways in which it can end.
 
-use std::collections::VecDeque;
-
 use osier_core::{Entry, Role, SessionId, StateHash, Verified};
 
 use crate::{
@@ -147,41 +145,5 @@ impl ProviderEnd {
             Self::Fault(fault) => fault.close_code(),
             Self::Silent => CloseCode::Silent,
         }
-    }
-}
-
-/// Pending outputs. Needs no limit: an input adds only a few, and the driver then drains them.
-#[derive(Debug, Default)]
-pub(crate) struct Outbox {
-    queue: VecDeque<SessionOutput>,
-    sends: usize,
-}
-
-impl Outbox {
-    pub(crate) fn push(&mut self, output: SessionOutput) {
-        self.sends += usize::from(matches!(output, SessionOutput::Send(_)));
-        self.queue.push_back(output);
-    }
-
-    pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = SessionOutput>) {
-        outputs.into_iter().for_each(|output| self.push(output));
-    }
-
-    pub(crate) fn pop(&mut self) -> Option<SessionOutput> {
-        let output = self.queue.pop_front()?;
-        if matches!(output, SessionOutput::Send(_)) {
-            assert!(self.sends > 0, "every send was counted");
-            self.sends -= 1;
-        }
-        Some(output)
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.queue.is_empty()
-    }
-
-    /// Whether a control message is pending, which must precede bulk data.
-    pub(crate) fn has_sends(&self) -> bool {
-        self.sends > 0
     }
 }

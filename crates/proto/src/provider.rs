@@ -23,6 +23,7 @@ use stream::{Flow, Holes, Repair};
 use upload::Uploads;
 
 use crate::{
+    channel::Channel,
     fault::{Fault, Rule},
     limit::VERSIONS_MAX,
     marker::{FailureReason, HistorySyncFailed},
@@ -30,14 +31,14 @@ use crate::{
         Alive, Entries, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, RefuseReason,
         Summary, Window,
     },
-    output::{Outbox, ProviderEnd, SessionOutput, Started},
-    peer_address::{self, PeerAddress},
+    output::{ProviderEnd, SessionOutput, Started},
+    peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::{Moved, Watch},
+    timer::Moved,
     token::TokenSeal,
     transfer::Tally,
-    version::{self, WIRE_VERSION_1},
+    version,
     view::{Source, View, ViewError},
 };
 
@@ -91,9 +92,7 @@ pub struct ProviderSession {
     marked: bool,
     repair: Repair,
     received: Option<Received>,
-    heard_peers: bool,
-    outbox: Outbox,
-    watch: Watch,
+    channel: Channel,
     over: bool,
 }
 
@@ -171,9 +170,7 @@ impl ProviderSession {
             marked: false,
             repair: Repair::Unused,
             received: None,
-            heard_peers: false,
-            outbox: Outbox::default(),
-            watch: Watch::new(now),
+            channel: Channel::new(now),
             over: false,
             view,
             config,
@@ -189,24 +186,20 @@ impl ProviderSession {
             self.config
                 .keys
                 .proof(me, self.config.client, &self.config.binding, self.request);
-        self.send(
-            Message::HelloAck(HelloAck {
-                version: self.version,
-                session: self.config.session,
-                proof,
-                role: self.config.role,
-                summary: self.ours,
-                mode: self.mode,
-                token_unserviceable,
-                window: self.window,
-            }),
-            now,
-        );
+        let ack = HelloAck {
+            version: self.version,
+            session: self.config.session,
+            proof,
+            role: self.config.role,
+            summary: self.ours,
+            mode: self.mode,
+            token_unserviceable,
+            window: self.window,
+        };
+        self.channel.send(Message::HelloAck(ack), now);
         let peers = std::mem::take(&mut self.config.peers);
-        if self.version > WIRE_VERSION_1 && !peers.is_empty() {
-            self.send(Message::Peers(peers), now);
-        }
-        self.outbox.push(SessionOutput::Started(Started {
+        self.channel.send_peers(peers, self.version, now);
+        self.channel.push(SessionOutput::Started(Started {
             session: self.config.session,
             mode: self.mode,
             role: hello.role,
@@ -215,35 +208,16 @@ impl ProviderSession {
         }));
     }
 
-    pub fn session(&self) -> SessionId {
-        self.config.session
-    }
-
-    /// How the difference is found: as begun, or `Ranges` once heads were not enough.
-    pub fn mode(&self) -> Mode {
-        self.mode
-    }
-
-    /// Entries sent so far.
-    pub fn sent(&self) -> u64 {
-        self.sent.count()
-    }
-
     /// Whether either side has pruned, or may prune during the session.
     fn is_with_ring(&self) -> bool {
         let ring = Role::Replay;
         self.window.is_some() || self.config.role == ring || self.client_role == ring
     }
 
-    fn send(&mut self, message: Message, now: Instant) {
-        self.watch.spoke(now);
-        self.outbox.push(SessionOutput::Send(message));
-    }
-
     fn end(&mut self, end: ProviderEnd) {
         assert!(!self.over, "a session ends once");
         self.over = true;
-        self.outbox.push(SessionOutput::ProviderEnded(end));
+        self.channel.push(SessionOutput::ProviderEnded(end));
     }
 
     /// Ends the session. The client learns only which side was at fault.
@@ -261,7 +235,7 @@ impl ProviderSession {
             phase: self.phase(),
             sent: self.sent.count(),
         };
-        self.send(Message::Alive(alive), now);
+        self.channel.send(Message::Alive(alive), now);
     }
 
     /// Sends a failure marker, unless the completion marker is already out.
@@ -276,7 +250,8 @@ impl ProviderSession {
             request: self.request,
             reason,
         };
-        self.send(Message::Failed(Signed::sign(&self.config.me, &failed)), now);
+        self.channel
+            .send(Message::Failed(Signed::sign(&self.config.me, &failed)), now);
     }
 
     /// What the session is doing, for faults.
@@ -309,7 +284,7 @@ impl ProviderSession {
             Message::UploadEnd => self.on_upload_end(),
             Message::Want(want) => self.on_want(&want),
             Message::Received(received) => self.on_received(received),
-            Message::Peers(peers) => self.on_peers(peers),
+            Message::Peers(peers) => Ok(self.channel.on_peers(peers)?),
             Message::Hello(_)
             | Message::HelloAck(_)
             | Message::Refuse(_)
@@ -322,11 +297,7 @@ impl ProviderSession {
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Rule::Unexpected {
-            message,
-            at: self.at(),
-        }
-        .into()
+        Fault::unexpected(message, self.at())
     }
 
     fn on_entries(&mut self, entries: Entries, now: Instant) -> Result<(), Fault> {
@@ -335,21 +306,12 @@ impl ProviderSession {
         }
         let source = &*self.config.source;
         if let Some(ingest) = self.uploads.take(entries, source, &*self.view, now)? {
-            self.outbox.push(SessionOutput::Ingest(ingest));
+            self.channel.push(SessionOutput::Ingest(ingest));
         }
-        self.outbox.push(SessionOutput::Progress {
+        self.channel.push(SessionOutput::Progress {
             received: self.uploads.received(),
             expected: Some(self.uploads.wanted()),
         });
-        Ok(())
-    }
-
-    fn on_peers(&mut self, peers: Vec<PeerAddress>) -> Result<(), Fault> {
-        if std::mem::replace(&mut self.heard_peers, true) {
-            return Err(Rule::PeersForm.into());
-        }
-        peer_address::check(&peers)?;
-        self.outbox.push(SessionOutput::Peers(peers));
         Ok(())
     }
 
@@ -400,7 +362,7 @@ impl Session for ProviderSession {
             return;
         }
         let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.watch.heard_message(is_sign_of_life, now);
+        self.channel.watch.heard_message(is_sign_of_life, now);
         if let Err(fault) = self.on_message(message, now) {
             return self.end_by(fault, now);
         }
@@ -409,7 +371,7 @@ impl Session for ProviderSession {
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
         if !self.over {
-            self.watch.moved_bytes(bytes, now);
+            self.channel.watch.moved_bytes(bytes, now);
         }
     }
 
@@ -444,21 +406,18 @@ impl Session for ProviderSession {
             return;
         }
         let was_blocked = !self.wants_input();
-        self.watch.moved(now);
+        self.channel.watch.moved(now);
         let outcome = if ok {
             let source = &*self.config.source;
             self.uploads.durable(batch, source, &*self.view)
         } else {
-            Err(ViewError {
-                doing: "storing a batch",
-                cause: "the batch was not stored".to_owned(),
-            })
+            Err(ViewError::not_stored())
         };
         match outcome {
             Ok(ingest) => {
-                self.outbox.extend(ingest.map(SessionOutput::Ingest));
+                self.channel.extend(ingest.map(SessionOutput::Ingest));
                 if was_blocked && self.wants_input() {
-                    self.watch.heard(now);
+                    self.channel.watch.heard(now);
                 }
                 self.settle(now);
             }
@@ -467,7 +426,7 @@ impl Session for ProviderSession {
     }
 
     fn stream_closed(&mut self, now: Instant) {
-        self.watch.heard(now);
+        self.channel.watch.heard(now);
         if !self.over && self.received.is_none_or(|_| self.uploads.is_open()) {
             self.end(ProviderEnd::Lost);
         }
@@ -490,35 +449,35 @@ impl Session for ProviderSession {
         if self.over {
             return;
         }
-        if now >= self.watch.gone_at(self.wants_input()) {
+        if now >= self.channel.watch.gone_at(self.wants_input()) {
             return self.end(ProviderEnd::Silent);
         }
-        if now >= self.watch.alive_at() && !self.outbox.has_sends() {
+        if self.channel.needs_keep_alive(now) {
             self.say_alive(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.over).then(|| self.watch.deadline(self.wants_input()))
+        (!self.over).then(|| self.channel.watch.deadline(self.wants_input()))
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
-        self.outbox.pop()
+        self.channel.pop()
     }
 
     fn has_output(&self) -> bool {
-        !self.outbox.is_empty()
+        !self.channel.is_empty()
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        if self.over || self.outbox.has_sends() {
+        if self.over || self.channel.has_sends() {
             return None;
         }
         match self.next_bulk() {
             Ok(message) => {
                 if message.is_some() {
-                    self.watch.spoke(now);
-                    self.watch.moved(now);
+                    self.channel.watch.spoke(now);
+                    self.channel.watch.moved(now);
                 }
                 self.settle(now);
                 message

@@ -19,6 +19,5 @@ pub(crate) const STORE_RETRY_AFTER_MS: u64 = 10_000;
 
 /// Picks the client's most preferred version that we support.
 pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
-    let mut common = offered.iter().filter(|version| SPOKEN.contains(version));
-    common.next().copied()
+    offered.iter().copied().find(|it| SPOKEN.contains(it))
 }

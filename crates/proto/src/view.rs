@@ -68,6 +68,15 @@ pub struct ViewError {
     pub cause: String,
 }
 
+impl ViewError {
+    pub(crate) fn not_stored() -> Self {
+        Self {
+            doing: "storing a batch",
+            cause: "the batch was not stored".to_owned(),
+        }
+    }
+}
+
 /// A consistent snapshot of one topic. Only the scans may take time linear in its size.
 pub trait View: Send {
     /// Entries, state hash, authors and coverage; O(1).

@@ -5,13 +5,9 @@ use osier_reconcile::{Bound, Storage, SubRange};
 
 use crate::view::{View, ViewError, range_item};
 
-/// The higher of both floors; none when both sides keep everything.
+/// The higher of both floors; `None` when neither side has pruned.
 pub(crate) fn common_floor(a: &Coverage, b: &Coverage) -> Option<OrderKey> {
-    let floor = |coverage: &Coverage| match coverage {
-        Coverage::Complete => None,
-        Coverage::From { floor } => Some(*floor),
-    };
-    floor(a).max(floor(b))
+    a.floor().max(b.floor())
 }
 
 /// Whether `key` is at or above the floor in range order.

@@ -126,10 +126,7 @@ impl EntryHeader {
 
     /// Checks the rules that need no body.
     pub(super) fn check(&self) -> Result<(), Malformed> {
-        let rule = |rule| Malformed::Rule {
-            what: "entry header",
-            rule,
-        };
+        let rule = |rule| Malformed::rule("entry header", rule);
         if self.version != VERSION {
             return Err(rule("ENT-1: header version is 1"));
         }

@@ -41,7 +41,7 @@ pub(super) struct Comparisons {
 }
 
 /// How a peer's history relates to ours.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Comparison {
     /// When it was last asked; periodic comparisons take turns.
     pub(super) asked: Instant,
@@ -92,14 +92,7 @@ impl Comparison {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             asked: now,
-            shown: None,
-            claim: None,
-            in_sync: false,
-            agreed: None,
-            differed: None,
-            stale: None,
-            probe: None,
-            next: None,
+            ..Self::default()
         }
     }
 

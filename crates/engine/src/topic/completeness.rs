@@ -37,9 +37,10 @@ impl Topic {
         // The client cannot be missing its own entries.
         unseen.retain(|node| *node != client);
         if unseen.is_empty() {
-            let away = self.peers.iter();
-            let away = away.filter_map(|(node, peer)| Some((*node, peer.in_sync_until?)));
-            let away = listed(away.filter(|(node, _)| *node != client && self.is_archive(*node)));
+            let away = listed(self.peers.iter().filter_map(|(&node, peer)| {
+                let since = peer.in_sync_until?;
+                (node != client && self.is_archive(node)).then_some((node, since))
+            }));
             return Completeness::Complete { away };
         }
         Completeness::Outdated {

@@ -315,11 +315,7 @@ impl Topic {
             provider,
             session,
             still_pending,
-            coverage: if own.reaches(&coverage) {
-                coverage
-            } else {
-                own
-            },
+            coverage: std::cmp::max_by_key(own, coverage, Coverage::floor),
             convergence,
             entries: self.held.summary.set.count(),
             state_hash,
@@ -349,22 +345,22 @@ impl Topic {
             let missed = self.peers_where(|id, peer| is_missed(peer) && self.is_archive(id));
             return self.has_everything() && missed.is_empty();
         };
-        let voucher = self.peers.get(&synced.provider);
-        let voucher = voucher.filter(|peer| peer.is_connected() && self.trusts(synced.provider));
-        let proof = voucher.and_then(Peer::proof);
-        proof.is_some_and(|proof| proof.session() == session)
+        self.peers
+            .get(&synced.provider)
+            .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
+            .and_then(Peer::proof)
+            .is_some_and(|proof| proof.session() == session)
     }
 
     fn tell_failed(&self, reasons: &[(NodeId, Reason)]) -> (Told, Vec<SyncEvent>) {
         if self.completion.told == Told::Failed {
             return (Told::Failed, Vec::new());
         }
-        let reasons = reasons.iter();
-        let reasons = reasons.map(|(node, reason)| (*node, self.in_words(*node, reason)));
-        let failed = SyncEvent::HistorySyncFailed {
-            reasons: reasons.collect(),
-        };
-        (Told::Failed, vec![failed])
+        let reasons = reasons
+            .iter()
+            .map(|(node, reason)| (*node, self.in_words(*node, reason)))
+            .collect();
+        (Told::Failed, vec![SyncEvent::HistorySyncFailed { reasons }])
     }
 
     fn in_words(&self, node: NodeId, reason: &Reason) -> DegradedReason {

@@ -1,7 +1,7 @@
 //! Admission and bookkeeping for the sessions that this node serves.
 
 use osier_core::{NodeId, Seq, SessionId};
-use osier_policy::{Outcome, RefuseReason as Refused};
+use osier_policy::Outcome;
 use osier_proto::{FailureReason, Hello, ProviderEnd, RefuseReason, Verdict};
 
 use super::{Topic, peer::Link, replicated::keeps_all, session_result::SessionResult};
@@ -109,7 +109,10 @@ impl Topic {
         let is_outdated = match peer.outcome {
             Outcome::Lost | Outcome::Unasked => peer.link != Link::Up,
             Outcome::Refused { reason, .. } => {
-                matches!(reason, Refused::UnknownTopic | Refused::NotProvider)
+                matches!(
+                    reason,
+                    RefuseReason::UnknownTopic | RefuseReason::NotProvider
+                )
             }
             _ => false,
         };

@@ -126,13 +126,11 @@ impl Topic {
 
     fn stored(&mut self, waiting: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
         let is_live = matches!(waiting.origin, Origin::Own | Origin::Gossip);
-        let opened_holes = report
-            .as_ref()
-            .is_some_and(|report| report.holes_opened > 0);
-        let missed = report.as_ref().is_some_and(|report| report.missed);
+        let (mut opened_holes, mut missed) = (false, false);
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
         if let Some(mut report) = report {
+            (opened_holes, missed) = (report.holes_opened > 0, report.missed);
             withheld = std::mem::take(&mut report.withheld);
             if matches!(waiting.origin, Origin::Own) {
                 dropped = not_appended(&waiting, &report, &withheld);

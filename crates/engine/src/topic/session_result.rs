@@ -1,7 +1,7 @@
 //! Turns the end of an outbound session into a provider outcome, events and a retry time.
 
 use osier_core::{Duration, NodeId, SessionId};
-use osier_policy::{CutReason, Outcome, Phase, RefuseReason as Refused};
+use osier_policy::{CutReason, Outcome, Phase};
 use osier_proto::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
@@ -25,7 +25,7 @@ pub(crate) enum SessionResult {
     /// Something is missing, or the provider broke a rule.
     Cut(CutReason, DegradedReason),
     /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-17`).
-    Refused(Refused, u64, DegradedReason),
+    Refused(RefuseReason, u64, DegradedReason),
     Silent,
     /// Cancelled because another provider is sending the same entries.
     LeftToAnother,
@@ -228,16 +228,10 @@ fn cut(cut: Cut) -> SessionResult {
     SessionResult::Cut(kind, DegradedReason::Cut { reason })
 }
 
-fn refused(reason: RefuseReason, wait_ms: u64) -> SessionResult {
-    let kind = match reason {
-        RefuseReason::Superseded => return SessionResult::Superseded(wait_ms),
-        RefuseReason::UnknownTopic => Refused::UnknownTopic,
-        RefuseReason::Version => Refused::Version,
-        RefuseReason::Overloaded => Refused::Overloaded,
-        RefuseReason::NotProvider => Refused::NotProvider,
-        RefuseReason::Restarting => Refused::Restarting,
-        RefuseReason::StoreError => Refused::StoreError,
-    };
+fn refused(kind: RefuseReason, wait_ms: u64) -> SessionResult {
+    if kind == RefuseReason::Superseded {
+        return SessionResult::Superseded(wait_ms);
+    }
     let reason = word::refused(kind).to_owned();
     SessionResult::Refused(kind, wait_ms, DegradedReason::Refused { reason })
 }
@@ -246,10 +240,10 @@ fn failed(failure: FailureReason) -> SessionResult {
     let reason = format!("{failure:?}");
     let told = DegradedReason::Failed { reason };
     let (kind, wait_ms) = match failure {
-        FailureReason::Overloaded { retry_after_ms } => (Refused::Overloaded, retry_after_ms),
-        FailureReason::Restarting => (Refused::Restarting, OVERLOADED_RETRY_MS),
-        FailureReason::StoreError => (Refused::StoreError, OVERLOADED_RETRY_MS),
-        FailureReason::NotProvider => (Refused::NotProvider, 0),
+        FailureReason::Overloaded { retry_after_ms } => (RefuseReason::Overloaded, retry_after_ms),
+        FailureReason::Restarting => (RefuseReason::Restarting, OVERLOADED_RETRY_MS),
+        FailureReason::StoreError => (RefuseReason::StoreError, OVERLOADED_RETRY_MS),
+        FailureReason::NotProvider => (RefuseReason::NotProvider, 0),
         FailureReason::Truncated => {
             return SessionResult::Cut(CutReason::Truncated { floor: None }, told);
         }

@@ -10,12 +10,13 @@ mod withheld;
 
 use std::collections::BTreeSet;
 
+pub(super) use evidence::Counted;
 pub use evidence::Evidence;
-use evidence::{Closed, Counted, Covered};
+use evidence::{Closed, Covered};
 use osier_core::{Coverage, Duration, EntryHash, Head, Instant, Role, Seq, SignedEntry};
 pub(super) use withheld::Withheld;
 
-use super::{ClientSession, Granted, State};
+use super::{ClientConfig, Granted};
 use crate::{
     fault::{Fault, Rule},
     limit::{MARKER_PARKED_MS, WANT_HASHES_MAX},
@@ -35,8 +36,6 @@ pub(super) struct Parked {
     last_seen: bool,
     /// When the marker or the latest entry arrived.
     since: Instant,
-    /// Set once the counts match, so that a later repair cannot upset them.
-    counted: Option<Counted>,
 }
 
 impl Parked {
@@ -55,7 +54,6 @@ impl Parked {
             marker,
             last_seen,
             since: now,
-            counted: None,
         }
     }
 
@@ -155,6 +153,13 @@ pub(super) enum Judgement {
     Lost,
 }
 
+enum Count {
+    Right(Counted),
+    /// Too few so far.
+    Short,
+    Wrong(CutReason),
+}
+
 impl Granted {
     /// When to stop waiting for the marker's entries. `None` during a commit or a repair.
     pub(super) fn judged_at(&self) -> Option<Instant> {
@@ -162,76 +167,66 @@ impl Granted {
         let waits = self.intake.is_settled() && !matches!(self.repair, Repair::Asked { .. });
         waits.then(|| parked.patience_ends())
     }
-}
 
-impl ClientSession {
     /// Runs the checks on the parked marker as far as they can go now.
-    pub(super) fn judge(&mut self, now: Instant) -> Result<Judgement, Fault> {
-        let State::Granted(granted) = &mut self.state else {
+    pub(super) fn judge(
+        &mut self,
+        config: &ClientConfig,
+        view: &dyn View,
+        now: Instant,
+    ) -> Result<Judgement, Fault> {
+        let Some(parked) = self.parked.as_deref().filter(|_| self.intake.is_settled()) else {
             return Ok(Judgement::Wait);
         };
-        let Some(parked) = granted.parked.as_deref_mut() else {
-            return Ok(Judgement::Wait);
-        };
-        let gone = granted.vouching.closed;
-        if !granted.intake.is_settled() {
-            return Ok(Judgement::Wait);
-        }
-        if matches!(granted.repair, Repair::Asked { .. }) {
+        let gone = self.vouching.closed;
+        if matches!(self.repair, Repair::Asked { .. }) {
             return Ok(if gone {
                 Judgement::Lost
             } else {
                 Judgement::Wait
             });
         }
-        if parked.counted.is_none() {
-            let out_of_patience = gone || now >= parked.patience_ends();
-            match self.count()? {
-                Count::Right(counted) => self.set_counted(counted),
+        let counted = match self.counted {
+            Some(counted) => counted,
+            None => match self.count(parked, config, view)? {
+                Count::Right(counted) => *self.counted.insert(counted),
                 Count::Wrong(reason) => return Ok(Judgement::Cut(reason)),
-                Count::Short if !out_of_patience => return Ok(Judgement::Wait),
-                Count::Short => return self.repair_or_cut(gone),
-            }
-        }
-        self.judge_holdings(gone)
-    }
-
-    fn set_counted(&mut self, counted: Counted) {
-        if let State::Granted(granted) = &mut self.state
-            && let Some(parked) = &mut granted.parked
-        {
-            parked.counted = Some(counted);
-        }
+                Count::Short if !gone && now < parked.patience_ends() => {
+                    return Ok(Judgement::Wait);
+                }
+                Count::Short => return self.repair_or_cut(config),
+            },
+        };
+        self.judge_holdings(parked, counted, config)
     }
 
     /// Checks the number of entries, the last entry and the set sum (`CMP-8`).
-    fn count(&self) -> Result<Count, Fault> {
-        let State::Granted(granted) = &self.state else {
-            return Ok(Count::Short);
-        };
-        let Some(parked) = granted.parked.as_deref() else {
-            return Ok(Count::Short);
-        };
-        let (said, received) = (parked.said(), granted.intake.arrived().count());
+    fn count(
+        &self,
+        parked: &Parked,
+        config: &ClientConfig,
+        view: &dyn View,
+    ) -> Result<Count, Fault> {
+        let (said, received) = (parked.said(), self.intake.arrived().count());
         if received > said {
             return Ok(Count::Wrong(CutReason::Count { said, received }));
         }
-        if received < said || !granted.upload.is_complete() {
+        if received < said || !self.upload.is_complete() {
             return Ok(Count::Short);
         }
-        if granted.intake.has_forgotten() {
+        if self.intake.has_forgotten() {
             return Ok(Count::Wrong(CutReason::Unauthentic));
         }
-        if granted.intake.has_waiting() && granted.withheld.is_any() {
+        if self.intake.has_waiting() && self.withheld.is_any() {
             // The successor that authenticates them may be among the withheld entries.
             return Ok(Count::Wrong(CutReason::Withheld));
         }
-        if granted.intake.has_waiting() {
+        if self.intake.has_waiting() {
             // No successor can arrive now. That is a violation, unless a ring is involved: the
             // successor may be pruned or outside the window.
             let sides = [
-                (self.config.role, self.ours.coverage),
-                (granted.ack.role, granted.ack.summary.coverage),
+                (config.role, self.ours.coverage),
+                (self.ack.role, self.ack.summary.coverage),
             ];
             let keeps_all = |(role, coverage): &(Role, Coverage)| {
                 *role != Role::Replay && coverage.is_complete()
@@ -244,7 +239,7 @@ impl ClientSession {
         if !parked.last_seen {
             return Ok(Count::Wrong(CutReason::Last));
         }
-        Ok(if self.adds_up(granted)? {
+        Ok(if self.adds_up(view)? {
             Count::Right(Counted::new())
         } else {
             Count::Wrong(CutReason::Set)
@@ -252,59 +247,52 @@ impl ClientSession {
     }
 
     /// Whether `ours + received - uploads` equals the provider's set, within the compared window.
-    fn adds_up(&self, granted: &Granted) -> Result<bool, ViewError> {
+    fn adds_up(&self, view: &dyn View) -> Result<bool, ViewError> {
         let whole = (
             self.ours.set,
-            granted.intake.arrived().set(),
-            granted.ack.summary.set,
+            self.intake.arrived().set(),
+            self.ack.summary.set,
         );
-        let (mut total, came, theirs) = match granted.compared() {
+        let (mut total, came, theirs) = match self.compared() {
             None => whole,
             Some(window) => {
-                let before = window::set_above(&*self.view, &window.floor)?;
-                (before, granted.intake.counted(), window.set)
+                let before = window::set_above(view, &window.floor)?;
+                (before, self.intake.counted(), window.set)
             }
         };
         total.add(&came);
-        total.subtract(&granted.upload.planned());
+        total.subtract(&self.upload.planned());
         Ok(total == theirs)
     }
 
     /// Handles a short count: requests the entries that we can identify, if still possible.
-    fn repair_or_cut(&mut self, gone: bool) -> Result<Judgement, Fault> {
-        let State::Granted(granted) = &self.state else {
-            return Ok(Judgement::Wait);
-        };
-        if gone || !matches!(granted.repair, Repair::Unused) {
-            return Ok(short(granted));
+    fn repair_or_cut(&self, config: &ClientConfig) -> Result<Judgement, Fault> {
+        if self.vouching.closed || !matches!(self.repair, Repair::Unused) {
+            return Ok(short(self));
         }
-        let view = self.config.source.view(self.config.topic)?;
-        let mut missing = uncovered(&*view, granted.vouched_heads())?;
-        missing.extend(holes(&*view, granted)?.open);
+        let view = config.source.view(config.topic)?;
+        let mut missing = uncovered(&*view, self.vouched_heads())?;
+        missing.extend(holes(&*view, self)?.open);
         if missing.is_empty() || missing.len() > WANT_HASHES_MAX {
-            return Ok(short(granted));
+            return Ok(short(self));
         }
         Ok(Judgement::Ask(missing.into_iter().collect()))
     }
 
     /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`).
-    fn judge_holdings(&mut self, gone: bool) -> Result<Judgement, Fault> {
-        let view = self.config.source.view(self.config.topic)?;
-        let State::Granted(granted) = &self.state else {
-            return Ok(Judgement::Wait);
-        };
-        let Some(parked) = granted.parked.as_deref() else {
-            return Ok(Judgement::Wait);
-        };
-        let Some(counted) = parked.counted else {
-            return Ok(Judgement::Wait);
-        };
-        if granted.withheld.is_open(&*view)? {
+    fn judge_holdings(
+        &self,
+        parked: &Parked,
+        counted: Counted,
+        config: &ClientConfig,
+    ) -> Result<Judgement, Fault> {
+        let view = config.source.view(config.topic)?;
+        if self.withheld.is_open(&*view)? {
             return Ok(Judgement::Cut(CutReason::Withheld));
         }
-        let asked = !matches!(granted.repair, Repair::Unused);
-        let heads = uncovered(&*view, granted.vouched_heads())?;
-        let Holes { open, dangling } = holes(&*view, granted)?;
+        let asked = !matches!(self.repair, Repair::Unused);
+        let heads = uncovered(&*view, self.vouched_heads())?;
+        let Holes { open, dangling } = holes(&*view, self)?;
         let missing: BTreeSet<EntryHash> = heads.union(&open).copied().collect();
         if missing.is_empty() {
             let (now, covers) = (view.summary(), &parked.marker.covers);
@@ -315,10 +303,10 @@ impl ClientSession {
                 return Ok(Judgement::Cut(CutReason::Set));
             }
             let proofs = (counted, Covered::new(), Closed::new(dangling));
-            let provider = self.config.provider;
-            let evidence = Evidence::new(proofs, granted, &parked.marker, provider, now.state);
+            let evidence = Evidence::new(proofs, self, &parked.marker, now.state);
             return Ok(Judgement::Drained(Box::new(evidence)));
         }
+        let gone = self.vouching.closed;
         if !asked && !gone && missing.len() <= WANT_HASHES_MAX {
             return Ok(Judgement::Ask(missing.into_iter().collect()));
         }
@@ -333,26 +321,15 @@ impl ClientSession {
         }))
     }
 
-    pub(super) fn ask_again(&mut self, hashes: Vec<EntryHash>, now: Instant) {
-        if let State::Granted(granted) = &mut self.state {
-            granted.repair = Repair::Asked {
-                outstanding: hashes.iter().copied().collect(),
-                named: BTreeSet::new(),
-                whole: granted.parked.as_ref().is_some_and(|p| p.counted.is_some()),
-            };
-        }
-        self.send(Message::Want(Want { hashes, last: true }), now);
+    pub(super) fn ask_again(&mut self, hashes: Vec<EntryHash>) -> Message {
+        self.repair = Repair::Asked {
+            outstanding: hashes.iter().copied().collect(),
+            named: BTreeSet::new(),
+            whole: self.counted.is_some(),
+        };
+        Message::Want(Want { hashes, last: true })
     }
-}
 
-enum Count {
-    Right(Counted),
-    /// Too few so far.
-    Short,
-    Wrong(CutReason),
-}
-
-impl Granted {
     /// The window that ranges compared; `None` if the whole set was compared.
     pub(super) fn compared(&self) -> Option<Window> {
         self.ack.window.filter(|_| self.mode == Mode::Ranges)
@@ -388,7 +365,7 @@ impl Granted {
     fn shared_unlisted(&self) -> Option<u64> {
         let parked = self.parked.as_deref()?;
         let covers = &parked.marker.covers;
-        let is_same = parked.counted.is_some()
+        let is_same = self.counted.is_some()
             && self.upload.wanted() == 0
             && self.compared().is_none()
             && covers.coverage.is_complete();

@@ -57,7 +57,7 @@ impl ProviderSession {
                 if mode == Mode::Resume {
                     // We sealed the prefix ourselves, so it should be a subset of our set.
                     let entries = self.ours.set.count().saturating_sub(prefix.count());
-                    self.send(Message::Expect(Expect { entries }), now);
+                    self.channel.send(Message::Expect(Expect { entries }), now);
                 }
             }
             Plan::Heads(ours) => {
@@ -65,7 +65,7 @@ impl ProviderSession {
                     heads: ours.clone(),
                     surplus: SetSum::EMPTY,
                 };
-                self.send(Message::Heads(message), now);
+                self.channel.send(Message::Heads(message), now);
                 self.finding = Finding::Heads(ours);
             }
             Plan::Ranges => self.begin_ranges(now)?,
@@ -93,7 +93,7 @@ impl ProviderSession {
         };
         let tails = match walk.step(&*self.view, WORK_SLICE)? {
             Walked::More => {
-                if self.watch.says_it_works(now) {
+                if self.channel.watch.says_it_works(now) {
                     self.say_alive(now);
                 }
                 return Ok(true);
@@ -110,7 +110,7 @@ impl ProviderSession {
             shipment.plan_tails(tails, &*self.view)?;
             self.flow = Flow::Hashes(shipment);
             self.uploads.expect_sum(surplus);
-            self.send(Message::Expect(Expect { entries }), now);
+            self.channel.send(Message::Expect(Expect { entries }), now);
             return Ok(true);
         }
         self.plan_low_tips(&ours, &theirs)?;
@@ -207,7 +207,8 @@ impl ProviderSession {
             initiator,
             held: None,
         }));
-        self.send(Message::Range(RangeFrame(frame.into())), now);
+        self.channel
+            .send(Message::Range(RangeFrame(frame.into())), now);
         Ok(())
     }
 
@@ -235,7 +236,7 @@ impl ProviderSession {
         self.want(ids(progress.need), done, now)?;
         if done {
             let entries = self.sent.count() + self.planned() as u64;
-            self.send(Message::Expect(Expect { entries }), now);
+            self.channel.send(Message::Expect(Expect { entries }), now);
         }
         Ok(())
     }
@@ -265,7 +266,7 @@ impl ProviderSession {
         let count = parts.len();
         for (at, hashes) in parts.into_iter().enumerate() {
             let last = last && at + 1 == count;
-            self.send(Message::Want(Want { hashes, last }), now);
+            self.channel.send(Message::Want(Want { hashes, last }), now);
         }
         Ok(())
     }
@@ -285,7 +286,8 @@ impl ProviderSession {
             return;
         };
         if room && let Some(frame) = ranges.held.take() {
-            self.send(Message::Range(RangeFrame(frame.into())), now);
+            self.channel
+                .send(Message::Range(RangeFrame(frame.into())), now);
         }
     }
 }

@@ -11,8 +11,8 @@ use std::{
 };
 
 use osier_core::{
-    AuthorTips, Coverage, Entry, EntryHash, Head, NodeId, OrderKey, Seq, StateHash, TopicId,
-    Verified, WireEntry, limit::AUTHOR_TIPS_MAX, state_hash,
+    Coverage, Entry, EntryHash, Head, NodeId, OrderKey, Seq, StateHash, TopicId, Verified,
+    WireEntry, limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 
@@ -206,18 +206,11 @@ impl Log {
     }
 
     fn summary(&self) -> Summary {
-        let heads = self.heads();
-        let authors: Vec<AuthorTips> = heads
-            .chunk_by(|a, b| a.author == b.author)
-            .map(|tips| AuthorTips {
-                author: tips[0].author,
-                tips: tips.iter().map(|head| (head.seq, head.hash)).collect(),
-            })
-            .collect();
+        let (state, authors) = crate::heads::state_of(&self.heads());
         Summary {
             set: self.places.keys().copied().collect(),
-            state: state_hash(&authors),
-            authors: authors.len() as u64,
+            state,
+            authors,
             coverage: self.coverage,
         }
     }

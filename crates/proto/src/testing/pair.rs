@@ -11,7 +11,7 @@ use super::MemorySource;
 use crate::{
     client::{ClientConfig, ClientSession, Evidence},
     frame::encode_frame,
-    message::{Hello, Message, Refuse},
+    message::{Hello, Message},
     output::{ClientEnd, Ingest, ProviderEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     provider::{ProviderConfig, ProviderSession},
@@ -312,12 +312,8 @@ impl Pair {
     fn accept(&mut self, hello: Hello) {
         match ProviderSession::accept(self.config.provider_config(), hello, self.now) {
             Ok(provider) => self.provider = Some(provider),
-            Err(refuse) => self.refuse(refuse),
+            Err(refuse) => self.transit(Direction::ToClient, Message::Refuse(refuse)),
         }
-    }
-
-    fn refuse(&mut self, refuse: Refuse) {
-        self.transit(Direction::ToClient, Message::Refuse(refuse));
     }
 
     fn transit(&mut self, direction: Direction, message: Message) {

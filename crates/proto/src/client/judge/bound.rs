@@ -1,8 +1,8 @@
 //! Checks that a marker belongs to this session (`CMP-6`) and is consistent (`CMP-7`).
 
-use osier_core::{EntryHash, NodeId, RequestId, SessionId, Signed, TopicId};
+use osier_core::{EntryHash, KeyCache, NodeId, RequestId, SessionId, Signed, TopicId};
 
-use super::super::{ClientSession, State};
+use super::super::{ClientConfig, Granted};
 use crate::{
     fault::{Fault, Rule},
     heads,
@@ -13,38 +13,35 @@ use crate::{
     },
 };
 
-impl ClientSession {
+impl Granted {
     /// Returns the marker's content if it is validly signed and matches the handshake.
     pub(in crate::client) fn bound(
-        &mut self,
+        &self,
         signed: &SignedMarker,
+        config: &ClientConfig,
     ) -> Result<HistorySyncComplete, Fault> {
-        let verified = signed.verify(&mut self.keys);
+        let verified = signed.verify(&mut KeyCache::new());
         let (signer, marker) = verified.map_err(|_| Rule::MarkerSignature)?;
-        if signer != self.config.provider {
-            return Err(Rule::MarkerSigner.into());
-        }
-        self.check_binding(
+        let ids = (
             marker.topic,
             marker.session,
             marker.requester,
             marker.request,
-        )?;
-        let State::Granted(granted) = &self.state else {
-            return Err(Rule::MarkerSession.into());
-        };
-        let (covers, told) = (&marker.covers, &granted.ack.summary);
+        );
+        self.check_binding(signer, ids, config)?;
+        let (covers, told) = (&marker.covers, &self.ack.summary);
         let same = covers.set == told.set
             && covers.state == told.state
             && covers.authors == told.authors
             && covers.coverage == told.coverage
-            && covers.window == granted.ack.window;
+            && covers.window == self.ack.window;
         if !same {
             return Err(Rule::MarkerSnapshot.into());
         }
-        let listed = lists_holes(covers.hole_count, granted.mode, &covers.coverage);
-        check_content(covers, &granted.vouching.holes, listed)?;
-        if !marker.completeness.is_well_formed() {
+        let listed = lists_holes(covers.hole_count, self.mode, &covers.coverage);
+        if !is_consistent(covers, &self.vouching.holes, listed)
+            || !marker.completeness.is_well_formed()
+        {
             return Err(Rule::MarkerContent.into());
         }
         if marker.resume.0.len() > TOKEN_BYTES_MAX {
@@ -54,80 +51,64 @@ impl ClientSession {
     }
 
     pub(in crate::client) fn bound_failure(
-        &mut self,
+        &self,
         signed: Signed<HistorySyncFailed>,
+        config: &ClientConfig,
     ) -> Result<FailureReason, Fault> {
         let verified = signed
-            .verify(&mut self.keys)
+            .verify(&mut KeyCache::new())
             .map_err(|_| Rule::MarkerSignature)?;
-        if verified.signer() != self.config.provider {
-            return Err(Rule::MarkerSigner.into());
-        }
-        self.check_binding(
+        let ids = (
             verified.topic,
             verified.session,
             verified.requester,
             verified.request,
-        )?;
+        );
+        self.check_binding(verified.signer(), ids, config)?;
         Ok(verified.reason)
     }
 
     fn check_binding(
         &self,
-        topic: TopicId,
-        session: SessionId,
-        requester: NodeId,
-        request: RequestId,
+        signer: NodeId,
+        (topic, session, requester, request): (TopicId, SessionId, NodeId, RequestId),
+        config: &ClientConfig,
     ) -> Result<(), Rule> {
-        if topic != self.config.topic {
-            return Err(Rule::MarkerTopic);
+        if signer != config.provider {
+            Err(Rule::MarkerSigner)
+        } else if topic != config.topic {
+            Err(Rule::MarkerTopic)
+        } else if session != self.ack.session {
+            Err(Rule::MarkerSession)
+        } else if requester != config.me {
+            Err(Rule::MarkerRequester)
+        } else if request != config.request {
+            Err(Rule::MarkerRequest)
+        } else {
+            Ok(())
         }
-        if Some(session) != self.session() {
-            return Err(Rule::MarkerSession);
-        }
-        if requester != self.config.me {
-            return Err(Rule::MarkerRequester);
-        }
-        if request != self.config.request {
-            return Err(Rule::MarkerRequest);
-        }
-        Ok(())
     }
 }
 
-/// Checks the marker's lists against its own digests (`CMP-7`).
-fn check_content(
-    covers: &Vouched,
-    holes_before: &[EntryHash],
-    holes_listed: bool,
-) -> Result<(), Rule> {
+/// Whether the marker's lists match its own digests (`CMP-7`).
+fn is_consistent(covers: &Vouched, holes_before: &[EntryHash], holes_listed: bool) -> bool {
     let few = covers.heads.len() <= MARKER_HEADS_MAX && covers.holes.len() <= MARKER_HEADS_MAX;
     if !few || heads::check_form(&covers.heads).is_err() {
-        return Err(Rule::MarkerContent);
+        return false;
     }
     let stated = (covers.state, covers.authors);
     if !covers.heads.is_empty() && heads::state_of(&covers.heads) != stated {
-        return Err(Rule::MarkerContent);
+        return false;
     }
     if !holes_listed {
-        let none = covers.holes.is_empty() && holes_before.is_empty();
-        return if none {
-            Ok(())
-        } else {
-            Err(Rule::MarkerContent)
-        };
+        return covers.holes.is_empty() && holes_before.is_empty();
     }
     let holes = if covers.hole_count > MARKER_HEADS_MAX as u64 {
         holes_before
     } else {
         &covers.holes
     };
-    let fits = holes.len() as u64 == covers.hole_count
+    holes.len() as u64 == covers.hole_count
         && holes.is_sorted_by(|a, b| a < b)
-        && holes_digest(holes) == covers.holes_digest;
-    if fits {
-        Ok(())
-    } else {
-        Err(Rule::MarkerContent)
-    }
+        && holes_digest(holes) == covers.holes_digest
 }

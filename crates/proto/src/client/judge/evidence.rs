@@ -1,6 +1,6 @@
 //! Proof that a provider was drained (`CMP-8`). Only marker verification can construct it.
 
-use osier_core::{Completeness, Coverage, EntryHash, NodeId, SessionId, SetSum, StateHash};
+use osier_core::{Completeness, Coverage, SessionId, SetSum, StateHash};
 
 use super::super::Granted;
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 
 /// Witness that count, last entry and set sum match (`CMP-8`).
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Counted(());
+pub(in crate::client) struct Counted(());
 
 impl Counted {
     pub(super) fn new() -> Self {
@@ -44,7 +44,6 @@ impl Closed {
 /// Proof that a provider's whole snapshot is stored locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Evidence {
-    provider: NodeId,
     session: SessionId,
     mode: Mode,
     coverage: Coverage,
@@ -54,7 +53,6 @@ pub struct Evidence {
     received: u64,
     surplus: u64,
     dangling: u64,
-    last: Option<EntryHash>,
     resume: Token,
     version: u16,
     completeness: Completeness,
@@ -65,11 +63,9 @@ impl Evidence {
         (Counted(()), Covered(()), closed): (Counted, Covered, Closed),
         granted: &Granted,
         marker: &HistorySyncComplete,
-        provider: NodeId,
         own_state: StateHash,
     ) -> Self {
         Self {
-            provider,
             session: marker.session,
             mode: granted.mode,
             // Nothing is known about entries below the window.
@@ -83,15 +79,10 @@ impl Evidence {
             received: granted.intake.arrived().count(),
             surplus: granted.upload.wanted(),
             dangling: closed.dangling,
-            last: granted.intake.arrived().last(),
             resume: marker.resume.clone(),
             version: granted.ack.version,
             completeness: marker.completeness.clone(),
         }
-    }
-
-    pub fn provider(&self) -> NodeId {
-        self.provider
     }
 
     pub fn session(&self) -> SessionId {
@@ -155,11 +146,6 @@ impl Evidence {
     /// The number of holes that both sides have. They do not block completion.
     pub fn dangling(&self) -> u64 {
         self.dangling
-    }
-
-    /// The last entry received.
-    pub fn last(&self) -> Option<EntryHash> {
-        self.last
     }
 
     /// The token to keep for the next session with this provider.

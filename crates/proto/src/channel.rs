@@ -1,0 +1,84 @@
+//! The state that both sides of a session share: pending outputs, liveness and peer exchange.
+
+use std::collections::VecDeque;
+
+use osier_core::Instant;
+
+use crate::{
+    fault::Rule,
+    message::Message,
+    output::SessionOutput,
+    peer_address::{self, PeerAddress},
+    timer::Watch,
+    version::WIRE_VERSION_1,
+};
+
+pub(crate) struct Channel {
+    /// Needs no limit: an input adds only a few outputs, and the driver then drains them.
+    queue: VecDeque<SessionOutput>,
+    sends: usize,
+    pub(crate) watch: Watch,
+    peers_received: bool,
+}
+
+impl Channel {
+    pub(crate) fn new(now: Instant) -> Self {
+        Self {
+            queue: VecDeque::new(),
+            sends: 0,
+            watch: Watch::new(now),
+            peers_received: false,
+        }
+    }
+
+    pub(crate) fn send(&mut self, message: Message, now: Instant) {
+        self.watch.spoke(now);
+        self.push(SessionOutput::Send(message));
+    }
+
+    pub(crate) fn send_peers(&mut self, peers: Vec<PeerAddress>, version: u16, now: Instant) {
+        if version > WIRE_VERSION_1 && !peers.is_empty() {
+            self.send(Message::Peers(peers), now);
+        }
+    }
+
+    pub(crate) fn on_peers(&mut self, peers: Vec<PeerAddress>) -> Result<(), Rule> {
+        if std::mem::replace(&mut self.peers_received, true) {
+            return Err(Rule::PeersForm);
+        }
+        peer_address::check(&peers)?;
+        self.push(SessionOutput::Peers(peers));
+        Ok(())
+    }
+
+    pub(crate) fn needs_keep_alive(&self, now: Instant) -> bool {
+        now >= self.watch.alive_at() && !self.has_sends()
+    }
+
+    pub(crate) fn push(&mut self, output: SessionOutput) {
+        self.sends += usize::from(matches!(output, SessionOutput::Send(_)));
+        self.queue.push_back(output);
+    }
+
+    pub(crate) fn extend(&mut self, outputs: impl IntoIterator<Item = SessionOutput>) {
+        outputs.into_iter().for_each(|output| self.push(output));
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<SessionOutput> {
+        let output = self.queue.pop_front()?;
+        if matches!(output, SessionOutput::Send(_)) {
+            assert!(self.sends > 0, "every send was counted");
+            self.sends -= 1;
+        }
+        Some(output)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Whether a control message is pending, which must precede bulk data.
+    pub(crate) fn has_sends(&self) -> bool {
+        self.sends > 0
+    }
+}
