@@ -28,10 +28,10 @@ pub fn authenticate(
     keys: &mut KeyCache,
     linked_by: &dyn Fn(&EntryHash, &NodeId) -> bool,
 ) -> Authenticity {
-    let mut judged = judge(&batch, keys, linked_by).into_iter();
+    let mut results = check_batch(&batch, keys, linked_by).into_iter();
     let mut result = Authenticity::default();
     for entry in batch {
-        match judged.next() {
+        match results.next() {
             Some(true) => result.verified.push(entry.accept()),
             _ => result.waiting.push(entry),
         }
@@ -41,20 +41,20 @@ pub fn authenticate(
 
 /// Returns whether each entry is authentic, in O(n log n) for any shape of batch: an entry is
 /// checked at most once, and upgraded through another branch at most once.
-fn judge(
+fn check_batch(
     batch: &[SignedEntry],
     keys: &mut KeyCache,
     linked_by: &dyn Fn(&EntryHash, &NodeId) -> bool,
 ) -> Vec<bool> {
     let chains = Chains::of(batch);
-    let mut judged = vec![None; batch.len()];
+    let mut results = vec![None; batch.len()];
     for tip in chains.tips() {
         let mut linked = false;
         let mut next = Some(tip);
         // Walk back until this branch cannot improve a result. Hash links cannot form a cycle.
         while let Some(at) = next {
             let entry = &batch[at];
-            linked = match judged[at] {
+            linked = match results[at] {
                 None => {
                     linked
                         || linked_by(&entry.hash(), &entry.claimed_author())
@@ -63,46 +63,46 @@ fn judge(
                 Some(false) if linked => true,
                 Some(_) => break,
             };
-            judged[at] = Some(linked);
-            next = chains.before[at];
+            results[at] = Some(linked);
+            next = chains.prev_index[at];
         }
     }
-    let verdict = |&at: &usize| judged[at] == Some(true);
-    chains.stands_for.iter().map(verdict).collect()
+    let verdict = |&at: &usize| results[at] == Some(true);
+    chains.first_index.iter().map(verdict).collect()
 }
 
 /// The `prev` links within a batch, by index.
 struct Chains {
     /// The index of the entry's first occurrence: duplicates share a result.
-    stands_for: Vec<usize>,
+    first_index: Vec<usize>,
     /// The predecessor's index, if it is in the batch and claims the same author.
-    before: Vec<Option<usize>>,
+    prev_index: Vec<Option<usize>>,
 }
 
 impl Chains {
     fn of(batch: &[SignedEntry]) -> Self {
-        let mut place: BTreeMap<EntryHash, usize> = BTreeMap::new();
-        let stands_for = batch
+        let mut index: BTreeMap<EntryHash, usize> = BTreeMap::new();
+        let first_index = batch
             .iter()
             .enumerate()
-            .map(|(at, entry)| *place.entry(entry.hash()).or_insert(at))
+            .map(|(at, entry)| *index.entry(entry.hash()).or_insert(at))
             .collect();
-        let before = batch.iter().map(|entry| {
-            let prev = *place.get(&entry.claimed_prev()?)?;
+        let prev_index = batch.iter().map(|entry| {
+            let prev = *index.get(&entry.claimed_prev()?)?;
             (batch[prev].claimed_author() == entry.claimed_author()).then_some(prev)
         });
         Self {
-            stands_for,
-            before: before.collect(),
+            first_index,
+            prev_index: prev_index.collect(),
         }
     }
 
     /// The distinct entries without a successor.
     fn tips(&self) -> impl Iterator<Item = usize> {
-        let mut is_tip: Vec<bool> = (0..self.before.len())
-            .map(|at| self.stands_for[at] == at)
+        let mut is_tip: Vec<bool> = (0..self.prev_index.len())
+            .map(|at| self.first_index[at] == at)
             .collect();
-        for &at in self.before.iter().flatten() {
+        for &at in self.prev_index.iter().flatten() {
             is_tip[at] = false;
         }
         (0..is_tip.len()).filter(move |&at| is_tip[at])
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
     use crate::testing::{Chain, with_bad_signature};
 
-    fn judged(batch: Vec<SignedEntry>) -> (usize, usize) {
+    fn results(batch: Vec<SignedEntry>) -> (usize, usize) {
         let result = authenticate(batch, &mut KeyCache::new(), &|_, _| false);
         (result.verified.len(), result.waiting.len())
     }
@@ -123,7 +123,7 @@ mod tests {
     fn a_good_tip_carries_its_chain() {
         let mut chain = Chain::new(1);
         let batch: Vec<_> = (0..10).map(|_| chain.signed(b"x")).collect();
-        assert_eq!(judged(batch), (10, 0));
+        assert_eq!(results(batch), (10, 0));
     }
 
     #[test]
@@ -131,7 +131,7 @@ mod tests {
         let mut chain = Chain::new(1);
         let mut batch: Vec<_> = (0..4).map(|_| chain.signed(b"x")).collect();
         batch.push(with_bad_signature(chain.signed(b"x")));
-        assert_eq!(judged(batch), (4, 1));
+        assert_eq!(results(batch), (4, 1));
     }
 
     /// An author may sign badly and link to it well: all nodes must agree whatever came first.
@@ -141,8 +141,8 @@ mod tests {
         let bad = with_bad_signature(chain.signed(b"x"));
         chain.follow(&bad);
         let good = chain.signed(b"y");
-        assert_eq!(judged(vec![bad.clone()]), (0, 1));
-        assert_eq!(judged(vec![good.clone(), bad.clone()]), (2, 0));
+        assert_eq!(results(vec![bad.clone()]), (0, 1));
+        assert_eq!(results(vec![good.clone(), bad.clone()]), (2, 0));
         let author = bad.claimed_author();
         let by_author = |_: &EntryHash, by: &NodeId| *by == author;
         let later = authenticate(vec![bad], &mut KeyCache::new(), &by_author);
@@ -156,6 +156,6 @@ mod tests {
         let mut other = Chain::new(2);
         other.follow(&bad);
         let claim = other.signed(b"y");
-        assert_eq!(judged(vec![bad, claim]), (1, 1));
+        assert_eq!(results(vec![bad, claim]), (1, 1));
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "wire::Word", into = "wire::Word")]
+#[serde(try_from = "wire::Record", into = "wire::Record")]
 pub enum Control {
     /// Trusts a node as a provider and, in a granted topic, lets it write.
     Grant {

@@ -110,8 +110,8 @@ fn check_body(header: &EntryHeader, items: &[Item]) -> Result<(), Malformed> {
     }
     let held: usize = items.iter().filter_map(Item::bytes).map(Bytes::len).sum();
     let whole = items.iter().all(|item| item.bytes().is_some());
-    let said = header.body_len as usize;
-    if held > said || (whole && held != said) {
+    let declared = header.body_len as usize;
+    if held > declared || (whole && held != declared) {
         return Err(rule("ENT-1: body length as the header says"));
     }
     if body_hash(items) == header.body_hash {

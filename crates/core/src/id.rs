@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_form_returns() {
+    fn text_round_trips() {
         let id = TopicId::from_bytes([0xab; 32]);
         assert_eq!(id.to_string().parse::<TopicId>().unwrap(), id);
         assert_eq!(format!("{id:?}"), "TopicId(abababab)");

@@ -124,7 +124,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_goes_in_comes_out(hashes in prop::collection::vec(any::<[u8; 32]>(), 0..40)) {
+        fn remove_undoes_insert(hashes in prop::collection::vec(any::<[u8; 32]>(), 0..40)) {
             let hashes: Vec<_> = hashes.into_iter().map(EntryHash::from_bytes).collect();
             let mut sum: SetSum = hashes.iter().copied().collect();
             let mut reversed: SetSum = hashes.iter().rev().copied().collect();

@@ -1,6 +1,6 @@
 //! Tickets: one pasteable string that joins a node to a topic (`ENT-22`, `ENT-40`).
 
-mod form;
+mod wire;
 
 use std::{fmt, str::FromStr};
 
@@ -298,7 +298,7 @@ impl FromStr for Ticket {
         if blake3::hash(content).as_bytes()[..4] != check[..] {
             return Err(TicketInvalid::Damaged);
         }
-        form::check_version(content)?;
+        wire::check_version(content)?;
         let ticket: Self = decode_canonical("ticket", content, limit::TICKET_BYTES_MAX)?;
         ticket.check()?;
         Ok(ticket)

@@ -114,7 +114,7 @@ mod tests {
     use crate::testing::Chain;
 
     #[test]
-    fn a_cut_follows_the_chain_down_and_tells_a_branch() {
+    fn a_revocation_follows_the_chain_and_rejects_forks() {
         let mut chain = Chain::new(1);
         let entries: Vec<_> = (0..3).map(|_| chain.next(b"x")).collect();
         let author = entries[0].signer();
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn writing_has_two_words() {
+    fn writing_parses_both_values() {
         for writing in [Writing::Open, Writing::Granted] {
             assert_eq!(writing.as_str().parse(), Ok(writing));
         }

@@ -160,7 +160,7 @@ fn comb(teeth: usize) -> (Vec<SignedEntry>, EntryHash) {
 
 /// Each place is looked at once: the store is asked at most once an entry.
 #[test]
-fn hostile_shapes_cost_one_look_an_entry() {
+fn hostile_shapes_cost_one_lookup_per_entry() {
     let (batch, top) = comb(300);
     let n = batch.len();
     assert_eq!(judged(batch.clone(), None), (0, n, n));

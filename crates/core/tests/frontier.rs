@@ -118,7 +118,7 @@ proptest! {
 /// ENT-14 is not collision resistant: whoever picks hashes freely meets any sum. Entry hashes are
 /// not picked freely, but they can be mined for; so nothing signed rests on a sum alone.
 #[test]
-fn a_sum_can_be_met_by_another_set() {
+fn set_sums_can_collide() {
     let hash = |low: u8| {
         let mut bytes = [0; 32];
         bytes[0] = low;

@@ -36,7 +36,7 @@ proptest! {
 
     /// The check sum catches a slip of the hand.
     #[test]
-    fn a_changed_letter_is_told(
+    fn a_changed_letter_is_detected(
         ticket in ticket(), at in any::<prop::sample::Index>(), letter in "[a-z2-7]",
     ) {
         let mut text = ticket.to_string();
@@ -54,7 +54,7 @@ proptest! {
 
 /// ENT-22: what is no ticket and what is damaged are told apart.
 #[test]
-fn a_cut_and_foreign_text_are_told_apart() {
+fn truncated_and_foreign_text_give_different_errors() {
     let text = Ticket::public("commons").expect("a short name").to_string();
     for end in 6..text.len() {
         assert_eq!(

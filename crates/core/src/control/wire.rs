@@ -13,7 +13,7 @@ use crate::{
 
 /// Each record has one encoding: the earliest variant that can express it (`ENT-33`).
 #[derive(Serialize, Deserialize)]
-pub(super) enum Word {
+pub(super) enum Record {
     Grant {
         node: NodeId,
         rank: u16,
@@ -46,7 +46,7 @@ pub(super) struct OpenTopic {
     name: String,
 }
 
-impl From<Control> for Word {
+impl From<Control> for Record {
     fn from(control: Control) -> Self {
         match control {
             Control::Grant { node, rank, role } => Self::Grant { node, rank, role },
@@ -76,14 +76,14 @@ impl From<Control> for Word {
     }
 }
 
-impl TryFrom<Word> for Control {
+impl TryFrom<Record> for Control {
     type Error = &'static str;
 
-    fn try_from(word: Word) -> Result<Self, Self::Error> {
-        Ok(match word {
-            Word::Grant { node, rank, role } => Self::Grant { node, rank, role },
-            Word::Revoke { node } => Self::Revoke { node, last: None },
-            Word::RevokeAfter {
+    fn try_from(record: Record) -> Result<Self, Self::Error> {
+        Ok(match record {
+            Record::Grant { node, rank, role } => Self::Grant { node, rank, role },
+            Record::Revoke { node } => Self::Revoke { node, last: None },
+            Record::RevokeAfter {
                 node,
                 after_seq,
                 head,
@@ -92,7 +92,7 @@ impl TryFrom<Word> for Control {
                 let last = Some((seq, head));
                 Self::Revoke { node, last }
             }
-            Word::Space(List { version, topics }) => {
+            Record::Space(List { version, topics }) => {
                 let any = |topic: OpenTopic| SpaceTopic {
                     owner: topic.owner,
                     secret: topic.secret,
@@ -102,7 +102,9 @@ impl TryFrom<Word> for Control {
                 let topics = topics.into_iter().map(any).collect();
                 Self::Space(Manifest { version, topics })
             }
-            Word::SpaceOfAny(List { version, topics }) => Self::Space(Manifest { version, topics }),
+            Record::SpaceOfAny(List { version, topics }) => {
+                Self::Space(Manifest { version, topics })
+            }
         })
     }
 }

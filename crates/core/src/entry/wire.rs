@@ -103,12 +103,12 @@ impl Item {
 pub struct WireEntry {
     pub(super) header: Bytes,
     pub(super) signature: SignatureBytes,
-    #[serde(deserialize_with = "few_items")]
+    #[serde(deserialize_with = "bounded_items")]
     pub(super) items: Vec<Item>,
 }
 
 /// Enforces the item limit while decoding: 2 bytes on the wire expand to 40 in memory.
-fn few_items<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Item>, D::Error> {
+fn bounded_items<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Item>, D::Error> {
     struct Items;
     impl<'de> Visitor<'de> for Items {
         type Value = Vec<Item>;
