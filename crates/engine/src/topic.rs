@@ -27,7 +27,7 @@ use osier_core::{
     Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
     Timestamp, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{AccessList, Held as HeldBefore, Rule, TrustList};
+use osier_policy::{AccessList, Contiguous, Rule, TrustList};
 use osier_proto::{Lsn, Summary, Token};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
@@ -60,7 +60,7 @@ pub(crate) enum TopicEvent {
 
 /// The store's state as of the last durable batch.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Held {
+pub(crate) struct StoreState {
     pub(crate) summary: Summary,
     pub(crate) last: Lsn,
     pub(crate) holes: u64,
@@ -81,7 +81,7 @@ pub(crate) struct Topic {
     inbound: BTreeMap<SessionKey, InboundSession>,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
-    held: Held,
+    held: StoreState,
     pub(crate) own: OwnChain,
     completion: Completion,
     completeness: CompletenessRecord,
@@ -129,7 +129,7 @@ impl Topic {
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
             batches: BTreeMap::new(),
-            held: Held {
+            held: StoreState {
                 summary: setup.summary,
                 last: setup.point.last,
                 holes: setup.holes,
@@ -309,6 +309,6 @@ const fn near_future(wall: Timestamp) -> Timestamp {
 }
 
 /// Treats history as contiguous up to the newest entry.
-fn held_before(newest: Option<OrderKey>) -> HeldBefore {
-    newest.map_or(HeldBefore::Nothing, HeldBefore::UpTo)
+fn held_before(newest: Option<OrderKey>) -> Contiguous {
+    newest.map_or(Contiguous::Nothing, Contiguous::UpTo)
 }

@@ -10,61 +10,66 @@ use crate::{
 };
 
 /// A record's position in the owner's chain. The later record wins.
-type Place = (Seq, EntryHash);
+type Position = (Seq, EntryHash);
 
 /// Current grants and manifest (`ENT-33`). The caller must pass in only the owner's records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
     /// The latest record for each node; `None` is a revocation.
-    standings: BTreeMap<NodeId, (Place, Option<Standing>)>,
-    manifest: Option<(Place, Manifest)>,
+    standings: BTreeMap<NodeId, (Position, Option<Standing>)>,
+    manifest: Option<(Position, Manifest)>,
 }
 
 impl AccessList {
     /// Rebuilds the list from stored control entries, skipping any that do not parse.
     pub fn read<'a>(kept: impl IntoIterator<Item = (Seq, EntryHash, &'a [u8])>) -> Self {
-        let mut words = Self::default();
+        let mut list = Self::default();
         for (seq, hash, item) in kept {
             if let Ok(control) = Control::parse(item) {
-                words.note(seq, hash, control);
+                list.note(seq, hash, control);
             }
         }
-        words
+        list
     }
 
     /// Applies a record and returns whether it was newer. Idempotent and commutative.
     pub fn note(&mut self, seq: Seq, hash: EntryHash, control: Control) -> bool {
-        let place = (seq, hash);
+        let position = (seq, hash);
         match control {
             Control::Grant { node, rank, role } => {
                 let rank = Rank::new(rank);
-                self.stand(node, place, Some(Standing { rank, role }))
+                self.set_standing(node, position, Some(Standing { rank, role }))
             }
-            Control::Revoke { node, .. } => self.stand(node, place, None),
-            Control::Space(manifest) => self.list(place, manifest),
+            Control::Revoke { node, .. } => self.set_standing(node, position, None),
+            Control::Space(manifest) => self.set_manifest(position, manifest),
         }
     }
 
-    fn stand(&mut self, node: NodeId, place: Place, standing: Option<Standing>) -> bool {
+    fn set_standing(
+        &mut self,
+        node: NodeId,
+        position: Position,
+        standing: Option<Standing>,
+    ) -> bool {
         let before = self.standings.get(&node);
-        if before.is_some_and(|(earlier, _)| *earlier >= place) {
+        if before.is_some_and(|(earlier, _)| *earlier >= position) {
             return false;
         }
-        self.standings.insert(node, (place, standing));
-        if self.standings.len() > limit::NODES_SPOKEN_OF_MAX {
+        self.standings.insert(node, (position, standing));
+        if self.standings.len() > limit::ACCESS_LIST_MAX {
             self.standings.pop_last();
         }
         true
     }
 
-    fn list(&mut self, place: Place, manifest: Manifest) -> bool {
-        let rank = |place: &Place, manifest: &Manifest| (manifest.version(), *place);
+    fn set_manifest(&mut self, position: Position, manifest: Manifest) -> bool {
+        let rank = |position: &Position, manifest: &Manifest| (manifest.version(), *position);
         let newer = self
             .manifest
             .as_ref()
-            .is_none_or(|(at, before)| rank(at, before) < rank(&place, &manifest));
+            .is_none_or(|(at, before)| rank(at, before) < rank(&position, &manifest));
         if newer {
-            self.manifest = Some((place, manifest));
+            self.manifest = Some((position, manifest));
         }
         newer
     }
@@ -112,18 +117,18 @@ mod tests {
         Control::Space(Manifest::new(version, &[ticket]).unwrap())
     }
 
-    fn words(said: &[(u64, u8, Control)]) -> AccessList {
-        let mut words = AccessList::default();
+    fn list(said: &[(u64, u8, Control)]) -> AccessList {
+        let mut list = AccessList::default();
         for (seq, hash, control) in said {
             let hash = EntryHash::from_bytes([*hash; 32]);
-            words.note(Seq::new(*seq).unwrap(), hash, control.clone());
+            list.note(Seq::new(*seq).unwrap(), hash, control.clone());
         }
-        words
+        list
     }
 
     /// `ENT-33`: every order of the same words adds up to the same.
     #[test]
-    fn words_add_up_in_any_order() {
+    fn records_apply_in_any_order() {
         let said = vec![
             (1, 1, grant(5, 10)),
             (2, 2, revoke(5)),
@@ -134,7 +139,7 @@ mod tests {
             (6, 7, space(1, "a")),
             (7, 8, space(2, "c")),
         ];
-        let expected = words(&said);
+        let expected = list(&said);
         let grants: Vec<_> = expected.grants().collect();
         assert_eq!(
             grants.len(),
@@ -145,24 +150,24 @@ mod tests {
         for turn in 0..said.len() {
             let mut other = said.clone();
             other.rotate_left(turn);
-            assert_eq!(words(&other), expected);
+            assert_eq!(list(&other), expected);
             other.reverse();
-            assert_eq!(words(&other), expected);
+            assert_eq!(list(&other), expected);
             other.extend(said.clone());
-            assert_eq!(words(&other), expected);
+            assert_eq!(list(&other), expected);
         }
     }
 
     #[test]
     fn a_grant_after_a_revocation_counts_again() {
-        let words = words(&[
+        let list = list(&[
             (1, 1, grant(5, 10)),
             (2, 2, revoke(5)),
             (3, 3, grant(5, 20)),
         ]);
-        let (node, standing) = words.grants().next().unwrap();
+        let (node, standing) = list.grants().next().unwrap();
         assert_eq!((node, standing.rank.get()), (secret(5).node_id(), 20));
-        assert_eq!(words.grant(node), Some(true));
-        assert_eq!(words.grant(secret(6).node_id()), None);
+        assert_eq!(list.grant(node), Some(true));
+        assert_eq!(list.grant(secret(6).node_id()), None);
     }
 }

@@ -15,7 +15,7 @@ pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
 pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 
 /// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-2`).
-pub const UNTRUSTED_MARKER_KEPT: Duration = Duration::from_secs(60);
+pub const UNTRUSTED_MARKER_TTL: Duration = Duration::from_secs(60);
 
 const _: () = assert!(SILENT_AFTER_PROGRESS.as_nanos() < SILENT_AFTER_START.as_nanos());
 const _: () = assert!(HEDGE_AFTER_START.as_nanos() < SILENT_AFTER_START.as_nanos());

@@ -12,7 +12,7 @@ pub struct Facts<P> {
     /// All other trusted nodes, connected or not, and the connected untrusted ones.
     pub providers: BTreeMap<NodeId, ProviderFacts<P>>,
     /// The local node, which is never among `providers`.
-    pub me: Me,
+    pub me: LocalFacts,
     /// Whether more providers may still connect.
     pub search: Search,
 }
@@ -29,7 +29,7 @@ pub struct ProviderFacts<P> {
     /// Whether we have everything that it had at last contact.
     pub in_sync: bool,
     /// Known from an earlier run and not compared since, so it may have new entries.
-    pub may_have_news: bool,
+    pub may_be_ahead: bool,
 }
 
 impl<P> ProviderFacts<P> {
@@ -43,26 +43,26 @@ impl<P> ProviderFacts<P> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Me {
+pub struct LocalFacts {
     /// Whether this is an archive with the whole history, which may vouch for itself (`POL-5`).
     pub has_everything: bool,
     /// Whether a suspected loss is unresolved.
     pub is_behind: bool,
     pub state: StateHash,
     /// Fixed at its value from before the current sessions.
-    pub held: Held,
+    pub held: Contiguous,
 }
 
 /// How far the local history is known to be contiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Held {
+pub enum Contiguous {
     /// No contiguous history, so any floor is acceptable.
     Nothing,
     /// A provider whose floor is above this key would leave a gap.
     UpTo(OrderKey),
 }
 
-impl Held {
+impl Contiguous {
     /// Whether `coverage` connects to the local history without a gap (`POL-6`).
     pub fn is_reached_by(&self, coverage: &Coverage) -> bool {
         match (coverage, self) {

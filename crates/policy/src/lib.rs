@@ -16,17 +16,17 @@
 
 mod access_list;
 mod backoff;
+mod candidate;
 mod deadline;
 mod facts;
 pub mod limit;
 mod outcome;
-mod own_word;
 mod plan;
 mod reason;
 #[deny(missing_docs)]
 mod rule;
+mod self_check;
 mod space;
-mod tally;
 #[cfg(test)]
 mod testing;
 mod trust;
@@ -34,22 +34,22 @@ mod verdict;
 
 pub use access_list::AccessList;
 pub use backoff::{Backoff, start_jitter};
+pub use candidate::still_pending;
 pub use deadline::{
     HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER_PROGRESS, SILENT_AFTER_START,
-    UNTRUSTED_MARKER_KEPT, hedge_at, no_provider_at, silent_at,
+    UNTRUSTED_MARKER_TTL, hedge_at, no_provider_at, silent_at,
 };
-pub use facts::{Facts, Held, Me, ProviderFacts, Search};
+pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, Search};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
-pub use own_word::unseen;
 pub use plan::{next_to_ask, wake_at};
 pub use reason::{Failure, Reason};
 pub use rule::{Rule, RuleTextInvalid};
+pub use self_check::unseen;
 pub use space::{
     SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, WithdrawReason, space_change,
     space_verdict,
 };
-pub use tally::still_pending;
 pub use trust::{
-    OwnMark, Rank, RankTextInvalid, Standing, TrustEntry, TrustList, TrustListFull, TrustSource,
+    LocalTrust, Rank, RankTextInvalid, Standing, TrustEntry, TrustList, TrustListFull, TrustSource,
 };
 pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};

@@ -9,7 +9,7 @@ pub const TRUST_OWN_MAX: usize = 1024;
 pub const TRUST_GRANTS_MAX: usize = 4096;
 
 /// Granted or revoked nodes, about 100 bytes each. Every member drops the greatest ids first.
-pub const NODES_SPOKEN_OF_MAX: usize = 65_536;
+pub const ACCESS_LIST_MAX: usize = 65_536;
 
 /// Short enough to reconnect to a restarted provider while the user still watches. Wild guess.
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(500);
@@ -27,9 +27,9 @@ pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 pub const START_JITTER_MAX: Duration = Duration::from_millis(250);
 
 /// Concurrent sessions with untrusted providers, which must not crowd out trusted ones.
-pub const STRANGERS_MAX: usize = 1;
+pub const UNTRUSTED_SESSIONS_MAX: usize = 1;
 
-const _: () = assert!(TRUST_GRANTS_MAX <= NODES_SPOKEN_OF_MAX);
+const _: () = assert!(TRUST_GRANTS_MAX <= ACCESS_LIST_MAX);
 const _: () = assert!(BACKOFF_FIRST.as_nanos() > 0);
 const _: () = assert!(BACKOFF_FIRST.as_nanos() <= BACKOFF_MAX.as_nanos());
 const _: () = assert!(BACKOFF_MAX.as_nanos() <= RETRY_AFTER_MAX.as_nanos());

@@ -8,12 +8,12 @@ use std::cmp::Reverse;
 use osier_core::{Instant, NodeId, Role};
 
 use crate::{
+    candidate::{self, Candidate},
     deadline::{hedge_at, silent_at},
     facts::{Facts, ProviderFacts, Search},
     limit,
     outcome::{Outcome, Proof},
     rule::Rule,
-    tally::{self, Candidate},
 };
 
 /// Returns the providers to open sessions with now, keeping trusted sessions within
@@ -33,7 +33,7 @@ pub fn next_to_ask<P: Proof>(
         // one would use up the whole search.
         for (node, provider) in &facts.providers {
             let is_archive = provider.trust.is_some_and(|it| it.role == Role::Archive);
-            if provider.may_have_news
+            if provider.may_be_ahead
                 && !is_archive
                 && is_ready(provider, now)
                 && !next.contains(node)
@@ -51,7 +51,7 @@ fn trusted_to_ask<P: Proof>(
     now: Instant,
     in_flight_max: usize,
 ) -> Vec<NodeId> {
-    let candidates = tally::candidates(facts);
+    let candidates = candidate::candidates(facts);
     let streams = || {
         candidates
             .iter()
@@ -78,7 +78,7 @@ fn trusted_to_ask<P: Proof>(
         return Vec::new();
     }
     if ready.is_empty() {
-        return strangers(facts, now);
+        return untrusted(facts, now);
     }
     ready.sort_by_key(|candidate| was_tried(candidate.provider));
     ready.truncate(free.min(1));
@@ -122,15 +122,15 @@ fn is_ready<P>(provider: &ProviderFacts<P>, now: Instant) -> bool {
 
 /// Falls back to untrusted peers, from which a new node can learn the grants (`POL-2`). Their
 /// entries are authenticated as usual, but their markers do not count.
-fn strangers<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
-    let strangers = || {
+fn untrusted<P>(facts: &Facts<P>, now: Instant) -> Vec<NodeId> {
+    let untrusted = || {
         let all = facts.providers.iter();
         all.filter(|(_, provider)| provider.trust.is_none())
     };
-    let streaming = strangers().filter(|(_, p)| is_streaming(p)).count();
-    let mut ready: Vec<_> = strangers().filter(|(_, p)| is_ready(p, now)).collect();
+    let streaming = untrusted().filter(|(_, p)| is_streaming(p)).count();
+    let mut ready: Vec<_> = untrusted().filter(|(_, p)| is_ready(p, now)).collect();
     ready.sort_by_key(|(_, provider)| was_tried(provider));
-    ready.truncate(limit::STRANGERS_MAX.saturating_sub(streaming));
+    ready.truncate(limit::UNTRUSTED_SESSIONS_MAX.saturating_sub(streaming));
     ready.into_iter().map(|(node, _)| *node).collect()
 }
 

@@ -3,9 +3,9 @@
 use osier_core::{Coverage, Instant, OrderKey};
 
 use crate::{
+    candidate::Candidate,
     outcome::{CutReason, Outcome, Phase, Proof, RefuseReason},
     rule::Rule,
-    tally::Candidate,
 };
 
 /// Why no provider can make the topic complete now (`POL-6`).

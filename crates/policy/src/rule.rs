@@ -5,9 +5,9 @@ use std::{fmt, num::NonZeroU32, str::FromStr};
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
-    facts::Held,
+    candidate::{self, Candidate},
+    facts::Contiguous,
     outcome::Proof,
-    tally::{self, Candidate},
 };
 
 /// When a topic's history is complete.
@@ -31,10 +31,10 @@ pub enum Rule {
 
 impl Rule {
     /// Applies the rule to `candidates`, which are sorted best first.
-    pub(crate) fn judge<'a, P: Proof>(
+    pub(crate) fn evaluate<'a, P: Proof>(
         self,
         candidates: &'a [Candidate<'a, P>],
-        held: Held,
+        held: Contiguous,
     ) -> RuleResult<'a, P> {
         match self {
             Self::StorageFirst => storage_first(candidates, held),
@@ -61,7 +61,7 @@ impl Rule {
     }
 
     /// Whether a disagreement can keep it from being satisfied (`POL-6`).
-    pub(crate) const fn asks_for_agreement(self) -> bool {
+    pub(crate) const fn requires_agreement(self) -> bool {
         matches!(self, Self::StrictMajority | Self::Quorum { .. })
     }
 }
@@ -70,14 +70,14 @@ pub(crate) enum RuleResult<'a, P> {
     /// Satisfied by this candidate's evidence.
     Synced(&'a Candidate<'a, P>),
     /// Not satisfied yet, but these providers may change that; never empty.
-    Waits(Vec<NodeId>),
+    Pending(Vec<NodeId>),
     /// Not satisfied, and no connected provider can change that.
     Ended,
 }
 
 fn storage_first<'a, P: Proof + 'a>(
     candidates: &'a [Candidate<'a, P>],
-    held: Held,
+    held: Contiguous,
 ) -> RuleResult<'a, P> {
     let complete = candidates
         .iter()
@@ -86,9 +86,9 @@ fn storage_first<'a, P: Proof + 'a>(
     let is_awaited = |candidate: &&Candidate<'_, P>| {
         candidate.is_archive() && !(complete.is_some() && candidate.provider.outcome.is_crawling())
     };
-    let archives = tally::open(candidates.iter().filter(is_awaited));
+    let archives = candidate::open(candidates.iter().filter(is_awaited));
     if !archives.is_empty() {
-        return RuleResult::Waits(archives);
+        return RuleResult::Pending(archives);
     }
     if let Some(archive) = complete {
         return RuleResult::Synced(archive);
@@ -96,17 +96,17 @@ fn storage_first<'a, P: Proof + 'a>(
     let joins_held = |candidate: &&Candidate<'_, P>| {
         candidate.coverage().is_some_and(|c| held.is_reached_by(&c))
     };
-    match tally::deepest(candidates.iter().filter(joins_held)) {
+    match candidate::deepest(candidates.iter().filter(joins_held)) {
         Some(candidate) => RuleResult::Synced(candidate),
-        None => waits_or_ended(candidates),
+        None => pending_or_ended(candidates),
     }
 }
 
 /// Picks the deepest drained provider (`POL-6`). Picking the earliest would depend on event order.
 fn first_trusted<'a, P: Proof + 'a>(candidates: &'a [Candidate<'a, P>]) -> RuleResult<'a, P> {
-    match tally::deepest(candidates) {
+    match candidate::deepest(candidates) {
         Some(candidate) => RuleResult::Synced(candidate),
-        None => waits_or_ended(candidates),
+        None => pending_or_ended(candidates),
     }
 }
 
@@ -137,26 +137,26 @@ fn agreement<'a, P: Proof + 'a>(
     voters: &[&'a Candidate<'a, P>],
     enough: impl Fn(usize) -> bool,
 ) -> RuleResult<'a, P> {
-    let camps = tally::camps(voters.iter().copied());
-    let winner = camps.iter().find(|camp| enough(camp.members.len()));
+    let groups = candidate::groups_by_state(voters.iter().copied());
+    let winner = groups.iter().find(|group| enough(group.members.len()));
     let members = voters.iter().copied().filter(|candidate| {
         let state = candidate.proof().map(Proof::state);
-        winner.is_some_and(|camp| state == Some(camp.state))
+        winner.is_some_and(|group| state == Some(group.state))
     });
-    match tally::deepest(members) {
+    match candidate::deepest(members) {
         Some(candidate) => RuleResult::Synced(candidate),
-        None => waits_or_ended(voters.iter().copied()),
+        None => pending_or_ended(voters.iter().copied()),
     }
 }
 
-fn waits_or_ended<'a, P: Proof + 'a>(
+fn pending_or_ended<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> RuleResult<'a, P> {
-    let open = tally::open(candidates);
+    let open = candidate::open(candidates);
     if open.is_empty() {
         RuleResult::Ended
     } else {
-        RuleResult::Waits(open)
+        RuleResult::Pending(open)
     }
 }
 
@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_form_returns() {
+    fn text_round_trips() {
         let texts = [
             "storage-first",
             "first-trusted",

@@ -5,7 +5,9 @@ use osier_core::{
     Timestamp,
 };
 
-use crate::{Facts, Held, Me, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing};
+use crate::{
+    Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Drain {
@@ -113,7 +115,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         outcome,
         ask_after: None,
         in_sync: false,
-        may_have_news: false,
+        may_be_ahead: false,
     }
 }
 
@@ -123,7 +125,7 @@ pub(crate) fn trusted(outcome: TestOutcome) -> TestProvider {
 }
 
 /// A connected node that nobody trusts.
-pub(crate) fn stranger(outcome: TestOutcome) -> TestProvider {
+pub(crate) fn untrusted(outcome: TestOutcome) -> TestProvider {
     ProviderFacts {
         trust: None,
         ..trusted(outcome)
@@ -134,11 +136,11 @@ pub(crate) fn stranger(outcome: TestOutcome) -> TestProvider {
 pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>) -> TestFacts {
     Facts {
         providers: providers.into_iter().collect(),
-        me: Me {
+        me: LocalFacts {
             has_everything: false,
             is_behind: false,
             state: state(1),
-            held: Held::Nothing,
+            held: Contiguous::Nothing,
         },
         search: Search::Over,
     }

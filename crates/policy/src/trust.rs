@@ -13,7 +13,7 @@ use crate::limit;
 /// The trusted nodes of one topic (`POL-6`). Answers do not depend on the order of edits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrustList {
-    own: BTreeMap<NodeId, OwnMark>,
+    own: BTreeMap<NodeId, LocalTrust>,
     grants: BTreeMap<NodeId, Standing>,
     owner: Option<NodeId>,
 }
@@ -36,8 +36,8 @@ impl TrustList {
     /// Like [`Self::trusted`], with the source of the trust.
     pub fn entry(&self, node: NodeId) -> Option<TrustEntry> {
         let (standing, source) = match self.own.get(&node) {
-            Some(OwnMark::Distrust) => return None,
-            Some(OwnMark::Trust(standing)) => (*standing, TrustSource::Own),
+            Some(LocalTrust::Distrust) => return None,
+            Some(LocalTrust::Trust(standing)) => (*standing, TrustSource::Own),
             None => self.granted(node)?,
         };
         Some(TrustEntry {
@@ -58,16 +58,16 @@ impl TrustList {
 
     /// Trusts a node locally, overriding any grant.
     pub fn trust(&mut self, node: NodeId, standing: Standing) -> Result<(), TrustListFull> {
-        self.mark(node, OwnMark::Trust(standing))
+        self.mark(node, LocalTrust::Trust(standing))
     }
 
     /// Distrusts a node despite grants or ownership, until [`Self::forget`] (`POL-2`).
     pub fn distrust(&mut self, node: NodeId) -> Result<(), TrustListFull> {
-        self.mark(node, OwnMark::Distrust)
+        self.mark(node, LocalTrust::Distrust)
     }
 
     /// Sets a node's entry in the local list.
-    pub fn mark(&mut self, node: NodeId, mark: OwnMark) -> Result<(), TrustListFull> {
+    pub fn mark(&mut self, node: NodeId, mark: LocalTrust) -> Result<(), TrustListFull> {
         if !self.has_room_for(node) {
             return Err(TrustListFull);
         }
@@ -118,7 +118,7 @@ impl TrustList {
 
 /// An entry of the local list, which overrides the owner's grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OwnMark {
+pub enum LocalTrust {
     Trust(Standing),
     Distrust,
 }

@@ -3,12 +3,12 @@
 use osier_core::{Coverage, NodeId, StateHash};
 
 use crate::{
+    candidate::{self, Candidate},
     facts::{Facts, Search},
     outcome::Proof,
-    own_word::{OwnWord, own_word},
     reason::{Failure, Reason, reason},
     rule::{Rule, RuleResult},
-    tally::{self, Candidate},
+    self_check::{SelfCheck, self_check},
 };
 
 /// Whether a topic's history is complete.
@@ -94,24 +94,24 @@ pub struct AgreementGroup {
 /// `Synced` can revert to `Pending` when an archive appears or a provider leaves. The earlier
 /// verdict remains true of its snapshot.
 pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
-    let candidates = tally::candidates(facts);
-    let still_pending = tally::count(&tally::open(&candidates));
+    let candidates = candidate::candidates(facts);
+    let still_pending = candidate::count(&candidate::open(&candidates));
     // Under a rule that requires agreement, a node vouches for itself only when alone.
-    if candidates.is_empty() || !rule.asks_for_agreement() {
-        match own_word(facts, &candidates) {
-            OwnWord::Complete => return complete(rule, facts, &candidates, still_pending),
-            OwnWord::Waits(waiting) => {
+    if candidates.is_empty() || !rule.requires_agreement() {
+        match self_check(facts, &candidates) {
+            SelfCheck::Complete => return self_vouched(rule, facts, &candidates, still_pending),
+            SelfCheck::Pending(waiting) => {
                 return Verdict::Pending {
                     waiting,
                     still_pending,
                 };
             }
-            OwnWord::Insufficient => {}
+            SelfCheck::Insufficient => {}
         }
     }
-    match rule.judge(&candidates, facts.me.held) {
+    match rule.evaluate(&candidates, facts.me.held) {
         RuleResult::Synced(candidate) => synced(candidate, &candidates, still_pending),
-        RuleResult::Waits(waiting) => Verdict::Pending {
+        RuleResult::Pending(waiting) => Verdict::Pending {
             waiting,
             still_pending,
         },
@@ -126,30 +126,30 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
 /// Whether to defer failure: during the search a provider may still connect, gain trust, or finish
 /// its own sync (`POL-17`).
 fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool {
-    let here = candidates
+    let connected = candidates
         .iter()
         .filter(|candidate| candidate.provider.connected)
         .count();
     search == Search::Looking
-        && (here == 0
-            || here < candidates.len()
+        && (connected == 0
+            || connected < candidates.len()
             || candidates.iter().any(Candidate::is_incomplete_archive))
 }
 
 /// The verdict for a node that has everything. Prefers another archive's independent evidence.
-fn complete<P: Proof>(
+fn self_vouched<P: Proof>(
     rule: Rule,
     facts: &Facts<P>,
     candidates: &[Candidate<'_, P>],
     still_pending: u32,
 ) -> Verdict<P> {
-    if let RuleResult::Synced(candidate) = rule.judge(candidates, facts.me.held)
+    if let RuleResult::Synced(candidate) = rule.evaluate(candidates, facts.me.held)
         && candidate.coverage() == Some(Coverage::Complete)
     {
         return synced(candidate, candidates, still_pending);
     }
-    let camps = tally::camps(candidates);
-    let agree = tally::count(tally::camp(&camps, facts.me.state));
+    let camps = candidate::groups_by_state(candidates);
+    let agree = candidate::count(candidate::members_in(&camps, facts.me.state));
     let convergence = match (camps.len(), agree) {
         (0 | 1, 0) => Convergence::Unverified,
         (0 | 1, with) => Convergence::Converged { with },
@@ -177,7 +177,7 @@ fn synced<P: Proof>(
             proof: proof.clone(),
         },
         coverage: candidate.coverage().expect("a voucher has coverage"),
-        convergence: convergence(proof.state(), tally::camps(candidates)),
+        convergence: convergence(proof.state(), candidate::groups_by_state(candidates)),
         still_pending,
     }
 }
@@ -187,7 +187,7 @@ fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
     }
-    match tally::count(tally::camp(&camps, state)) {
+    match candidate::count(candidate::members_in(&camps, state)) {
         0 | 1 => Convergence::Unverified,
         with => Convergence::Converged { with },
     }
@@ -195,12 +195,12 @@ fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
 
 /// The verdict when no provider is left to wait for.
 fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
-    let camps = tally::camps(
+    let camps = candidate::groups_by_state(
         candidates
             .iter()
             .filter(|candidate| rule.counts(candidate.standing.role)),
     );
-    if rule.asks_for_agreement() && camps.len() > 1 {
+    if rule.requires_agreement() && camps.len() > 1 {
         return Verdict::Diverged {
             camps,
             still_pending,

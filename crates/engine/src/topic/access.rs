@@ -1,7 +1,7 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{AccessList, OwnMark, Rank, Standing, TrustEntry, TrustList, TrustListFull};
+use osier_policy::{AccessList, LocalTrust, Rank, Standing, TrustEntry, TrustList, TrustListFull};
 
 use super::{Topic, ingest::Origin};
 use crate::{
@@ -27,8 +27,8 @@ pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &AccessLis
 
 fn set_trust(trust: &mut TrustList, node: NodeId, entry: OwnEntry) -> Result<(), TrustListFull> {
     let mark = match entry {
-        Some((rank, role)) => OwnMark::Trust(Standing { rank, role }),
-        None => OwnMark::Distrust,
+        Some((rank, role)) => LocalTrust::Trust(Standing { rank, role }),
+        None => LocalTrust::Distrust,
     };
     trust.mark(node, mark)
 }

@@ -5,8 +5,8 @@
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    AgreementGroup, CutReason, Facts, Held, Me, Proof, ProviderFacts, Reason, Search, Verdict,
-    Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    AgreementGroup, Contiguous, CutReason, Facts, LocalFacts, Proof, ProviderFacts, Reason, Search,
+    Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
@@ -41,7 +41,7 @@ pub(super) struct Completion {
     /// The latest sign of loss. Sessions that started earlier prove nothing.
     pub(super) doubted: Option<Instant>,
     /// How far history was contiguous before the current sessions.
-    held_before: Held,
+    held_before: Contiguous,
     /// When the topic opened, or its last trusted provider left (`POL-17`).
     pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
@@ -53,7 +53,7 @@ pub(super) struct Completion {
 
 impl Completion {
     /// Accepts existing holes, since the sessions at startup will examine them.
-    pub(super) fn new(held: Held, holes: u64, opened: Instant) -> Self {
+    pub(super) fn new(held: Contiguous, holes: u64, opened: Instant) -> Self {
         Self {
             told: Told::Syncing,
             behind: None,
@@ -144,13 +144,13 @@ impl Topic {
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
                 in_sync: peer.is_in_sync(),
-                may_have_news: peer.may_have_news,
+                may_be_ahead: peer.may_be_ahead,
             };
             (*node, facts)
         });
         Facts {
             providers: providers.collect(),
-            me: Me {
+            me: LocalFacts {
                 has_everything: self.vouches_for_itself(),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
@@ -161,9 +161,11 @@ impl Topic {
     }
 
     /// How far history was contiguous. Entries that our own ring pruned do not count as a gap.
-    fn held_before(&self) -> Held {
+    fn held_before(&self) -> Contiguous {
         match (self.completion.held_before, self.held.summary.coverage) {
-            (Held::UpTo(place), Coverage::From { floor }) => Held::UpTo(place.max(floor)),
+            (Contiguous::UpTo(place), Coverage::From { floor }) => {
+                Contiguous::UpTo(place.max(floor))
+            }
             (held, _) => held,
         }
     }

@@ -152,7 +152,7 @@ impl Topic {
         };
         if matches!(end, ProviderEnd::Served { verdict, .. } if *verdict == Verdict::Drained) {
             // Its uploads are durable here.
-            self.peer_mut(session.client, cx.now).may_have_news = false;
+            self.peer_mut(session.client, cx.now).may_be_ahead = false;
             if session.keeps_all {
                 self.own.is_replicated(session.own);
             }

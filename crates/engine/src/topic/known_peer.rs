@@ -29,10 +29,10 @@ impl Topic {
             peer.addresses = known.addresses;
             (peer.reached, peer.reached_kept) = (known.reached, known.reached);
             peer.in_sync_until = known.in_sync_until;
-            peer.may_have_news = known.in_sync_until.is_some();
+            peer.may_be_ahead = known.in_sync_until.is_some();
         }
         for node in self.recent_peers() {
-            self.peer_mut(node, now).may_have_news = true;
+            self.peer_mut(node, now).may_be_ahead = true;
         }
         let in_ticket = self.ticket.bootstrap();
         let in_ticket: Vec<_> = in_ticket.map(|(node, it)| (node, it.to_owned())).collect();
@@ -60,7 +60,7 @@ impl Topic {
         // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-17`).
         if self.is_trusted_archive(cx.me) {
             let at = cx.after_about(KNOWN_PEER_ASKS_FIRST);
-            for node in self.peers_where(|id, peer| peer.may_have_news && !self.trusts(id)) {
+            for node in self.peers_where(|id, peer| peer.may_be_ahead && !self.trusts(id)) {
                 self.peer_mut(node, cx.now).retry_at = Some(at);
             }
         }

@@ -102,7 +102,7 @@ impl Topic {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
         peer.reset_sequences();
-        if asks_first && peer.session.is_none() && !peer.may_have_news {
+        if asks_first && peer.session.is_none() && !peer.may_be_ahead {
             let at = cx.after_about(limit::STRANGER_ASKS_FIRST);
             peer.retry_at = peer.retry_at.max(Some(at));
             cx.wake_at(TopicTimer::Retry(node), at);

@@ -153,7 +153,7 @@ impl Topic {
             SessionEvent::Started { mode, .. } if side == Side::Provider => {
                 // These modes are chosen only for a client that has nothing to add.
                 if matches!(mode, Mode::Empty | Mode::Resume) {
-                    self.peer_mut(peer, cx.now).may_have_news = false;
+                    self.peer_mut(peer, cx.now).may_be_ahead = false;
                     self.facts_changed = true;
                     self.set_in_sync(peer, true, cx);
                 }

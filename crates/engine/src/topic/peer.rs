@@ -1,7 +1,7 @@
 //! Per-peer state: reachability, the outbound session and its outcome.
 
 use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
-use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_KEPT};
+use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_TTL};
 use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
 use super::{compare::Comparison, outbound::OutboundSession};
@@ -60,7 +60,7 @@ pub(crate) struct Peer {
     /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
     pub(crate) in_sync_until: Option<Timestamp>,
     /// Known from an earlier run and not compared since, so it may have new entries.
-    pub(crate) may_have_news: bool,
+    pub(crate) may_be_ahead: bool,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
     pub(crate) link: Link,
@@ -90,7 +90,7 @@ impl Peer {
             reached: Timestamp::default(),
             reached_kept: Timestamp::default(),
             in_sync_until: None,
-            may_have_news: false,
+            may_be_ahead: false,
             neighbor: false,
             link: Link::Untried,
             outcome: Outcome::Unasked,
@@ -124,7 +124,7 @@ impl Peer {
     /// predates a sign of loss (`CMP-33`).
     pub(crate) fn drop_old_marker(&mut self, now: Instant, doubted: Option<Instant>) {
         let is_old = self.proof().is_some_and(|proof| {
-            now > proof.ended.after(UNTRUSTED_MARKER_KEPT)
+            now > proof.ended.after(UNTRUSTED_MARKER_TTL)
                 || doubted.is_some_and(|doubted| proof.began < doubted)
         });
         if is_old {

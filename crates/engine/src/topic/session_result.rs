@@ -46,7 +46,7 @@ impl Topic {
         cx.routes.forget_session(session.key);
         cx.cancel(TopicTimer::Silence(provider));
         if !matches!(result, SessionResult::Superseded(_)) {
-            (peer.unanswered, peer.may_have_news) = (None, false);
+            (peer.unanswered, peer.may_be_ahead) = (None, false);
         }
         let was_told = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));

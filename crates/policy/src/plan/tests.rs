@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     CutReason, Phase, RefuseReason,
     testing::{
-        TestFacts, TestOutcome, at_ms, drained, facts, node, provider, stranger, streaming_since,
+        TestFacts, TestOutcome, at_ms, drained, facts, node, provider, streaming_since, untrusted,
     },
 };
 
@@ -122,7 +122,7 @@ fn next_in_rank_follows_a_failure() {
 
 /// `POL-17`: of those who verify, one that the rule needs comes first even if it failed before.
 #[test]
-fn needed_one_is_asked_again_before_others_verify() {
+fn a_required_provider_is_retried_before_others_verify() {
     let mut facts = facts([
         (node(1), provider(1, Role::Replay, DRAINED)),
         (node(2), provider(2, Role::Replay, UNASKED)),
@@ -162,8 +162,8 @@ fn retry_times_are_kept() {
 #[test]
 fn strangers_come_last() {
     let mut facts = facts([
-        (node(1), stranger(UNASKED)),
-        (node(2), stranger(UNASKED)),
+        (node(1), untrusted(UNASKED)),
+        (node(2), untrusted(UNASKED)),
         (node(3), provider(1, Role::Archive, UNASKED)),
     ]);
     assert_eq!(next(&facts, 0), [node(3)]);

@@ -35,7 +35,7 @@ fn public_topic_trusts_nobody() {
 
 /// `POL-2`: own list before grant before owner; taken away again, the next one speaks.
 #[test]
-fn strongest_source_speaks() {
+fn strongest_source_wins() {
     let mut list = TrustList::new(node(1));
     list.set_grants([(node(1), REPLAY), (node(2), REPLAY)]);
     assert_eq!(list.entry(node(1)).unwrap().source, TrustSource::Grant);

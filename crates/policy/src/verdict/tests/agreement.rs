@@ -5,7 +5,7 @@ use osier_core::Role;
 use super::{COMPLETE, failure, quorum, refused, said, storage_first, waiting};
 use crate::{
     AgreementGroup, Convergence, Failure, Outcome, Reason, Rule, Verdict, Voucher,
-    testing::{TestFacts, drained, facts, from, node, provider, state, stranger, streaming_since},
+    testing::{TestFacts, drained, facts, from, node, provider, state, streaming_since, untrusted},
     verdict,
 };
 
@@ -113,7 +113,7 @@ fn convergence_counts_those_who_drained_alike() {
     facts.providers.insert(node(2), sending);
     facts
         .providers
-        .insert(node(3), stranger(drained(COMPLETE, 9)));
+        .insert(node(3), untrusted(drained(COMPLETE, 9)));
     assert_eq!(convergence_of(&facts), Convergence::Unverified);
     let replay = provider(7, Role::Replay, drained(from(50), 1));
     facts.providers.insert(node(4), replay);

@@ -7,7 +7,7 @@ use crate::{
     Failure, Outcome, Phase, Reason, Rule, Search, Verdict, Voucher,
     testing::{
         TestFacts, TestProvider, drained, facts, from, incomplete, node, outdated, provider,
-        stranger, streaming_since, trusted,
+        streaming_since, trusted, untrusted,
     },
     verdict,
 };
@@ -103,10 +103,10 @@ fn an_owner_that_lost_its_store_is_complete_only_by_an_archive() {
 #[test]
 fn an_owner_that_starts_compares_with_known_peers_first() {
     let known = TestProvider {
-        may_have_news: true,
-        ..stranger(Outcome::Unasked)
+        may_be_ahead: true,
+        ..untrusted(Outcome::Unasked)
     };
-    let mut facts = archive([(1, known.clone()), (2, stranger(Outcome::Unasked))]);
+    let mut facts = archive([(1, known.clone()), (2, untrusted(Outcome::Unasked))]);
     facts.search = Search::Looking;
     assert_eq!(waiting(&storage_first(&facts)), Some(&[node(1)][..]));
     for outcome in [drained(COMPLETE, 2), Outcome::Lost] {

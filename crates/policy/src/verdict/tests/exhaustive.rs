@@ -6,17 +6,17 @@ use osier_core::{Coverage, OrderKey, Role};
 
 use super::oracle::oracle;
 use crate::{
-    CutReason, Held, Me, Outcome, Phase, Rank, RefuseReason, Rule, Search, Verdict, Voucher,
-    next_to_ask,
+    Contiguous, CutReason, LocalFacts, Outcome, Phase, Rank, RefuseReason, Rule, Search, Verdict,
+    Voucher, next_to_ask,
     testing::{
         Drain, TestFacts, TestOutcome, TestProvider, at_ms, drained, facts, from, incomplete, node,
-        place, provider, state, stranger, streaming_since,
+        place, provider, state, streaming_since, untrusted,
     },
     verdict,
 };
 
 /// Between the floors that the tests use: the lower one joins, the higher one leaves a gap.
-const HELD: Held = Held::UpTo(place(100));
+const HELD: Contiguous = Contiguous::UpTo(place(100));
 
 fn rules() -> Vec<Rule> {
     let quorum = |n, role| Rule::Quorum {
@@ -71,7 +71,7 @@ fn all_states() -> Vec<TestProvider> {
     states.push(provider(0, Role::Peer, drained(Coverage::Complete, 1)));
     states.push(provider(0, Role::Peer, Outcome::Unasked));
     states.push(provider(0, Role::Archive, incomplete(1)));
-    states.push(stranger(drained(Coverage::Complete, 2)));
+    states.push(untrusted(drained(Coverage::Complete, 2)));
     let absent = [
         Outcome::Unasked,
         drained(Coverage::Complete, 2),
@@ -87,8 +87,8 @@ fn all_states() -> Vec<TestProvider> {
         ..provider(0, Role::Archive, Outcome::Lost)
     });
     states.push(TestProvider {
-        may_have_news: true,
-        ..stranger(Outcome::Unasked)
+        may_be_ahead: true,
+        ..untrusted(Outcome::Unasked)
     });
     states
 }
@@ -96,7 +96,7 @@ fn all_states() -> Vec<TestProvider> {
 /// The states that differ most, for larger groups.
 fn few_states() -> Vec<TestProvider> {
     let mut states = fewest_states();
-    states.push(stranger(drained(Coverage::Complete, 2)));
+    states.push(untrusted(drained(Coverage::Complete, 2)));
     states.push(TestProvider {
         connected: false,
         ..provider(0, Role::Archive, Outcome::Unasked)
@@ -195,7 +195,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
             );
             // An archive that starts asks its known peers beside the one provider.
             let starts = facts.me.has_everything && facts.search == Search::Looking;
-            let is_extra = |node: &&_| starts && facts.providers[*node].may_have_news;
+            let is_extra = |node: &&_| starts && facts.providers[*node].may_be_ahead;
             let planned: Vec<_> = asked.iter().filter(|node| !is_extra(node)).collect();
             assert!(planned.len() <= 1);
             assert!(
@@ -218,8 +218,8 @@ fn up_to_two_providers_in_every_state() {
     for count in 0..=2 {
         each_group(&all_states(), count, |facts| {
             for (has_everything, is_behind) in [(true, false), (true, true), (false, false)] {
-                for held in [HELD, Held::Nothing] {
-                    facts.me = Me {
+                for held in [HELD, Contiguous::Nothing] {
+                    facts.me = LocalFacts {
                         has_everything,
                         is_behind,
                         state: state(1),
@@ -259,7 +259,7 @@ fn five_providers_in_the_states_that_differ_most() {
 /// An open outcome that ends, in whatever way, never takes back what was said, and under the rules
 /// that do not ask for agreement never makes it smaller.
 #[test]
-fn one_more_end_withdraws_nothing() {
+fn another_finished_session_never_retracts_synced() {
     each_group(&few_states(), 3, |facts| {
         facts.me.held = HELD;
         for rule in rules() {
@@ -279,7 +279,7 @@ fn one_more_end_withdraws_nothing() {
                 let Verdict::Synced { coverage: then, .. } = verdict(rule, &later) else {
                     panic!("{rule} withdrew: {facts:#?} to {later:#?}");
                 };
-                assert!(rule.asks_for_agreement() || then.reaches(&coverage));
+                assert!(rule.requires_agreement() || then.reaches(&coverage));
             }
         }
     });

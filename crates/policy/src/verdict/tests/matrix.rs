@@ -4,8 +4,9 @@ use osier_core::{Coverage, NodeId, OrderKey, Role};
 
 use super::{COMPLETE, failure, refused, said, storage_first, waiting};
 use crate::{
-    CutReason, Failure, Held, Outcome, Phase, Rank, Reason, Rule, Search, Standing, TrustList,
-    testing::{drained, facts, from, node, place, provider, stranger, streaming_since},
+    Contiguous, CutReason, Failure, Outcome, Phase, Rank, Reason, Rule, Search, Standing,
+    TrustList,
+    testing::{drained, facts, from, node, place, provider, streaming_since, untrusted},
     verdict,
 };
 
@@ -27,14 +28,14 @@ fn replay_only_is_never_complete() {
 #[test]
 fn ring_above_what_was_held_is_too_shallow() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(150), 1)))]);
-    facts.me.held = Held::UpTo(place(149));
+    facts.me.held = Contiguous::UpTo(place(149));
     let floor = place(150);
     let reasons = [(node(1), Reason::TooShallow { floor })];
     let expected = Some((Failure::Exhausted, &reasons[..]));
     assert_eq!(failure(&storage_first(&facts)), expected);
-    facts.me.held = Held::UpTo(floor);
+    facts.me.held = Contiguous::UpTo(floor);
     assert_eq!(said(&storage_first(&facts)), Some((node(1), from(150))));
-    facts.me.held = Held::UpTo(place(149));
+    facts.me.held = Contiguous::UpTo(place(149));
     let deeper = provider(9, Role::Peer, drained(from(10), 1));
     facts.providers.insert(node(2), deeper);
     assert_eq!(said(&storage_first(&facts)), Some((node(2), from(10))));
@@ -123,7 +124,7 @@ const ARCHIVE: Standing = Standing {
 fn counts(trust: &TrustList) -> Option<NodeId> {
     let mut facts = facts([
         (node(1), provider(100, Role::Archive, Outcome::Unasked)),
-        (node(2), stranger(drained(COMPLETE, 1))),
+        (node(2), untrusted(drained(COMPLETE, 1))),
     ]);
     facts.providers.get_mut(&node(1)).unwrap().connected = false;
     for (node, provider) in &mut facts.providers {

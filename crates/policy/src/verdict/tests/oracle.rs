@@ -8,8 +8,8 @@ use std::cmp::Ordering;
 use osier_core::{Coverage, NodeId, OrderKey, Role, StateHash};
 
 use crate::{
-    AgreementGroup, Convergence, Failure, Held, Outcome, Proof, Reason, Rule, Search, Standing,
-    Verdict, Voucher,
+    AgreementGroup, Contiguous, Convergence, Failure, Outcome, Proof, Reason, Rule, Search,
+    Standing, Verdict, Voucher,
     testing::{Drain, TestFacts, TestProvider},
 };
 
@@ -36,7 +36,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
                 provider.connected && unfinished
             });
             let awaited = here.filter(|(_, provider)| {
-                (provider.may_have_news && facts.search == Search::Looking)
+                (provider.may_be_ahead && facts.search == Search::Looking)
                     || (provider.trust.is_some() && facts.me.is_behind)
             });
             waiting = awaited.map(|(node, _)| *node).collect();
@@ -221,7 +221,7 @@ fn deepest<'a>(rows: &[Row<'a>]) -> Option<Row<'a>> {
 }
 
 /// Whose word satisfies the rule, if it is satisfied.
-fn satisfied_by<'a>(rule: Rule, all: &[Row<'a>], held: Held) -> Option<Row<'a>> {
+fn satisfied_by<'a>(rule: Rule, all: &[Row<'a>], held: Contiguous) -> Option<Row<'a>> {
     let drained: Vec<_> = all
         .iter()
         .filter(|r| r.drained().is_some())
@@ -243,8 +243,8 @@ fn satisfied_by<'a>(rule: Rule, all: &[Row<'a>], held: Held) -> Option<Row<'a>> 
                 return best_first(&archives).first().copied();
             }
             let joins = |row: &&Row<'a>| match (row.floor(), held) {
-                (None, _) | (_, Held::Nothing) => true,
-                (Some(floor), Held::UpTo(place)) => floor == OrderKey::MIN || floor <= place,
+                (None, _) | (_, Contiguous::Nothing) => true,
+                (Some(floor), Contiguous::UpTo(place)) => floor == OrderKey::MIN || floor <= place,
             };
             let joining: Vec<_> = vouching.iter().filter(joins).copied().collect();
             deepest(&joining)

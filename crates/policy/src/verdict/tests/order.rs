@@ -6,7 +6,7 @@ use super::oracle::oracle;
 use crate::{
     CutReason, Outcome, Phase, ProviderFacts, Rule, Standing,
     testing::{
-        TestFacts, TestOutcome, TestProvider, drained, facts, from, node, provider, stranger,
+        TestFacts, TestOutcome, TestProvider, drained, facts, from, node, provider, untrusted,
     },
     verdict,
 };
@@ -33,7 +33,7 @@ impl Fact {
         let (Self::Trusted(node, _) | Self::Connected(node, _) | Self::Ended(node, _)) = self;
         let blank = ProviderFacts {
             connected: false,
-            ..stranger(Outcome::Unasked)
+            ..untrusted(Outcome::Unasked)
         };
         let provider = facts.providers.entry(*node).or_insert(blank);
         match self {
@@ -58,7 +58,7 @@ fn each_order<T>(items: &mut [T], free: usize, check: &mut impl FnMut(&[T])) {
 
 fn states() -> Vec<TestProvider> {
     vec![
-        stranger(drained(Coverage::Complete, 1)),
+        untrusted(drained(Coverage::Complete, 1)),
         provider(1, Role::Archive, drained(Coverage::Complete, 1)),
         provider(2, Role::Archive, drained(Coverage::Complete, 2)),
         provider(

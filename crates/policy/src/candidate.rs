@@ -116,29 +116,29 @@ pub(crate) fn deepest<'a, P: Proof + 'a>(
 }
 
 /// Groups drained candidates by state hash, keeping the best first (`POL-6`).
-pub(crate) fn camps<'a, P: Proof + 'a>(
+pub(crate) fn groups_by_state<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<AgreementGroup> {
-    let mut camps: Vec<AgreementGroup> = Vec::new();
+    let mut groups: Vec<AgreementGroup> = Vec::new();
     for candidate in candidates {
         let Some(state) = candidate.proof().map(Proof::state) else {
             continue;
         };
-        match camps.iter_mut().find(|camp| camp.state == state) {
-            Some(camp) => camp.members.push(candidate.node),
-            None => camps.push(AgreementGroup {
+        match groups.iter_mut().find(|group| group.state == state) {
+            Some(group) => group.members.push(candidate.node),
+            None => groups.push(AgreementGroup {
                 state,
                 members: vec![candidate.node],
             }),
         }
     }
-    camps
+    groups
 }
 
 /// The members of the group with this state.
-pub(crate) fn camp(camps: &[AgreementGroup], state: StateHash) -> &[NodeId] {
-    let found = camps.iter().find(|camp| camp.state == state);
-    found.map_or(&[], |camp| &camp.members)
+pub(crate) fn members_in(groups: &[AgreementGroup], state: StateHash) -> &[NodeId] {
+    let found = groups.iter().find(|group| group.state == state);
+    found.map_or(&[], |group| &group.members)
 }
 
 /// Never saturates in practice: the trust list is far smaller.

@@ -5,45 +5,45 @@ use std::collections::BTreeSet;
 use osier_core::{Coverage, NodeId, Role};
 
 use crate::{
+    candidate::{self, Candidate},
     facts::{Facts, Search},
     outcome::Proof,
-    tally::{self, Candidate},
 };
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum OwnWord {
+pub(crate) enum SelfCheck {
     /// It holds everything that any archive was known to hold.
     Complete,
     /// Undecided until these nodes answer; never empty.
-    Waits(Vec<NodeId>),
+    Pending(Vec<NodeId>),
     /// It lacks part of the history, or an unreachable archive may have more.
     Insufficient,
 }
 
-pub(crate) fn own_word<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> OwnWord {
+pub(crate) fn self_check<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> SelfCheck {
     if !facts.me.has_everything {
-        return OwnWord::Insufficient;
+        return SelfCheck::Insufficient;
     }
     let archives = || candidates.iter().filter(|candidate| candidate.is_archive());
-    let open = tally::open(archives());
+    let open = candidate::open(archives());
     if !open.is_empty() {
-        return OwnWord::Waits(open);
+        return SelfCheck::Pending(open);
     }
     if !archives().all(Candidate::is_accounted_for) {
-        return OwnWord::Insufficient;
+        return SelfCheck::Insufficient;
     }
     let others = still_to_compare(facts, facts.me.is_behind);
     if others.is_empty() {
-        OwnWord::Complete
+        SelfCheck::Complete
     } else {
-        OwnWord::Waits(others)
+        SelfCheck::Pending(others)
     }
 }
 
 /// The sorted nodes that may have history we lack, as listed in our markers (`CMP-3`). A marker
 /// cannot wait, so this ignores open sessions with in-sync archives, and writers' latest entries.
 pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
-    let candidates = tally::candidates(facts);
+    let candidates = candidate::candidates(facts);
     // A complete archive has accounted for the nodes that this one cannot reach.
     let is_vouched_for = candidates
         .iter()
@@ -65,7 +65,7 @@ pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
 fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> {
     let starts = facts.search == Search::Looking;
     let is_awaited = |provider: &crate::ProviderFacts<P>| {
-        let asked_for = starts && provider.may_have_news;
+        let asked_for = starts && provider.may_be_ahead;
         let asked_again = is_behind && provider.trust.is_some();
         provider.connected && provider.outcome.is_open() && (asked_for || asked_again)
     };
