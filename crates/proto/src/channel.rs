@@ -6,10 +6,10 @@ use osier_core::Instant;
 
 use crate::{
     fault::Rule,
+    liveness::Liveness,
     message::Message,
     output::SessionOutput,
     peer_address::{self, PeerAddress},
-    timer::Watch,
     version::WIRE_VERSION_1,
 };
 
@@ -17,7 +17,7 @@ pub(crate) struct Channel {
     /// Needs no limit: an input adds only a few outputs, and the driver then drains them.
     queue: VecDeque<SessionOutput>,
     sends: usize,
-    pub(crate) watch: Watch,
+    pub(crate) liveness: Liveness,
     peers_received: bool,
 }
 
@@ -26,13 +26,13 @@ impl Channel {
         Self {
             queue: VecDeque::new(),
             sends: 0,
-            watch: Watch::new(now),
+            liveness: Liveness::new(now),
             peers_received: false,
         }
     }
 
     pub(crate) fn send(&mut self, message: Message, now: Instant) {
-        self.watch.spoke(now);
+        self.liveness.on_sent(now);
         self.push(SessionOutput::Send(message));
     }
 
@@ -52,7 +52,7 @@ impl Channel {
     }
 
     pub(crate) fn needs_keep_alive(&self, now: Instant) -> bool {
-        now >= self.watch.alive_at() && !self.has_sends()
+        now >= self.liveness.alive_at() && !self.has_sends()
     }
 
     pub(crate) fn push(&mut self, output: SessionOutput) {

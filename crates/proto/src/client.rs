@@ -6,33 +6,33 @@
 //!
 //! `ClientEnded` is emitted as soon as the marker is checked. Uploads may continue after that.
 
-mod judge;
 mod receive;
 mod upload;
+mod verify;
 
 use std::sync::Arc;
 
-pub use judge::Evidence;
-use judge::{Counted, Judgement, Parked, Repair, Withheld};
 use osier_core::{
     EntryHash, Instant, NodeId, OrderKey, RequestId, Role, StateHash, TopicId, TopicKeys,
 };
-use receive::{Finding, Vouching};
+use receive::{Finding, Remote};
 use upload::Upload;
+pub use verify::Evidence;
+use verify::{Counted, ParkedMarker, Repair, Verification, Withheld};
 
 use crate::{
     channel::Channel,
     fault::{Fault, Incompatible, Rule},
     intake::Intake,
+    liveness::Moved,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
     output::{ClientEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::Moved,
     token::Token,
-    version::SPOKEN,
+    version::SUPPORTED,
     view::{Source, View, ViewError},
     window,
 };
@@ -97,8 +97,8 @@ struct Granted {
     /// The total number of entries to receive, once known.
     expected: Option<u64>,
     upload: Upload,
-    vouching: Vouching,
-    parked: Option<Box<Parked>>,
+    remote: Remote,
+    parked: Option<Box<ParkedMarker>>,
     /// Set once the marker's counts match, so that a later repair cannot upset them.
     counted: Option<Counted>,
     repair: Repair,
@@ -118,7 +118,7 @@ impl Granted {
         self.ack.window.map(|window| window.floor)
     }
 
-    fn at(&self) -> &'static str {
+    fn state_name(&self) -> &'static str {
         match (&self.parked, &self.finding) {
             (Some(_), _) => "a marker is judged",
             (None, Finding::HeadsAwaited) => "heads are awaited",
@@ -132,7 +132,7 @@ impl Granted {
 
 impl std::fmt::Debug for ClientSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "ClientSession({:?}, {})", self.config, self.at())
+        write!(f, "ClientSession({:?}, {})", self.config, self.state_name())
     }
 }
 
@@ -144,7 +144,7 @@ impl ClientSession {
             .keys
             .proof(config.me, config.provider, &config.binding, config.request);
         let hello = Hello {
-            versions: SPOKEN.to_vec(),
+            versions: SUPPORTED.to_vec(),
             request: config.request,
             proof,
             role: config.role,
@@ -168,22 +168,22 @@ impl ClientSession {
         }
     }
 
-    fn at(&self) -> &'static str {
+    fn state_name(&self) -> &'static str {
         match &self.state {
             State::Asked => "a grant is awaited",
-            State::Granted(granted) => granted.at(),
+            State::Granted(granted) => granted.state_name(),
             State::Tail(_) => "the last uploads are sent",
             State::Over => "over",
         }
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Fault::unexpected(message, self.at())
+        Fault::unexpected(message, self.state_name())
     }
 
     /// Reports progress other than received entries, at a limited rate.
-    fn progress_slowly(&mut self, now: Instant) {
-        if self.has_ended() || !self.channel.watch.tells(now) {
+    fn report_progress(&mut self, now: Instant) {
+        if self.has_ended() || !self.channel.liveness.should_report(now) {
             return;
         }
         let granted = self.granted();
@@ -222,13 +222,13 @@ impl ClientSession {
                 // A keep-alive is progress only while the provider has something to compare.
                 let is_comparing =
                     granted.finding.awaits_provider() && alive.phase == Phase::Finding;
-                if is_comparing && self.channel.watch.may_work(now) {
-                    self.progress_slowly(now);
+                if is_comparing && self.channel.liveness.within_compare_limit(now) {
+                    self.report_progress(now);
                 }
                 Ok(())
             }
             (State::Granted(granted), Message::Failed(marker)) => {
-                let reason = granted.bound_failure(marker, &self.config)?;
+                let reason = granted.open_failure(marker, &self.config)?;
                 self.end(ClientEnd::Failed(reason));
                 Ok(())
             }
@@ -251,7 +251,7 @@ impl ClientSession {
     }
 
     fn on_ack(&mut self, ack: HelloAck, now: Instant) -> Result<(), Fault> {
-        if !SPOKEN.contains(&ack.version) {
+        if !SUPPORTED.contains(&ack.version) {
             return Err(Incompatible::WireVersion(ack.version).into());
         }
         let config = &self.config;
@@ -288,7 +288,7 @@ impl ClientSession {
                 Mode::Resume | Mode::Heads | Mode::Ranges => None,
             },
             upload: Upload::begin(ack.mode),
-            vouching: Vouching::default(),
+            remote: Remote::default(),
             parked: None,
             counted: None,
             repair: Repair::Unused,
@@ -300,35 +300,35 @@ impl ClientSession {
     }
 
     /// Authenticates the buffered entries if the buffer is due or no more are expected.
-    fn admit(&mut self, now: Instant) -> Result<(), Fault> {
+    fn flush(&mut self, now: Instant) -> Result<(), Fault> {
         let State::Granted(granted) = &mut self.state else {
             return Ok(());
         };
         let all = granted.expected == Some(granted.intake.arrived().count());
-        let last = all || granted.parked.is_some() || granted.vouching.closed;
+        let last = all || granted.parked.is_some() || granted.remote.closed;
         if last || granted.intake.is_due(now) {
-            let ingest = granted.intake.admit(&*self.config.source, &*self.view)?;
+            let ingest = granted.intake.flush(&*self.config.source, &*self.view)?;
             self.channel.extend(ingest.map(SessionOutput::Ingest));
         }
         Ok(())
     }
 
     /// Checks the parked marker, if any, and acts on the result.
-    fn settle(&mut self, now: Instant) {
+    fn advance(&mut self, now: Instant) {
         let State::Granted(granted) = &mut self.state else {
             return;
         };
-        match granted.judge(&self.config, &*self.view, now) {
-            Ok(Judgement::Wait) => {}
-            Ok(Judgement::Ask(hashes)) => self.channel.send(granted.ask_again(hashes), now),
-            Ok(Judgement::Drained(evidence)) => {
+        match granted.verify_marker(&self.config, &*self.view, now) {
+            Ok(Verification::Wait) => {}
+            Ok(Verification::Ask(hashes)) => self.channel.send(granted.request_repair(hashes), now),
+            Ok(Verification::Drained(evidence)) => {
                 self.conclude(Verdict::Drained, ClientEnd::Drained(evidence), now);
             }
-            Ok(Judgement::Cut(reason)) => {
+            Ok(Verification::Cut(reason)) => {
                 self.conclude(Verdict::Cut, ClientEnd::Cut { reason }, now);
             }
-            Ok(Judgement::Lost) => self.end(ClientEnd::Lost),
-            Err(fault) => self.end_by(fault, now),
+            Ok(Verification::Lost) => self.end(ClientEnd::Lost),
+            Err(fault) => self.fail(fault, now),
         }
     }
 
@@ -348,7 +348,7 @@ impl ClientSession {
         }
     }
 
-    fn end_by(&mut self, fault: Fault, now: Instant) {
+    fn fail(&mut self, fault: Fault, now: Instant) {
         // Tell the provider that its marker was rejected, so that it can log that.
         if let Some(granted) = self.granted()
             && granted.parked.is_some()
@@ -409,21 +409,21 @@ impl Session for ClientSession {
         if self.is_over() {
             return;
         }
-        let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.channel.watch.heard_message(is_sign_of_life, now);
-        if !is_sign_of_life {
-            self.progress_slowly(now);
+        let is_keep_alive = matches!(message, Message::Alive(_));
+        self.channel.liveness.on_message(is_keep_alive, now);
+        if !is_keep_alive {
+            self.report_progress(now);
         }
         let taken = self.on_message(message, now);
-        if let Err(fault) = taken.and_then(|()| self.admit(now)) {
-            return self.end_by(fault, now);
+        if let Err(fault) = taken.and_then(|()| self.flush(now)) {
+            return self.fail(fault, now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
-        if !self.is_over() && self.channel.watch.moved_bytes(bytes, now) {
-            self.progress_slowly(now);
+        if !self.is_over() && self.channel.liveness.on_bytes(bytes, now) {
+            self.report_progress(now);
         }
     }
 
@@ -433,8 +433,8 @@ impl Session for ClientSession {
         };
         match granted.compare(&*self.view, &mut self.channel, now) {
             Ok(false) => return false,
-            Ok(true) => self.progress_slowly(now),
-            Err(fault) => self.end_by(fault, now),
+            Ok(true) => self.report_progress(now),
+            Err(fault) => self.fail(fault, now),
         }
         true
     }
@@ -452,51 +452,51 @@ impl Session for ClientSession {
 
     fn durable(&mut self, batch: u64, ok: bool, now: Instant) {
         let was_blocked = !self.wants_input();
-        self.channel.watch.moved(now);
+        self.channel.liveness.on_progress(now);
         let State::Granted(granted) = &mut self.state else {
             return;
         };
         if !ok {
-            return self.end_by(ViewError::not_stored().into(), now);
+            return self.fail(ViewError::not_stored().into(), now);
         }
         let source = &*self.config.source;
         match granted.intake.durable(batch, source, &*self.view) {
             Ok(ingest) => self.channel.extend(ingest.map(SessionOutput::Ingest)),
-            Err(error) => return self.end_by(error.into(), now),
+            Err(error) => return self.fail(error.into(), now),
         }
         if granted.mode == Mode::Empty {
             // An empty snapshot is not needed for comparison, so replace it. It would stop the
             // store from reusing pages, and bloat the file during a long first sync.
             match source.view(self.config.topic) {
                 Ok(view) => self.view = view,
-                Err(error) => return self.end_by(error.into(), now),
+                Err(error) => return self.fail(error.into(), now),
             }
         }
         if was_blocked && self.wants_input() {
-            self.channel.watch.heard(now);
+            self.channel.liveness.on_received(now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_closed(&mut self, now: Instant) {
         match &mut self.state {
             State::Asked | State::Tail(_) | State::Over => self.abort(ClientEnd::Lost),
             State::Granted(granted) => {
-                granted.vouching.closed = true;
+                granted.remote.closed = true;
                 let is_parked = granted.parked.is_some();
-                if let Err(fault) = self.admit(now) {
-                    return self.end_by(fault, now);
+                if let Err(fault) = self.flush(now) {
+                    return self.fail(fault, now);
                 }
                 if !is_parked {
                     return self.end(ClientEnd::Lost);
                 }
-                self.settle(now);
+                self.advance(now);
             }
         }
     }
 
     fn fault(&mut self, fault: Fault, now: Instant) {
-        self.end_by(fault, now);
+        self.fail(fault, now);
     }
 
     fn cancel(&mut self, reason: FailureReason, _now: Instant) {
@@ -507,11 +507,11 @@ impl Session for ClientSession {
         if self.is_over() {
             return;
         }
-        if let Err(fault) = self.admit(now) {
-            return self.end_by(fault, now);
+        if let Err(fault) = self.flush(now) {
+            return self.fail(fault, now);
         }
-        self.settle(now);
-        if !self.is_over() && now >= self.channel.watch.gone_at(self.wants_input()) {
+        self.advance(now);
+        if !self.is_over() && now >= self.channel.liveness.timeout_at(self.wants_input()) {
             self.abort(ClientEnd::Silent);
         }
         if !self.is_over() && self.channel.needs_keep_alive(now) {
@@ -527,11 +527,11 @@ impl Session for ClientSession {
         if self.is_over() {
             return None;
         }
-        let deadline = self.channel.watch.deadline(self.wants_input());
+        let deadline = self.channel.liveness.deadline(self.wants_input());
         let granted = self.granted();
-        let gathered = granted.and_then(|granted| granted.intake.judged_at());
-        let parked = granted.and_then(Granted::judged_at);
-        [Some(deadline), gathered, parked]
+        let buffered = granted.and_then(|granted| granted.intake.deadline());
+        let parked = granted.and_then(Granted::deadline);
+        [Some(deadline), buffered, parked]
             .into_iter()
             .flatten()
             .min()
@@ -557,13 +557,13 @@ impl Session for ClientSession {
         let message = match upload.next_bulk(&*self.view) {
             Ok(message) => message,
             Err(error) => {
-                self.end_by(error.into(), now);
+                self.fail(error.into(), now);
                 return None;
             }
         };
         if message.is_some() {
-            self.channel.watch.spoke(now);
-            self.channel.watch.moved(now);
+            self.channel.liveness.on_sent(now);
+            self.channel.liveness.on_progress(now);
         }
         if matches!(&self.state, State::Tail(upload) if upload.is_done()) {
             self.state = State::Over;
@@ -574,7 +574,7 @@ impl Session for ClientSession {
     fn wants_input(&self) -> bool {
         match &self.state {
             State::Asked | State::Tail(_) => true,
-            State::Granted(granted) => granted.intake.has_room() && !granted.vouching.closed,
+            State::Granted(granted) => granted.intake.has_room() && !granted.remote.closed,
             State::Over => false,
         }
     }

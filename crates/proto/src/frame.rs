@@ -83,7 +83,7 @@ mod tests {
     use crate::message::Expect;
 
     #[test]
-    fn frames_come_back_whatever_the_cuts() {
+    fn frames_round_trip_in_any_chunking() {
         let messages = [Message::Expect(Expect { entries: 7 }), Message::UploadEnd];
         let stream: Vec<u8> = messages
             .iter()

@@ -74,7 +74,7 @@ pub(crate) struct TailsWalk {
 }
 
 #[derive(Debug)]
-pub(crate) enum Walked {
+pub(crate) enum WalkStep {
     More,
     Tails(Tails),
     /// Too many entries to count; fall back to ranges.
@@ -102,22 +102,22 @@ impl TailsWalk {
     }
 
     /// Processes about `slice` entries or authors.
-    pub(crate) fn step(&mut self, view: &dyn View, slice: usize) -> Result<Walked, ViewError> {
+    pub(crate) fn step(&mut self, view: &dyn View, slice: usize) -> Result<WalkStep, ViewError> {
         let mut looked = 0;
         while looked < slice {
             if let Some((author, after)) = self.chain.take() {
                 looked += self.count_page(view, author, after)?;
                 if self.tails.sum.count() > PLANNED_HASHES_MAX as u64 {
-                    return Ok(Walked::TooMuch);
+                    return Ok(WalkStep::TooMuch);
                 }
             } else if self.at < self.ours.len() {
                 self.next_author(view)?;
                 looked += 1;
             } else {
-                return Ok(Walked::Tails(std::mem::take(&mut self.tails)));
+                return Ok(WalkStep::Tails(std::mem::take(&mut self.tails)));
             }
         }
-        Ok(Walked::More)
+        Ok(WalkStep::More)
     }
 
     fn next_author(&mut self, view: &dyn View) -> Result<(), ViewError> {
@@ -250,7 +250,7 @@ mod tests {
 
     /// More branches at one position than a page holds.
     #[test]
-    fn a_page_grows_over_a_bush_of_branches() {
+    fn a_page_grows_to_fit_all_forks() {
         let topic = PairConfig::topic();
         let mut trunk = Chain::in_topic(3, topic);
         let mut entries = vec![trunk.next(b"root")];

@@ -12,8 +12,9 @@ use osier_core::{
 use crate::{
     fault::{Fault, Rule},
     limit::{
-        BATCH_ENTRIES_MAX, GATHER_BYTES, GATHER_ENTRIES, GATHER_MS, INGEST_BATCHES_IN_FLIGHT_MAX,
-        INGEST_BYTES_IN_FLIGHT_MAX, TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
+        BATCH_ENTRIES_MAX, FLUSH_AFTER_MS, FLUSH_BYTES, FLUSH_ENTRIES,
+        INGEST_BATCHES_IN_FLIGHT_MAX, INGEST_BYTES_IN_FLIGHT_MAX, TOKEN_BYTES_MAX,
+        UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
     },
     output::Ingest,
     token::Token,
@@ -32,7 +33,7 @@ pub(crate) struct Intake {
     arrived: Tally,
     /// The authentic entries within the window.
     counted: SetSum,
-    gathered: Gathered,
+    buffered: Buffer,
     waiting: Waiting,
     next_batch: u64,
     in_flight: InFlight,
@@ -58,7 +59,7 @@ impl Intake {
             keys: KeyCache::new(),
             arrived: Tally::default(),
             counted: SetSum::EMPTY,
-            gathered: Gathered::default(),
+            buffered: Buffer::default(),
             waiting: Waiting::default(),
             next_batch: 0,
             in_flight: InFlight::default(),
@@ -76,7 +77,7 @@ impl Intake {
 
     /// Whether all received entries are checked, and the authentic ones durable.
     pub(crate) fn is_settled(&self) -> bool {
-        self.in_flight.batches.is_empty() && self.gathered.entries.is_empty()
+        self.in_flight.batches.is_empty() && self.buffered.entries.is_empty()
     }
 
     /// Backpressure: `false` while the disk is behind.
@@ -86,18 +87,18 @@ impl Intake {
     }
 
     /// When to flush the buffer. `None` while the disk is busy, since larger batches are cheaper.
-    pub(crate) fn judged_at(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         let is_disk_free = self.in_flight.batches.is_empty();
-        let since = self.gathered.since.filter(|_| is_disk_free)?;
-        Some(since.after(Duration::from_millis(GATHER_MS)))
+        let since = self.buffered.since.filter(|_| is_disk_free)?;
+        Some(since.after(Duration::from_millis(FLUSH_AFTER_MS)))
     }
 
     /// Whether the buffer is large or old enough to flush.
     pub(crate) fn is_due(&self, now: Instant) -> bool {
-        let gathered = &self.gathered;
-        gathered.entries.len() >= GATHER_ENTRIES
-            || gathered.bytes >= GATHER_BYTES
-            || self.judged_at().is_some_and(|at| now >= at)
+        let buffered = &self.buffered;
+        buffered.entries.len() >= FLUSH_ENTRIES
+            || buffered.bytes >= FLUSH_BYTES
+            || self.deadline().is_some_and(|at| now >= at)
     }
 
     /// Whether any entry awaits an authenticating successor.
@@ -106,8 +107,8 @@ impl Intake {
     }
 
     /// Whether any such entry was evicted.
-    pub(crate) fn has_forgotten(&self) -> bool {
-        self.waiting.forgotten
+    pub(crate) fn has_evicted(&self) -> bool {
+        self.waiting.evicted
     }
 
     /// Checks a batch's size, encoding and topic.
@@ -127,7 +128,7 @@ impl Intake {
     }
 
     /// Buffers a batch. A flush costs one signature check per author, however large it is.
-    pub(crate) fn gather(
+    pub(crate) fn buffer(
         &mut self,
         batch: Vec<SignedEntry>,
         token: Option<Token>,
@@ -138,30 +139,30 @@ impl Intake {
         }
         for entry in &batch {
             self.arrived.note(&entry.hash());
-            self.gathered.bytes += entry.size();
+            self.buffered.bytes += entry.size();
         }
-        self.gathered.since.get_or_insert(now);
-        self.gathered.entries.extend(batch);
+        self.buffered.since.get_or_insert(now);
+        self.buffered.entries.extend(batch);
         // A later token subsumes an earlier one.
-        self.gathered.token = token.or(self.gathered.token.take());
+        self.buffered.token = token.or(self.buffered.token.take());
         Ok(())
     }
 
     /// Authenticates the buffer and returns the entries to store. Links in the session's initial
     /// snapshot, `compared`, count even if since revoked: the peer omits those entries (`ENT-40`).
-    pub(crate) fn admit(
+    pub(crate) fn flush(
         &mut self,
         source: &dyn Source,
         compared: &dyn View,
     ) -> Result<Option<Ingest>, ViewError> {
-        let Gathered { entries, token, .. } = std::mem::take(&mut self.gathered);
+        let Buffer { entries, token, .. } = std::mem::take(&mut self.buffered);
         if entries.is_empty() {
             return Ok(None);
         }
         // Skip store lookups here: they would double the cost, and few entries need one.
-        let judged = authenticate(entries, &mut self.keys, &|_, _| false);
-        let mut verified = judged.verified;
-        self.waiting.push(judged.waiting);
+        let checked = authenticate(entries, &mut self.keys, &|_, _| false);
+        let mut verified = checked.verified;
+        self.waiting.push(checked.waiting);
         if self.has_waiting() {
             let view = source.view(self.topic)?;
             let links = self.waiting.linked(&verified, &*view, compared)?;
@@ -169,7 +170,7 @@ impl Intake {
         }
         // A token asserts that everything before it is stored, which waiting entries are not.
         let token = token.filter(|_| !self.has_waiting());
-        Ok(self.hand_out(verified, token))
+        Ok(self.start_commit(verified, token))
     }
 
     /// Marks a batch as durable, and returns the waiting entries that it authenticates.
@@ -185,10 +186,14 @@ impl Intake {
         let view = source.view(self.topic)?;
         let links = self.waiting.linked(&[], &*view, compared)?;
         let verified = self.waiting.release(&links, &mut self.keys);
-        Ok(self.hand_out(verified, None))
+        Ok(self.start_commit(verified, None))
     }
 
-    fn hand_out(&mut self, entries: Vec<Verified<Entry>>, token: Option<Token>) -> Option<Ingest> {
+    fn start_commit(
+        &mut self,
+        entries: Vec<Verified<Entry>>,
+        token: Option<Token>,
+    ) -> Option<Ingest> {
         if entries.is_empty() {
             return None;
         }
@@ -210,7 +215,7 @@ impl Intake {
 
 /// Entries received but not yet authenticated.
 #[derive(Default)]
-struct Gathered {
+struct Buffer {
     entries: Vec<SignedEntry>,
     bytes: usize,
     token: Option<Token>,
@@ -246,7 +251,7 @@ impl InFlight {
 struct Waiting {
     entries: VecDeque<SignedEntry>,
     bytes: usize,
-    forgotten: bool,
+    evicted: bool,
     /// How many of the oldest entries had no link in the log as of this position.
     looked_up: (usize, Lsn),
 }
@@ -262,7 +267,7 @@ impl Waiting {
             let oldest = self.entries.pop_front().expect("over a bound above zero");
             self.bytes -= oldest.size();
             self.looked_up.0 = self.looked_up.0.saturating_sub(1);
-            self.forgotten = true;
+            self.evicted = true;
         }
     }
 
@@ -332,9 +337,9 @@ impl Waiting {
         self.entries = rest.into();
         self.bytes = self.entries.iter().map(SignedEntry::size).sum();
         // `linked` has already matched the authors.
-        let judged = authenticate(linked, keys, &|hash, _| links.contains(hash));
-        assert!(judged.waiting.is_empty(), "what is linked is authentic");
-        judged.verified
+        let checked = authenticate(linked, keys, &|hash, _| links.contains(hash));
+        assert!(checked.waiting.is_empty(), "what is linked is authentic");
+        checked.verified
     }
 }
 
@@ -348,14 +353,14 @@ mod tests {
     /// A peer that sends what nobody vouches for, one by one, costs the disk no more than as many
     /// entries do: once it was asked for all of them with each.
     #[test]
-    fn what_waits_is_looked_up_once() {
+    fn waiting_entries_are_looked_up_once() {
         let (topic, source) = (PairConfig::topic(), MemorySource::new(1));
         let view = source.snapshot(topic);
         let mut intake = Intake::new(topic, None);
         for author in 0..100 {
             let bad = with_bad_signature(Chain::in_topic(author, topic).signed(b"bad"));
-            intake.gather(vec![bad], None, Instant::START).unwrap();
-            assert_eq!(intake.admit(&*source, &view).unwrap().map(|_| ()), None);
+            intake.buffer(vec![bad], None, Instant::START).unwrap();
+            assert_eq!(intake.flush(&*source, &view).unwrap().map(|_| ()), None);
         }
         assert_eq!(source.links_asked(), 200, "in the log, and in the snapshot");
     }

@@ -31,18 +31,19 @@
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
-//! | `proof`, `timer`, `limit` | membership proofs, timeouts and bounds |
-//! | `announce`, `watermark` | gossip messages |
+//! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
+//! | `gossip`, `watermark` | gossip messages |
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
-mod announce;
 mod channel;
 mod client;
 mod fault;
 mod frame;
+mod gossip;
 mod heads;
 mod intake;
 pub mod limit;
+mod liveness;
 mod marker;
 mod message;
 mod output;
@@ -54,7 +55,6 @@ mod session;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod timer;
 mod token;
 mod transfer;
 mod version;
@@ -62,10 +62,11 @@ mod view;
 mod watermark;
 mod window;
 
-pub use announce::{Gossip, GossipMessage, decode_gossip, encode_gossip};
 pub use client::{ClientConfig, ClientSession, Evidence};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
+pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
+pub use liveness::Moved;
 pub use marker::{
     FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Streamed, Vouched,
 };
@@ -78,7 +79,6 @@ pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
-pub use timer::Moved;
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{WIRE_VERSION, WIRE_VERSION_1};
 pub use view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item};

@@ -57,7 +57,7 @@ pub const HEADS_CHEAP_BYTES: u64 = 16 * 1024;
 pub const HEAD_BYTES: u64 = 72;
 
 /// Peers per `Peers` message: enough to find a large swarm.
-pub const PEERS_TOLD_MAX: usize = 32;
+pub const PEERS_SHARED_MAX: usize = 32;
 
 /// Enough for a few interfaces and a relay.
 pub const ADDRESSES_PER_PEER_MAX: usize = 8;
@@ -89,13 +89,13 @@ pub const INGEST_BYTES_IN_FLIGHT_MAX: usize = 16 * 1024 * 1024;
 
 /// Buffer size that triggers authentication, which costs one signature per author. With 1,000
 /// interleaved authors, 4 MiB is five times cheaper than 256 KiB.
-pub const GATHER_BYTES: usize = 4 * 1024 * 1024;
+pub const FLUSH_BYTES: usize = 4 * 1024 * 1024;
 
 /// The same threshold in entries.
-pub const GATHER_ENTRIES: usize = 16 * 1024;
+pub const FLUSH_ENTRIES: usize = 16 * 1024;
 
 /// The longest that entries are buffered: too short to notice. The final batch does not wait.
-pub const GATHER_MS: u64 = 20;
+pub const FLUSH_AFTER_MS: u64 = 20;
 
 /// Idle time before a keep-alive is sent.
 pub const ALIVE_EVERY_MS: u64 = 1000;
@@ -147,8 +147,8 @@ const _: () = assert!(
 const _: () = assert!(HEADS_MAX * 128 < FRAME_BYTES_MAX);
 const _: () =
     assert!(BATCH_BYTES_TARGET + osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096 < FRAME_BYTES_MAX);
-const _: () = assert!(GATHER_BYTES < INGEST_BYTES_IN_FLIGHT_MAX);
-const _: () = assert!(GATHER_MS < MARKER_PARKED_MS);
+const _: () = assert!(FLUSH_BYTES < INGEST_BYTES_IN_FLIGHT_MAX);
+const _: () = assert!(FLUSH_AFTER_MS < MARKER_PARKED_MS);
 const _: () = assert!(EPHEMERAL_BYTES_MAX + 200 <= GOSSIP_PAYLOAD_BYTES_MAX);
 const _: () = assert!(MARKER_PARKED_MS < PEER_SILENT_MS);
 const _: () = assert!(PEER_SILENT_MS < PEER_STALLED_MS);

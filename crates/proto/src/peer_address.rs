@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     fault::Rule,
-    limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX, PEERS_TOLD_MAX},
+    limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX, PEERS_SHARED_MAX},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub(crate) fn check(peers: &[PeerAddress]) -> Result<(), Rule> {
                 .iter()
                 .all(|it| it.len() <= ADDRESS_BYTES_MAX)
     };
-    if peers.len() <= PEERS_TOLD_MAX && peers.iter().all(is_bounded) {
+    if peers.len() <= PEERS_SHARED_MAX && peers.iter().all(is_bounded) {
         Ok(())
     } else {
         Err(Rule::PeersForm)

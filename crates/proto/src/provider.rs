@@ -26,6 +26,7 @@ use crate::{
     channel::Channel,
     fault::{Fault, Rule},
     limit::VERSIONS_MAX,
+    liveness::Moved,
     marker::{FailureReason, HistorySyncFailed},
     message::{
         Alive, Entries, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, RefuseReason,
@@ -35,7 +36,6 @@ use crate::{
     peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::Moved,
     token::TokenSeal,
     transfer::Tally,
     version,
@@ -89,7 +89,7 @@ pub struct ProviderSession {
     sent: Tally,
     uploads: Uploads,
     holes: Option<Holes>,
-    marked: bool,
+    marker_sent: bool,
     repair: Repair,
     received: Option<Received>,
     channel: Channel,
@@ -102,7 +102,7 @@ impl std::fmt::Debug for ProviderSession {
             f,
             "ProviderSession({:?}, {}, {} sent)",
             self.config,
-            self.at(),
+            self.state_name(),
             self.sent.count()
         )
     }
@@ -167,7 +167,7 @@ impl ProviderSession {
             sent: Tally::default(),
             uploads: Uploads::new(config.topic),
             holes: None,
-            marked: false,
+            marker_sent: false,
             repair: Repair::Unused,
             received: None,
             channel: Channel::new(now),
@@ -175,12 +175,12 @@ impl ProviderSession {
             view,
             config,
         };
-        session.greet(hello, chosen.token_unserviceable, now);
+        session.send_ack(hello, chosen.token_unserviceable, now);
         session.begin(chosen.plan, now)?;
         Ok(session)
     }
 
-    fn greet(&mut self, hello: &Hello, token_unserviceable: bool, now: Instant) {
+    fn send_ack(&mut self, hello: &Hello, token_unserviceable: bool, now: Instant) {
         let me = self.config.me.node_id();
         let proof =
             self.config
@@ -209,7 +209,7 @@ impl ProviderSession {
     }
 
     /// Whether either side has pruned, or may prune during the session.
-    fn is_with_ring(&self) -> bool {
+    fn involves_ring(&self) -> bool {
         let ring = Role::Replay;
         self.window.is_some() || self.config.role == ring || self.client_role == ring
     }
@@ -221,7 +221,7 @@ impl ProviderSession {
     }
 
     /// Ends the session. The client learns only which side was at fault.
-    fn end_by(&mut self, fault: Fault, now: Instant) {
+    fn fail(&mut self, fault: Fault, now: Instant) {
         let reason = match &fault {
             Fault::Local(_) => FailureReason::StoreError,
             _ => FailureReason::ClientFault,
@@ -230,7 +230,7 @@ impl ProviderSession {
         self.end(ProviderEnd::Fault(fault));
     }
 
-    fn say_alive(&mut self, now: Instant) {
+    fn send_alive(&mut self, now: Instant) {
         let alive = Alive {
             phase: self.phase(),
             sent: self.sent.count(),
@@ -240,7 +240,7 @@ impl ProviderSession {
 
     /// Sends a failure marker, unless the completion marker is already out.
     fn send_failed(&mut self, reason: FailureReason, now: Instant) {
-        if self.marked {
+        if self.marker_sent {
             return;
         }
         let failed = HistorySyncFailed {
@@ -255,8 +255,8 @@ impl ProviderSession {
     }
 
     /// What the session is doing, for faults.
-    fn at(&self) -> &'static str {
-        match (&self.finding, self.marked) {
+    fn state_name(&self) -> &'static str {
+        match (&self.finding, self.marker_sent) {
             _ if self.over => "over",
             (Finding::Heads(_), _) => "heads are awaited",
             (Finding::Comparing(..), _) => "heads are compared",
@@ -268,7 +268,7 @@ impl ProviderSession {
 
     fn phase(&self) -> Phase {
         match &self.finding {
-            Finding::Done if self.marked => Phase::Storing,
+            Finding::Done if self.marker_sent => Phase::Storing,
             Finding::Done => Phase::Sending,
             _ => Phase::Finding,
         }
@@ -297,7 +297,7 @@ impl ProviderSession {
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Fault::unexpected(message, self.at())
+        Fault::unexpected(message, self.state_name())
     }
 
     fn on_entries(&mut self, entries: Entries, now: Instant) -> Result<(), Fault> {
@@ -324,7 +324,7 @@ impl ProviderSession {
     }
 
     fn on_received(&mut self, received: Received) -> Result<(), Fault> {
-        if !self.marked || self.received.is_some() {
+        if !self.marker_sent || self.received.is_some() {
             return Err(self.unexpected("Received"));
         }
         if received.session != self.config.session {
@@ -334,13 +334,13 @@ impl ProviderSession {
         Ok(())
     }
 
-    fn settle(&mut self, now: Instant) {
+    fn advance(&mut self, now: Instant) {
         if self.over {
             return;
         }
         self.release_range(now);
-        if let Err(fault) = self.uploads.check(self.is_with_ring()) {
-            return self.end_by(fault, now);
+        if let Err(fault) = self.uploads.check(self.involves_ring()) {
+            return self.fail(fault, now);
         }
         let Some(received) = self.received else {
             return;
@@ -361,17 +361,17 @@ impl Session for ProviderSession {
         if self.over {
             return;
         }
-        let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.channel.watch.heard_message(is_sign_of_life, now);
+        let is_keep_alive = matches!(message, Message::Alive(_));
+        self.channel.liveness.on_message(is_keep_alive, now);
         if let Err(fault) = self.on_message(message, now) {
-            return self.end_by(fault, now);
+            return self.fail(fault, now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
         if !self.over {
-            self.channel.watch.moved_bytes(bytes, now);
+            self.channel.liveness.on_bytes(bytes, now);
         }
     }
 
@@ -381,11 +381,11 @@ impl Session for ProviderSession {
         }
         match self.compare(now) {
             Ok(worked) => {
-                self.settle(now);
+                self.advance(now);
                 worked
             }
             Err(fault) => {
-                self.end_by(fault, now);
+                self.fail(fault, now);
                 true
             }
         }
@@ -406,7 +406,7 @@ impl Session for ProviderSession {
             return;
         }
         let was_blocked = !self.wants_input();
-        self.channel.watch.moved(now);
+        self.channel.liveness.on_progress(now);
         let outcome = if ok {
             let source = &*self.config.source;
             self.uploads.durable(batch, source, &*self.view)
@@ -417,16 +417,16 @@ impl Session for ProviderSession {
             Ok(ingest) => {
                 self.channel.extend(ingest.map(SessionOutput::Ingest));
                 if was_blocked && self.wants_input() {
-                    self.channel.watch.heard(now);
+                    self.channel.liveness.on_received(now);
                 }
-                self.settle(now);
+                self.advance(now);
             }
-            Err(error) => self.end_by(error.into(), now),
+            Err(error) => self.fail(error.into(), now),
         }
     }
 
     fn stream_closed(&mut self, now: Instant) {
-        self.channel.watch.heard(now);
+        self.channel.liveness.on_received(now);
         if !self.over && self.received.is_none_or(|_| self.uploads.is_open()) {
             self.end(ProviderEnd::Lost);
         }
@@ -434,7 +434,7 @@ impl Session for ProviderSession {
 
     fn fault(&mut self, fault: Fault, now: Instant) {
         if !self.over {
-            self.end_by(fault, now);
+            self.fail(fault, now);
         }
     }
 
@@ -449,16 +449,16 @@ impl Session for ProviderSession {
         if self.over {
             return;
         }
-        if now >= self.channel.watch.gone_at(self.wants_input()) {
+        if now >= self.channel.liveness.timeout_at(self.wants_input()) {
             return self.end(ProviderEnd::Silent);
         }
         if self.channel.needs_keep_alive(now) {
-            self.say_alive(now);
+            self.send_alive(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.over).then(|| self.channel.watch.deadline(self.wants_input()))
+        (!self.over).then(|| self.channel.liveness.deadline(self.wants_input()))
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
@@ -476,14 +476,14 @@ impl Session for ProviderSession {
         match self.next_bulk() {
             Ok(message) => {
                 if message.is_some() {
-                    self.channel.watch.spoke(now);
-                    self.channel.watch.moved(now);
+                    self.channel.liveness.on_sent(now);
+                    self.channel.liveness.on_progress(now);
                 }
-                self.settle(now);
+                self.advance(now);
                 message
             }
             Err(fault) => {
-                self.end_by(fault, now);
+                self.fail(fault, now);
                 None
             }
         }

@@ -3,7 +3,7 @@
 use osier_core::{EntryHash, Instant};
 
 use crate::{
-    fault::Fault, marker::FailureReason, message::Message, output::SessionOutput, timer::Moved,
+    fault::Fault, liveness::Moved, marker::FailureReason, message::Message, output::SessionOutput,
 };
 
 /// A session state machine, client or provider. The driver must:

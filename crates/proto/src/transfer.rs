@@ -52,7 +52,7 @@ impl Tally {
 
 /// Entries planned to be sent. Their bodies are read when their batch is made.
 #[derive(Debug, Default)]
-pub(crate) struct Shipment {
+pub(crate) struct SendQueue {
     pieces: VecDeque<Piece>,
 }
 
@@ -63,7 +63,7 @@ enum Piece {
     Chain(NodeId, Option<Seq>),
 }
 
-impl Shipment {
+impl SendQueue {
     /// The queue's length. A whole chain counts as one.
     pub(crate) fn len(&self) -> usize {
         self.pieces.len()
@@ -115,7 +115,7 @@ impl Shipment {
                 None => break,
                 Some(Piece::Entry(hash)) => hash,
                 Some(Piece::Chain(author, after)) => {
-                    self.unfold(view, author, after)?;
+                    self.expand_chain(view, author, after)?;
                     continue;
                 }
             };
@@ -128,7 +128,7 @@ impl Shipment {
     }
 
     /// Expands the first page of a chain at the front of the queue.
-    fn unfold(
+    fn expand_chain(
         &mut self,
         view: &dyn View,
         author: NodeId,
@@ -176,13 +176,13 @@ mod tests {
         let mut chain = Chain::in_topic(3, topic);
         let entries: Vec<_> = (0..2500).map(|_| chain.next(&[1; 200])).collect();
         let view = MemorySource::with(1, &entries).snapshot(topic);
-        let mut shipment = Shipment::default();
-        shipment
+        let mut queue = SendQueue::default();
+        queue
             .pieces
             .push_back(Piece::Chain(entries[0].signer(), Some(Seq::FIRST)));
         let mut tally = Tally::default();
         let mut sent = Vec::new();
-        while let Some(batch) = shipment.next_batch(&view, &mut tally).unwrap() {
+        while let Some(batch) = queue.next_batch(&view, &mut tally).unwrap() {
             let bytes: usize = batch.iter().map(WireEntry::size).sum();
             assert!(bytes < BATCH_BYTES_TARGET + 1000 && batch.len() <= BATCH_ENTRIES_MAX);
             sent.extend(batch.iter().map(WireEntry::hash));

@@ -12,12 +12,12 @@ pub const WIRE_VERSION: u16 = 2;
 pub const WIRE_VERSION_1: u16 = 1;
 
 /// All supported versions, best first.
-pub(crate) const SPOKEN: [u16; 2] = [WIRE_VERSION, WIRE_VERSION_1];
+pub(crate) const SUPPORTED: [u16; 2] = [WIRE_VERSION, WIRE_VERSION_1];
 
 /// The retry delay after a store error: about the time that a restart takes.
 pub(crate) const STORE_RETRY_AFTER_MS: u64 = 10_000;
 
 /// Picks the client's most preferred version that we support.
 pub(crate) fn choose(offered: &[u16]) -> Option<u16> {
-    offered.iter().copied().find(|it| SPOKEN.contains(it))
+    offered.iter().copied().find(|it| SUPPORTED.contains(it))
 }

@@ -7,7 +7,7 @@ use osier_core::{Instant, KnownPeer, NodeId, Note, Timestamp};
 use osier_policy::start_jitter;
 use osier_proto::{
     PeerAddress,
-    limit::{ADDRESSES_PER_PEER_MAX, PEERS_TOLD_MAX},
+    limit::{ADDRESSES_PER_PEER_MAX, PEERS_SHARED_MAX},
 };
 
 use super::Topic;
@@ -109,7 +109,7 @@ impl Topic {
         });
         let mut told: Vec<PeerAddress> = known.collect();
         told.sort_by_cached_key(|peer| (!self.is_archive(peer.node), peer.age_secs));
-        told.truncate(PEERS_TOLD_MAX);
+        told.truncate(PEERS_SHARED_MAX);
         told
     }
 

@@ -5,12 +5,12 @@ use osier_reconcile::{FrameLimit, Responder, Split};
 
 use super::{
     ClientConfig, Granted,
-    judge::{Parked, Repair},
+    verify::{ParkedMarker, Repair},
 };
 use crate::{
     channel::Channel,
     fault::{Fault, Rule},
-    heads::{self, TailsWalk, Walked},
+    heads::{self, TailsWalk, WalkStep},
     limit::{
         HOLES_MAX, PLANNED_HASHES_MAX, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WANT_HASHES_MAX,
         WORK_SLICE,
@@ -58,7 +58,7 @@ fn responder() -> Responder {
 
 /// What the provider has sent besides entries and the marker.
 #[derive(Debug, Default)]
-pub(super) struct Vouching {
+pub(super) struct Remote {
     /// Its heads, if they were exchanged.
     pub(super) heads: Vec<Head>,
     /// Its holes, sent before the marker.
@@ -98,7 +98,7 @@ impl Granted {
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Fault::unexpected(message, self.at())
+        Fault::unexpected(message, self.state_name())
     }
 
     fn on_heads(&mut self, theirs: Heads, view: &dyn View) -> Result<Option<Message>, Fault> {
@@ -110,7 +110,7 @@ impl Granted {
         if heads::state_of(&theirs.heads) != stated {
             return Err(Rule::HeadsState.into());
         }
-        self.vouching.heads.clone_from(&theirs.heads);
+        self.remote.heads.clone_from(&theirs.heads);
         let Some(ours) = heads::all_heads(view)? else {
             // We have too many heads. An empty reply makes the provider fall back to ranges.
             return Ok(Some(self.answer_heads(Vec::new(), SetSum::EMPTY)));
@@ -130,13 +130,13 @@ impl Granted {
             return Ok(false);
         };
         match walk.step(view, WORK_SLICE)? {
-            Walked::More => return Ok(true),
-            Walked::Tails(tails) => self.upload.plan_tails(tails, view)?,
-            Walked::TooMuch => {}
+            WalkStep::More => return Ok(true),
+            WalkStep::Tails(tails) => self.upload.plan_tails(tails, view)?,
+            WalkStep::TooMuch => {}
         }
         let ours = walk.ours().to_vec();
         channel.send(self.answer_heads(ours, self.upload.planned()), now);
-        channel.watch.moved(now);
+        channel.liveness.on_progress(now);
         Ok(true)
     }
 
@@ -197,12 +197,12 @@ impl Granted {
     }
 
     fn on_expect(&mut self, expect: Expect) -> Result<(), Fault> {
-        let has_place = match self.mode {
+        let is_expected = match self.mode {
             Mode::Equal | Mode::Empty => false,
             Mode::Resume | Mode::Ranges => matches!(self.finding, Finding::Done),
             Mode::Heads => matches!(self.finding, Finding::HeadsAnswered),
         };
-        if !has_place || self.expected.is_some() || self.parked.is_some() {
+        if !is_expected || self.expected.is_some() || self.parked.is_some() {
             return Err(self.unexpected("Expect"));
         }
         let possible = self.intake.arrived().count()..=self.ack.summary.set.count();
@@ -218,13 +218,13 @@ impl Granted {
     }
 
     fn on_entries(&mut self, batch: Entries, now: Instant) -> Result<SessionOutput, Fault> {
-        let has_place = match self.mode {
+        let is_expected = match self.mode {
             Mode::Equal => false,
             Mode::Empty | Mode::Resume | Mode::Ranges => true,
             Mode::Heads => matches!(self.finding, Finding::Done),
         };
         let repairing = matches!(self.repair, Repair::Asked { .. });
-        if !has_place && !repairing {
+        if !is_expected && !repairing {
             return Err(self.unexpected("Entries"));
         }
         let has_token = matches!(self.mode, Mode::Empty | Mode::Resume) && !repairing;
@@ -242,9 +242,9 @@ impl Granted {
             }
         }
         if let Some(parked) = &mut self.parked {
-            parked.landed(&entries, now);
+            parked.on_entries(&entries, now);
         }
-        self.intake.gather(entries, batch.token, now)?;
+        self.intake.buffer(entries, batch.token, now)?;
         Ok(SessionOutput::Progress {
             received: self.intake.arrived().count(),
             expected: self.expected,
@@ -262,7 +262,7 @@ impl Granted {
         if !matches!(self.finding, Finding::Done) {
             return Err(self.unexpected("Holes"));
         }
-        let known = &mut self.vouching.holes;
+        let known = &mut self.remote.holes;
         let follows = match (known.last(), holes.first()) {
             (Some(last), Some(first)) => last < first,
             (None, Some(_)) => true,
@@ -296,9 +296,9 @@ impl Granted {
         if !matches!(self.finding, Finding::Ranges(_) | Finding::Done) {
             return Err(self.unexpected("Complete"));
         }
-        let verified = self.bound(&marker, config)?;
+        let verified = self.open_marker(&marker, config)?;
         let last = self.intake.arrived().last();
-        self.parked = Some(Box::new(Parked::new(marker, verified, last, now)));
+        self.parked = Some(Box::new(ParkedMarker::new(marker, verified, last, now)));
         Ok(())
     }
 }

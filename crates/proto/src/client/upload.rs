@@ -5,13 +5,13 @@ use osier_core::{EntryHash, SetSum};
 use crate::{
     heads::Tails,
     message::{Entries, Message, Mode},
-    transfer::{Shipment, Tally},
+    transfer::{SendQueue, Tally},
     view::{View, ViewError},
 };
 
 #[derive(Debug)]
 pub(super) struct Upload {
-    shipment: Shipment,
+    queue: SendQueue,
     /// The sum of all planned entries, sent or not.
     planned: SetSum,
     sent: Tally,
@@ -25,7 +25,7 @@ pub(super) struct Upload {
 impl Upload {
     pub(super) fn begin(mode: Mode) -> Self {
         Self {
-            shipment: Shipment::default(),
+            queue: SendQueue::default(),
             planned: SetSum::EMPTY,
             sent: Tally::default(),
             flowing: mode == Mode::Ranges,
@@ -46,7 +46,7 @@ impl Upload {
 
     pub(super) fn plan_tails(&mut self, tails: Tails, view: &dyn View) -> Result<(), ViewError> {
         self.planned.add(&tails.sum);
-        self.shipment.plan_tails(tails, view)
+        self.queue.plan_tails(tails, view)
     }
 
     pub(super) fn plan_wanted(
@@ -57,7 +57,7 @@ impl Upload {
         for hash in &hashes {
             self.planned.insert(hash);
         }
-        self.shipment.plan(hashes, view)
+        self.queue.plan(hashes, view)
     }
 
     /// Marks the plan as final and starts sending.
@@ -77,7 +77,7 @@ impl Upload {
 
     /// The length of the send queue.
     pub(super) fn outstanding(&self) -> usize {
-        self.shipment.len()
+        self.queue.len()
     }
 
     pub(super) fn planned(&self) -> SetSum {
@@ -97,7 +97,7 @@ impl Upload {
         if !self.flowing || self.is_done() {
             return Ok(None);
         }
-        if let Some(entries) = self.shipment.next_batch(view, &mut self.sent)? {
+        if let Some(entries) = self.queue.next_batch(view, &mut self.sent)? {
             let token = None;
             return Ok(Some(Message::Entries(Entries { entries, token })));
         }

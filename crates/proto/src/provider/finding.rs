@@ -14,12 +14,12 @@ use super::{
 };
 use crate::{
     fault::{Fault, Rule},
-    heads::{self, Tails, TailsWalk, Walked},
+    heads::{self, Tails, TailsWalk, WalkStep},
     limit::{
         PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
     },
     message::{Expect, Heads, Message, Mode, RangeFrame, Want},
-    transfer::{Shipment, damaged},
+    transfer::{SendQueue, damaged},
     view::{View, ViewError},
     window,
 };
@@ -92,23 +92,23 @@ impl ProviderSession {
             return Ok(false);
         };
         let tails = match walk.step(&*self.view, WORK_SLICE)? {
-            Walked::More => {
-                if self.channel.watch.says_it_works(now) {
-                    self.say_alive(now);
+            WalkStep::More => {
+                if self.channel.liveness.compare_alive_due(now) {
+                    self.send_alive(now);
                 }
                 return Ok(true);
             }
-            Walked::Tails(tails) => Some(tails),
-            Walked::TooMuch => None,
+            WalkStep::Tails(tails) => Some(tails),
+            WalkStep::TooMuch => None,
         };
         let (surplus, ours) = (*surplus, walk.ours().to_vec());
         let theirs = walk.theirs().to_vec();
         self.finding = Finding::Done;
         if let Some(tails) = tails.filter(|tails| self.adds_up(tails, surplus)) {
             let entries = tails.sum.count();
-            let mut shipment = Shipment::default();
-            shipment.plan_tails(tails, &*self.view)?;
-            self.flow = Flow::Hashes(shipment);
+            let mut queue = SendQueue::default();
+            queue.plan_tails(tails, &*self.view)?;
+            self.flow = Flow::Hashes(queue);
             self.uploads.expect_sum(surplus);
             self.channel.send(Message::Expect(Expect { entries }), now);
             return Ok(true);
@@ -146,28 +146,28 @@ impl ProviderSession {
         // for the affected author: it may have missed the record but received a later one.
         let held: BTreeSet<&Head> = ours.iter().collect();
         let seen: BTreeSet<&Head> = theirs.iter().collect();
-        let apart: BTreeSet<NodeId> = held
+        let differing: BTreeSet<NodeId> = held
             .symmetric_difference(&seen)
             .map(|head| head.author)
             .collect();
         let unseen: BTreeSet<NodeId> = unseen.iter().map(|head| head.author).collect();
-        let words = if apart.is_empty() {
+        let records = if differing.is_empty() {
             Vec::new()
         } else {
             self.view.low_words(&window.floor)?
         };
-        for word in words {
-            let entry = self.stored(&word)?;
+        for record in records {
+            let entry = self.stored(&record)?;
             let is_unseen = unseen.contains(&entry.signer());
-            let about = Control::of(&entry).and_then(|word| word.leave());
-            let is_wanted = is_unseen || about.is_some_and(|(node, _)| apart.contains(&node));
+            let about = Control::of(&entry).and_then(|record| record.leave());
+            let is_wanted = is_unseen || about.is_some_and(|(node, _)| differing.contains(&node));
             if is_wanted && !window::contains(Some(&window.floor), &entry.order_key()) {
-                low.insert(word);
+                low.insert(record);
             }
         }
-        let mut shipment = Shipment::default();
-        shipment.plan(low.into_iter().collect(), &*self.view)?;
-        self.flow = Flow::Hashes(shipment);
+        let mut queue = SendQueue::default();
+        queue.plan(low.into_iter().collect(), &*self.view)?;
+        self.flow = Flow::Hashes(queue);
         Ok(())
     }
 
@@ -200,7 +200,7 @@ impl ProviderSession {
                 },
             })?;
         if matches!(self.flow, Flow::Nothing) {
-            self.flow = Flow::Hashes(Shipment::default());
+            self.flow = Flow::Hashes(SendQueue::default());
         }
         self.uploads.expect_hashes();
         self.finding = Finding::Ranges(Box::new(Ranges {
@@ -242,10 +242,10 @@ impl ProviderSession {
     }
 
     fn plan_found(&mut self, found: Vec<EntryHash>) -> Result<(), Fault> {
-        let Flow::Hashes(shipment) = &mut self.flow else {
+        let Flow::Hashes(queue) = &mut self.flow else {
             unreachable!("ranges are sent by hash");
         };
-        Ok(shipment.plan(found, &*self.view)?)
+        Ok(queue.plan(found, &*self.view)?)
     }
 
     /// Requests the entries that we lack. They cannot outnumber the client's summary.
@@ -273,7 +273,7 @@ impl ProviderSession {
 
     fn planned(&self) -> usize {
         match &self.flow {
-            Flow::Hashes(shipment) => shipment.len(),
+            Flow::Hashes(queue) => queue.len(),
             Flow::Nothing | Flow::Log(_) => 0,
         }
     }

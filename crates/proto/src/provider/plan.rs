@@ -62,7 +62,7 @@ pub(super) fn choose(
         token_unserviceable: shown.is_some() && point.is_none(),
     };
     if let Some(opened) = &mut point {
-        move_on(opened, view, &theirs.set)?;
+        advance_point(opened, view, &theirs.set)?;
     }
     if let Some(plan) = without_comparing(&ours, &theirs, point.as_ref()) {
         chosen.plan = plan;
@@ -93,7 +93,11 @@ fn is_serviceable(point: &ResumePoint, view: &dyn View, topic: TopicId) -> bool 
 
 /// Advances `point` past the entries that the client has since received by gossip, if a bounded
 /// scan finds a log prefix that equals the client's set.
-fn move_on(point: &mut ResumePoint, view: &dyn View, theirs: &SetSum) -> Result<(), ViewError> {
+fn advance_point(
+    point: &mut ResumePoint,
+    view: &dyn View,
+    theirs: &SetSum,
+) -> Result<(), ViewError> {
     let Some(mut ahead) = theirs.count().checked_sub(point.prefix.count()) else {
         return Ok(());
     };

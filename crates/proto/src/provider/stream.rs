@@ -15,7 +15,7 @@ use crate::{
     marker::{HistorySyncComplete, Vouched, holes_digest, lists_holes},
     message::{Entries, Message, Want},
     token::{ResumePoint, Token},
-    transfer::{Shipment, Tally},
+    transfer::{SendQueue, Tally},
     version::WIRE_VERSION_1,
     view::{Lsn, ViewError},
 };
@@ -25,7 +25,7 @@ use crate::{
 pub(super) enum Flow {
     Nothing,
     Log(LogFlow),
-    Hashes(Shipment),
+    Hashes(SendQueue),
 }
 
 /// A cursor over the log.
@@ -54,7 +54,7 @@ impl LogFlow {
 pub(super) enum Repair {
     Unused,
     Serving {
-        shipment: Shipment,
+        queue: SendQueue,
         lacking: Vec<EntryHash>,
     },
     Done,
@@ -68,7 +68,7 @@ impl ProviderSession {
         if !matches!(self.finding, Finding::Done) {
             return Ok(None);
         }
-        if self.marked {
+        if self.marker_sent {
             return self.next_repair();
         }
         if self.holes.is_none() {
@@ -88,25 +88,25 @@ impl ProviderSession {
         } else {
             Message::CompleteV1(Signed::sign(me, &marker.into()))
         };
-        self.marked = true;
+        self.marker_sent = true;
         Ok(Some(signed))
     }
 
     fn next_flow(&mut self) -> Result<Option<Entries>, Fault> {
         match &mut self.flow {
             Flow::Nothing => Ok(None),
-            Flow::Hashes(shipment) => {
-                let batch = shipment.next_batch(&*self.view, &mut self.sent)?;
+            Flow::Hashes(queue) => {
+                let batch = queue.next_batch(&*self.view, &mut self.sent)?;
                 Ok(batch.map(|entries| Entries {
                     entries,
                     token: None,
                 }))
             }
-            Flow::Log(_) => self.next_of_log(),
+            Flow::Log(_) => self.next_log_batch(),
         }
     }
 
-    fn next_of_log(&mut self) -> Result<Option<Entries>, Fault> {
+    fn next_log_batch(&mut self) -> Result<Option<Entries>, Fault> {
         let Flow::Log(log) = &mut self.flow else {
             return Ok(None);
         };
@@ -168,7 +168,7 @@ impl ProviderSession {
                 set: self.ours.set,
                 state: self.ours.state,
                 authors: self.ours.authors,
-                heads: self.few_heads()?,
+                heads: self.inline_heads()?,
                 coverage: self.ours.coverage,
                 hole_count: holes.count,
                 holes: holes.few.clone(),
@@ -180,7 +180,7 @@ impl ProviderSession {
         })
     }
 
-    fn few_heads(&self) -> Result<Vec<osier_core::Head>, ViewError> {
+    fn inline_heads(&self) -> Result<Vec<osier_core::Head>, ViewError> {
         if self.ours.authors > MARKER_HEADS_MAX as u64 {
             return Ok(Vec::new());
         }
@@ -219,7 +219,7 @@ impl ProviderSession {
     /// Handles the client's repair request.
     pub(super) fn on_want(&mut self, want: &Want) -> Result<(), Fault> {
         let fresh = matches!(self.repair, Repair::Unused);
-        if !self.marked || !fresh || self.received.is_some() {
+        if !self.marker_sent || !fresh || self.received.is_some() {
             return Err(self.unexpected("Want"));
         }
         let ascending = want.hashes.is_sorted_by(|a, b| a < b);
@@ -227,19 +227,19 @@ impl ProviderSession {
             return Err(Rule::Want.into());
         }
         let (found, lacking) = held(&*self.view, &want.hashes)?;
-        let mut shipment = Shipment::default();
-        shipment.plan(found, &*self.view)?;
-        self.repair = Repair::Serving { shipment, lacking };
+        let mut queue = SendQueue::default();
+        queue.plan(found, &*self.view)?;
+        self.repair = Repair::Serving { queue, lacking };
         Ok(())
     }
 
     fn next_repair(&mut self) -> Result<Option<Message>, Fault> {
-        let Repair::Serving { shipment, lacking } = &mut self.repair else {
+        let Repair::Serving { queue, lacking } = &mut self.repair else {
             return Ok(None);
         };
         // The marker is already signed, so repairs are not counted.
         let mut uncounted = Tally::default();
-        if let Some(entries) = shipment.next_batch(&*self.view, &mut uncounted)? {
+        if let Some(entries) = queue.next_batch(&*self.view, &mut uncounted)? {
             let token = None;
             return Ok(Some(Message::Entries(Entries { entries, token })));
         }

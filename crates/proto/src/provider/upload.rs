@@ -129,8 +129,8 @@ impl Uploads {
                 }
             }
         }
-        self.intake.gather(entries, None, now)?;
-        Ok(self.intake.admit(source, compared)?)
+        self.intake.buffer(entries, None, now)?;
+        Ok(self.intake.flush(source, compared)?)
     }
 
     /// Handles `UploadEnd`.
@@ -160,7 +160,7 @@ impl Uploads {
     /// may have been pruned, withheld or evicted.
     pub(super) fn check(&self, with_ring: bool) -> Result<(), Fault> {
         let unsigned = self.ended && self.intake.is_settled() && self.intake.has_waiting();
-        let excused = with_ring || self.withheld || self.intake.has_forgotten();
+        let excused = with_ring || self.withheld || self.intake.has_evicted();
         if unsigned && !excused {
             return Err(Rule::Unauthentic.into());
         }

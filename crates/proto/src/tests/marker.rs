@@ -221,7 +221,7 @@ fn right_count_with_the_wrong_last_is_cut() {
 }
 
 #[test]
-fn nothing_said_after_entries_came_is_cut() {
+fn a_marker_that_denies_sent_entries_is_cut() {
     let (config, _) = empty_client(&entries(3, 5));
     let pair = run_with_marker(config, |marker| marker.streamed = Streamed::Nothing);
     assert_eq!(

@@ -117,7 +117,7 @@ proptest! {
 
     /// The same by whichever side asks.
     #[test]
-    fn who_asks_does_not_matter(history in prop::collection::vec(made(), 0..60)) {
+    fn either_side_can_be_the_client(history in prop::collection::vec(made(), 0..60)) {
         let (mine, theirs) = write(&history);
         let (a, b) = stores(&mine, &theirs);
         check(&b, &a);

@@ -4,7 +4,7 @@
 //! durable. Finally the counts must match, its heads must be stored, and the provider must share
 //! our holes. Only then is [`Evidence`] created.
 
-mod bound;
+mod binding;
 mod evidence;
 mod withheld;
 
@@ -29,7 +29,7 @@ use crate::{
 
 /// A marker that belongs to this session and awaits verification.
 #[derive(Debug)]
-pub(super) struct Parked {
+pub(super) struct ParkedMarker {
     signed: SignedMarker,
     marker: HistorySyncComplete,
     /// Whether the marker's last entry arrived last, or after the marker.
@@ -38,7 +38,7 @@ pub(super) struct Parked {
     since: Instant,
 }
 
-impl Parked {
+impl ParkedMarker {
     pub(super) fn new(
         signed: SignedMarker,
         marker: HistorySyncComplete,
@@ -62,18 +62,18 @@ impl Parked {
     }
 
     /// Records entries that arrive after the marker.
-    pub(super) fn landed(&mut self, entries: &[SignedEntry], now: Instant) {
+    pub(super) fn on_entries(&mut self, entries: &[SignedEntry], now: Instant) {
         self.since = self.since.max(now);
         if let Streamed::Entries { last, .. } = self.marker.streamed {
             self.last_seen |= entries.iter().any(|entry| entry.hash() == last);
         }
     }
 
-    fn patience_ends(&self) -> Instant {
+    fn deadline(&self) -> Instant {
         self.since.after(Duration::from_millis(MARKER_PARKED_MS))
     }
 
-    fn said(&self) -> u64 {
+    fn stated_count(&self) -> u64 {
         match self.marker.streamed {
             Streamed::Nothing => 0,
             Streamed::Entries { count, .. } => count,
@@ -142,7 +142,7 @@ impl Repair {
 }
 
 #[derive(Debug)]
-pub(super) enum Judgement {
+pub(super) enum Verification {
     /// Entries are still in transit or not yet durable.
     Wait,
     /// Request these missing entries.
@@ -154,72 +154,72 @@ pub(super) enum Judgement {
 }
 
 enum Count {
-    Right(Counted),
+    Match(Counted),
     /// Too few so far.
     Short,
-    Wrong(CutReason),
+    Mismatch(CutReason),
 }
 
 impl Granted {
     /// When to stop waiting for the marker's entries. `None` during a commit or a repair.
-    pub(super) fn judged_at(&self) -> Option<Instant> {
+    pub(super) fn deadline(&self) -> Option<Instant> {
         let parked = self.parked.as_ref()?;
         let waits = self.intake.is_settled() && !matches!(self.repair, Repair::Asked { .. });
-        waits.then(|| parked.patience_ends())
+        waits.then(|| parked.deadline())
     }
 
     /// Runs the checks on the parked marker as far as they can go now.
-    pub(super) fn judge(
+    pub(super) fn verify_marker(
         &mut self,
         config: &ClientConfig,
         view: &dyn View,
         now: Instant,
-    ) -> Result<Judgement, Fault> {
+    ) -> Result<Verification, Fault> {
         let Some(parked) = self.parked.as_deref().filter(|_| self.intake.is_settled()) else {
-            return Ok(Judgement::Wait);
+            return Ok(Verification::Wait);
         };
-        let gone = self.vouching.closed;
+        let closed = self.remote.closed;
         if matches!(self.repair, Repair::Asked { .. }) {
-            return Ok(if gone {
-                Judgement::Lost
+            return Ok(if closed {
+                Verification::Lost
             } else {
-                Judgement::Wait
+                Verification::Wait
             });
         }
         let counted = match self.counted {
             Some(counted) => counted,
             None => match self.count(parked, config, view)? {
-                Count::Right(counted) => *self.counted.insert(counted),
-                Count::Wrong(reason) => return Ok(Judgement::Cut(reason)),
-                Count::Short if !gone && now < parked.patience_ends() => {
-                    return Ok(Judgement::Wait);
+                Count::Match(counted) => *self.counted.insert(counted),
+                Count::Mismatch(reason) => return Ok(Verification::Cut(reason)),
+                Count::Short if !closed && now < parked.deadline() => {
+                    return Ok(Verification::Wait);
                 }
                 Count::Short => return self.repair_or_cut(config),
             },
         };
-        self.judge_holdings(parked, counted, config)
+        self.check_heads_and_holes(parked, counted, config)
     }
 
     /// Checks the number of entries, the last entry and the set sum (`CMP-8`).
     fn count(
         &self,
-        parked: &Parked,
+        parked: &ParkedMarker,
         config: &ClientConfig,
         view: &dyn View,
     ) -> Result<Count, Fault> {
-        let (said, received) = (parked.said(), self.intake.arrived().count());
+        let (said, received) = (parked.stated_count(), self.intake.arrived().count());
         if received > said {
-            return Ok(Count::Wrong(CutReason::Count { said, received }));
+            return Ok(Count::Mismatch(CutReason::Count { said, received }));
         }
         if received < said || !self.upload.is_complete() {
             return Ok(Count::Short);
         }
-        if self.intake.has_forgotten() {
-            return Ok(Count::Wrong(CutReason::Unauthentic));
+        if self.intake.has_evicted() {
+            return Ok(Count::Mismatch(CutReason::Unauthentic));
         }
         if self.intake.has_waiting() && self.withheld.is_any() {
             // The successor that authenticates them may be among the withheld entries.
-            return Ok(Count::Wrong(CutReason::Withheld));
+            return Ok(Count::Mismatch(CutReason::Withheld));
         }
         if self.intake.has_waiting() {
             // No successor can arrive now. That is a violation, unless a ring is involved: the
@@ -234,15 +234,15 @@ impl Granted {
             if sides.iter().all(keeps_all) {
                 return Err(Rule::Unauthentic.into());
             }
-            return Ok(Count::Wrong(CutReason::Unauthentic));
+            return Ok(Count::Mismatch(CutReason::Unauthentic));
         }
         if !parked.last_seen {
-            return Ok(Count::Wrong(CutReason::Last));
+            return Ok(Count::Mismatch(CutReason::Last));
         }
         Ok(if self.adds_up(view)? {
-            Count::Right(Counted::new())
+            Count::Match(Counted::new())
         } else {
-            Count::Wrong(CutReason::Set)
+            Count::Mismatch(CutReason::Set)
         })
     }
 
@@ -253,42 +253,42 @@ impl Granted {
             self.intake.arrived().set(),
             self.ack.summary.set,
         );
-        let (mut total, came, theirs) = match self.compared() {
+        let (mut total, received, theirs) = match self.compared() {
             None => whole,
             Some(window) => {
                 let before = window::set_above(view, &window.floor)?;
                 (before, self.intake.counted(), window.set)
             }
         };
-        total.add(&came);
+        total.add(&received);
         total.subtract(&self.upload.planned());
         Ok(total == theirs)
     }
 
     /// Handles a short count: requests the entries that we can identify, if still possible.
-    fn repair_or_cut(&self, config: &ClientConfig) -> Result<Judgement, Fault> {
-        if self.vouching.closed || !matches!(self.repair, Repair::Unused) {
-            return Ok(short(self));
+    fn repair_or_cut(&self, config: &ClientConfig) -> Result<Verification, Fault> {
+        if self.remote.closed || !matches!(self.repair, Repair::Unused) {
+            return Ok(cut_short(self));
         }
         let view = config.source.view(config.topic)?;
         let mut missing = uncovered(&*view, self.vouched_heads())?;
         missing.extend(holes(&*view, self)?.open);
         if missing.is_empty() || missing.len() > WANT_HASHES_MAX {
-            return Ok(short(self));
+            return Ok(cut_short(self));
         }
-        Ok(Judgement::Ask(missing.into_iter().collect()))
+        Ok(Verification::Ask(missing.into_iter().collect()))
     }
 
     /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`).
-    fn judge_holdings(
+    fn check_heads_and_holes(
         &self,
-        parked: &Parked,
+        parked: &ParkedMarker,
         counted: Counted,
         config: &ClientConfig,
-    ) -> Result<Judgement, Fault> {
+    ) -> Result<Verification, Fault> {
         let view = config.source.view(config.topic)?;
         if self.withheld.is_open(&*view)? {
-            return Ok(Judgement::Cut(CutReason::Withheld));
+            return Ok(Verification::Cut(CutReason::Withheld));
         }
         let asked = !matches!(self.repair, Repair::Unused);
         let heads = uncovered(&*view, self.vouched_heads())?;
@@ -300,28 +300,28 @@ impl Granted {
             // remember pruned links, so equal sets can have different tips.
             let whole = covers.coverage.is_complete() && now.coverage.is_complete();
             if whole && now.set == covers.set && now.state != covers.state {
-                return Ok(Judgement::Cut(CutReason::Set));
+                return Ok(Verification::Cut(CutReason::Set));
             }
             let proofs = (counted, Covered::new(), Closed::new(dangling));
             let evidence = Evidence::new(proofs, self, &parked.marker, now.state);
-            return Ok(Judgement::Drained(Box::new(evidence)));
+            return Ok(Verification::Drained(Box::new(evidence)));
         }
-        let gone = self.vouching.closed;
-        if !asked && !gone && missing.len() <= WANT_HASHES_MAX {
-            return Ok(Judgement::Ask(missing.into_iter().collect()));
+        let closed = self.remote.closed;
+        if !asked && !closed && missing.len() <= WANT_HASHES_MAX {
+            return Ok(Verification::Ask(missing.into_iter().collect()));
         }
-        if !asked && gone {
-            return Ok(Judgement::Lost);
+        if !asked && closed {
+            return Ok(Verification::Lost);
         }
         let open = open.len() as u64;
-        Ok(Judgement::Cut(if heads.is_empty() {
+        Ok(Verification::Cut(if heads.is_empty() {
             CutReason::Holes { open }
         } else {
             CutReason::Head
         }))
     }
 
-    pub(super) fn ask_again(&mut self, hashes: Vec<EntryHash>) -> Message {
+    pub(super) fn request_repair(&mut self, hashes: Vec<EntryHash>) -> Message {
         self.repair = Repair::Asked {
             outstanding: hashes.iter().copied().collect(),
             named: BTreeSet::new(),
@@ -338,7 +338,7 @@ impl Granted {
     /// The provider's heads, from the exchange and from the marker.
     fn vouched_heads(&self) -> impl Iterator<Item = Head> + '_ {
         let carried = self.parked.iter().flat_map(|p| &p.marker.covers.heads);
-        self.vouching.heads.iter().chain(carried).copied()
+        self.remote.heads.iter().chain(carried).copied()
     }
 
     /// Whether the provider says that it lacks the entry, too.
@@ -350,11 +350,11 @@ impl Granted {
             .is_some_and(|p| listed(&p.marker.covers.holes));
         let answered =
             matches!(&self.repair, Repair::Answered { lacking, .. } if lacking.contains(hole));
-        carried || answered || listed(&self.vouching.holes)
+        carried || answered || listed(&self.remote.holes)
     }
 
     /// Whether gossip opened this hole after the repair request, so the provider does not owe it.
-    fn is_later(&self, hole: &EntryHash) -> bool {
+    fn opened_after_repair(&self, hole: &EntryHash) -> bool {
         let Repair::Answered { owed, .. } = &self.repair else {
             return false;
         };
@@ -374,10 +374,13 @@ impl Granted {
     }
 }
 
-fn short(granted: &Granted) -> Judgement {
-    let said = granted.parked.as_ref().map_or(0, |parked| parked.said());
+fn cut_short(granted: &Granted) -> Verification {
+    let said = granted
+        .parked
+        .as_ref()
+        .map_or(0, |parked| parked.stated_count());
     let received = granted.intake.arrived().count();
-    Judgement::Cut(if received == said {
+    Verification::Cut(if received == said {
         CutReason::Wants
     } else {
         CutReason::Count { said, received }
@@ -431,7 +434,7 @@ fn holes(view: &dyn View, granted: &Granted) -> Result<Holes, ViewError> {
         for hole in page {
             if granted.is_shared(&hole) {
                 holes.dangling += 1;
-            } else if !granted.is_later(&hole) {
+            } else if !granted.opened_after_repair(&hole) {
                 holes.open.insert(hole);
             }
         }

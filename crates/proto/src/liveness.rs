@@ -25,57 +25,57 @@ pub enum Moved {
 
 /// Tracks when a session last sent, received and made progress.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Watch {
-    began: Instant,
-    spoke: Instant,
-    heard: Instant,
-    moved: Instant,
+pub(crate) struct Liveness {
+    started: Instant,
+    last_sent: Instant,
+    last_received: Instant,
+    last_progress: Instant,
     /// Bytes of the incoming message already counted as progress.
     read: usize,
     /// Bytes written but not yet counted as progress.
     wrote: usize,
     /// When progress without entries was last reported.
-    told: Instant,
+    last_reported: Instant,
 }
 
-impl Watch {
+impl Liveness {
     pub(crate) fn new(now: Instant) -> Self {
         Self {
-            began: now,
-            spoke: now,
-            heard: now,
-            moved: now,
+            started: now,
+            last_sent: now,
+            last_received: now,
+            last_progress: now,
             read: 0,
             wrote: 0,
-            told: now,
+            last_reported: now,
         }
     }
 
-    pub(crate) fn spoke(&mut self, now: Instant) {
-        self.spoke = self.spoke.max(now);
+    pub(crate) fn on_sent(&mut self, now: Instant) {
+        self.last_sent = self.last_sent.max(now);
     }
 
     /// Resets the silence timeout: the peer sent something, or we resumed reading.
-    pub(crate) fn heard(&mut self, now: Instant) {
-        self.heard = self.heard.max(now);
+    pub(crate) fn on_received(&mut self, now: Instant) {
+        self.last_received = self.last_received.max(now);
     }
 
     /// Records progress: a message other than `Alive`, bulk data sent, or a batch stored.
-    pub(crate) fn moved(&mut self, now: Instant) {
-        self.moved = self.moved.max(now);
+    pub(crate) fn on_progress(&mut self, now: Instant) {
+        self.last_progress = self.last_progress.max(now);
     }
 
-    pub(crate) fn heard_message(&mut self, is_sign_of_life: bool, now: Instant) {
-        self.heard(now);
+    pub(crate) fn on_message(&mut self, is_keep_alive: bool, now: Instant) {
+        self.on_received(now);
         self.read = 0;
-        if !is_sign_of_life {
-            self.moved(now);
+        if !is_keep_alive {
+            self.on_progress(now);
         }
     }
 
     /// Returns whether the bytes count as progress (`SES-13`). Keep-alives never add up to any.
-    pub(crate) fn moved_bytes(&mut self, bytes: Moved, now: Instant) -> bool {
-        self.heard(now);
+    pub(crate) fn on_bytes(&mut self, bytes: Moved, now: Instant) -> bool {
+        self.on_received(now);
         let is_progress = match bytes {
             Moved::Read { partial } => {
                 // A shorter remainder belongs to a new message.
@@ -96,46 +96,59 @@ impl Watch {
             }
         };
         if is_progress {
-            self.moved(now);
+            self.on_progress(now);
         }
         is_progress
     }
 
     /// Returns whether a progress report is due, and restarts the interval if so.
-    pub(crate) fn tells(&mut self, now: Instant) -> bool {
-        let due = now >= self.told.after(Duration::from_millis(PROGRESS_EVERY_MS));
+    pub(crate) fn should_report(&mut self, now: Instant) -> bool {
+        let due = now
+            >= self
+                .last_reported
+                .after(Duration::from_millis(PROGRESS_EVERY_MS));
         if due {
-            self.told = now;
+            self.last_reported = now;
         }
         due
     }
 
     /// Whether the peer's "still comparing" keep-alives count as progress.
-    pub(crate) fn may_work(&self, now: Instant) -> bool {
-        now < self.moved.after(Duration::from_millis(WORKING_MAX_MS))
+    pub(crate) fn within_compare_limit(&self, now: Instant) -> bool {
+        now < self
+            .last_progress
+            .after(Duration::from_millis(WORKING_MAX_MS))
     }
 
     /// Whether a "still comparing" keep-alive is due.
-    pub(crate) fn says_it_works(&self, now: Instant) -> bool {
-        now >= self.spoke.after(Duration::from_millis(WORKING_EVERY_MS))
+    pub(crate) fn compare_alive_due(&self, now: Instant) -> bool {
+        now >= self
+            .last_sent
+            .after(Duration::from_millis(WORKING_EVERY_MS))
     }
 
     /// When an `Alive` is due.
     pub(crate) fn alive_at(&self) -> Instant {
-        self.spoke.after(Duration::from_millis(ALIVE_EVERY_MS))
+        self.last_sent.after(Duration::from_millis(ALIVE_EVERY_MS))
     }
 
     /// When the session times out. Silence only counts while we are reading.
-    pub(crate) fn gone_at(&self, reads: bool) -> Instant {
-        let stalled = self.moved.after(Duration::from_millis(PEER_STALLED_MS));
-        let silent = self.heard.after(Duration::from_millis(PEER_SILENT_MS));
+    pub(crate) fn timeout_at(&self, reads: bool) -> Instant {
+        let stalled = self
+            .last_progress
+            .after(Duration::from_millis(PEER_STALLED_MS));
+        let silent = self
+            .last_received
+            .after(Duration::from_millis(PEER_SILENT_MS));
         // Even a healthy session must release its snapshot eventually (`SES-13`).
-        let too_old = self.began.after(Duration::from_millis(SESSION_AGE_MAX_MS));
+        let too_old = self
+            .started
+            .after(Duration::from_millis(SESSION_AGE_MAX_MS));
         too_old.min(if reads { stalled.min(silent) } else { stalled })
     }
 
     pub(crate) fn deadline(&self, reads: bool) -> Instant {
-        self.alive_at().min(self.gone_at(reads))
+        self.alive_at().min(self.timeout_at(reads))
     }
 }
 
@@ -147,28 +160,28 @@ mod tests {
     #[test]
     fn steady_progress_does_not_extend_the_life_of_a_session() {
         let at = |ms| Instant::START.after(Duration::from_millis(ms));
-        let mut watch = Watch::new(at(0));
-        watch.heard_message(false, at(SESSION_AGE_MAX_MS - 1));
+        let mut liveness = Liveness::new(at(0));
+        liveness.on_message(false, at(SESSION_AGE_MAX_MS - 1));
         for reads in [true, false] {
-            assert_eq!(watch.gone_at(reads), at(SESSION_AGE_MAX_MS));
+            assert_eq!(liveness.timeout_at(reads), at(SESSION_AGE_MAX_MS));
         }
     }
 
     /// `SES-13`: a side that only says that it is there is given up, however much it says.
     #[test]
-    fn signs_of_life_are_no_progress_in_any_number() {
+    fn keep_alives_never_count_as_progress() {
         let start = Instant::START;
-        let mut watch = Watch::new(start);
+        let mut liveness = Liveness::new(start);
         for ms in (0..PEER_STALLED_MS).step_by(500) {
             let now = start.after(Duration::from_millis(ms));
             for _ in 0..200 {
                 let (bytes, waiting) = (7, 0);
-                assert!(!watch.moved_bytes(Moved::Wrote { bytes, waiting }, now));
-                watch.heard_message(true, now);
-                assert!(!watch.moved_bytes(Moved::Read { partial: 6 }, now));
+                assert!(!liveness.on_bytes(Moved::Wrote { bytes, waiting }, now));
+                liveness.on_message(true, now);
+                assert!(!liveness.on_bytes(Moved::Read { partial: 6 }, now));
             }
         }
         let stalled = start.after(Duration::from_millis(PEER_STALLED_MS));
-        assert_eq!(watch.gone_at(true), stalled);
+        assert_eq!(liveness.timeout_at(true), stalled);
     }
 }

@@ -130,7 +130,7 @@ mod tests {
 
     /// GOS-4: what is signed comes back, with its signer, and nothing else passes.
     #[test]
-    fn every_hint_returns_and_no_bent_byte_passes() {
+    fn messages_round_trip_and_reject_corruption() {
         for body in all() {
             let message = message(1, body);
             let bytes = encode_gossip(&secret(1), &message, ROOM).unwrap();
@@ -147,7 +147,7 @@ mod tests {
 
     /// GOS-4, IR-01: the limit is the payload room; one byte more is refused before it is sent.
     #[test]
-    fn what_does_not_fit_is_said_so() {
+    fn oversize_messages_are_not_encoded() {
         let entry = Chain::new(1).next(&[7; 3000]);
         let live = message(1, Gossip::Live(entry.to_wire()));
         let bytes = encode_gossip(&secret(1), &live, ROOM).unwrap();

@@ -15,7 +15,7 @@ use crate::{
 
 impl Granted {
     /// Returns the marker's content if it is validly signed and matches the handshake.
-    pub(in crate::client) fn bound(
+    pub(in crate::client) fn open_marker(
         &self,
         signed: &SignedMarker,
         config: &ClientConfig,
@@ -29,17 +29,17 @@ impl Granted {
             marker.request,
         );
         self.check_binding(signer, ids, config)?;
-        let (covers, told) = (&marker.covers, &self.ack.summary);
-        let same = covers.set == told.set
-            && covers.state == told.state
-            && covers.authors == told.authors
-            && covers.coverage == told.coverage
+        let (covers, announced) = (&marker.covers, &self.ack.summary);
+        let same = covers.set == announced.set
+            && covers.state == announced.state
+            && covers.authors == announced.authors
+            && covers.coverage == announced.coverage
             && covers.window == self.ack.window;
         if !same {
             return Err(Rule::MarkerSnapshot.into());
         }
         let listed = lists_holes(covers.hole_count, self.mode, &covers.coverage);
-        if !is_consistent(covers, &self.vouching.holes, listed)
+        if !is_consistent(covers, &self.remote.holes, listed)
             || !marker.completeness.is_well_formed()
         {
             return Err(Rule::MarkerContent.into());
@@ -50,7 +50,7 @@ impl Granted {
         Ok(marker)
     }
 
-    pub(in crate::client) fn bound_failure(
+    pub(in crate::client) fn open_failure(
         &self,
         signed: Signed<HistorySyncFailed>,
         config: &ClientConfig,
