@@ -29,12 +29,12 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    pub(crate) fn put(&mut self, output: Output) {
+    pub(crate) fn push(&mut self, output: Output) {
         self.outbox.push_back(output);
     }
 
     pub(crate) fn reply(&mut self, command: CommandId, result: Result<Reply, CommandError>) {
-        self.put(Output::Reply { command, result });
+        self.push(Output::Reply { command, result });
     }
 
     pub(crate) fn random_bytes<const N: usize>(&mut self) -> [u8; N] {
@@ -48,7 +48,7 @@ impl Context<'_> {
     }
 
     /// A time between `wait` and twice `wait` from now, so that many nodes do not act at once.
-    pub(crate) fn after_about(&mut self, wait: Duration) -> Instant {
+    pub(crate) fn after_jittered(&mut self, wait: Duration) -> Instant {
         let jitter = self.random_u64() % wait.as_nanos().max(1);
         self.now.after(wait).after(Duration::from_nanos(jitter))
     }

@@ -78,15 +78,15 @@ impl Engine {
         match input {
             Input::Open(setup) => self.open(*setup, now),
             Input::Close { topic } => self.close(topic, now),
-            Input::PeerLost { peer } => self.give_all(|| Input::PeerLost { peer }, now),
-            Input::Stop => self.give_all(|| Input::Stop, now),
+            Input::PeerLost { peer } => self.dispatch_all(|| Input::PeerLost { peer }, now),
+            Input::Stop => self.dispatch_all(|| Input::Stop, now),
             input => match self.recipient(&input) {
-                Some(topic) => self.give(topic, TopicEvent::Input(input), now),
+                Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
                 None => self.decline(input),
             },
         }
         while let Some((topic, timer)) = self.schedule.pop_due(now.at) {
-            self.give(topic, TopicEvent::Timer(timer), now);
+            self.dispatch(topic, TopicEvent::Timer(timer), now);
         }
     }
 
@@ -112,7 +112,7 @@ impl Engine {
     }
 
     /// Passes an event to a topic, if it is open.
-    fn give(&mut self, id: TopicId, event: TopicEvent, now: Now) {
+    fn dispatch(&mut self, id: TopicId, event: TopicEvent, now: Now) {
         let Some(topic) = self.topics.get_mut(&id) else {
             return;
         };
@@ -131,9 +131,9 @@ impl Engine {
         topic.handle(event, &mut context);
     }
 
-    fn give_all(&mut self, input: impl Fn() -> Input, now: Now) {
+    fn dispatch_all(&mut self, input: impl Fn() -> Input, now: Now) {
         for id in self.topics().collect::<Vec<_>>() {
-            self.give(id, TopicEvent::Input(input()), now);
+            self.dispatch(id, TopicEvent::Input(input()), now);
         }
     }
 
@@ -200,12 +200,12 @@ impl Engine {
         }
         let topic = Topic::new(setup, self.me, now, &mut self.random);
         self.topics.insert(id, topic);
-        self.give(id, TopicEvent::Start, now);
+        self.dispatch(id, TopicEvent::Start, now);
     }
 
     /// Cancels the topic's sessions and rejects its queued commands.
     fn close(&mut self, id: TopicId, now: Now) {
-        self.give(id, TopicEvent::Input(Input::Close { topic: id }), now);
+        self.dispatch(id, TopicEvent::Input(Input::Close { topic: id }), now);
         let Some(mut topic) = self.topics.remove(&id) else {
             return;
         };

@@ -26,10 +26,10 @@ pub const PUBLISHES_WAITING_MAX: usize = 1024;
 pub const PUBLISH_COMMIT_ENTRIES_MAX: usize = 8192;
 
 /// How long a claim waits for a running session that would satisfy it: a few slow round trips.
-pub const CLAIM_WAITS: Duration = Duration::from_secs(5);
+pub const CLAIM_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Minimum gap between sessions triggered by an untrusted peer, whose claims may be false.
-pub const STRANGER_AGAIN: Duration = Duration::from_secs(1);
+pub const UNTRUSTED_RESYNC_GAP: Duration = Duration::from_secs(1);
 
 /// Gossiped entries that await an authenticating successor (`ENT-10`). The oldest is evicted; its
 /// successor would then open a hole, which a session fills.
@@ -51,16 +51,16 @@ pub const RECENT_PEERS_MAX: usize = 32;
 pub const NEIGHBORS_WANTED: usize = 3;
 
 /// How stale a reachable peer's stored last-contact time may get.
-pub const PEER_KEPT_EVERY_MS: u64 = 60 * 60_000;
+pub const PEER_SAVE_EVERY_MS: u64 = 60 * 60_000;
 
 /// How long a new address waits to share a commit. A crash meanwhile loses it.
-pub const PEER_KEPT_WITHIN: Duration = Duration::from_secs(2);
+pub const PEER_SAVE_DELAY: Duration = Duration::from_secs(2);
 
 /// How stale the stored `complete_until` may get during writes. A crash moves it back this far.
-pub const COMPLETE_KEPT_EVERY_MS: u64 = 60_000;
+pub const COMPLETE_SAVE_EVERY_MS: u64 = 60_000;
 
 /// Initial delay before re-checking an incomplete archive. Doubles up to [`PERIODIC_MIN`].
-pub const INCOMPLETE_AGAIN: Duration = Duration::from_millis(500);
+pub const INCOMPLETE_RETRY: Duration = Duration::from_millis(500);
 
 /// How far ahead a timestamp may be and still count as a ring's newest. Must match the store.
 pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
@@ -85,19 +85,19 @@ pub const PERIODIC_MIN: Duration = Duration::from_secs(60);
 pub const PERIODIC_MAX: Duration = Duration::from_secs(480);
 
 /// Compare this often even if watermarks agree, since gossip forwarders can withhold messages.
-pub const PERIODIC_ANYWAY: Duration = Duration::from_secs(3600);
-const _: () = assert!(PERIODIC_MAX.as_millis() < PERIODIC_ANYWAY.as_millis());
+pub const PERIODIC_FORCED: Duration = Duration::from_secs(3600);
+const _: () = assert!(PERIODIC_MAX.as_millis() < PERIODIC_FORCED.as_millis());
 
 /// Lifetime of a signer's replay filter, and so how long a signer whose clock went back is ignored.
 /// Longer than the gaps between an archive's watermarks and between comparisons.
-pub const GOSSIP_OLD_MS: u64 = 10 * 60_000;
-const _: () = assert!(PERIODIC_MAX.as_millis() < GOSSIP_OLD_MS);
+pub const REPLAY_FILTER_TTL_MS: u64 = 10 * 60_000;
+const _: () = assert!(PERIODIC_MAX.as_millis() < REPLAY_FILTER_TTL_MS);
 
 /// Grace period for a stale peer, which needs about 2 s to hear our watermark and ask.
 pub const STALE_PEER_AFTER: Duration = Duration::from_secs(5);
 
 /// Minimum gap between sessions with one stale peer. Limits the cost of a peer that pretends.
-pub const STALE_PEER_AGAIN: Duration = Duration::from_secs(60);
+pub const STALE_PEER_GAP: Duration = Duration::from_secs(60);
 
 /// Age at which a client replaces a session, before it expires (`SES-13`).
 pub const SESSION_RENEWED_AFTER: Duration =
@@ -113,17 +113,17 @@ pub const STREAM_MAX_MS: u64 = 60 * 60_000;
 pub const DIVERGENCE_AFTER: Duration = Duration::from_secs(1);
 
 /// Minimum gap between such checks per provider: on a busy topic they always differ a little.
-pub const DIVERGENCE_AGAIN: Duration = Duration::from_secs(10);
+pub const DIVERGENCE_GAP: Duration = Duration::from_secs(10);
 
 /// How long a session waits for the local disk before reporting it. Matches a provider's timeout.
 pub const DISK_SLOW: Duration = Duration::from_secs(5);
 
 /// Retry delay for a failed provider while another one is transferring.
-pub const CARRIED_RETRY: Duration = Duration::from_secs(1);
+pub const REDUNDANT_RETRY: Duration = Duration::from_secs(1);
 
 /// Retry delay for an optional provider that found no free session slot. Failed dials take seconds,
 /// and hundreds of writers may be offline.
-pub const CROWDED_RETRY: Duration = Duration::from_secs(10);
+pub const NO_SLOT_RETRY: Duration = Duration::from_secs(10);
 
 /// Minimum gap between a session's progress events.
 pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
@@ -133,11 +133,11 @@ pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 pub const EPHEMERAL_SENT: Rate = Rate::per_second(200, 100);
 
 /// Incoming items per signer and topic, doubled because gossip is bursty. The excess is dropped.
-pub const EPHEMERAL_TAKEN: Rate = Rate::per_second(400, 200);
+pub const EPHEMERAL_RECEIVED: Rate = Rate::per_second(400, 200);
 
 /// How long an archive waits for a new untrusted peer to open the session. A joiner needs only a
 /// few round trips; a passive peer's offline writes are fetched afterwards.
-pub const STRANGER_ASKS_FIRST: Duration = Duration::from_secs(2);
+pub const UNTRUSTED_ASKS_FIRST: Duration = Duration::from_secs(2);
 
 /// The same wait for known peers at startup, where the comparison must finish within 5 s.
 pub const KNOWN_PEER_ASKS_FIRST: Duration = Duration::from_secs(1);
@@ -148,7 +148,7 @@ pub const SUPERSEDED_RETRY_MS: u64 = 500;
 /// Caps the delay that a provider may request for that, because the wait is not reported.
 pub const SUPERSEDED_RETRY_MAX_MS: u64 = 2_000;
 
-const _: () = assert!(EPHEMERAL_SENT.count < EPHEMERAL_TAKEN.count);
-const _: () = assert!(EPHEMERAL_SENT.burst < EPHEMERAL_TAKEN.burst);
+const _: () = assert!(EPHEMERAL_SENT.count < EPHEMERAL_RECEIVED.count);
+const _: () = assert!(EPHEMERAL_SENT.burst < EPHEMERAL_RECEIVED.burst);
 const _: () = assert!(SUPERSEDED_RETRY_MS <= SUPERSEDED_RETRY_MAX_MS);
 const _: () = assert!(SUPERSEDED_RETRY_MAX_MS < NO_PROVIDER_AFTER.as_millis());

@@ -72,7 +72,7 @@ impl OwnChain {
     }
 
     /// Records that another node stores the chain up to `upto`.
-    pub(crate) fn is_replicated(&mut self, upto: Option<Seq>) {
+    pub(crate) fn mark_replicated(&mut self, upto: Option<Seq>) {
         self.replicated = self.replicated.max(upto);
     }
 
@@ -83,7 +83,7 @@ impl OwnChain {
     }
 
     /// Makes another author's entry a dependency of the next local entry.
-    pub(crate) fn saw(&mut self, author: NodeId, hash: EntryHash) {
+    pub(crate) fn add_dependency(&mut self, author: NodeId, hash: EntryHash) {
         self.deps.retain(|(known, _)| *known != author);
         if self.deps.len() == DEPS_TRACKED_MAX {
             self.deps.pop_front();
@@ -175,7 +175,7 @@ impl OwnChain {
     }
 
     /// Continues after an own entry that the store had lost (say, in a restore), to avoid a fork.
-    pub(crate) fn saw_own(&mut self, seq: Seq, hash: EntryHash) {
+    pub(crate) fn advance_tip(&mut self, seq: Seq, hash: EntryHash) {
         if self.tip.is_none_or(|(mine, _)| mine < seq) {
             self.tip = Some((seq, hash));
         }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_goes_together_and_a_failure_leaves_no_gap() {
+    fn queued_writes_share_a_commit_and_a_failure_leaves_no_gap() {
         let mut chain = OwnChain::new(topic(), None);
         chain.queue(write(1)).unwrap();
         assert_eq!(commit(&mut chain), [1]);
@@ -233,7 +233,7 @@ mod tests {
         let mut chain = OwnChain::new(topic(), None);
         chain.queue(write(1)).unwrap();
         assert_eq!(commit(&mut chain), [1]);
-        chain.saw_own(Seq::new(50).unwrap(), EntryHash::MIN);
+        chain.advance_tip(Seq::new(50).unwrap(), EntryHash::MIN);
         chain.durable();
         chain.queue(write(2)).unwrap();
         assert_eq!(commit(&mut chain), [51]);

@@ -3,33 +3,33 @@
 
 use osier_core::{Duration, Instant, Timestamp};
 
-use crate::limit::GOSSIP_OLD_MS;
+use crate::limit::REPLAY_FILTER_TTL_MS;
 
 /// More numbers than a node can sign messages in a millisecond.
-const A_MILLISECOND: u64 = 1_000;
+const PER_MILLISECOND: u64 = 1_000;
 
 /// Leaves room to count upwards from any clock value.
 const CLOCK_MAX: u64 = u64::MAX / 2;
 
 /// Numbers this node's own messages in one topic.
 #[derive(Debug)]
-pub(crate) struct Numbers {
+pub(crate) struct Sequencer {
     last: u64,
     /// Random per run, so that a restart with the same clock does not repeat a message.
     offset: u64,
 }
 
-impl Numbers {
+impl Sequencer {
     pub(crate) fn new(random: u64) -> Self {
         Self {
             last: 0,
-            offset: random % A_MILLISECOND,
+            offset: random % PER_MILLISECOND,
         }
     }
 
     /// Strictly increasing, even if the clock is not.
     pub(crate) fn next(&mut self, wall: Timestamp) -> u64 {
-        let clock = wall.as_millis().saturating_mul(A_MILLISECOND);
+        let clock = wall.as_millis().saturating_mul(PER_MILLISECOND);
         let clock = clock.min(CLOCK_MAX) + self.offset;
         self.last = clock.max(self.last + 1);
         self.last
@@ -38,12 +38,12 @@ impl Numbers {
 
 /// The highest sequence number seen from one signer for one kind of message, and when.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Latest(Option<(u64, Instant)>);
+pub(crate) struct ReplayFilter(Option<(u64, Instant)>);
 
-impl Latest {
+impl ReplayFilter {
     /// Records `number` and returns whether it is new. The record expires: clocks can go back.
-    pub(crate) fn takes(&mut self, number: u64, now: Instant) -> bool {
-        let remembered = Duration::from_millis(GOSSIP_OLD_MS);
+    pub(crate) fn accept(&mut self, number: u64, now: Instant) -> bool {
+        let remembered = Duration::from_millis(REPLAY_FILTER_TTL_MS);
         let is_old = |(last, at): (u64, Instant)| number <= last && now < at.after(remembered);
         if self.0.is_some_and(is_old) {
             return false;
@@ -60,26 +60,29 @@ mod tests {
     /// `GOS-4`: whatever the clock does, no number comes twice in a life; over lives they grow.
     #[test]
     fn numbers_grow_with_the_clock_and_without_it() {
-        let mut numbers = Numbers::new(7);
+        let mut sequencer = Sequencer::new(7);
         let mut last = 0;
         for ms in [5, 5, 9, 2, u64::MAX, u64::MAX, 3] {
-            let next = numbers.next(Timestamp::from_millis(ms));
+            let next = sequencer.next(Timestamp::from_millis(ms));
             assert!(next > last, "at {ms}");
             last = next;
         }
-        let (mut before, mut after) = (Numbers::new(999), Numbers::new(0));
+        let (mut before, mut after) = (Sequencer::new(999), Sequencer::new(0));
         let at = Timestamp::from_millis;
         assert!(before.next(at(70)) < after.next(at(71)));
     }
 
     #[test]
-    fn what_is_not_newer_is_old_until_it_is_forgotten() {
+    fn replays_are_rejected_until_the_filter_expires() {
         let at = |ms| Instant::START.after(Duration::from_millis(ms));
-        let mut latest = Latest::default();
-        assert!(latest.takes(5, at(0)));
-        assert!(!latest.takes(5, at(1)) && !latest.takes(4, at(1)));
-        assert!(latest.takes(6, at(2)));
-        assert!(!latest.takes(5, at(1 + GOSSIP_OLD_MS)));
-        assert!(latest.takes(5, at(2 + GOSSIP_OLD_MS)), "a clock went back");
+        let mut latest = ReplayFilter::default();
+        assert!(latest.accept(5, at(0)));
+        assert!(!latest.accept(5, at(1)) && !latest.accept(4, at(1)));
+        assert!(latest.accept(6, at(2)));
+        assert!(!latest.accept(5, at(1 + REPLAY_FILTER_TTL_MS)));
+        assert!(
+            latest.accept(5, at(2 + REPLAY_FILTER_TTL_MS)),
+            "a clock went back"
+        );
     }
 }

@@ -45,7 +45,7 @@ use crate::{
     output::Output,
     own_chain::{OwnChain, Write},
     schedule::TopicTimer,
-    sequence::Numbers,
+    sequence::Sequencer,
     trickle::Trickle,
     unauthentic::Unauthentic,
 };
@@ -73,7 +73,7 @@ pub(crate) struct Topic {
     role: Role,
     rule: Rule,
     trust: TrustList,
-    words: AccessList,
+    access: AccessList,
     tokens: BTreeMap<NodeId, Token>,
     peers: BTreeMap<NodeId, Peer>,
     /// Peers whose record goes to disk with the next commit.
@@ -86,11 +86,11 @@ pub(crate) struct Topic {
     completion: Completion,
     completeness: CompletenessRecord,
     /// The `complete_until` that was last written to disk.
-    completeness_kept_ms: u64,
+    completeness_saved_ms: u64,
     comparisons: Comparisons,
     trickle: Trickle,
     unauthentic: Unauthentic,
-    numbers: Numbers,
+    sequencer: Sequencer,
     /// Rate limiter for outgoing ephemeral items.
     ephemeral: Bucket,
     /// The newest entry held, in range order.
@@ -119,7 +119,7 @@ impl Topic {
             .unwrap_or(CompletenessRecord::new(made_here, now.wall));
         let mut topic = Self {
             trust,
-            words: setup.words,
+            access: setup.words,
             own: OwnChain::new(keys.topic(), setup.own_tip),
             keys,
             role: setup.role,
@@ -134,15 +134,15 @@ impl Topic {
                 last: setup.point.last,
                 holes: setup.holes,
             },
-            completion: Completion::new(held_before(setup.newest), setup.holes, now.at),
+            completion: Completion::new(contiguous(setup.newest), setup.holes, now.at),
             completeness,
-            completeness_kept_ms: completeness.complete_until.as_millis(),
+            completeness_saved_ms: completeness.complete_until.as_millis(),
             comparisons: Comparisons::new(now.at),
             newest: setup.newest,
             recent: setup.newest.map(|newest| newest.time),
             trickle: Trickle::new(now.at, setup.role == Role::Archive, random.next_u64()),
             unauthentic: Unauthentic::default(),
-            numbers: Numbers::new(random.next_u64()),
+            sequencer: Sequencer::new(random.next_u64()),
             ephemeral: Bucket::default(),
             just_written: Vec::new(),
             forks: setup.forks,
@@ -150,7 +150,7 @@ impl Topic {
             stopping: false,
             ticket: setup.ticket,
         };
-        topic.remember_peers(setup.notes.peers, me, now.at);
+        topic.load_peers(setup.notes.peers, me, now.at);
         topic
     }
 
@@ -169,7 +169,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
-            TopicEvent::Timer(TopicTimer::Silence(peer)) => self.provider_is_silent(peer, cx),
+            TopicEvent::Timer(TopicTimer::Silence(peer)) => self.on_session_timeout(peer, cx),
         }
         if std::mem::take(&mut self.facts_changed) && !self.stopping {
             self.evaluate_completion(cx);
@@ -210,12 +210,12 @@ impl Topic {
             Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
             Input::Reached { peer, address, .. } => self.reached_at(peer, address, cx),
             Input::PeerLost { peer } => self.connection_lost(peer, cx),
-            Input::Gossip { bytes, .. } => self.gossip(&bytes, cx),
+            Input::Gossip { bytes, .. } => self.on_gossip(&bytes, cx),
             Input::GossipLagged { .. } => self.fall_behind(BehindCause::GossipLagged, cx),
             Input::SessionAsked {
                 ask, peer, hello, ..
-            } => self.session_asked(ask, peer, &hello, cx),
-            Input::Session { key, event } => self.session_event(key, event, cx),
+            } => self.on_session_request(ask, peer, &hello, cx),
+            Input::Session { key, event } => self.on_session_event(key, event, cx),
             Input::Durable { batch, result } => self.durable(batch, result, cx),
             Input::Pruned(report) => self.pruned(&report, cx),
             Input::Forks { forks, .. } => self.forks = forks,
@@ -226,7 +226,7 @@ impl Topic {
 
     fn start(&mut self, cx: &mut Context<'_>) {
         self.pace_restart(cx);
-        cx.put(Output::JoinGossip {
+        cx.push(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
             bootstrap: self.addresses_of(&self.recent_peers()),
@@ -234,7 +234,7 @@ impl Topic {
         self.schedule_watermark(cx);
         self.schedule_periodic(cx);
         let state = self.state(cx.me, cx.now);
-        self.tell(SyncEvent::State(Box::new(state)), cx);
+        self.emit(SyncEvent::State(Box::new(state)), cx);
     }
 
     fn stop(&mut self, cx: &mut Context<'_>) {
@@ -261,8 +261,8 @@ impl Topic {
     }
 
     /// Emits an event that watchers will see after all entries now in the log.
-    fn tell(&self, event: SyncEvent, cx: &mut Context<'_>) {
-        cx.put(Output::Emit {
+    fn emit(&self, event: SyncEvent, cx: &mut Context<'_>) {
+        cx.push(Output::Emit {
             topic: self.id(),
             upto: self.held.last,
             event,
@@ -309,6 +309,6 @@ const fn near_future(wall: Timestamp) -> Timestamp {
 }
 
 /// Treats history as contiguous up to the newest entry.
-fn held_before(newest: Option<OrderKey>) -> Contiguous {
+fn contiguous(newest: Option<OrderKey>) -> Contiguous {
     newest.map_or(Contiguous::Nothing, Contiguous::UpTo)
 }

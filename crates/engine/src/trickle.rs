@@ -31,7 +31,7 @@ pub struct Trickle {
     next: Instant,
     ends: Instant,
     decided: bool,
-    spoke: bool,
+    sent: bool,
     /// Consistent messages in this interval ("c" in the RFC).
     heard: u32,
     /// Those among them that ours could have suppressed.
@@ -48,7 +48,7 @@ impl Trickle {
             next: now,
             ends: now,
             decided: false,
-            spoke: false,
+            sent: false,
             heard: 0,
             crowd_heard: 0,
             crowd: if is_archive { 0 } else { CROWD_START },
@@ -72,7 +72,7 @@ impl Trickle {
         self.next = now.after(Duration::from_nanos(half + random % half.max(1)));
         self.ends = now.after(interval);
         self.decided = false;
-        self.spoke = false;
+        self.sent = false;
         self.heard = 0;
         self.crowd_heard = 0;
         assert!(self.next <= self.ends, "the point lies in the interval");
@@ -97,34 +97,34 @@ impl Trickle {
     /// Returns to the minimum interval after an inconsistency (step 6).
     pub fn reset(&mut self, now: Instant, random: u64) {
         if self.interval > self.shortest() {
-            self.learn();
+            self.adapt();
             self.begin(now, self.shortest(), random);
         }
     }
 
     /// Advances the timer and returns whether to send a watermark now.
     pub fn on_time(&mut self, now: Instant, random: u64) -> bool {
-        let mut speak = false;
+        let mut send = false;
         if !self.decided && now >= self.next {
             self.decided = true;
-            speak = self.heard < REDUNDANCY;
-            self.spoke = speak;
+            send = self.heard < REDUNDANCY;
+            self.sent = send;
         }
         if now >= self.ends {
-            self.learn();
+            self.adapt();
             let growth = if self.crowd > 0 { CROWD_GROWTH } else { GROWTH };
             let grown = self.interval.times(growth).max(self.shortest());
             self.begin(now, grown.min(self.longest()), random);
         }
-        speak
+        send
     }
 
     /// Adapts the minimum interval to the number of duplicates just heard.
-    fn learn(&mut self) {
+    fn adapt(&mut self) {
         if self.crowd_heard > CROWD_HEARD {
             let more = (self.crowd_heard / (CROWD_HEARD / 2)).ilog2();
             self.crowd = (self.crowd + more).min(CROWD_MAX);
-        } else if self.spoke && self.heard < REDUNDANCY {
+        } else if self.sent && self.heard < REDUNDANCY {
             self.crowd = self.crowd.saturating_sub(1);
         }
     }
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn calm_costs_a_message_a_doubling() {
+    fn an_idle_topic_sends_once_per_interval() {
         assert!(
             (8..=11).contains(&sent_in_ten_minutes(0)),
             "{}",
@@ -158,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn what_two_neighbours_said_is_not_said_again() {
+    fn two_matching_watermarks_suppress_ours() {
         assert_eq!(sent_in_ten_minutes(2), 0);
     }
 
     #[test]
-    fn an_archives_word_is_enough() {
+    fn one_archive_watermark_suppresses_ours() {
         let mut timer = Trickle::new(Instant::START, true, 3);
         for _ in 0..20 {
             timer.hear_enough();
@@ -214,7 +214,7 @@ mod tests {
 
     /// `GOS-8`: many at once make a node slow, being needed makes it fast again.
     #[test]
-    fn a_crowd_takes_its_time() {
+    fn duplicates_lengthen_the_interval() {
         let mut timer = Trickle::new(Instant::START, true, 3);
         assert_eq!(shortest_after(&mut timer, 8), INTERVAL_MIN);
         assert_eq!(shortest_after(&mut timer, 64), INTERVAL_MIN.times(16));

@@ -15,13 +15,13 @@ type OwnEntry = Option<(Rank, Role)>;
 
 pub(super) type TrustChange = (NodeId, OwnEntry);
 
-pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, words: &AccessList) -> TrustList {
+pub(super) fn trust_list(owner: NodeId, own: Vec<TrustChange>, access: &AccessList) -> TrustList {
     let mut trust = TrustList::new(owner);
     for (node, entry) in own {
         // Cannot overflow: the limit was enforced when the list was stored.
         let _ = set_trust(&mut trust, node, entry);
     }
-    trust.set_grants(words.grants());
+    trust.set_grants(access.grants());
     trust
 }
 
@@ -33,7 +33,7 @@ fn set_trust(trust: &mut TrustList, node: NodeId, entry: OwnEntry) -> Result<(),
     trust.mark(node, mark)
 }
 
-fn list_full() -> CommandError {
+fn list_full_error() -> CommandError {
     let cause = "the trust list is full: take a node off it first";
     CommandError::Invalid(cause.to_owned())
 }
@@ -54,9 +54,9 @@ impl Topic {
     }
 
     /// Returns why `node` lacks write access, if it does (`ENT-40`).
-    pub(super) fn may_not_write(&self, node: NodeId) -> Option<NotGranted> {
+    pub(super) fn write_denial(&self, node: NodeId) -> Option<NotGranted> {
         let owner = self.ticket.owner();
-        let why = match self.words.grant(node) {
+        let why = match self.access.grant(node) {
             _ if self.ticket.writing() == Writing::Open || owner == node => return None,
             Some(true) => return None,
             Some(false) => NotGrantedBecause::Revoked,
@@ -73,7 +73,7 @@ impl Topic {
     /// Edits the local trust list. The edit takes effect once it is durable.
     pub(super) fn change_trust(&mut self, id: CommandId, edit: TrustChange, cx: &mut Context<'_>) {
         if !self.trust.has_room_for(edit.0) {
-            return cx.reply(id, Err(list_full()));
+            return cx.reply(id, Err(list_full_error()));
         }
         self.commit(Vec::new(), Origin::Trust(id, edit), cx);
     }
@@ -82,7 +82,10 @@ impl Topic {
         let before = self.trust.clone();
         let changed = set_trust(&mut self.trust, edit.0, edit.1);
         self.trust_changed(&before, cx);
-        cx.reply(id, changed.map(|()| Reply::Done).map_err(|_| list_full()));
+        cx.reply(
+            id,
+            changed.map(|()| Reply::Done).map_err(|_| list_full_error()),
+        );
     }
 
     /// Extracts the owner's control records (`ENT-33`).
@@ -103,11 +106,11 @@ impl Topic {
     pub(super) fn apply_control(&mut self, records: Vec<ControlRecord>, cx: &mut Context<'_>) {
         let mut changed = false;
         for record in records {
-            changed |= self.words.note(record.seq, record.hash, record.control);
+            changed |= self.access.note(record.seq, record.hash, record.control);
         }
         if changed {
             let before = self.trust.clone();
-            self.trust.set_grants(self.words.grants());
+            self.trust.set_grants(self.access.grants());
             self.trust_changed(&before, cx);
         }
     }
@@ -115,7 +118,7 @@ impl Topic {
     /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-2`).
     fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
         let is_complete = self.completion.is_complete();
-        let doubted = self.completion.doubted;
+        let last_loss = self.completion.last_loss;
         self.facts_changed = true;
         for TrustEntry { node, standing, .. } in self.trust.entries() {
             let role_before = before.trusted(node).map(|standing| standing.role);
@@ -124,10 +127,10 @@ impl Topic {
             }
             let peer = self.peer_mut(node, cx.now);
             if role_before.is_none() {
-                peer.drop_old_marker(cx.now, doubted);
+                peer.drop_old_marker(cx.now, last_loss);
             }
             if let Some(proof) = peer.proof().cloned() {
-                self.inherit(node, &proof, cx);
+                self.inherit_completeness(node, &proof, cx);
             } else if is_complete {
                 // It was not an archive until now, so history was complete without it.
                 self.set_in_sync_until(node, Some(cx.wall), cx);

@@ -19,7 +19,7 @@ pub(super) struct Behind {
     /// When the latest sign of loss was seen.
     pub(super) since: Instant,
     /// Whether [`SyncEvent::Behind`] was emitted.
-    pub(super) told: bool,
+    pub(super) reported: bool,
     pub(super) cause: BehindCause,
     /// At least this many entries are missing; 0 when unknown.
     pub(super) lag_entries: u64,
@@ -60,14 +60,14 @@ impl Topic {
         if matches!(cause, BehindCause::GossipLagged | BehindCause::Gap) {
             // The lost messages could be from any peer.
             for peer in self.peers.values_mut() {
-                (peer.comparison.in_sync, peer.comparison.shown) = (false, None);
+                (peer.comparison.in_sync, peer.comparison.summary) = (false, None);
             }
         }
         let lag_entries = self.take_trusted_claims(cx);
         if !self.ask_trusted_again(cx) {
             // No trusted provider is reachable, but other members may have the entries.
             for node in self.peers_where(|_, peer| peer.is_reached()) {
-                self.claims(node, Claim::entry(cx.now), cx);
+                self.record_claim(node, Claim::entry(cx.now), cx);
             }
             return;
         }
@@ -76,12 +76,12 @@ impl Topic {
         let before = self.completion.behind.take();
         self.completion.behind = Some(Behind {
             since: cx.now,
-            told: was_synced || before.is_some_and(|behind| behind.told),
+            reported: was_synced || before.is_some_and(|behind| behind.reported),
             cause,
             lag_entries,
         });
         if was_synced {
-            self.tell(SyncEvent::Behind { cause, lag_entries }, cx);
+            self.emit(SyncEvent::Behind { cause, lag_entries }, cx);
         }
         self.facts_changed = true;
     }
@@ -90,7 +90,7 @@ impl Topic {
     fn take_trusted_claims(&mut self, cx: &mut Context<'_>) -> u64 {
         let mut most = 0;
         for node in self.peers_where(|id, it| it.comparison.claim.is_some() && self.trusts(id)) {
-            if let Some(claim) = self.standing_claim(node) {
+            if let Some(claim) = self.unresolved_claim(node) {
                 most = most.max(claim.entries());
                 self.set_in_sync(node, false, cx);
             }
@@ -101,8 +101,8 @@ impl Topic {
 
     /// Schedules new sessions with the trusted providers. Returns whether any is connected.
     pub(super) fn ask_trusted_again(&mut self, cx: &mut Context<'_>) -> bool {
-        let at = cx.after_about(self.completion.resync_backoff.settle());
-        self.completion.doubted = Some(cx.now);
+        let at = cx.after_jittered(self.completion.resync_backoff.settle());
+        self.completion.last_loss = Some(cx.now);
         let mut any = false;
         for node in self.peers_where(|id, _| self.trusts(id)) {
             let peer = self.peer_mut(node, cx.now);
@@ -138,10 +138,10 @@ impl Topic {
     }
 
     /// Starts a grace period for unexplained holes, since gossip reorders entries (`GOS-8`).
-    pub(super) fn look_into_holes(&self, cx: &mut Context<'_>) {
+    pub(super) fn schedule_hole_check(&self, cx: &mut Context<'_>) {
         let is_planned = cx.schedule.is_set((cx.topic, TopicTimer::Holes));
         if self.held.holes > self.completion.holes_accepted && !is_planned {
-            let at = cx.after_about(limit::BEHIND_SETTLE);
+            let at = cx.after_jittered(limit::BEHIND_SETTLE);
             cx.wake_at(TopicTimer::Holes, at);
         }
     }
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn each_relapse_doubles_the_wait_up_to_a_bound_and_quiet_ends_it() {
+    fn resync_backoff_doubles_to_a_cap_and_resets() {
         let mut backoff = ResyncBackoff::default();
         let mut waits = Vec::new();
         for round in 0..6 {

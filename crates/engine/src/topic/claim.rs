@@ -67,11 +67,11 @@ pub(super) fn agree(mine: &Summary, theirs: &Summary) -> bool {
 
 impl Topic {
     /// Merges `new` into the peer's pending claim and schedules a check.
-    pub(super) fn claims(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
+    pub(super) fn record_claim(&mut self, node: NodeId, new: Claim, cx: &mut Context<'_>) {
         let known = &mut self.peer_mut(node, cx.now).comparison;
         let claim = known.claim.get_or_insert(new);
         (claim.named, claim.holds) = (new.named.or(claim.named), new.holds.or(claim.holds));
-        known.shown = new.holds.map(|(_, summary)| summary);
+        known.summary = new.holds.map(|(_, summary)| summary);
         self.schedule_comparison(node, cx);
     }
 
@@ -83,16 +83,16 @@ impl Topic {
             Some(proof) => claim.after(proof.began)?,
             None => claim,
         };
-        let drained_so = self.peers.iter().any(|(node, peer)| {
+        let is_covered = self.peers.iter().any(|(node, peer)| {
             let counts = *node == of || (self.trusts(*node) && peer.is_connected());
             let proof = peer.proof().filter(|_| counts);
             proof.is_some_and(|it| claim.is_of(it.evidence.state(), it.evidence.set()))
         });
-        (!drained_so).then_some(claim)
+        (!is_covered).then_some(claim)
     }
 
     /// The part of a peer's claim that neither a session nor the local state covers.
-    pub(super) fn standing_claim(&self, node: NodeId) -> Option<Claim> {
+    pub(super) fn unresolved_claim(&self, node: NodeId) -> Option<Claim> {
         let claim = self.peers.get(&node)?.comparison.claim?;
         self.unanswered(node, claim)?.without(&self.held.summary)
     }
@@ -103,7 +103,7 @@ impl Topic {
         let mut in_sync = Vec::new();
         for (node, Peer { comparison, .. }) in &mut self.peers {
             comparison.claim = comparison.claim.and_then(|claim| claim.without(&mine));
-            let matched = comparison.shown.take_if(|theirs| agree(&mine, theirs));
+            let matched = comparison.summary.take_if(|theirs| agree(&mine, theirs));
             in_sync.extend(matched.map(|_| *node));
         }
         for node in in_sync {
@@ -112,17 +112,17 @@ impl Topic {
     }
 
     /// Acts on a claim whose grace period is over. A claim left in place is checked again later.
-    pub(super) fn look_into_claim(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        let standing = self.standing_claim(node);
+    pub(super) fn check_claim(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        let standing = self.unresolved_claim(node);
         let peer = self.peer_mut(node, cx.now);
         peer.comparison.claim = standing;
         let drained = peer.proof().map(|proof| proof.ended);
-        if standing.is_none_or(|claim| self.is_being_settled(node, &claim, cx.now)) {
+        if standing.is_none_or(|claim| self.is_being_fetched(node, &claim, cx.now)) {
             return;
         }
         if self.trusts(node) {
             self.fall_behind(BehindCause::Watermark, cx);
-        } else if drained.is_none_or(|at| cx.now.since(at) >= limit::STRANGER_AGAIN) {
+        } else if drained.is_none_or(|at| cx.now.since(at) >= limit::UNTRUSTED_RESYNC_GAP) {
             self.peer_mut(node, cx.now).comparison.claim = None;
             self.set_in_sync(node, false, cx);
             if self.has_room_to_ask(node, cx.now) && !self.is_serving(node) {
@@ -133,8 +133,8 @@ impl Topic {
 
     /// Whether a running session is fetching the claimed snapshot. The wait is bounded, so that a
     /// slow or lying provider cannot mask an honest claim.
-    fn is_being_settled(&self, of: NodeId, claim: &Claim, now: Instant) -> bool {
-        let is_fresh = |(heard, _)| now.since(heard) <= limit::CLAIM_WAITS;
+    fn is_being_fetched(&self, of: NodeId, claim: &Claim, now: Instant) -> bool {
+        let is_fresh = |(heard, _)| now.since(heard) <= limit::CLAIM_WAIT_MAX;
         claim.holds.is_some_and(is_fresh)
             && self.peers.iter().any(|(node, peer)| {
                 let counts = peer.is_answering() && (*node == of || self.trusts(*node));

@@ -24,7 +24,7 @@ enum ResyncReason {
 /// Every reason, with its grace period.
 const REASONS: [(ResyncReason, Duration); 4] = [
     (ResyncReason::ClaimsMore, limit::BEHIND_SETTLE),
-    (ResyncReason::Incomplete, limit::INCOMPLETE_AGAIN),
+    (ResyncReason::Incomplete, limit::INCOMPLETE_RETRY),
     (ResyncReason::Differs, limit::DIVERGENCE_AFTER),
     (ResyncReason::Stale, limit::STALE_PEER_AFTER),
 ];
@@ -46,7 +46,7 @@ pub(crate) struct Comparison {
     /// When it was last asked; periodic comparisons take turns.
     pub(super) asked: Instant,
     /// Its latest summary, until we match it or it becomes outdated.
-    pub(super) shown: Option<Summary>,
+    pub(super) summary: Option<Summary>,
     /// Its unresolved claim.
     pub(super) claim: Option<Claim>,
     /// Whether we are known to have all its entries. Only set while it is reachable.
@@ -115,7 +115,7 @@ impl Topic {
                 continue;
             };
             let next = &mut self.peer_mut(node, cx.now).comparison.next;
-            let at = cx.after_about(settle).max(from);
+            let at = cx.after_jittered(settle).max(from);
             if next.is_none_or(|(due, _)| at < due) {
                 *next = Some((at, reason));
                 cx.wake_at(TopicTimer::Compare(node), at);
@@ -148,13 +148,13 @@ impl Topic {
             }
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
-                let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_AGAIN)?;
+                let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_GAP)?;
                 let differs = theirs != ours && self.completion.is_disputed();
                 (differs && self.trusts(node)).then_some((from, theirs))
             }
             ResyncReason::Stale => {
                 let stale = known.stale.filter(|_| !self.is_serving(node))?;
-                let from = known.may_probe_from((stale.state, ours), limit::STALE_PEER_AGAIN)?;
+                let from = known.may_probe_from((stale.state, ours), limit::STALE_PEER_GAP)?;
                 let since = stale.since.max(self.comparisons.last_nudge);
                 let from = from.max(since.after(limit::STALE_PEER_AFTER));
                 // Every member hears the watermark; only neighbours and archives act on it.
@@ -169,7 +169,7 @@ impl Topic {
             return;
         };
         if reason == ResyncReason::ClaimsMore {
-            self.look_into_claim(node, cx);
+            self.check_claim(node, cx);
         } else if let Some((from, theirs)) = self.applies(reason, node, cx.me)
             && from <= cx.now
             && self.has_room_to_ask(node, cx.now)
@@ -187,7 +187,7 @@ impl Topic {
     }
 
     /// Speeds up watermarks and periodic comparisons after a change to the local history.
-    pub(super) fn holdings_changed(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn on_history_changed(&mut self, cx: &mut Context<'_>) {
         self.reset_trickle(cx);
         self.comparisons.changed = cx.now;
         if self.comparisons.interval > limit::PERIODIC_MIN {
@@ -201,7 +201,7 @@ impl Topic {
     }
 
     /// Handles a watermark that matches the local state.
-    pub(super) fn heard_to_agree(&mut self, node: NodeId, cx: &mut Context<'_>) {
+    pub(super) fn on_matching_watermark(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let is_awaited = self.applies(ResyncReason::Incomplete, node, cx.me);
         let known = &mut self.peer_mut(node, cx.now).comparison;
         (known.agreed, known.stale) = (Some(cx.now), None);
@@ -211,15 +211,20 @@ impl Topic {
     }
 
     /// Handles a watermark with fewer entries than we have.
-    pub(super) fn heard_stale(&mut self, node: NodeId, said: &Summary, cx: &mut Context<'_>) {
+    pub(super) fn on_stale_watermark(
+        &mut self,
+        node: NodeId,
+        theirs: &Summary,
+        cx: &mut Context<'_>,
+    ) {
         let entries = self.held.summary.set.count();
         let stale = &mut self.peer_mut(node, cx.now).comparison.stale;
         // A ring's number of entries does not grow, so any change of its state is progress.
-        let is_ring = !said.coverage.is_complete();
-        stale.take_if(|it| said.set.count() >= it.entries || is_ring && said.state != it.state);
+        let is_ring = !theirs.coverage.is_complete();
+        stale.take_if(|it| theirs.set.count() >= it.entries || is_ring && theirs.state != it.state);
         stale.get_or_insert(StalePeer {
             since: cx.now,
-            state: said.state,
+            state: theirs.state,
             entries,
         });
         self.schedule_comparison(node, cx);
@@ -227,7 +232,7 @@ impl Topic {
 
     pub(super) fn schedule_periodic(&self, cx: &mut Context<'_>) {
         let half = Duration::from_nanos(self.comparisons.interval.as_nanos() / 2);
-        let at = cx.after_about(half);
+        let at = cx.after_jittered(half);
         cx.wake_at(TopicTimer::Periodic, at);
     }
 
@@ -244,7 +249,7 @@ impl Topic {
         let is_recent = |at: Instant| at >= changed && cx.now.since(at) < interval;
         let uncertain = self.peers.iter().filter(|(node, peer)| {
             let is_certain = peer.comparison.agreed.is_some_and(is_recent)
-                && cx.now.since(peer.comparison.asked) < limit::PERIODIC_ANYWAY
+                && cx.now.since(peer.comparison.asked) < limit::PERIODIC_FORCED
                 && !self.is_unreplicated();
             let has_drained = peer.is_reached() && peer.proof().is_some();
             !is_certain && has_drained && peer.may_ask(cx.now) && self.trusts(**node)

@@ -13,7 +13,7 @@ use osier_proto::Summary;
 
 use super::{Topic, claim::Claim, ingest::Origin};
 use crate::{
-    context::Context, event::BehindCause, input::CommandId, limit::COMPLETE_KEPT_EVERY_MS,
+    context::Context, event::BehindCause, input::CommandId, limit::COMPLETE_SAVE_EVERY_MS,
     output::CommandError, proof::Drained,
 };
 
@@ -65,7 +65,12 @@ impl Topic {
     }
 
     /// Adopts a drained archive's completeness. Its entries are durable before the flag is.
-    pub(super) fn inherit(&mut self, provider: NodeId, proof: &Drained, cx: &mut Context<'_>) {
+    pub(super) fn inherit_completeness(
+        &mut self,
+        provider: NodeId,
+        proof: &Drained,
+        cx: &mut Context<'_>,
+    ) {
         let complete_until = match proof.completeness {
             _ if !self.is_archive(provider) || !proof.coverage().is_complete() => return,
             Completeness::Partial => return,
@@ -104,22 +109,27 @@ impl Topic {
         let until = until.filter(|_| counts && !peer.is_reached());
         if until != peer.in_sync_until && (until.is_none() || until > peer.in_sync_until) {
             peer.in_sync_until = until;
-            self.keep_peer(node, cx);
+            self.save_peer(node, cx);
             self.facts_changed = true;
         }
     }
 
     /// Handles the summary in a session's handshake. An archive that arrives with more entries ends
     /// "synced" immediately, since gossip will not deliver them.
-    pub(super) fn shown_in_session(&mut self, node: NodeId, theirs: Summary, cx: &mut Context<'_>) {
+    pub(super) fn on_session_summary(
+        &mut self,
+        node: NodeId,
+        theirs: Summary,
+        cx: &mut Context<'_>,
+    ) {
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
-        (peer.comparison.shown, peer.comparison.stale) = (Some(theirs), None);
+        (peer.comparison.summary, peer.comparison.stale) = (Some(theirs), None);
         peer.comparison.in_sync &= !has_more;
         let is_news =
             has_more && peer.proof().is_none() && self.held.summary.coverage.is_complete();
         if is_news && self.is_archive(node) && self.completion.is_synced() {
-            self.claims(node, Claim::all(cx.now, theirs), cx);
+            self.record_claim(node, Claim::all(cx.now, theirs), cx);
             self.fall_behind(BehindCause::Watermark, cx);
         }
         self.settle_claims(cx);
@@ -128,8 +138,8 @@ impl Topic {
     /// Returns the record to add to a commit, if the stored one is stale.
     pub(super) fn completeness_due(&mut self) -> Option<Note> {
         let until = self.completeness.complete_until.as_millis();
-        (until.saturating_sub(self.completeness_kept_ms) >= COMPLETE_KEPT_EVERY_MS).then(|| {
-            self.completeness_kept_ms = until;
+        (until.saturating_sub(self.completeness_saved_ms) >= COMPLETE_SAVE_EVERY_MS).then(|| {
+            self.completeness_saved_ms = until;
             Note::Completeness(self.completeness)
         })
     }

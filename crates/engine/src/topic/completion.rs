@@ -12,7 +12,7 @@ use osier_policy::{
 use super::{
     Topic,
     behind::{Behind, ResyncBackoff},
-    held_before,
+    contiguous,
     peer::Peer,
 };
 use crate::{
@@ -26,7 +26,7 @@ use crate::{
 
 /// The last verdict reported to watchers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Told {
+enum Report {
     /// None yet, or it was withdrawn.
     Syncing,
     Synced(Synced),
@@ -36,12 +36,12 @@ enum Told {
 
 #[derive(Debug)]
 pub(super) struct Completion {
-    told: Told,
+    reported: Report,
     pub(super) behind: Option<Behind>,
     /// The latest sign of loss. Sessions that started earlier prove nothing.
-    pub(super) doubted: Option<Instant>,
+    pub(super) last_loss: Option<Instant>,
     /// How far history was contiguous before the current sessions.
-    held_before: Contiguous,
+    contiguous: Contiguous,
     /// When the topic opened, or its last trusted provider left (`POL-17`).
     pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
@@ -55,10 +55,10 @@ impl Completion {
     /// Accepts existing holes, since the sessions at startup will examine them.
     pub(super) fn new(held: Contiguous, holes: u64, opened: Instant) -> Self {
         Self {
-            told: Told::Syncing,
+            reported: Report::Syncing,
             behind: None,
-            doubted: None,
-            held_before: held,
+            last_loss: None,
+            contiguous: held,
             search_since: opened,
             has_provider: false,
             holes_accepted: holes,
@@ -89,44 +89,44 @@ impl Completion {
 
     /// Whether a disagreement blocks the completion rule.
     pub(super) fn is_diverged(&self) -> bool {
-        matches!(self.told, Told::Diverged(_))
+        matches!(self.reported, Report::Diverged(_))
     }
 
     /// Whether providers disagree, even if the rule is satisfied.
     pub(super) fn is_disputed(&self) -> bool {
-        match &self.told {
-            Told::Synced(synced) => synced.convergence == Convergence::Diverged,
-            Told::Diverged(_) => true,
-            Told::Syncing | Told::Failed => false,
+        match &self.reported {
+            Report::Synced(synced) => synced.convergence == Convergence::Diverged,
+            Report::Diverged(_) => true,
+            Report::Syncing | Report::Failed => false,
         }
     }
 
     pub(super) fn camps(&self) -> Vec<(StateHash, Vec<NodeId>)> {
-        match &self.told {
-            Told::Diverged(camps) => as_told(camps.clone()),
+        match &self.reported {
+            Report::Diverged(camps) => as_told(camps.clone()),
             _ => Vec::new(),
         }
     }
 
     pub(super) fn phase(&self) -> TopicPhase {
-        match &self.told {
-            Told::Failed => TopicPhase::Failed,
-            _ if self.behind.as_ref().is_some_and(|behind| behind.told) => TopicPhase::Behind,
-            Told::Syncing => TopicPhase::Syncing,
-            Told::Synced(_) => TopicPhase::Synced,
-            Told::Diverged(_) => TopicPhase::Diverged,
+        match &self.reported {
+            Report::Failed => TopicPhase::Failed,
+            _ if self.behind.as_ref().is_some_and(|behind| behind.reported) => TopicPhase::Behind,
+            Report::Syncing => TopicPhase::Syncing,
+            Report::Synced(_) => TopicPhase::Synced,
+            Report::Diverged(_) => TopicPhase::Diverged,
         }
     }
 
     pub(super) fn synced(&self) -> Option<&Synced> {
-        match &self.told {
-            Told::Synced(synced) if self.behind.is_none() => Some(synced),
+        match &self.reported {
+            Report::Synced(synced) if self.behind.is_none() => Some(synced),
             _ => None,
         }
     }
 
     /// The current report, if it rests on the same session as `new`.
-    fn told_before(&self, new: &Synced) -> Option<&Synced> {
+    fn current_report_of(&self, new: &Synced) -> Option<&Synced> {
         self.synced()
             .filter(|old| (old.provider, old.session) == (new.provider, new.session))
     }
@@ -154,15 +154,15 @@ impl Topic {
                 has_everything: self.vouches_for_itself(),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
-                held: self.held_before(),
+                held: self.contiguous(),
             },
             search: Search::at(self.completion.search_since, now),
         }
     }
 
     /// How far history was contiguous. Entries that our own ring pruned do not count as a gap.
-    fn held_before(&self) -> Contiguous {
-        match (self.completion.held_before, self.held.summary.coverage) {
+    fn contiguous(&self) -> Contiguous {
+        match (self.completion.contiguous, self.held.summary.coverage) {
             (Contiguous::UpTo(place), Coverage::From { floor }) => {
                 Contiguous::UpTo(place.max(floor))
             }
@@ -172,21 +172,21 @@ impl Topic {
 
     /// Computes the verdict, reports any change, and opens the sessions that are still needed.
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
-        self.note_search(cx.now);
+        self.update_search(cx.now);
         self.dial_lost(cx);
         let verdict = verdict(self.rule, &self.facts(cx.me, cx.now));
         let was_complete = self.completion.is_complete();
-        self.tell_verdict(verdict, cx);
+        self.report_verdict(verdict, cx);
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself() {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
         }
         self.schedule_comparisons(cx);
-        self.ask_more(cx);
+        self.open_planned_sessions(cx);
     }
 
     /// Restarts the search when the last trusted provider leaves.
-    fn note_search(&mut self, now: Instant) {
+    fn update_search(&mut self, now: Instant) {
         let connected = |(node, peer): (&NodeId, &Peer)| peer.is_connected() && self.trusts(*node);
         let has_provider = self.peers.iter().any(connected);
         if std::mem::replace(&mut self.completion.has_provider, has_provider) && !has_provider {
@@ -195,12 +195,12 @@ impl Topic {
     }
 
     /// Opens the sessions that the policy plans, and sets the timer for its next deadline.
-    fn ask_more(&mut self, cx: &mut Context<'_>) {
+    fn open_planned_sessions(&mut self, cx: &mut Context<'_>) {
         let facts = self.facts(cx.me, cx.now);
         let room = limit::SESSIONS_ASKED_PER_TOPIC_MAX;
         for node in next_to_ask(self.rule, &facts, cx.now, room) {
             let peer = self.peers.get(&node);
-            if peer.is_some_and(|peer| peer.may_ask(cx.now)) && !self.is_served_stranger(node) {
+            if peer.is_some_and(|peer| peer.may_ask(cx.now)) && !self.is_serving_untrusted(node) {
                 self.open_session(node, false, cx);
             }
         }
@@ -213,11 +213,11 @@ impl Topic {
     }
 
     /// Emits the events that lead from the last report to `verdict`.
-    fn tell_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
+    fn report_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
         let is_synced = matches!(verdict, Verdict::Synced { .. });
         let is_settled = is_synced || matches!(verdict, Verdict::Diverged { .. });
-        let before = self.completion.told.clone();
-        let (told, events) = match verdict {
+        let before = self.completion.reported.clone();
+        let (reported, events) = match verdict {
             Verdict::Synced {
                 by,
                 coverage,
@@ -225,27 +225,27 @@ impl Topic {
                 still_pending,
             } => {
                 let synced = self.synced(by, coverage, &convergence, still_pending, cx);
-                self.account_for(&synced);
-                tell_synced(&self.completion, self.held.summary.coverage, synced)
+                self.accept_shared_holes(&synced);
+                report_synced(&self.completion, self.held.summary.coverage, synced)
             }
             Verdict::Pending { .. } => (self.while_pending(), Vec::new()),
-            Verdict::Diverged { camps, .. } => tell_diverged(&before, camps),
-            Verdict::Failed { reasons, .. } => self.tell_failed(&reasons),
+            Verdict::Diverged { camps, .. } => report_diverged(&before, camps),
+            Verdict::Failed { reasons, .. } => self.report_failed(&reasons),
         };
         // Only fresh evidence resolves a suspected loss; a failure does not.
         let behind = self.completion.behind.take_if(|_| is_settled);
-        let withdrawn = withdrawal(&before, &told);
-        self.completion.told = told;
-        if is_synced && behind.is_some_and(|behind| behind.told) {
+        let withdrawn = withdrawal(&before, &reported);
+        self.completion.reported = reported;
+        if is_synced && behind.is_some_and(|behind| behind.reported) {
             self.completion.resync_backoff.caught_up(cx.now);
             let state_hash = self.held.summary.state;
-            self.tell(SyncEvent::CaughtUp { state_hash }, cx);
+            self.emit(SyncEvent::CaughtUp { state_hash }, cx);
         }
         if let Some(cause) = withdrawn {
             self.withdraw(cause, cx);
         }
         for event in events {
-            self.tell(event, cx);
+            self.emit(event, cx);
         }
     }
 
@@ -254,30 +254,30 @@ impl Topic {
         self.ask_trusted_again(cx);
         let behind = self.completion.behind.get_or_insert(Behind {
             since: cx.now,
-            told: false,
+            reported: false,
             cause,
             lag_entries: 0,
         });
-        if !std::mem::replace(&mut behind.told, true) {
+        if !std::mem::replace(&mut behind.reported, true) {
             // The reported age starts with the event.
             behind.since = cx.now;
             let lag_entries = 0;
-            self.tell(SyncEvent::Behind { cause, lag_entries }, cx);
+            self.emit(SyncEvent::Behind { cause, lag_entries }, cx);
         }
     }
 
     /// Accepts only the holes that the provider shares (`GOS-8`). Gossip may have opened others
     /// since the session, and contiguous history does not advance until those are checked. A ring's
     /// holes lie below its floor.
-    fn account_for(&mut self, synced: &Synced) {
+    fn accept_shared_holes(&mut self, synced: &Synced) {
         let holes = self.held.holes;
-        if self.completion.told_before(synced).is_none() {
+        if self.completion.current_report_of(synced).is_none() {
             let is_whole = self.held.summary.coverage.is_complete();
             let shared = if is_whole { synced.dangling } else { holes };
             self.completion.holes_accepted = shared.min(holes);
         }
         if holes <= self.completion.holes_accepted {
-            self.completion.held_before = held_before(self.newest);
+            self.completion.contiguous = contiguous(self.newest);
         }
     }
 
@@ -327,15 +327,17 @@ impl Topic {
     }
 
     /// What to keep reporting while the verdict is pending.
-    fn while_pending(&self) -> Told {
-        match &self.completion.told {
+    fn while_pending(&self) -> Report {
+        match &self.completion.reported {
             // Kept during a resync, for comparison with its result.
-            told @ (Told::Synced(_) | Told::Diverged(_)) if self.completion.is_behind() => {
-                told.clone()
+            reported @ (Report::Synced(_) | Report::Diverged(_)) if self.completion.is_behind() => {
+                reported.clone()
             }
             // Opening another session does not retract valid evidence (`CMP-33`).
-            told @ Told::Synced(synced) if self.is_still_vouched_for(synced) => told.clone(),
-            _ => Told::Syncing,
+            reported @ Report::Synced(synced) if self.is_still_vouched_for(synced) => {
+                reported.clone()
+            }
+            _ => Report::Syncing,
         }
     }
 
@@ -354,18 +356,21 @@ impl Topic {
             .is_some_and(|proof| proof.session() == session)
     }
 
-    fn tell_failed(&self, reasons: &[(NodeId, Reason)]) -> (Told, Vec<SyncEvent>) {
-        if self.completion.told == Told::Failed {
-            return (Told::Failed, Vec::new());
+    fn report_failed(&self, reasons: &[(NodeId, Reason)]) -> (Report, Vec<SyncEvent>) {
+        if self.completion.reported == Report::Failed {
+            return (Report::Failed, Vec::new());
         }
         let reasons = reasons
             .iter()
-            .map(|(node, reason)| (*node, self.in_words(*node, reason)))
+            .map(|(node, reason)| (*node, self.degraded_reason(*node, reason)))
             .collect();
-        (Told::Failed, vec![SyncEvent::HistorySyncFailed { reasons }])
+        (
+            Report::Failed,
+            vec![SyncEvent::HistorySyncFailed { reasons }],
+        )
     }
 
-    fn in_words(&self, node: NodeId, reason: &Reason) -> DegradedReason {
+    fn degraded_reason(&self, node: NodeId, reason: &Reason) -> DegradedReason {
         let lost = |cause: &str| DegradedReason::ProviderLost {
             cause: cause.to_owned(),
         };
@@ -395,9 +400,9 @@ impl Topic {
 }
 
 /// Returns the cause if this transition retracts "synced".
-fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
+fn withdrawal(before: &Report, now: &Report) -> Option<BehindCause> {
     match (before, now) {
-        (Told::Synced(synced), Told::Syncing | Told::Failed) => match synced.session {
+        (Report::Synced(synced), Report::Syncing | Report::Failed) => match synced.session {
             Some(_) => Some(BehindCause::LinkLost),
             None => Some(BehindCause::NewProvider),
         },
@@ -406,10 +411,10 @@ fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
 }
 
 /// Reports "synced", unless that would repeat the current report. `own` is the local coverage.
-fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Vec<SyncEvent>) {
+fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report, Vec<SyncEvent>) {
     // A ring's floor rises constantly, which is not news.
     let by_own_floor = new.coverage == own && !own.is_complete();
-    let same = completion.told_before(&new).is_some_and(|old| {
+    let same = completion.current_report_of(&new).is_some_and(|old| {
         (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
             && old.convergence == new.convergence
             && old
@@ -427,12 +432,12 @@ fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Ve
         }
         events.push(SyncEvent::HistorySynced(new.clone()));
     }
-    (Told::Synced(new), events)
+    (Report::Synced(new), events)
 }
 
-fn tell_diverged(told: &Told, camps: Vec<AgreementGroup>) -> (Told, Vec<SyncEvent>) {
-    let new = Told::Diverged(camps.clone());
-    if *told == new {
+fn report_diverged(reported: &Report, camps: Vec<AgreementGroup>) -> (Report, Vec<SyncEvent>) {
+    let new = Report::Diverged(camps.clone());
+    if *reported == new {
         return (new, Vec::new());
     }
     let camps = as_told(camps);

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     context::Context,
-    limit::{EPHEMERAL_TAKEN, GOSSIP_PAYLOAD_BYTES_MAX},
+    limit::{EPHEMERAL_RECEIVED, GOSSIP_PAYLOAD_BYTES_MAX},
     output::Output,
     schedule::TopicTimer,
 };
@@ -47,7 +47,7 @@ impl Topic {
     pub(super) fn broadcast(&mut self, body: Gossip, cx: &mut Context<'_>) -> bool {
         let message = GossipMessage {
             topic: self.id(),
-            sequence: self.numbers.next(cx.wall),
+            sequence: self.sequencer.next(cx.wall),
             body,
         };
         let room = GOSSIP_PAYLOAD_BYTES_MAX;
@@ -59,7 +59,7 @@ impl Topic {
             "an oversize broadcast stops every topic of a node"
         );
         let topic = self.id();
-        cx.put(Output::Broadcast { topic, bytes });
+        cx.push(Output::Broadcast { topic, bytes });
         true
     }
 
@@ -87,7 +87,7 @@ impl Topic {
     }
 
     /// Handles incoming gossip. Invalid messages blame nobody: the last hop only forwarded them.
-    pub(super) fn gossip(&mut self, bytes: &[u8], cx: &mut Context<'_>) {
+    pub(super) fn on_gossip(&mut self, bytes: &[u8], cx: &mut Context<'_>) {
         let Ok(message) = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, cx.keys) else {
             return;
         };
@@ -97,26 +97,26 @@ impl Topic {
         }
         let message = message.into_inner();
         let peer = self.peer_mut(signer, cx.now);
-        if peer.has_said_since(&message, cx.now) {
+        if peer.is_replay(&message, cx.now) {
             return;
         }
         peer.heard = cx.now;
         match message.body {
-            Gossip::Live(wire) => self.heard_entry(wire, cx),
-            Gossip::Announce { .. } => self.claims(signer, Claim::entry(cx.now), cx),
-            Gossip::Watermark(watermark) => self.heard_watermark(signer, &watermark, cx),
+            Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
+            Gossip::Announce { .. } => self.record_claim(signer, Claim::entry(cx.now), cx),
+            Gossip::Watermark(watermark) => self.on_watermark(signer, &watermark, cx),
             Gossip::Provider { role } => peer.role_said = role,
             Gossip::Ephemeral { kind, item } => {
                 // Excess items cost us only the signature check.
-                if peer.ephemeral.take(EPHEMERAL_TAKEN, cx.now) {
+                if peer.ephemeral.take(EPHEMERAL_RECEIVED, cx.now) {
                     let topic = message.topic;
-                    cx.put(Output::Ephemeral { topic, kind, item });
+                    cx.push(Output::Ephemeral { topic, kind, item });
                 }
             }
         }
     }
 
-    fn heard_entry(&mut self, wire: WireEntry, cx: &mut Context<'_>) {
+    fn on_gossip_entry(&mut self, wire: WireEntry, cx: &mut Context<'_>) {
         let Ok(entry) = SignedEntry::parse(wire) else {
             return;
         };
@@ -145,7 +145,7 @@ impl Topic {
         }
     }
 
-    fn heard_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
+    fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let (mine, theirs) = (self.held.summary, heard.summary);
         if agree(&mine, &theirs) {
             match self.weight_of(signer) {
@@ -154,7 +154,7 @@ impl Topic {
                 WatermarkWeight::Nothing => {}
             }
             self.set_in_sync(signer, true, cx);
-            return self.heard_to_agree(signer, cx);
+            return self.on_matching_watermark(signer, cx);
         }
         let claim = Claim::all(cx.now, theirs);
         let is_answered = self.unanswered(signer, claim).is_none();
@@ -166,9 +166,9 @@ impl Topic {
         }
         // A peer with fewer entries will hear our watermark and open the session itself.
         if theirs.set.count() < mine.set.count() {
-            self.heard_stale(signer, &theirs, cx);
+            self.on_stale_watermark(signer, &theirs, cx);
         } else if !is_answered {
-            self.claims(signer, claim, cx);
+            self.record_claim(signer, claim, cx);
         }
     }
 

@@ -24,7 +24,7 @@ pub(crate) struct InboundSession {
 
 impl Topic {
     /// Grants or refuses a request. The client has already proven that it knows the secret.
-    pub(super) fn session_asked(
+    pub(super) fn on_session_request(
         &mut self,
         ask: AskId,
         client: NodeId,
@@ -33,7 +33,7 @@ impl Topic {
     ) {
         match self.refusal(client, cx) {
             None => self.grant(ask, client, hello, cx),
-            Some((reason, wait_ms)) => cx.put(Output::refusal(ask, hello, reason, wait_ms)),
+            Some((reason, wait_ms)) => cx.push(Output::refusal(ask, hello, reason, wait_ms)),
         }
     }
 
@@ -46,7 +46,7 @@ impl Topic {
         let is_full = cx.routes.served(None) >= limit::SESSIONS_SERVED_MAX
             || cx.routes.served(Some(client)) >= limit::SESSIONS_PER_PEER_MAX;
         // Replacing a session needs no free slot.
-        if is_full && self.gives_way(client).is_none() {
+        if is_full && self.session_to_replace(client).is_none() {
             return overloaded;
         }
         // One session per pair (`SES-5`): a running one wins, else that of the smaller node id.
@@ -55,23 +55,23 @@ impl Topic {
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
             return Some((RefuseReason::Superseded, limit::SUPERSEDED_RETRY_MS));
         }
-        overloaded.filter(|_| self.is_being_filled(client, cx))
+        overloaded.filter(|_| self.would_duplicate_transfer(client, cx))
     }
 
     /// Whether another provider is already sending the entries that `client` would upload
     /// (`POL-17`).
-    fn is_being_filled(&self, client: NodeId, cx: &Context<'_>) -> bool {
+    fn would_duplicate_transfer(&self, client: NodeId, cx: &Context<'_>) -> bool {
         self.trusts(client)
             && self.peers.iter().any(|(node, peer)| {
                 let expected = peer.progress.expected.unwrap_or(0);
                 let half_way = (1..expected).contains(&peer.progress.received);
-                *node != client && half_way && self.carries(*node, cx.now)
+                *node != client && half_way && self.is_transferring(*node, cx.now)
             })
     }
 
     /// The session that a new request replaces (`SES-5`). The client's oldest may still be
     /// uploading, so this is its second.
-    fn gives_way(&self, client: NodeId) -> Option<SessionKey> {
+    fn session_to_replace(&self, client: NodeId) -> Option<SessionKey> {
         let inbound = self.inbound.iter();
         let mut served = inbound.filter(|(_, session)| session.client == client);
         served.nth(1).map(|(key, _)| *key)
@@ -85,17 +85,17 @@ impl Topic {
     }
 
     /// Such a peer needs no outbound session: we get its entries anyway and ignore its evidence.
-    pub(super) fn is_served_stranger(&self, client: NodeId) -> bool {
+    pub(super) fn is_serving_untrusted(&self, client: NodeId) -> bool {
         !self.trusts(client) && self.is_serving(client)
     }
 
     fn grant(&mut self, ask: AskId, client: NodeId, hello: &Hello, cx: &mut Context<'_>) {
         // A client that asks again has either finished that session or crashed.
-        if let Some(key) = self.gives_way(client) {
+        if let Some(key) = self.session_to_replace(client) {
             self.inbound.remove(&key);
             cx.routes.forget_session(key);
             let reason = FailureReason::Cancelled;
-            cx.put(Output::CancelSession { key, reason });
+            cx.push(Output::CancelSession { key, reason });
         }
         let key = cx.next_session(client, Side::Provider);
         let session = InboundSession {
@@ -120,13 +120,13 @@ impl Topic {
             let result = SessionResult::Superseded(limit::SUPERSEDED_RETRY_MS);
             self.cancel_session(client, result, cx);
         } else if is_outdated {
-            peer.ask_afresh();
+            peer.reset_outcome();
             self.facts_changed = true;
         }
         let name = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx);
-        let peers = self.peers_to_tell(client, cx);
-        cx.put(Output::GrantSession(GrantSession {
+        let peers = self.peers_to_share(client, cx);
+        cx.push(Output::GrantSession(GrantSession {
             ask,
             key,
             topic: self.id(),
@@ -137,7 +137,7 @@ impl Topic {
             peers,
         }));
         self.connected(client, cx);
-        self.shown_in_session(client, hello.summary, cx);
+        self.on_session_summary(client, hello.summary, cx);
     }
 
     pub(super) fn inbound_ended(
@@ -154,10 +154,10 @@ impl Topic {
             // Its uploads are durable here.
             self.peer_mut(session.client, cx.now).may_be_ahead = false;
             if session.keeps_all {
-                self.own.is_replicated(session.own);
+                self.own.mark_replicated(session.own);
             }
         }
-        self.look_into_holes(cx);
+        self.schedule_hole_check(cx);
         self.facts_changed = true;
     }
 }

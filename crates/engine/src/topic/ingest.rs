@@ -65,7 +65,7 @@ impl Topic {
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
         let control = self.control_records(&entries);
-        let waiting = Batch {
+        let pending = Batch {
             origin,
             authors: entries
                 .iter()
@@ -74,8 +74,8 @@ impl Topic {
             newest: places().max(),
             control: control.clone(),
         };
-        self.batches.insert(batch, waiting);
-        cx.put(Output::Commit(Commit {
+        self.batches.insert(batch, pending);
+        cx.push(Output::Commit(Commit {
             batch,
             topic: self.id(),
             entries,
@@ -98,10 +98,10 @@ impl Topic {
     }
 
     /// The commits in flight that contain entries, oldest first.
-    pub(super) fn entries_waiting(&self) -> impl DoubleEndedIterator<Item = BatchId> {
+    pub(super) fn batches_with_entries(&self) -> impl DoubleEndedIterator<Item = BatchId> {
         let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.authors.is_empty();
-        let waiting = self.batches.iter().filter(with_entries);
-        waiting.map(|(batch, _)| *batch)
+        let pending = self.batches.iter().filter(with_entries);
+        pending.map(|(batch, _)| *batch)
     }
 
     /// Handles the result of a commit.
@@ -111,36 +111,36 @@ impl Topic {
         result: Result<Vec<TopicReport>, DiskError>,
         cx: &mut Context<'_>,
     ) {
-        let Some(waiting) = self.batches.remove(&batch) else {
+        let Some(pending) = self.batches.remove(&batch) else {
             return;
         };
         match result {
             Ok(reports) => {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
-                self.stored(waiting, report, cx);
+                self.on_committed(pending, report, cx);
             }
-            Err(error) => self.not_stored(&waiting.origin, &error, cx),
+            Err(error) => self.on_commit_failed(&pending.origin, &error, cx),
         }
         self.end_settled_sessions(cx);
     }
 
-    fn stored(&mut self, waiting: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
-        let is_live = matches!(waiting.origin, Origin::Own | Origin::Gossip);
+    fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
+        let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
         let (mut opened_holes, mut missed) = (false, false);
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
         if let Some(mut report) = report {
             (opened_holes, missed) = (report.holes_opened > 0, report.missed);
             withheld = std::mem::take(&mut report.withheld);
-            if matches!(waiting.origin, Origin::Own) {
-                dropped = not_appended(&waiting, &report, &withheld);
+            if matches!(pending.origin, Origin::Own) {
+                dropped = not_appended(&pending, &report, &withheld);
             }
-            self.take_report(report, is_live, &waiting, &withheld, cx);
+            self.apply_report(report, is_live, &pending, &withheld, cx);
         }
-        self.apply_control(waiting.control, cx);
-        match waiting.origin {
-            Origin::Own => self.own_stored(&withheld, &dropped, cx),
-            Origin::Gossip if opened_holes => self.look_into_holes(cx),
+        self.apply_control(pending.control, cx);
+        match pending.origin {
+            Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
+            Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
             Origin::Gossip | Origin::Notes => {}
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
             Origin::Session(session, batch, token) => {
@@ -162,43 +162,43 @@ impl Topic {
     /// Applies a pruning report, unless it dates from before the topic was reopened.
     pub(super) fn pruned(&mut self, report: &RingReport, cx: &mut Context<'_>) {
         if self.held.last == report.last {
-            self.holds(report.summary, report.holes, cx);
+            self.set_store_state(report.summary, report.holes, cx);
         }
     }
 
     /// Updates the cached store state and announces new entries to watchers.
-    fn take_report(
+    fn apply_report(
         &mut self,
         report: TopicReport,
         is_live: bool,
-        waiting: &Batch,
+        pending: &Batch,
         withheld: &[EntryHash],
         cx: &mut Context<'_>,
     ) {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
-        self.holds(report.summary, report.holes, cx);
-        self.newest = self.newest.max(waiting.newest);
+        self.set_store_state(report.summary, report.holes, cx);
+        self.newest = self.newest.max(pending.newest);
         let has_removed = !report.removed.is_empty();
         if has_removed {
             self.own.forget_deps();
         }
-        for (author, hash, seq) in &waiting.authors {
+        for (author, hash, seq) in &pending.authors {
             if withheld.contains(hash) {
                 continue;
             }
             if *author == cx.me {
-                self.own.saw_own(*seq, *hash);
+                self.own.advance_tip(*seq, *hash);
             } else {
-                self.own.saw(*author, *hash);
+                self.own.add_dependency(*author, *hash);
             }
         }
         if has_removed || !report.appended.is_empty() {
-            self.holdings_changed(cx);
+            self.on_history_changed(cx);
         }
         if has_removed {
             let entries = report.removed.len() as u64;
-            self.tell(SyncEvent::Withdrawn { entries }, cx);
+            self.emit(SyncEvent::Withdrawn { entries }, cx);
         }
         let (Some((from, _)), Some((upto, _))) = (report.appended.first(), report.appended.last())
         else {
@@ -210,18 +210,18 @@ impl Topic {
             EntryPhase::Backfill
         };
         let (from, upto) = (*from, *upto);
-        self.tell(SyncEvent::Appended { from, upto, phase }, cx);
+        self.emit(SyncEvent::Appended { from, upto, phase }, cx);
         for fork in report.forked {
             let event = SyncEvent::AuthorForked {
                 author: fork.author,
                 one: fork.first,
                 other: fork.second,
             };
-            self.tell(event, cx);
+            self.emit(event, cx);
         }
     }
 
-    fn not_stored(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
+    fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
         let failed = || Err(CommandError::Disk(error.to_string()));
         match *origin {
             Origin::Own => {
@@ -238,7 +238,7 @@ impl Topic {
         }
     }
 
-    fn holds(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
+    fn set_store_state(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
         self.held.summary = summary;
         self.held.holes = holes;
         // A closed hole must not leave an allowance for a new one.
@@ -248,8 +248,8 @@ impl Topic {
 }
 
 /// The entries that a ring rejected as older than its floor (`STO-12`).
-fn not_appended(waiting: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
-    let hashes = waiting.authors.iter().map(|(_, hash, _)| hash);
+fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
+    let hashes = pending.authors.iter().map(|(_, hash, _)| hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);
     let missing = hashes.filter(|hash| !is_taken(hash) && !withheld.contains(hash));
     missing.copied().collect()

@@ -14,7 +14,7 @@ use super::Topic;
 use crate::{
     context::Context,
     limit::{
-        KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_KEPT_EVERY_MS, PEER_KEPT_WITHIN,
+        KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_SAVE_DELAY, PEER_SAVE_EVERY_MS,
         RECENT_PEERS_MAX,
     },
     output::Output,
@@ -23,11 +23,11 @@ use crate::{
 
 impl Topic {
     /// Fills the peer table from the store, the ticket and the trust list.
-    pub(super) fn remember_peers(&mut self, kept: Vec<KnownPeer>, me: NodeId, now: Instant) {
-        for known in kept {
+    pub(super) fn load_peers(&mut self, stored: Vec<KnownPeer>, me: NodeId, now: Instant) {
+        for known in stored {
             let peer = self.peer_mut(known.node, now);
             peer.addresses = known.addresses;
-            (peer.reached, peer.reached_kept) = (known.reached, known.reached);
+            (peer.reached, peer.reached_saved) = (known.reached, known.reached);
             peer.in_sync_until = known.in_sync_until;
             peer.may_be_ahead = known.in_sync_until.is_some();
         }
@@ -59,7 +59,7 @@ impl Topic {
         }
         // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-17`).
         if self.is_trusted_archive(cx.me) {
-            let at = cx.after_about(KNOWN_PEER_ASKS_FIRST);
+            let at = cx.after_jittered(KNOWN_PEER_ASKS_FIRST);
             for node in self.peers_where(|id, peer| peer.may_be_ahead && !self.trusts(id)) {
                 self.peer_mut(node, cx.now).retry_at = Some(at);
             }
@@ -82,23 +82,23 @@ impl Topic {
     /// Asks these peers to be gossip neighbours.
     pub(super) fn join_through(&self, nodes: &[NodeId], cx: &mut Context<'_>) {
         let (topic, peers) = (self.id(), self.addresses_of(nodes));
-        cx.put(Output::JoinPeers { topic, peers });
+        cx.push(Output::JoinPeers { topic, peers });
     }
 
     pub(super) fn reached_at(&mut self, node: NodeId, address: String, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
-        let age_ms = cx.wall.as_millis().abs_diff(peer.reached_kept.as_millis());
+        let age_ms = cx.wall.as_millis().abs_diff(peer.reached_saved.as_millis());
         peer.reached = cx.wall;
-        if peer.addresses.first() != Some(&address) || age_ms >= PEER_KEPT_EVERY_MS {
+        if peer.addresses.first() != Some(&address) || age_ms >= PEER_SAVE_EVERY_MS {
             peer.addresses.retain(|other| *other != address);
             peer.addresses.insert(0, address);
             peer.addresses.truncate(ADDRESSES_PER_PEER_MAX);
-            self.keep_peer(node, cx);
+            self.save_peer(node, cx);
         }
     }
 
     /// The members to share in a session: archives first, then the most recently reached.
-    pub(super) fn peers_to_tell(&self, to: NodeId, cx: &Context<'_>) -> Vec<PeerAddress> {
+    pub(super) fn peers_to_share(&self, to: NodeId, cx: &Context<'_>) -> Vec<PeerAddress> {
         let known = self.peers.iter().filter_map(|(node, peer)| {
             let age_ms = cx.wall.as_millis().saturating_sub(peer.reached.as_millis());
             (*node != to && !peer.addresses.is_empty()).then(|| PeerAddress {
@@ -107,17 +107,17 @@ impl Topic {
                 age_secs: if peer.is_reached() { 0 } else { age_ms / 1_000 },
             })
         });
-        let mut told: Vec<PeerAddress> = known.collect();
-        told.sort_by_cached_key(|peer| (!self.is_archive(peer.node), peer.age_secs));
-        told.truncate(PEERS_SHARED_MAX);
-        told
+        let mut shared: Vec<PeerAddress> = known.collect();
+        shared.sort_by_cached_key(|peer| (!self.is_archive(peer.node), peer.age_secs));
+        shared.truncate(PEERS_SHARED_MAX);
+        shared
     }
 
     /// Merges a peer's list. Node ids are free to create, so untrusted ones are not stored yet.
-    pub(super) fn hear_of_peers(&mut self, mut told: Vec<PeerAddress>, cx: &mut Context<'_>) {
-        told.retain(|known| known.node != cx.me);
+    pub(super) fn on_shared_peers(&mut self, mut shared: Vec<PeerAddress>, cx: &mut Context<'_>) {
+        shared.retain(|known| known.node != cx.me);
         let mut to_meet = NEIGHBORS_WANTED.saturating_sub(self.neighbors());
-        for mut known in told {
+        for mut known in shared {
             let peer = self.peer_mut(known.node, cx.now);
             let age_ms = known.age_secs.saturating_mul(1_000);
             let reached = Timestamp::from_millis(cx.wall.as_millis().saturating_sub(age_ms));
@@ -137,7 +137,7 @@ impl Topic {
             peer.reached = peer.reached.max(reached);
             let is_trusted = self.trusts(known.node);
             if is_trusted {
-                self.keep_peer(known.node, cx);
+                self.save_peer(known.node, cx);
             }
             if is_trusted || to_meet > 0 {
                 to_meet = to_meet.saturating_sub(1);
@@ -149,9 +149,9 @@ impl Topic {
 
     /// Stores an archive's record at once, since completeness and tickets depend on it. Others wait
     /// for the next commit, to avoid a disk sync per joining peer.
-    pub(super) fn keep_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
+    pub(super) fn save_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.unsaved.is_empty() {
-            cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_KEPT_WITHIN));
+            cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_SAVE_DELAY));
         }
         self.unsaved.insert(node);
         if self.is_archive(node) {
@@ -164,7 +164,7 @@ impl Topic {
         let unsaved = std::mem::take(&mut self.unsaved).into_iter();
         let notes = unsaved.filter_map(|node| {
             let peer = self.peers.get_mut(&node)?;
-            peer.reached_kept = peer.reached;
+            peer.reached_saved = peer.reached;
             Some(Note::Peer(KnownPeer {
                 node,
                 addresses: peer.addresses.clone(),

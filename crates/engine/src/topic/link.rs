@@ -16,7 +16,12 @@ use crate::{
 
 impl Topic {
     /// Applies `edit` to a peer and handles any resulting change in reachability.
-    pub(super) fn relink(&mut self, node: NodeId, edit: impl Fn(&mut Peer), cx: &mut Context<'_>) {
+    pub(super) fn update_link(
+        &mut self,
+        node: NodeId,
+        edit: impl Fn(&mut Peer),
+        cx: &mut Context<'_>,
+    ) {
         self.facts_changed = true;
         // During shutdown we close the links ourselves; the peer has not left.
         let is_running = !self.stopping;
@@ -38,11 +43,11 @@ impl Topic {
             )
         } else {
             // It may have written anything while it was away.
-            peer.comparison.shown = None;
+            peer.comparison.summary = None;
             (SyncEvent::ProviderUp { provider: node }, false)
         };
         self.set_in_sync(node, in_sync, cx);
-        self.tell(event, cx);
+        self.emit(event, cx);
     }
 
     pub(super) fn neighbor_up(&mut self, node: NodeId, cx: &mut Context<'_>) {
@@ -50,15 +55,15 @@ impl Topic {
         // Gossip carries no history, so sync with a returning peer at once. A refusal is obsolete
         // too: the peer has evidently joined the topic.
         if !peer.is_connected() || matches!(peer.outcome, Outcome::Refused { .. }) {
-            peer.ask_afresh();
+            peer.reset_outcome();
         }
-        self.relink(node, |peer| peer.neighbor = true, cx);
+        self.update_link(node, |peer| peer.neighbor = true, cx);
         self.reset_trickle(cx);
-        self.welcome(node, cx);
+        self.on_new_link(node, cx);
     }
 
     pub(super) fn neighbor_down(&mut self, node: NodeId, cx: &mut Context<'_>) {
-        self.relink(node, |peer| peer.neighbor = false, cx);
+        self.update_link(node, |peer| peer.neighbor = false, cx);
         if self.neighbors() == 0 {
             // An archive need not ask writers: they bring their entries when they are back.
             let archives = self.peers_where(|id, peer| peer.is_reached() && self.is_archive(id));
@@ -85,25 +90,25 @@ impl Topic {
         if !peer.neighbor {
             self.join_through(&[node], cx);
         }
-        self.relink(node, |peer| peer.link = Link::Up, cx);
-        self.welcome(node, cx);
+        self.update_link(node, |peer| peer.link = Link::Up, cx);
+        self.on_new_link(node, cx);
     }
 
     /// Called when the last session connection closes. Its sessions report their own ends.
     pub(super) fn connection_lost(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.peers.get(&node).is_some_and(|it| it.link == Link::Up) {
-            self.relink(node, |peer| peer.link = Link::Down { told: false }, cx);
+            self.update_link(node, |peer| peer.link = Link::Down { reported: false }, cx);
         }
     }
 
     /// An archive lets a new untrusted peer ask first: simultaneous sessions would transfer the
     /// history twice (`POL-17`).
-    fn welcome(&mut self, node: NodeId, cx: &mut Context<'_>) {
+    fn on_new_link(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
         peer.reset_sequences();
         if asks_first && peer.session.is_none() && !peer.may_be_ahead {
-            let at = cx.after_about(limit::STRANGER_ASKS_FIRST);
+            let at = cx.after_jittered(limit::UNTRUSTED_ASKS_FIRST);
             peer.retry_at = peer.retry_at.max(Some(at));
             cx.wake_at(TopicTimer::Retry(node), at);
         }
@@ -148,20 +153,23 @@ impl Topic {
     pub(super) fn retry(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let standing = self.trust.trusted(node);
         // Optional providers wait for a free slot: hundreds of writers may be offline.
-        let is_crowded = self.is_full() && !standing.is_some_and(|it| self.rule.needs(it.role));
+        let lacks_slot = self.is_full() && !standing.is_some_and(|it| self.rule.needs(it.role));
         // Another provider may already be sending the same entries (`POL-17`).
-        let is_carried =
-            standing.is_some() && self.peers.keys().any(|it| self.carries(*it, cx.now));
+        let is_redundant = standing.is_some()
+            && self
+                .peers
+                .keys()
+                .any(|it| self.is_transferring(*it, cx.now));
         let Some(peer) = self.peers.get_mut(&node) else {
             return;
         };
-        if peer.session.is_none() && (is_crowded || is_carried) {
+        if peer.session.is_none() && (lacks_slot || is_redundant) {
             // The delay is ours, so it must not count against the peer's deadline.
             peer.unanswered = None;
-            let at = if is_crowded && !peer.is_connected() {
-                cx.after_about(limit::CROWDED_RETRY)
+            let at = if lacks_slot && !peer.is_connected() {
+                cx.after_jittered(limit::NO_SLOT_RETRY)
             } else {
-                cx.now.after(limit::CARRIED_RETRY)
+                cx.now.after(limit::REDUNDANT_RETRY)
             };
             return self.retry_at(node, at, cx);
         }
@@ -170,7 +178,7 @@ impl Topic {
         if peer.session.is_none() && peer.proof().is_none() {
             peer.outcome = Outcome::Unasked;
             let is_wanted = peer.neighbor || self.wanted_peers(cx.me).contains(&node);
-            if is_wanted && !self.is_served_stranger(node) {
+            if is_wanted && !self.is_serving_untrusted(node) {
                 self.open_session(node, false, cx);
             }
         }

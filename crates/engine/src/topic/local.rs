@@ -16,7 +16,7 @@ use crate::{
 impl Topic {
     pub(super) fn publish(&mut self, write: Write, cx: &mut Context<'_>) {
         let command = write.command;
-        if let Some(why) = self.may_not_write(cx.me) {
+        if let Some(why) = self.write_denial(cx.me) {
             cx.reply(command, Err(CommandError::MayNotWrite(why)));
         } else if write.entries.is_empty() {
             cx.reply(command, Ok(Reply::Published(Vec::new())));
@@ -30,7 +30,7 @@ impl Topic {
     /// Signs and commits the queued writes, unless a local commit is in flight.
     pub(super) fn write_own(&mut self, cx: &mut Context<'_>) {
         // A revocation may have arrived while the writes were queued.
-        if let Some(why) = self.may_not_write(cx.me) {
+        if let Some(why) = self.write_denial(cx.me) {
             for command in self.own.refuse_waiting() {
                 cx.reply(command, Err(CommandError::MayNotWrite(why)));
             }
@@ -47,7 +47,7 @@ impl Topic {
     }
 
     /// Runs once local entries are durable: replies, gossips them, and starts the next commit.
-    pub(super) fn own_stored(
+    pub(super) fn on_own_committed(
         &mut self,
         withheld: &[EntryHash],
         dropped: &[EntryHash],

@@ -28,14 +28,14 @@ pub(crate) struct OutboundSession {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
     pub(crate) opened: Instant,
-    pub(crate) moved: Instant,
+    pub(crate) last_progress: Instant,
     /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
     /// Whether the transfer is too slow to wait for (`POL-17`).
-    crawls: bool,
+    is_crawling: bool,
     /// Whether the provider resumed after missing a deadline.
     was_silent: bool,
-    told: Reported,
+    reported: Reported,
     /// Commits in flight. While there are any, a pause is not the provider's fault.
     storing: u32,
     /// The last local entry when the session started.
@@ -60,7 +60,7 @@ impl OutboundSession {
     fn phase(&self) -> Phase {
         match self.granted() {
             None => Phase::Hello,
-            Some(_) if self.crawls => Phase::Crawling,
+            Some(_) if self.is_crawling => Phase::Crawling,
             Some(_) => Phase::Sending,
         }
     }
@@ -80,7 +80,7 @@ impl Topic {
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
-        let peers = self.peers_to_tell(provider, cx);
+        let peers = self.peers_to_share(provider, cx);
         let peer = self.peer_mut(provider, cx.now);
         assert!(peer.session.is_none(), "one session a provider and topic");
         (peer.comparison.asked, peer.comparison.stale) = (cx.now, None);
@@ -100,18 +100,18 @@ impl Topic {
                 with_token: token.is_some(),
             },
             opened: cx.now,
-            moved: cx.now,
+            last_progress: cx.now,
             verifies,
-            crawls: false,
+            is_crawling: false,
             was_silent: false,
-            told: Reported::default(),
+            reported: Reported::default(),
             storing: 0,
             own,
         });
         let addresses = peer.addresses.clone();
         cx.cancel(TopicTimer::Retry(provider));
         cx.wake_at(TopicTimer::Silence(provider), silent_at(since, since));
-        cx.put(Output::OpenSession(OpenSession {
+        cx.push(Output::OpenSession(OpenSession {
             key,
             topic: self.id(),
             keys: self.keys.clone(),
@@ -125,7 +125,7 @@ impl Topic {
     }
 
     /// Handles an event from an inbound or outbound session.
-    pub(super) fn session_event(
+    pub(super) fn on_session_event(
         &mut self,
         key: SessionKey,
         event: SessionEvent,
@@ -143,12 +143,12 @@ impl Topic {
             } => {
                 if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
                     session.storing += 1;
-                    self.session_moved(peer, cx);
+                    self.extend_deadline(peer, cx);
                 }
                 let token = token.filter(|_| side == Side::Client);
                 self.commit(entries, Origin::Session((peer, key), batch, token), cx);
             }
-            SessionEvent::Peers(peers) => self.hear_of_peers(peers, cx),
+            SessionEvent::Peers(peers) => self.on_shared_peers(peers, cx),
             SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
             SessionEvent::Started { mode, .. } if side == Side::Provider => {
                 // These modes are chosen only for a client that has nothing to add.
@@ -196,11 +196,11 @@ impl Topic {
         if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
             assert!(session.storing > 0, "every stored batch was handed out");
             session.storing -= 1;
-            self.session_moved(peer, cx);
+            self.extend_deadline(peer, cx);
         }
         let ok = stored.is_ok();
         let withheld = stored.unwrap_or_default();
-        cx.put(Output::SessionDurable {
+        cx.push(Output::SessionDurable {
             key,
             batch,
             ok,
@@ -233,14 +233,14 @@ impl Topic {
             if !peer.neighbor {
                 self.join_through(&[provider], cx);
             }
-            self.holdings_changed(cx);
+            self.on_history_changed(cx);
             if snapshot.set.count() >= self.held.summary.set.count() {
-                self.claims(provider, Claim::all(cx.now, snapshot), cx);
+                self.record_claim(provider, Claim::all(cx.now, snapshot), cx);
             }
         }
         self.connected(provider, cx);
-        self.shown_in_session(provider, snapshot, cx);
-        self.session_moved(provider, cx);
+        self.on_session_summary(provider, snapshot, cx);
+        self.extend_deadline(provider, cx);
         let resumed = mode == Mode::Resume || (with_token && mode == Mode::Equal);
         let started = SyncEvent::SyncStarted {
             provider,
@@ -248,7 +248,7 @@ impl Topic {
             mode,
             resumed,
         };
-        self.tell(started, cx);
+        self.emit(started, cx);
     }
 
     fn session_progress(
@@ -266,19 +266,19 @@ impl Topic {
             // Release both snapshots. The next session resumes from the stored entries.
             return self.cancel_session(provider, SessionResult::Superseded(0), cx);
         }
-        let crawls = pace::is_hopeless(age, received, expected);
-        let slows_down = !std::mem::replace(&mut outbound.crawls, crawls) && crawls;
+        let is_crawling = pace::is_too_slow(age, received, expected);
+        let slows_down = !std::mem::replace(&mut outbound.is_crawling, is_crawling) && is_crawling;
         let every = limit::PROGRESS_EVERY;
         let is_due = outbound
-            .told
+            .reported
             .progress
-            .is_none_or(|told| cx.now.since(told) >= every)
+            .is_none_or(|reported| cx.now.since(reported) >= every)
             || expected == Some(received);
         if is_due {
-            outbound.told.progress = Some(cx.now);
+            outbound.reported.progress = Some(cx.now);
         }
         let session = outbound.granted().map(|granted| granted.session);
-        self.session_moved(provider, cx);
+        self.extend_deadline(provider, cx);
         let progress = &mut self.peer_mut(provider, cx.now).progress;
         assert!(
             received >= progress.received,
@@ -293,7 +293,7 @@ impl Topic {
                 received,
                 expected,
             };
-            self.tell(progress, cx);
+            self.emit(progress, cx);
         }
         if slows_down {
             self.facts_changed = true;
@@ -302,19 +302,19 @@ impl Topic {
         }
     }
 
-    /// Cancels slow sessions that would duplicate the transfer from `carrier` (`POL-17`). Their
+    /// Cancels slow sessions that would duplicate the transfer from `sender` (`POL-17`). Their
     /// providers are asked again afterwards.
-    fn cancel_slower_sessions(&mut self, carrier: NodeId, cx: &mut Context<'_>) {
-        if !self.carries(carrier, cx.now) {
+    fn cancel_slower_sessions(&mut self, sender: NodeId, cx: &mut Context<'_>) {
+        if !self.is_transferring(sender, cx.now) {
             return;
         }
         let slower = self.peers_where(|node, peer| {
-            let may_go = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
+            let is_cancellable = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
             let is_slow = !peer.is_answering() || peer.outcome.is_slow(cx.now);
-            peer.session.as_ref().is_some_and(may_go) && is_slow && self.trusts(node)
+            peer.session.as_ref().is_some_and(is_cancellable) && is_slow && self.trusts(node)
         });
         for node in slower {
-            self.cancel_session(node, SessionResult::LeftToAnother, cx);
+            self.cancel_session(node, SessionResult::Redundant, cx);
         }
     }
 
@@ -326,47 +326,47 @@ impl Topic {
     ) {
         if let Some(session) = self.outbound_mut(with) {
             let (key, reason) = (session.key, FailureReason::Cancelled);
-            cx.put(Output::CancelSession { key, reason });
+            cx.push(Output::CancelSession { key, reason });
             self.on_session_end(with, why, cx);
         }
     }
 
     /// Whether `node` is trusted and streaming at an acceptable rate.
-    pub(super) fn carries(&self, node: NodeId, now: Instant) -> bool {
+    pub(super) fn is_transferring(&self, node: NodeId, now: Instant) -> bool {
         let peer = self.peers.get(&node);
         peer.is_some_and(|peer| peer.outcome.is_streaming_well(now)) && self.trusts(node)
     }
 
     /// Extends the session's deadline (`POL-17`). A provider that resumes after a timeout gets the
     /// longer initial timeout from then on, so that its status does not flap.
-    fn session_moved(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    fn extend_deadline(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
         };
-        let goes_on = matches!(peer.outcome, Outcome::Silent { .. });
+        let resumes = matches!(peer.outcome, Outcome::Silent { .. });
         let Some(session) = &mut peer.session else {
             return;
         };
-        session.moved = cx.now;
-        session.was_silent |= goes_on;
+        session.last_progress = cx.now;
+        session.was_silent |= resumes;
         let since = if session.was_silent {
             cx.now
         } else {
             session.opened
         };
-        if goes_on || matches!(peer.outcome, Outcome::Streaming { .. }) {
+        if resumes || matches!(peer.outcome, Outcome::Streaming { .. }) {
             peer.outcome = Outcome::Streaming {
                 since,
                 last_progress: cx.now,
                 phase: session.phase(),
             };
         }
-        self.facts_changed |= goes_on;
+        self.facts_changed |= resumes;
         cx.wake_at(TopicTimer::Silence(provider), silent_at(since, cx.now));
     }
 
     /// Called when a session's deadline expires.
-    pub(super) fn provider_is_silent(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    pub(super) fn on_session_timeout(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
         };
@@ -374,38 +374,38 @@ impl Topic {
             return;
         };
         if session.waits_for_disk() {
-            return self.disk_is_slow(provider, cx);
+            return self.on_slow_disk(provider, cx);
         }
         let granted = session.granted().map(|granted| granted.session);
         let phase = granted.map_or(Phase::Hello, |_| Phase::Sending);
         peer.unanswered = None;
         peer.outcome = Outcome::Silent { phase };
         self.facts_changed = true;
-        if granted.is_some() || peer.link != (Link::Down { told: true }) {
-            self.tell_degraded(provider, granted, DegradedReason::Timeout, cx);
+        if granted.is_some() || peer.link != (Link::Down { reported: true }) {
+            self.report_degraded(provider, granted, DegradedReason::Timeout, cx);
         }
     }
 
     /// Extends the deadline, because the delay is local, and reports a stalled disk once.
-    fn disk_is_slow(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    fn on_slow_disk(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let again = cx.now.after(osier_policy::SILENT_AFTER_PROGRESS);
         cx.wake_at(TopicTimer::Silence(provider), again);
         let Some(session) = self.outbound_mut(provider) else {
             return;
         };
-        if cx.now.since(session.moved) < limit::DISK_SLOW || session.told.slow_disk {
+        if cx.now.since(session.last_progress) < limit::DISK_SLOW || session.reported.slow_disk {
             return;
         }
-        session.told.slow_disk = true;
+        session.reported.slow_disk = true;
         let granted = session.granted().map(|granted| granted.session);
         let seconds = limit::DISK_SLOW.as_millis() / 1_000;
         let cause = format!("it has written nothing for {seconds} s");
-        self.tell_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
+        self.report_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
     }
 
     /// Ends a session. A drained one first waits until watchers have been told of its entries.
     fn client_ended(&mut self, provider: NodeId, end: ClientEnd, cx: &mut Context<'_>) {
-        let last_batch = self.entries_waiting().next_back();
+        let last_batch = self.batches_with_entries().next_back();
         if let (Some(last), ClientEnd::Drained(evidence)) = (last_batch, &end)
             && let Some(session) = self.outbound_mut(provider)
             && let Some(granted) = session.granted().copied()
@@ -418,7 +418,7 @@ impl Topic {
 
     /// Ends the sessions whose entries have all been reported.
     pub(super) fn end_settled_sessions(&mut self, cx: &mut Context<'_>) {
-        let next = self.entries_waiting().next();
+        let next = self.batches_with_entries().next();
         for node in self.peers_where(|_, peer| peer.session.is_some()) {
             if let Some(session) = self.outbound_mut(node)
                 && let Stage::Settling(_, last, evidence) = &session.stage

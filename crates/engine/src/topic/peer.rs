@@ -5,7 +5,7 @@ use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_TTL};
 use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
 use super::{compare::Comparison, outbound::OutboundSession};
-use crate::{input::BatchId, proof::Drained, sequence::Latest};
+use crate::{input::BatchId, proof::Drained, sequence::ReplayFilter};
 
 /// The state of the connection used for sessions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub(crate) enum Link {
     /// The last try failed, or the connection has closed.
     Down {
         /// Whether the failure was reported. Failed retries are not reported again.
-        told: bool,
+        reported: bool,
     },
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct Peer {
     /// The last contact, by this node or by the peer that shared the address.
     pub(crate) reached: Timestamp,
     /// [`Peer::reached`] as it is on disk.
-    pub(crate) reached_kept: Timestamp,
+    pub(crate) reached_saved: Timestamp,
     /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
     pub(crate) in_sync_until: Option<Timestamp>,
     /// Known from an earlier run and not compared since, so it may have new entries.
@@ -72,7 +72,7 @@ pub(crate) struct Peer {
     /// Self-declared, and only used for display.
     pub(crate) role_said: Role,
     /// One for watermarks and announcements, one for role messages.
-    said: [Latest; 2],
+    replay_filters: [ReplayFilter; 2],
     pub(crate) backoff: Backoff,
     /// The earliest time for the next session.
     pub(crate) retry_at: Option<Instant>,
@@ -88,7 +88,7 @@ impl Peer {
         Self {
             addresses: Vec::new(),
             reached: Timestamp::default(),
-            reached_kept: Timestamp::default(),
+            reached_saved: Timestamp::default(),
             in_sync_until: None,
             may_be_ahead: false,
             neighbor: false,
@@ -98,7 +98,7 @@ impl Peer {
             session: None,
             progress: SessionProgress::default(),
             role_said: Role::Peer,
-            said: [Latest::default(); 2],
+            replay_filters: [ReplayFilter::default(); 2],
             backoff: Backoff::new(),
             retry_at: None,
             comparison: Comparison::new(now),
@@ -122,10 +122,10 @@ impl Peer {
 
     /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-2`) or
     /// predates a sign of loss (`CMP-33`).
-    pub(crate) fn drop_old_marker(&mut self, now: Instant, doubted: Option<Instant>) {
+    pub(crate) fn drop_old_marker(&mut self, now: Instant, last_loss: Option<Instant>) {
         let is_old = self.proof().is_some_and(|proof| {
             now > proof.ended.after(UNTRUSTED_MARKER_TTL)
-                || doubted.is_some_and(|doubted| proof.began < doubted)
+                || last_loss.is_some_and(|last_loss| proof.began < last_loss)
         });
         if is_old {
             self.outcome = Outcome::Unasked;
@@ -134,19 +134,19 @@ impl Peer {
     }
 
     /// Detects replayed gossip (`GOS-4`). Entries are idempotent, and ephemeral items rate-limited.
-    pub(crate) fn has_said_since(&mut self, message: &GossipMessage, now: Instant) -> bool {
-        let [holdings, role] = &mut self.said;
+    pub(crate) fn is_replay(&mut self, message: &GossipMessage, now: Instant) -> bool {
+        let [holdings, role] = &mut self.replay_filters;
         let latest = match message.body {
             Gossip::Watermark(_) | Gossip::Announce { .. } => holdings,
             Gossip::Provider { .. } => role,
             Gossip::Live(_) | Gossip::Ephemeral { .. } => return false,
         };
-        !latest.takes(message.sequence, now)
+        !latest.accept(message.sequence, now)
     }
 
     /// The peer may have restarted, with another clock: reset its sequence filter.
     pub(crate) fn reset_sequences(&mut self) {
-        self.said = [Latest::default(); 2];
+        self.replay_filters = [ReplayFilter::default(); 2];
     }
 
     /// Whether the peer is reachable or untried. A lost peer counts again only once it answers, so
@@ -177,7 +177,7 @@ impl Peer {
     }
 
     /// Forgets how the last session ended and any backoff, unless a session is open.
-    pub(crate) fn ask_afresh(&mut self) {
+    pub(crate) fn reset_outcome(&mut self) {
         if self.session.is_none() {
             self.outcome = Outcome::Unasked;
             self.retry_at = None;

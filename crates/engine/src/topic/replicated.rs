@@ -10,8 +10,8 @@ use osier_proto::Summary;
 use super::Topic;
 
 /// Whether a peer never prunes. A former ring still has a floor.
-pub(crate) fn keeps_all(role: Role, shown: &Summary) -> bool {
-    role != Role::Replay && shown.coverage.is_complete()
+pub(crate) fn keeps_all(role: Role, summary: &Summary) -> bool {
+    role != Role::Replay && summary.coverage.is_complete()
 }
 
 impl Topic {
@@ -27,7 +27,7 @@ impl Topic {
 
     /// The last local entry. `None` without write access, since it may be in quarantine.
     pub(super) fn last_own(&self, me: NodeId) -> Option<Seq> {
-        let counts = self.may_not_write(me).is_none();
+        let counts = self.write_denial(me).is_none();
         self.own.last().filter(|_| counts)
     }
 }

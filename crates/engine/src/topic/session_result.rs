@@ -10,7 +10,7 @@ use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status
 use crate::{
     context::Context,
     event::{DegradedReason, SyncEvent},
-    limit::{CARRIED_RETRY, OVERLOADED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
+    limit::{OVERLOADED_RETRY_MS, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
     proof::Drained,
     schedule::TopicTimer,
     word,
@@ -28,7 +28,7 @@ pub(crate) enum SessionResult {
     Refused(RefuseReason, u64, DegradedReason),
     Silent,
     /// Cancelled because another provider is sending the same entries.
-    LeftToAnother,
+    Redundant,
     /// Replaced by another session with this provider, with a retry delay in milliseconds.
     Superseded(u64),
 }
@@ -48,7 +48,7 @@ impl Topic {
         if !matches!(result, SessionResult::Superseded(_)) {
             (peer.unanswered, peer.may_be_ahead) = (None, false);
         }
-        let was_told = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
+        let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));
         let degraded = self.conclude(provider, &session, result, cx);
         let peer = self.peer_mut(provider, cx.now);
@@ -64,12 +64,12 @@ impl Topic {
                 session,
                 outcome,
             };
-            self.tell(ended, cx);
+            self.emit(ended, cx);
         }
-        if let Some(reason) = degraded.filter(|_| !was_told) {
-            self.tell_degraded(provider, granted, reason, cx);
+        if let Some(reason) = degraded.filter(|_| !was_reported) {
+            self.report_degraded(provider, granted, reason, cx);
         }
-        self.look_into_holes(cx);
+        self.schedule_hole_check(cx);
         self.facts_changed = true;
     }
 
@@ -91,30 +91,30 @@ impl Topic {
                 return None;
             }
             SessionResult::Lost(cause) => {
-                let (down, retry_at) = (Link::Down { told: true }, backoff(None));
-                self.relink(node, |peer| peer.link = down, cx);
-                let told = (link != down).then_some(DegradedReason::ProviderLost { cause });
-                (Outcome::Lost, told, retry_at)
+                let (down, retry_at) = (Link::Down { reported: true }, backoff(None));
+                self.update_link(node, |peer| peer.link = down, cx);
+                let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
+                (Outcome::Lost, degraded, retry_at)
             }
-            SessionResult::Cut(reason, told) => (Outcome::Cut(reason), Some(told), backoff(None)),
+            SessionResult::Cut(reason, degraded) => {
+                (Outcome::Cut(reason), Some(degraded), backoff(None))
+            }
             SessionResult::Silent => {
-                let (phase, told) = (Phase::Sending, DegradedReason::Timeout);
-                (Outcome::Silent { phase }, Some(told), backoff(None))
+                let (phase, degraded) = (Phase::Sending, DegradedReason::Timeout);
+                (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
-            SessionResult::Refused(reason, wait_ms, told) => {
+            SessionResult::Refused(reason, wait_ms, degraded) => {
                 let pacing = (wait_ms > 0).then(|| Duration::from_millis(wait_ms));
                 let retry_at = pacing.map(|pacing| now.after(pacing));
                 let paced = pacing.and_then(|_| backoff(pacing));
-                (Outcome::Refused { reason, retry_at }, Some(told), paced)
+                (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
             }
             // The plan only picks connected providers; the others need a retry timer.
-            SessionResult::LeftToAnother if is_connected => (Outcome::Unasked, None, None),
-            SessionResult::LeftToAnother => {
-                (Outcome::Unasked, None, Some(now.after(CARRIED_RETRY)))
-            }
+            SessionResult::Redundant if is_connected => (Outcome::Unasked, None, None),
+            SessionResult::Redundant => (Outcome::Unasked, None, Some(now.after(REDUNDANT_RETRY))),
             SessionResult::Superseded(wait_ms) => {
                 let wait_ms = wait_ms.clamp(SUPERSEDED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS);
-                let at = cx.after_about(Duration::from_millis(wait_ms));
+                let at = cx.after_jittered(Duration::from_millis(wait_ms));
                 (Outcome::Unasked, None, Some(at))
             }
         };
@@ -138,7 +138,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
-            self.own.is_replicated(session.own);
+            self.own.mark_replicated(session.own);
         }
         // In other modes batches carry tokens. A session that stored nothing is not worth a write.
         if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
@@ -152,14 +152,14 @@ impl Topic {
             session.opened,
             cx.now,
         );
-        self.inherit(node, &proof, cx);
-        let doubted = self.completion.doubted;
+        self.inherit_completeness(node, &proof, cx);
+        let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
         peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
         // The snapshot predates the latest sign of loss, so it proves nothing.
-        if Some(session.opened) < doubted {
-            return peer.ask_afresh();
+        if Some(session.opened) < last_loss {
+            return peer.reset_outcome();
         }
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
         if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
@@ -169,7 +169,7 @@ impl Topic {
     }
 
     /// Emits [`SyncEvent::HistorySyncDegraded`], for trusted providers only.
-    pub(super) fn tell_degraded(
+    pub(super) fn report_degraded(
         &mut self,
         provider: NodeId,
         session: Option<SessionId>,
@@ -186,7 +186,7 @@ impl Topic {
             reason,
             still_pending,
         };
-        self.tell(degraded, cx);
+        self.emit(degraded, cx);
     }
 }
 
@@ -238,18 +238,18 @@ fn refused(kind: RefuseReason, wait_ms: u64) -> SessionResult {
 
 fn failed(failure: FailureReason) -> SessionResult {
     let reason = format!("{failure:?}");
-    let told = DegradedReason::Failed { reason };
+    let degraded = DegradedReason::Failed { reason };
     let (kind, wait_ms) = match failure {
         FailureReason::Overloaded { retry_after_ms } => (RefuseReason::Overloaded, retry_after_ms),
         FailureReason::Restarting => (RefuseReason::Restarting, OVERLOADED_RETRY_MS),
         FailureReason::StoreError => (RefuseReason::StoreError, OVERLOADED_RETRY_MS),
         FailureReason::NotProvider => (RefuseReason::NotProvider, 0),
         FailureReason::Truncated => {
-            return SessionResult::Cut(CutReason::Truncated { floor: None }, told);
+            return SessionResult::Cut(CutReason::Truncated { floor: None }, degraded);
         }
         FailureReason::TokenUnserviceable
         | FailureReason::Cancelled
-        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, told),
+        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, degraded),
     };
-    SessionResult::Refused(kind, wait_ms, told)
+    SessionResult::Refused(kind, wait_ms, degraded)
 }

@@ -84,7 +84,7 @@ fn waited_for(
 fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderState {
     let standing = topic.trust.trusted(node);
     let session = peer.session.as_ref().filter(|_| peer.is_answering());
-    let deadline = session.map(|it| silent_at(it.opened, it.moved));
+    let deadline = session.map(|it| silent_at(it.opened, it.last_progress));
     ProviderState {
         node,
         trusted: standing.is_some(),

@@ -32,7 +32,7 @@ fn receiving() -> (Desk, SessionKey) {
 
 /// `POL-17`: nobody waits without a word, also where the provider is not to blame.
 #[test]
-fn a_disk_that_stands_still_is_told_of_once() {
+fn a_stalled_disk_is_reported_once() {
     let (mut desk, _) = receiving();
     desk.pass(4_900);
     assert_eq!(degraded(&mut desk), []);

@@ -39,7 +39,7 @@ fn a_session_accounts_for_no_hole_that_came_after_it() {
     desk.store();
     assert_eq!(desk.phase(), TopicPhase::Synced);
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 1);
+    assert_eq!(count_behind(&mut desk), 1);
 }
 
 /// One that nobody can fill is accepted. When it is filled all the same, the next one is news.
@@ -53,11 +53,11 @@ fn an_accepted_hole_makes_no_room_for_another() {
     desk.store();
     desk.drains_one_of(key, &theirs);
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 0, "both have it");
+    assert_eq!(count_behind(&mut desk), 0, "both have it");
     for (author, holes, expected) in [(10, 0, 0), (11, 1, 1)] {
         desk.gossips(author, holes);
         desk.store();
         desk.pass(1_000);
-        assert_eq!(doubts(&mut desk), expected);
+        assert_eq!(count_behind(&mut desk), expected);
     }
 }

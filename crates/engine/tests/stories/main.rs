@@ -1,18 +1,18 @@
 //! The engine's decisions, told as short stories: inputs by hand, outputs looked at.
 
 mod alone;
-mod audit;
-mod carried;
+mod behind;
+mod claim;
 mod complete;
 mod disk;
-mod dispute;
-mod doubt;
+mod divergence;
 mod ephemeral;
-mod hint;
+mod failover;
 mod hole;
+mod inbound;
+mod periodic;
 mod replay;
 mod ring;
-mod serving;
 
 use std::collections::VecDeque;
 
@@ -361,7 +361,7 @@ impl Desk {
 }
 
 /// How many doubts it has told; told once.
-fn doubts(desk: &mut Desk) -> usize {
+fn count_behind(desk: &mut Desk) -> usize {
     let is_doubt = |event: &SyncEvent| matches!(event, SyncEvent::Behind { .. });
     desk.events().into_iter().filter(is_doubt).count()
 }
@@ -393,7 +393,7 @@ fn token(of: u64) -> (NodeId, Token) {
 /// `POL-17`: who starts again asks a little later, and every node at its own time; who joins asks
 /// at once.
 #[test]
-fn a_restart_asks_spread() {
+fn sessions_after_a_restart_are_jittered() {
     assert_eq!(Desk::open(2, 1, Role::Peer).asked(), 1);
     let mut early = 0;
     for me in 2..22 {
@@ -615,7 +615,7 @@ fn case_ir_02_a_lag_opens_a_session() {
 /// `POL-17`: a provider that lets every session give way to one of its own, which never comes, is
 /// told of at its deadline all the same.
 #[test]
-fn giving_way_for_ever_is_silence() {
+fn endlessly_superseded_sessions_time_out() {
     let mut desk = Desk::open(2, 0, Role::Peer);
     let timed_out = |event: &SyncEvent| {
         let timeout = DegradedReason::Timeout;

@@ -54,7 +54,7 @@ fn an_old_watermark_keeps_no_audit_away() {
 
 /// A node that was away may have a clock that went back: as a neighbour it is heard at once.
 #[test]
-fn who_comes_back_with_another_clock_is_heard() {
+fn reconnecting_resets_the_replay_filter() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.drains();
     desk.sequence = 1_000_000;

@@ -32,7 +32,7 @@ impl Desk {
 /// `SES-5`: who came back from a crash is served at once, and who asks again and again takes no
 /// place of others. Its first session goes on: it may still take uploads.
 #[test]
-fn who_asks_again_gives_up_a_session_of_before() {
+fn a_new_request_replaces_an_earlier_session() {
     let mut desk = Desk::open(1, 1, Role::Archive);
     desk.is_asked_by(2);
     assert_eq!(desk.served().0.len(), 1);
@@ -107,7 +107,7 @@ fn a_node_that_is_no_archive_asks_a_stranger_at_once() {
 
 /// Who says that it does not know the topic, and then asks for it, knows it.
 #[test]
-fn who_asks_for_a_topic_is_asked_again() {
+fn a_request_clears_the_peers_earlier_refusal() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     let (_, key) = desk.opened().remove(0);
     desk.unreachable(key);
@@ -127,7 +127,7 @@ fn who_asks_for_a_topic_is_asked_again() {
 
 /// A stranger that is gone is not dialled; when its word comes to count, it is.
 #[test]
-fn who_comes_to_count_is_dialled_though_it_was_lost_before() {
+fn a_lost_peer_is_dialled_once_trusted() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.is_asked_by(3);
     desk.give(Input::PeerLost { peer: node(3) });
@@ -141,7 +141,7 @@ fn who_comes_to_count_is_dialled_though_it_was_lost_before() {
 /// A neighbour that came and went many times was to be dialled after a minute, and was waited for
 /// all that time, though it had come by itself.
 #[test]
-fn who_comes_by_itself_is_not_dialled_later() {
+fn an_inbound_connection_cancels_the_redial() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     let (_, key) = desk.opened().remove(0);
     desk.unreachable(key);

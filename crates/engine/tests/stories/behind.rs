@@ -31,13 +31,13 @@ fn a_named_entry_is_not_forgotten_over_a_summary() {
     desk.hear(9, Gossip::Live(entry.to_wire()));
     desk.store();
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 1);
+    assert_eq!(count_behind(&mut desk), 1);
 }
 
 /// A session that began before a reason to be behind says nothing of it, also when another session
 /// has settled it since.
 #[test]
-fn a_session_from_before_a_doubt_does_not_count_after_it() {
+fn a_session_that_predates_a_loss_does_not_count() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.trusts_as(3, Role::Replay);
     let (_, first) = desk.opened().remove(0);
@@ -64,7 +64,7 @@ fn a_session_from_before_a_doubt_does_not_count_after_it() {
 /// then, too. What was synced stood all the time: the agreement is told anew, and nothing is taken
 /// back.
 #[test]
-fn islands_that_heal_raise_no_doubt() {
+fn a_healed_partition_does_not_report_behind() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.trusts(3);
     for _ in 0..3 {
@@ -125,7 +125,7 @@ fn sent_by(theirs: &[Verified<Entry>]) -> ClientEnd {
 
 /// Who cannot be reached is dialed again and again, and told of once, until it is there again.
 #[test]
-fn each_further_try_in_vain_is_no_news() {
+fn failed_retries_are_not_reported_again() {
     for silent_ms in [0, 6_000] {
         let mut desk = Desk::open(2, 1, Role::Peer);
         assert_eq!(tries_in_vain(&mut desk, silent_ms), (1, true));

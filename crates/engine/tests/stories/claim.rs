@@ -43,18 +43,18 @@ fn asking(theirs: &Theirs) -> (Desk, SessionKey) {
 
 /// Two that hold the same say so in turn: what one was drained in, the other's watermark names.
 #[test]
-fn what_another_provider_was_drained_in_is_no_hint() {
+fn a_claim_of_an_already_drained_state_is_ignored() {
     let theirs = Theirs::new(b"x");
     let (mut desk, key) = asking(&theirs);
     desk.drains_one_of(key, &theirs.entries);
     assert_eq!(desk.phase(), TopicPhase::Synced);
     desk.hear(3, theirs.watermark());
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 0);
+    assert_eq!(count_behind(&mut desk), 0);
     let others = Theirs::new(b"y");
     desk.hear(3, others.watermark());
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 1, "another state is a hint");
+    assert_eq!(count_behind(&mut desk), 1, "another state is a hint");
 }
 
 /// A session over a slow link takes longer than hints take to settle. One of its own snapshot does
@@ -69,7 +69,7 @@ fn a_hint_of_what_a_session_brings_waits_for_its_end() {
         desk.drains_one_of(key, &theirs.entries);
         assert_eq!(desk.phase(), TopicPhase::Synced, "signer {signer}");
         desk.pass(1_000);
-        assert_eq!(doubts(&mut desk), 0, "signer {signer}");
+        assert_eq!(count_behind(&mut desk), 0, "signer {signer}");
     }
 }
 
@@ -82,9 +82,9 @@ fn a_hint_of_what_a_session_did_not_bring_stands() {
     desk.pass(1_000);
     desk.drains_one_of(key, &others.entries);
     assert_eq!(desk.phase(), TopicPhase::Synced);
-    assert_eq!(doubts(&mut desk), 0);
+    assert_eq!(count_behind(&mut desk), 0);
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 1);
+    assert_eq!(count_behind(&mut desk), 1);
 }
 
 /// Nor does it wait for long: who announces that it brings what another claims, and takes its time,
@@ -106,7 +106,7 @@ fn a_hint_waits_for_a_session_for_a_moment_only() {
         };
         desk.give(Input::Session { key: slow, event });
     }
-    assert_eq!(doubts(&mut desk), 1);
+    assert_eq!(count_behind(&mut desk), 1);
 }
 
 /// Whatever else is looked at before a hole has had time to close, it is looked into.
@@ -125,7 +125,7 @@ fn a_hole_is_not_accepted_unseen() {
     let up = true;
     desk.give(Input::Neighbor { topic, peer, up });
     desk.pass(1_000);
-    assert_eq!(doubts(&mut desk), 1);
+    assert_eq!(count_behind(&mut desk), 1);
 }
 
 /// `GOS-8`: a trusted signer holds more: behind, and it is asked, both after the settling time.

@@ -19,7 +19,7 @@ impl Desk {
 /// A provider that could not be reached, and was being dialed again when another began to bring
 /// entries, is dialed when that one is done. Once it never was: nobody had set a time for it.
 #[test]
-fn who_was_dialed_when_another_brought_history_is_dialed_again() {
+fn a_dial_cancelled_as_redundant_is_retried() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     let (owner, first) = desk.next_asked().expect("the owner is asked");
     desk.unreachable(first);
@@ -50,14 +50,14 @@ fn who_was_dialed_when_another_brought_history_is_dialed_again() {
         assert_eq!(desk.next_asked(), None, "another still brings history");
     }
     desk.unreachable(carrier);
-    desk.pass(2 * limit::CARRIED_RETRY.as_millis());
+    desk.pass(2 * limit::REDUNDANT_RETRY.as_millis());
     assert_eq!(desk.next_asked().map(|(node, _)| node), Some(node(1)));
 }
 
 /// `POL-17`: while this node puts a provider off, that one is not silent. Once its deadline ran on,
 /// and it was left out of the majority in the moment in which it was asked.
 #[test]
-fn who_was_put_off_has_its_time_when_it_is_asked() {
+fn a_postponed_provider_gets_its_full_timeout() {
     let rule = Rule::StrictMajority;
     let setup = TopicSetup {
         rule,
