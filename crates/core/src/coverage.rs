@@ -50,7 +50,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// The word used on the command line and in JSON.
+    /// The name used on the command line and in JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Archive => "archive",

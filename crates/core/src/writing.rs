@@ -25,7 +25,7 @@ pub enum Writing {
 
 #[deny(missing_docs)]
 impl Writing {
-    /// The word used on the command line and in JSON.
+    /// The name used on the command line and in JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Open => "open",

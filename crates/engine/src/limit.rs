@@ -3,7 +3,7 @@
 use osier_core::{Duration, Rate};
 use osier_policy::NO_PROVIDER_AFTER;
 pub use osier_proto::limit::GOSSIP_PAYLOAD_BYTES_MAX;
-use osier_proto::limit::{PEER_STALLED_MS, SESSION_AGE_MAX_MS};
+use osier_proto::limit::{PEER_STALLED, SESSION_AGE_MAX_MS};
 
 /// Concurrent inbound sessions; each pins a snapshot and a stream window. Further requests are
 /// refused as overloaded.
@@ -101,7 +101,7 @@ pub const STALE_PEER_GAP: Duration = Duration::from_secs(60);
 
 /// Age at which a client replaces a session, before it expires (`SES-13`).
 pub const SESSION_RENEWED_AFTER: Duration =
-    Duration::from_millis(SESSION_AGE_MAX_MS - PEER_STALLED_MS);
+    Duration::from_millis(SESSION_AGE_MAX_MS - PEER_STALLED.as_millis());
 
 /// Age from which a session's rate is checked. Even a slow link has sent a batch by then.
 pub const CRAWLING_AFTER_MS: u64 = 30_000;

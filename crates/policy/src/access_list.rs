@@ -126,7 +126,7 @@ mod tests {
         list
     }
 
-    /// `ENT-33`: every order of the same words adds up to the same.
+    /// `ENT-33`: the order of records does not matter.
     #[test]
     fn records_apply_in_any_order() {
         let said = vec![

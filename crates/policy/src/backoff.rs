@@ -12,18 +12,6 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    pub const fn new() -> Self {
-        Self {
-            failures: 0,
-            up_since: None,
-        }
-    }
-
-    /// Failures since the last stable link.
-    pub const fn failures(&self) -> u32 {
-        self.failures
-    }
-
     /// Records that the link is up. Repeated calls keep the first time.
     pub fn up(&mut self, now: Instant) {
         self.up_since.get_or_insert(now);
@@ -78,7 +66,7 @@ mod tests {
     /// `POL-17`: doubles, and is capped.
     #[test]
     fn wait_doubles_up_to_a_minute() {
-        let mut backoff = Backoff::new();
+        let mut backoff = Backoff::default();
         let waits: Vec<_> = (0..9)
             .map(|_| wait_ms(&mut backoff, None, SHORTEST))
             .collect();
@@ -94,10 +82,10 @@ mod tests {
     fn jitter_spreads_over_the_upper_half() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
         for random in [0, 1, 77, whole_ns / 2, whole_ns, u64::MAX] {
-            let wait = wait_ms(&mut Backoff::new(), None, random);
+            let wait = wait_ms(&mut Backoff::default(), None, random);
             assert!((250..=500).contains(&wait));
         }
-        assert_eq!(wait_ms(&mut Backoff::new(), None, whole_ns / 2), 500);
+        assert_eq!(wait_ms(&mut Backoff::default(), None, whole_ns / 2), 500);
         assert!(start_jitter(u64::MAX) <= limit::START_JITTER_MAX);
         let most = limit::START_JITTER_MAX.as_nanos();
         assert_eq!(start_jitter(most), limit::START_JITTER_MAX);
@@ -107,14 +95,17 @@ mod tests {
     #[test]
     fn retry_after_is_honoured() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
-        assert_eq!(wait_ms(&mut Backoff::new(), Some(9_000), SHORTEST), 9_000);
         assert_eq!(
-            wait_ms(&mut Backoff::new(), Some(9_000), whole_ns / 2),
+            wait_ms(&mut Backoff::default(), Some(9_000), SHORTEST),
+            9_000
+        );
+        assert_eq!(
+            wait_ms(&mut Backoff::default(), Some(9_000), whole_ns / 2),
             9_250
         );
-        assert_eq!(wait_ms(&mut Backoff::new(), Some(1), SHORTEST), 250);
+        assert_eq!(wait_ms(&mut Backoff::default(), Some(1), SHORTEST), 250);
         assert_eq!(
-            wait_ms(&mut Backoff::new(), Some(u64::MAX), SHORTEST),
+            wait_ms(&mut Backoff::default(), Some(u64::MAX), SHORTEST),
             600_000
         );
     }
@@ -122,19 +113,19 @@ mod tests {
     /// `POL-17`: only a stable minute starts it afresh, however often the link was up before.
     #[test]
     fn only_a_stable_minute_resets() {
-        let mut backoff = Backoff::new();
+        let mut backoff = Backoff::default();
         let mut now = at_ms(0);
         for _ in 0..4 {
             backoff.up(now);
             now = now.after(Duration::from_millis(59_999));
             now = backoff.failed(now, None, SHORTEST);
         }
-        assert_eq!(backoff.failures(), 4);
+        assert_eq!(backoff.failures, 4);
         backoff.up(now);
         backoff.up(now.after(Duration::from_secs(30)));
         now = now.after(Duration::from_secs(60));
         let next = backoff.failed(now, None, SHORTEST);
-        assert_eq!(backoff.failures(), 1);
+        assert_eq!(backoff.failures, 1);
         assert_eq!(next.since(now).as_millis(), 250);
     }
 }

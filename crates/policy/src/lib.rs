@@ -49,7 +49,5 @@ pub use space::{
     SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, WithdrawReason, space_change,
     space_verdict,
 };
-pub use trust::{
-    LocalTrust, Rank, RankTextInvalid, Standing, TrustEntry, TrustList, TrustListFull, TrustSource,
-};
+pub use trust::{LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull};
 pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};

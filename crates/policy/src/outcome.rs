@@ -94,7 +94,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// The word used in messages and JSON.
+    /// The name used in messages and JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Hello => "hello",

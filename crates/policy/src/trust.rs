@@ -30,30 +30,20 @@ impl TrustList {
 
     /// Returns `None` if `node` is not trusted (`POL-2`).
     pub fn trusted(&self, node: NodeId) -> Option<Standing> {
-        self.entry(node).map(|entry| entry.standing)
-    }
-
-    /// Like [`Self::trusted`], with the source of the trust.
-    pub fn entry(&self, node: NodeId) -> Option<TrustEntry> {
-        let (standing, source) = match self.own.get(&node) {
-            Some(LocalTrust::Distrust) => return None,
-            Some(LocalTrust::Trust(standing)) => (*standing, TrustSource::Own),
-            None => self.granted(node)?,
-        };
-        Some(TrustEntry {
-            node,
-            standing,
-            source,
-        })
+        match (self.own.get(&node), self.grants.get(&node)) {
+            (Some(LocalTrust::Distrust), _) => None,
+            (Some(LocalTrust::Trust(standing)), _) | (None, Some(standing)) => Some(*standing),
+            // Ownership comes last, so an owner can grant itself another rank and role.
+            (None, None) => (self.owner == Some(node)).then_some(Standing::OWNER),
+        }
     }
 
     /// Every trusted node, best first.
-    pub fn entries(&self) -> Vec<TrustEntry> {
+    pub fn entries(&self) -> BTreeSet<(Standing, NodeId)> {
         let named = self.own.keys().chain(self.grants.keys()).chain(&self.owner);
-        let nodes: BTreeSet<NodeId> = named.copied().collect();
-        let mut entries: Vec<_> = nodes.into_iter().filter_map(|n| self.entry(n)).collect();
-        entries.sort_unstable_by_key(|entry| (entry.standing, entry.node));
-        entries
+        named
+            .filter_map(|&node| Some((self.trusted(node)?, node)))
+            .collect()
     }
 
     /// Trusts a node locally, overriding any grant.
@@ -105,14 +95,6 @@ impl TrustList {
         let kept = best.into_iter().map(|(standing, node)| (node, standing));
         self.grants = kept.collect();
         left_out
-    }
-
-    /// A grant overrides ownership, so an owner can choose its own rank and role (`POL-2`).
-    fn granted(&self, node: NodeId) -> Option<(Standing, TrustSource)> {
-        if let Some(standing) = self.grants.get(&node) {
-            return Some((*standing, TrustSource::Grant));
-        }
-        (self.owner == Some(node)).then_some((Standing::OWNER, TrustSource::Owner))
     }
 }
 
@@ -184,32 +166,6 @@ impl FromStr for Rank {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a rank is a number from 0 (best) to 65535")]
 pub struct RankTextInvalid;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct TrustEntry {
-    pub node: NodeId,
-    pub standing: Standing,
-    pub source: TrustSource,
-}
-
-/// Why a node is trusted, strongest first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum TrustSource {
-    Own,
-    Grant,
-    Owner,
-}
-
-impl TrustSource {
-    /// The word used on the command line and in JSON.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Own => "own",
-            Self::Grant => "grant",
-            Self::Owner => "owner",
-        }
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(

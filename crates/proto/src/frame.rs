@@ -70,11 +70,6 @@ impl FrameDecoder {
     pub fn partial_bytes(&self) -> usize {
         self.buffer.len()
     }
-
-    /// Whether the stream ends inside a frame if it ends now.
-    pub fn is_mid_frame(&self) -> bool {
-        !self.buffer.is_empty()
-    }
 }
 
 #[cfg(test)]
@@ -99,7 +94,7 @@ mod tests {
                 }
             }
             assert_eq!(read, messages);
-            assert!(!decoder.is_mid_frame());
+            assert_eq!(decoder.partial_bytes(), 0);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Protocol limits and timeouts. Exceeding a limit on a message is a protocol violation.
 
+use osier_core::Duration;
+
 /// Fits the largest entry plus its batch's fields.
 pub const FRAME_BYTES_MAX: usize = 2 * 1024 * 1024;
 
@@ -79,7 +81,7 @@ pub const PLAN_SORT_MAX: usize = 16_384;
 pub const OUTBOX_BYTES_MIN: usize = 2 * FRAME_BYTES_MAX;
 
 /// How long a marker waits for entries before a repair. Streams are ordered, so this is ample.
-pub const MARKER_PARKED_MS: u64 = 1000;
+pub const MARKER_PARKED: Duration = Duration::from_millis(1000);
 
 /// Commits in flight at which a session stops reading its stream.
 pub const INGEST_BATCHES_IN_FLIGHT_MAX: usize = 64;
@@ -95,16 +97,16 @@ pub const FLUSH_BYTES: usize = 4 * 1024 * 1024;
 pub const FLUSH_ENTRIES: usize = 16 * 1024;
 
 /// The longest that entries are buffered: too short to notice. The final batch does not wait.
-pub const FLUSH_AFTER_MS: u64 = 20;
+pub const FLUSH_AFTER: Duration = Duration::from_millis(20);
 
 /// Idle time before a keep-alive is sent.
-pub const ALIVE_EVERY_MS: u64 = 1000;
+pub const ALIVE_EVERY: Duration = Duration::from_millis(1000);
 
 /// Silence that ends a session: several missed keep-alives, and well under QUIC's 30 s.
-pub const PEER_SILENT_MS: u64 = 10_000;
+pub const PEER_SILENT: Duration = Duration::from_millis(10_000);
 
 /// Ends a session that has only keep-alives. Long enough for a slow disk or a large comparison.
-pub const PEER_STALLED_MS: u64 = 120_000;
+pub const PEER_STALLED: Duration = Duration::from_millis(120_000);
 
 /// A session's lifetime. Its snapshot stops the store from reusing pages, so the file grows. The
 /// next session resumes the transfer; even 2 KiB/s moves the largest entry in this time.
@@ -114,13 +116,13 @@ pub const SESSION_AGE_MAX_MS: u64 = 12 * 60_000;
 pub const PROGRESS_BYTES_MIN: usize = 512;
 
 /// Throttles progress reports without entries, well within the 500 ms timeout (`POL-17`).
-pub const PROGRESS_EVERY_MS: u64 = 100;
+pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
 /// Keep-alive interval while the provider compares: twice per 500 ms timeout.
-pub const WORKING_EVERY_MS: u64 = 200;
+pub const WORKING_EVERY: Duration = Duration::from_millis(200);
 
 /// How long those keep-alives count as progress, so that pretending cannot stall a topic.
-pub const WORKING_MAX_MS: u64 = 60_000;
+pub const WORKING_MAX: Duration = Duration::from_millis(60_000);
 
 /// Entries or authors per slice of a heads comparison: about 5 ms of reading.
 pub const WORK_SLICE: usize = 1024;
@@ -148,13 +150,13 @@ const _: () = assert!(HEADS_MAX * 128 < FRAME_BYTES_MAX);
 const _: () =
     assert!(BATCH_BYTES_TARGET + osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096 < FRAME_BYTES_MAX);
 const _: () = assert!(FLUSH_BYTES < INGEST_BYTES_IN_FLIGHT_MAX);
-const _: () = assert!(FLUSH_AFTER_MS < MARKER_PARKED_MS);
+const _: () = assert!(FLUSH_AFTER.as_millis() < MARKER_PARKED.as_millis());
 const _: () = assert!(EPHEMERAL_BYTES_MAX + 200 <= GOSSIP_PAYLOAD_BYTES_MAX);
-const _: () = assert!(MARKER_PARKED_MS < PEER_SILENT_MS);
-const _: () = assert!(PEER_SILENT_MS < PEER_STALLED_MS);
-const _: () = assert!(ALIVE_EVERY_MS * 3 < PEER_SILENT_MS);
-const _: () = assert!(WORKING_EVERY_MS < ALIVE_EVERY_MS);
-const _: () = assert!(WORKING_MAX_MS < PEER_STALLED_MS);
+const _: () = assert!(MARKER_PARKED.as_millis() < PEER_SILENT.as_millis());
+const _: () = assert!(PEER_SILENT.as_millis() < PEER_STALLED.as_millis());
+const _: () = assert!(ALIVE_EVERY.as_millis() * 3 < PEER_SILENT.as_millis());
+const _: () = assert!(WORKING_EVERY.as_millis() < ALIVE_EVERY.as_millis());
+const _: () = assert!(WORKING_MAX.as_millis() < PEER_STALLED.as_millis());
 // Heads, holes and token of a marker fit its envelope.
 const _: () = assert!(
     MARKER_HEADS_MAX * 128 + MARKER_HEADS_MAX * 32 + TOKEN_BYTES_MAX + 1024

@@ -3,8 +3,8 @@
 use osier_core::{Duration, Instant};
 
 use crate::limit::{
-    ALIVE_EVERY_MS, PEER_SILENT_MS, PEER_STALLED_MS, PROGRESS_BYTES_MIN, PROGRESS_EVERY_MS,
-    SESSION_AGE_MAX_MS, WORKING_EVERY_MS, WORKING_MAX_MS,
+    ALIVE_EVERY, PEER_SILENT, PEER_STALLED, PROGRESS_BYTES_MIN, PROGRESS_EVERY, SESSION_AGE_MAX_MS,
+    WORKING_EVERY, WORKING_MAX,
 };
 
 /// Bytes transferred on a session's stream.
@@ -103,10 +103,7 @@ impl Liveness {
 
     /// Returns whether a progress report is due, and restarts the interval if so.
     pub(crate) fn should_report(&mut self, now: Instant) -> bool {
-        let due = now
-            >= self
-                .last_reported
-                .after(Duration::from_millis(PROGRESS_EVERY_MS));
+        let due = now >= self.last_reported.after(PROGRESS_EVERY);
         if due {
             self.last_reported = now;
         }
@@ -115,31 +112,23 @@ impl Liveness {
 
     /// Whether the peer's "still comparing" keep-alives count as progress.
     pub(crate) fn within_compare_limit(&self, now: Instant) -> bool {
-        now < self
-            .last_progress
-            .after(Duration::from_millis(WORKING_MAX_MS))
+        now < self.last_progress.after(WORKING_MAX)
     }
 
     /// Whether a "still comparing" keep-alive is due.
     pub(crate) fn compare_alive_due(&self, now: Instant) -> bool {
-        now >= self
-            .last_sent
-            .after(Duration::from_millis(WORKING_EVERY_MS))
+        now >= self.last_sent.after(WORKING_EVERY)
     }
 
     /// When an `Alive` is due.
     pub(crate) fn alive_at(&self) -> Instant {
-        self.last_sent.after(Duration::from_millis(ALIVE_EVERY_MS))
+        self.last_sent.after(ALIVE_EVERY)
     }
 
     /// When the session times out. Silence only counts while we are reading.
     pub(crate) fn timeout_at(&self, reads: bool) -> Instant {
-        let stalled = self
-            .last_progress
-            .after(Duration::from_millis(PEER_STALLED_MS));
-        let silent = self
-            .last_received
-            .after(Duration::from_millis(PEER_SILENT_MS));
+        let stalled = self.last_progress.after(PEER_STALLED);
+        let silent = self.last_received.after(PEER_SILENT);
         // Even a healthy session must release its snapshot eventually (`SES-13`).
         let too_old = self
             .started
@@ -172,7 +161,7 @@ mod tests {
     fn keep_alives_never_count_as_progress() {
         let start = Instant::START;
         let mut liveness = Liveness::new(start);
-        for ms in (0..PEER_STALLED_MS).step_by(500) {
+        for ms in (0..PEER_STALLED.as_millis()).step_by(500) {
             let now = start.after(Duration::from_millis(ms));
             for _ in 0..200 {
                 let (bytes, waiting) = (7, 0);
@@ -181,7 +170,7 @@ mod tests {
                 assert!(!liveness.on_bytes(Moved::Read { partial: 6 }, now));
             }
         }
-        let stalled = start.after(Duration::from_millis(PEER_STALLED_MS));
+        let stalled = start.after(PEER_STALLED);
         assert_eq!(liveness.timeout_at(true), stalled);
     }
 }

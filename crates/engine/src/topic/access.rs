@@ -1,7 +1,7 @@
 //! Trust and write access, from the local trust list and the owner's control records.
 
 use osier_core::{Control, Entry, NodeId, Role, Verified, Writing};
-use osier_policy::{AccessList, LocalTrust, Rank, Standing, TrustEntry, TrustList, TrustListFull};
+use osier_policy::{AccessList, LocalTrust, Rank, Standing, TrustList, TrustListFull};
 
 use super::{Topic, ingest::Origin};
 use crate::{
@@ -120,7 +120,7 @@ impl Topic {
         let is_complete = self.completion.is_complete();
         let last_loss = self.completion.last_loss;
         self.facts_changed = true;
-        for TrustEntry { node, standing, .. } in self.trust.entries() {
+        for (standing, node) in self.trust.entries() {
             let role_before = before.trusted(node).map(|standing| standing.role);
             if node == cx.me || role_before == Some(standing.role) {
                 continue;

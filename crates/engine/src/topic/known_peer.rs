@@ -42,8 +42,8 @@ impl Topic {
                 addresses.push(address);
             }
         }
-        for entry in self.trust.entries() {
-            self.peer_mut(entry.node, now);
+        for (_, node) in self.trust.entries() {
+            self.peer_mut(node, now);
         }
         self.peers.remove(&me);
     }

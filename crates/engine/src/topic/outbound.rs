@@ -35,7 +35,7 @@ pub(crate) struct OutboundSession {
     is_crawling: bool,
     /// Whether the provider resumed after missing a deadline.
     was_silent: bool,
-    reported: Reported,
+    reported: EventThrottle,
     /// Commits in flight. While there are any, a pause is not the provider's fault.
     storing: u32,
     /// The last local entry when the session started.
@@ -44,7 +44,7 @@ pub(crate) struct OutboundSession {
 
 /// Throttles a session's events.
 #[derive(Debug, Default)]
-struct Reported {
+struct EventThrottle {
     progress: Option<Instant>,
     slow_disk: bool,
 }
@@ -104,7 +104,7 @@ impl Topic {
             verifies,
             is_crawling: false,
             was_silent: false,
-            reported: Reported::default(),
+            reported: EventThrottle::default(),
             storing: 0,
             own,
         });

@@ -99,7 +99,7 @@ impl Peer {
             progress: SessionProgress::default(),
             role_said: Role::Peer,
             replay_filters: [ReplayFilter::default(); 2],
-            backoff: Backoff::new(),
+            backoff: Backoff::default(),
             retry_at: None,
             comparison: Comparison::new(now),
             ephemeral: Bucket::default(),

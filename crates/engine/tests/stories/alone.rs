@@ -10,7 +10,7 @@ fn neighbor(desk: &mut Desk, up: bool) {
     });
 }
 
-/// What was told: doubts, failures and cuts; and on whose word history is complete.
+/// Counts the adverse events, and lists the voucher of each `HistorySynced`.
 fn told(events: &[SyncEvent]) -> (usize, Vec<NodeId>) {
     let bad = |event: &&SyncEvent| {
         matches!(
@@ -67,8 +67,7 @@ fn a_writer_who_comes_and_goes_takes_nothing_back() {
     }
 }
 
-/// A writer says to have more. It is asked before the archive calls its history complete again; when
-/// it is gone, nobody who can be reached has more.
+/// A writer that claims more is asked before the archive reports complete again, unless it leaves.
 #[test]
 fn a_writer_that_has_more_is_asked_first() {
     let mut desk = Desk::open(1, 1, Role::Archive);

@@ -1,4 +1,4 @@
-//! What ends a doubt, and what raises none (`CMP-33`).
+//! When a topic falls behind, and when it catches up (`CMP-33`).
 
 use osier_core::{EntryHash, Seq, testing::Chain};
 use osier_engine::Convergence;

@@ -146,7 +146,7 @@ fn watermark_ahead() {
     assert_eq!(desk.asked(), 1);
 }
 
-/// Who holds less is not asked, unless it stays behind (`GOS-8`).
+/// A peer with fewer entries is only asked if it stays behind (`GOS-8`).
 #[test]
 fn watermark_behind() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -175,7 +175,7 @@ fn watermark_forged() {
     assert!(!desk.events().iter().any(told));
 }
 
-/// A stranger may claim another state with each word; it costs a session a second.
+/// An untrusted peer's changing claims cost at most one session a second.
 #[test]
 fn a_stranger_with_many_claims_is_asked_now_and_then() {
     let mut desk = Desk::open(2, 1, Role::Peer);

@@ -30,7 +30,7 @@ fn receiving() -> (Desk, SessionKey) {
     (desk, key)
 }
 
-/// `POL-17`: nobody waits without a word, also where the provider is not to blame.
+/// `POL-17`: a wait is reported even if the provider is not to blame.
 #[test]
 fn a_stalled_disk_is_reported_once() {
     let (mut desk, _) = receiving();

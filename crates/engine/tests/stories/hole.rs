@@ -42,7 +42,7 @@ fn a_session_accounts_for_no_hole_that_came_after_it() {
     assert_eq!(count_behind(&mut desk), 1);
 }
 
-/// One that nobody can fill is accepted. When it is filled all the same, the next one is news.
+/// A dangling hole is accepted. If it is filled later, the next hole still causes a resync.
 #[test]
 fn an_accepted_hole_makes_no_room_for_another() {
     let theirs = [inventive()];

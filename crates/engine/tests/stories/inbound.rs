@@ -1,4 +1,4 @@
-//! Sessions that others ask for, and who is remembered.
+//! Inbound sessions and the peer table.
 
 use super::*;
 
@@ -125,7 +125,7 @@ fn a_request_clears_the_peers_earlier_refusal() {
     assert_eq!(desk.asked(), 1);
 }
 
-/// A stranger that is gone is not dialled; when its word comes to count, it is.
+/// A lost peer is redialled only once it is trusted.
 #[test]
 fn a_lost_peer_is_dialled_once_trusted() {
     let mut desk = Desk::open(2, 1, Role::Peer);

@@ -360,7 +360,7 @@ impl Desk {
     }
 }
 
-/// How many doubts it has told; told once.
+/// Drains the events and counts `Behind`.
 fn count_behind(desk: &mut Desk) -> usize {
     let is_doubt = |event: &SyncEvent| matches!(event, SyncEvent::Behind { .. });
     desk.events().into_iter().filter(is_doubt).count()
@@ -390,8 +390,7 @@ fn token(of: u64) -> (NodeId, Token) {
     (node(of), TokenSeal::new(&secret(of)).seal(&point))
 }
 
-/// `POL-17`: who starts again asks a little later, and every node at its own time; who joins asks
-/// at once.
+/// `POL-17`: a restarted node waits a random time; a new member asks at once.
 #[test]
 fn sessions_after_a_restart_are_jittered() {
     assert_eq!(Desk::open(2, 1, Role::Peer).asked(), 1);
@@ -483,7 +482,7 @@ fn a_provider_that_never_answers_is_degraded_at_its_deadline() {
     );
 }
 
-/// Whoever looks must see which provider, which outcome, which deadline.
+/// The state names the provider, its outcome and its deadline.
 #[test]
 fn the_state_says_whom_a_topic_waits_for_and_until_when() {
     let mut desk = Desk::open(2, 0, Role::Peer);

@@ -49,7 +49,7 @@ fn providers_are_audited_in_turn() {
     }
 }
 
-/// Whoever passes gossip on may keep back what it likes: after an hour its word is not enough.
+/// Forwarders can withhold gossip, so a session is forced after an hour.
 #[test]
 fn gossip_alone_is_believed_for_an_hour() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -63,7 +63,7 @@ fn gossip_alone_is_believed_for_an_hour() {
     assert!(matches!(audits[..], [60..70, 120..140]), "{audits:?}");
 }
 
-/// An audit that takes its time when a doubt comes is no reason to ask nobody else.
+/// A slow periodic comparison does not block a resync with another provider.
 #[test]
 fn a_slow_audit_keeps_nobody_else_from_being_asked() {
     for (slow, other) in [(1, 3), (3, 1)] {
@@ -85,8 +85,7 @@ fn a_slow_audit_keeps_nobody_else_from_being_asked() {
     }
 }
 
-/// A connection for sessions closes when nothing is said on it; whoever is still a neighbour can be
-/// reached all the same, and is audited.
+/// Idle session connections close, but a gossip neighbour is still compared with.
 #[test]
 fn a_neighbor_is_audited_though_its_connection_has_closed() {
     let mut desk = Desk::open(2, 1, Role::Peer);

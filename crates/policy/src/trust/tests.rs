@@ -21,8 +21,6 @@ fn owner_is_an_archive_without_a_grant() {
     let list = TrustList::new(node(1));
     assert_eq!(list.trusted(node(1)), Some(Standing::OWNER));
     assert_eq!(list.trusted(node(2)), None);
-    let entry = list.entry(node(1)).unwrap();
-    assert_eq!(entry.source, TrustSource::Owner);
 }
 
 /// `POL-2`: nobody owns a public topic, and the all-zero id is not trusted there.
@@ -30,7 +28,7 @@ fn owner_is_an_archive_without_a_grant() {
 fn public_topic_trusts_nobody() {
     let list = TrustList::new(NodeId::NOBODY);
     assert_eq!(list.trusted(NodeId::NOBODY), None);
-    assert_eq!(list.entries(), []);
+    assert!(list.entries().is_empty());
 }
 
 /// `POL-2`: own list before grant before owner; taken away again, the next one speaks.
@@ -38,10 +36,8 @@ fn public_topic_trusts_nobody() {
 fn strongest_source_wins() {
     let mut list = TrustList::new(node(1));
     list.set_grants([(node(1), REPLAY), (node(2), REPLAY)]);
-    assert_eq!(list.entry(node(1)).unwrap().source, TrustSource::Grant);
     assert_eq!(list.trusted(node(1)), Some(REPLAY));
     list.trust(node(2), ARCHIVE).unwrap();
-    assert_eq!(list.entry(node(2)).unwrap().source, TrustSource::Own);
     assert_eq!(list.trusted(node(2)), Some(ARCHIVE));
     list.forget(node(2));
     assert_eq!(list.trusted(node(2)), Some(REPLAY));
@@ -59,7 +55,7 @@ fn removal_denies() {
         list.distrust(denied).unwrap();
     }
     list.set_grants([(node(2), ARCHIVE), (node(3), ARCHIVE)]);
-    assert_eq!(list.entries(), []);
+    assert!(list.entries().is_empty());
     list.forget(node(3));
     assert_eq!(list.trusted(node(3)), Some(ARCHIVE));
 }
@@ -72,10 +68,10 @@ fn entries_are_what_is_trusted() {
     list.trust(node(4), standing(200, Role::Peer)).unwrap();
     list.distrust(node(5)).unwrap();
     let entries = list.entries();
-    let order: Vec<_> = entries.iter().map(|entry| entry.node).collect();
+    let order: Vec<_> = entries.iter().map(|(_, node)| *node).collect();
     assert_eq!(order, [node(3), node(2), node(1), node(4)]);
-    for entry in entries {
-        assert_eq!(list.trusted(entry.node), Some(entry.standing));
+    for (standing, node) in entries {
+        assert_eq!(list.trusted(node), Some(standing));
     }
 }
 

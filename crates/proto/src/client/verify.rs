@@ -13,13 +13,13 @@ use std::collections::BTreeSet;
 pub(super) use evidence::Counted;
 pub use evidence::Evidence;
 use evidence::{Closed, Covered};
-use osier_core::{Coverage, Duration, EntryHash, Head, Instant, Role, Seq, SignedEntry};
+use osier_core::{Coverage, EntryHash, Head, Instant, Role, Seq, SignedEntry};
 pub(super) use withheld::Withheld;
 
 use super::{ClientConfig, Granted};
 use crate::{
     fault::{Fault, Rule},
-    limit::{MARKER_PARKED_MS, WANT_HASHES_MAX},
+    limit::{MARKER_PARKED, WANT_HASHES_MAX},
     marker::{HistorySyncComplete, SignedMarker, Streamed, lists_holes},
     message::{Message, Mode, Want, Window},
     output::CutReason,
@@ -70,7 +70,7 @@ impl ParkedMarker {
     }
 
     fn deadline(&self) -> Instant {
-        self.since.after(Duration::from_millis(MARKER_PARKED_MS))
+        self.since.after(MARKER_PARKED)
     }
 
     fn stated_count(&self) -> u64 {

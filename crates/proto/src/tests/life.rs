@@ -1,4 +1,4 @@
-//! Silence, signs of life, broken connections and stores, tokens that no longer serve.
+//! Timeouts, keep-alives, broken connections and stores, and outdated tokens.
 
 use osier_core::{Coverage, Duration, Instant, OrderKey};
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::{
     Moved,
     fault::{Fault, Rule},
-    limit::{ALIVE_EVERY_MS, PEER_SILENT_MS, PEER_STALLED_MS},
+    limit::{ALIVE_EVERY, PEER_SILENT, PEER_STALLED},
     marker::FailureReason,
     message::{Alive, Mode, Phase, RefuseReason},
     output::{ClientEnd, ProviderEnd, SessionOutput},
@@ -232,8 +232,8 @@ fn silence_ends_a_session_and_signs_of_life_keep_it() {
     pair.run();
     assert_eq!(pair.client_end(), &ClientEnd::Silent);
     let waited = pair.now.since(Instant::START);
-    assert!(waited >= Duration::from_millis(PEER_SILENT_MS));
-    assert!(waited < Duration::from_millis(PEER_SILENT_MS + 2 * ALIVE_EVERY_MS));
+    assert!(waited >= PEER_SILENT);
+    assert!(waited < Duration::from_millis(PEER_SILENT.as_millis() + 2 * ALIVE_EVERY.as_millis()));
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn signs_of_life_alone_do_not_hold_a_session_for_ever() {
     );
     assert_eq!(pair.client_end(), &ClientEnd::Silent);
     let waited = pair.now.since(Instant::START);
-    assert!(waited >= Duration::from_millis(PEER_STALLED_MS));
+    assert!(waited >= PEER_STALLED);
 }
 
 /// A client whose disk is behind says so by `Alive`, and blames nobody for what it does not read.
@@ -266,7 +266,7 @@ fn a_slow_disk_is_waited_for() {
         pair.pass_time();
     }
     assert!(pair.client_ends.is_empty() && pair.provider_ends.is_empty());
-    assert!(pair.now.since(Instant::START) > Duration::from_millis(PEER_SILENT_MS));
+    assert!(pair.now.since(Instant::START) > PEER_SILENT);
     pair.store_waiting();
     pair.run();
     assert_eq!(pair.evidence().received(), 5);

@@ -69,7 +69,7 @@ fn two_rings_compare_above_the_higher_floor() {
     assert_eq!((pair.stored, pair.evidence().surplus()), (0, 0));
 }
 
-/// One who holds nothing takes all that a ring has, and is told how deep that is.
+/// An empty client receives a whole ring and learns its floor.
 #[test]
 fn an_empty_client_takes_a_whole_ring() {
     let all = time_sorted();

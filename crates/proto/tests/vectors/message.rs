@@ -66,7 +66,7 @@ fn judge_frame(vector: &mut Value) {
     match decoder.next_message() {
         Ok(Some(message)) => {
             vector["yay"] = json!(message.name());
-            if !decoder.is_mid_frame() {
+            if decoder.partial_bytes() == 0 {
                 assert_eq!(encode_frame(&message), bytes, "{}", vector["name"]);
             }
         }

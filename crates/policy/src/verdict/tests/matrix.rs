@@ -152,7 +152,7 @@ fn revoke_during_session() {
     assert_eq!(counts(&trust), None);
 }
 
-/// The node's own word goes before the owner's.
+/// The local trust list overrides the owner.
 #[test]
 fn trust_list_edited_during_session() {
     let mut trust = TrustList::new(node(1));

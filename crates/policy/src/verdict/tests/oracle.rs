@@ -220,7 +220,7 @@ fn deepest<'a>(rows: &[Row<'a>]) -> Option<Row<'a>> {
     rows.iter().copied().min_by(order)
 }
 
-/// Whose word satisfies the rule, if it is satisfied.
+/// The voucher, if the rule is satisfied.
 fn satisfied_by<'a>(rule: Rule, all: &[Row<'a>], held: Contiguous) -> Option<Row<'a>> {
     let drained: Vec<_> = all
         .iter()
