@@ -1,167 +1,155 @@
-//! The appender: what waits is judged, put into as few entries as possible, and written under the
-//! node's key. `OK` goes out when that is durable, and not before (`NOS-32`).
+//! Packs admitted events into as few entries as possible and publishes them under the node's key.
+//! `OK` is sent only once they are durable (`NOS-32`).
 
 use std::{
     collections::{BTreeMap, VecDeque},
     panic::AssertUnwindSafe,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 use futures_util::FutureExt;
 use osier::{Fault, Kind, TopicId};
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::room::IngestPermit;
+use super::budget::IngestPermit;
 use crate::{
+    admission::BatchAdmission,
     clock::Clock,
-    judge::Judge,
     limit,
     peer::{ConnectionEvent, Peer},
-    scan::trouble,
+    scan::index_failure,
     target::Target,
 };
 
-/// Events that wait to be written.
 #[derive(Debug, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingQueue {
     queue: Mutex<VecDeque<Pending>>,
-    came: Notify,
+    notify: Notify,
 }
 
-/// A verified and admitted event, and who waits for its `OK`: it is told something whatever
-/// happens.
+/// A verified event awaiting its `OK`. Dropping it answers with an error.
 #[derive(Debug)]
 pub(super) struct Pending {
     peer: Arc<Peer>,
     event: Event,
     answered: bool,
-    _held: IngestPermit,
+    _permit: IngestPermit,
 }
 
-/// Writes what waits, batch by batch: what comes while a batch is on its way to disk goes into the
-/// next.
+/// Group commit: events that arrive during one write form the next batch.
 #[derive(Debug)]
 pub(crate) struct Appender {
-    /// What waits.
-    pub(crate) waiting: Arc<Waiting>,
-    /// What is held already.
+    pub(crate) waiting: Arc<PendingQueue>,
     pub(crate) index: EventIndex,
-    /// Where it goes.
     pub(crate) target: watch::Receiver<Target>,
-    /// The time.
     pub(crate) clock: Clock,
 }
 
-/// Events of one topic, each with those who wait for it, the first of them its publisher.
-type Fresh = BTreeMap<TopicId, Vec<(Event, Vec<Pending>)>>;
+/// New events by topic, each with its duplicates from the same batch.
+type NewEvents = BTreeMap<TopicId, Vec<(Pending, Vec<Pending>)>>;
 
-impl Waiting {
-    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, held: IngestPermit) {
-        self.lock().push_back(Pending {
+impl PendingQueue {
+    pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
+        self.queue.lock().push_back(Pending {
             peer: Arc::clone(peer),
             event,
             answered: false,
-            _held: held,
+            _permit: permit,
         });
-        self.came.notify_one();
+        self.notify.notify_one();
     }
 
-    /// Takes what goes into one batch; waits until there is something.
+    /// Waits for the next batch.
     pub(super) async fn take(&self) -> Vec<Pending> {
         loop {
-            let taken = self.take_now();
-            if !taken.is_empty() {
-                return taken;
+            let batch = self.take_now();
+            if !batch.is_empty() {
+                return batch;
             }
-            self.came.notified().await;
+            self.notify.notified().await;
         }
     }
 
     fn take_now(&self) -> Vec<Pending> {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         let mut bytes = 0;
         let fits = queue
             .iter()
             .take(limit::APPEND_EVENTS_MAX)
-            .take_while(|it| {
-                bytes += it.event.json().len();
+            .take_while(|pending| {
+                bytes += pending.event.json().len();
                 bytes <= limit::APPEND_BYTES_MAX
             });
         let count = fits.count().max(1).min(queue.len());
-        let taken = queue.drain(..count).collect();
+        let batch = queue.drain(..count).collect();
         if queue.is_empty() {
             *queue = VecDeque::new();
         }
-        taken
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Pending>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        batch
     }
 }
 
 impl Appender {
-    /// Runs until it is dropped.
     pub(crate) async fn run(self) {
         loop {
-            let taken = self.waiting.take().await;
-            // A panic is a bug, and no reason to take no more events.
-            let _ = AssertUnwindSafe(self.append(taken)).catch_unwind().await;
+            let batch = self.waiting.take().await;
+            // A panic must not stop later batches.
+            let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
         }
     }
 
-    async fn append(&self, taken: Vec<Pending>) {
-        // The index is on disk; other tasks go on meanwhile.
-        let fresh = tokio::task::block_in_place(|| self.judge(taken));
+    async fn append(&self, batch: Vec<Pending>) {
+        let fresh = tokio::task::block_in_place(|| self.admit_batch(batch));
         for (topic, events) in fresh {
             self.write(topic, events).await;
         }
     }
 
-    /// Answers what is held or hidden; what is left is new, each event once.
-    fn judge(&self, taken: Vec<Pending>) -> Fresh {
-        let mut judge = match Judge::begin(&self.index, self.clock.now().wall) {
-            Ok(judge) => judge,
+    /// Answers duplicates and hidden events, and returns the rest.
+    fn admit_batch(&self, batch: Vec<Pending>) -> NewEvents {
+        let mut admission = match BatchAdmission::new(&self.index, self.clock.now().wall) {
+            Ok(admission) => admission,
             Err(error) => {
-                let reason = trouble(&error);
-                for it in taken {
-                    it.answer(Published::Refused(reason.clone()));
+                let reason = index_failure(&error);
+                for pending in batch {
+                    pending.answer(Published::Refused(reason.clone()));
                 }
-                return Fresh::new();
+                return NewEvents::new();
             }
         };
-        let mut fresh = Fresh::new();
-        let mut places: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
-        for it in taken {
-            let id = it.event.id();
-            if let Some((topic, at)) = places.get(&id) {
-                fresh.entry(*topic).or_default()[*at].1.push(it);
+        let mut fresh = NewEvents::new();
+        let mut positions: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
+        for pending in batch {
+            let id = pending.event.id();
+            if let Some((topic, at)) = positions.get(&id) {
+                fresh.entry(*topic).or_default()[*at].1.push(pending);
                 continue;
             }
-            match judge.admit(&it.event).map(Admission::answer) {
+            match admission.admit(&pending.event).map(Admission::answer) {
                 Ok(None) => {
-                    let Some(topic) = self.target.borrow().of(&it.event) else {
-                        it.answer(Published::Refused(no_topic()));
+                    let Some(topic) = self.target.borrow().of(&pending.event) else {
+                        pending.answer(Published::Refused(no_topic()));
                         continue;
                     };
                     let events = fresh.entry(topic).or_default();
-                    places.insert(id, (topic, events.len()));
-                    events.push((it.event.clone(), vec![it]));
+                    positions.insert(id, (topic, events.len()));
+                    events.push((pending, Vec::new()));
                 }
-                Ok(Some(answer)) => it.answer(answer),
-                Err(error) => it.answer(Published::Refused(trouble(&error))),
+                Ok(Some(answer)) => pending.answer(answer),
+                Err(error) => pending.answer(Published::Refused(index_failure(&error))),
             }
         }
         fresh
     }
 
-    async fn write(&self, topic: TopicId, events: Vec<(Event, Vec<Pending>)>) {
-        for (event, _) in &events {
-            self.index.db().vouch(event);
+    async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
+        for (first, _) in &events {
+            self.index.db().vouch(&first.event);
         }
-        let entries = bodies(events.iter().map(|(event, _)| event));
+        let entries = bodies(events.iter().map(|(first, _)| &first.event));
         let known = self.target.borrow().topic(topic).cloned();
         let written = match known {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
@@ -171,16 +159,14 @@ impl Appender {
             Ok(_) => Published::Stored,
             Err(error) => Published::Refused(refusal(error)),
         };
-        for (_, waiting) in events {
-            let mut waiting = waiting.into_iter();
-            if let Some(first) = waiting.next() {
-                first.answer(outcome.clone());
+        for (first, duplicates) in events {
+            first.answer(outcome.clone());
+            for duplicate in duplicates {
+                duplicate.answer(match &outcome {
+                    Published::Stored => Published::Duplicate,
+                    other => other.clone(),
+                });
             }
-            let again = match &outcome {
-                Published::Stored => Published::Duplicate,
-                other => other.clone(),
-            };
-            waiting.for_each(|it| it.answer(again.clone()));
         }
     }
 }
@@ -191,10 +177,10 @@ impl Pending {
     }
 
     pub(super) fn answer(mut self, outcome: Published) {
-        self.tell(outcome);
+        self.post(outcome);
     }
 
-    fn tell(&mut self, outcome: Published) {
+    fn post(&mut self, outcome: Published) {
         self.answered = true;
         let id = self.event.id();
         self.peer.post(ConnectionEvent::Published { id, outcome });
@@ -204,23 +190,22 @@ impl Pending {
 impl Drop for Pending {
     fn drop(&mut self) {
         if !self.answered {
-            let sentence = "the relay failed at this event, or stops; try again";
-            self.tell(Published::Refused(Reason::new(Prefix::Error, sentence)));
+            let message = "the relay failed at this event, or stops; try again";
+            self.post(Published::Refused(Reason::new(Prefix::Error, message)));
         }
     }
 }
 
-/// Nobody has said where events like this one go.
 pub(crate) fn no_topic() -> Reason {
-    let sentence = "no topic takes this event: the relay's operator has to choose one";
-    Reason::new(Prefix::Blocked, sentence)
+    let message = "no topic takes this event: the relay's operator has to choose one";
+    Reason::new(Prefix::Blocked, message)
 }
 
-/// Our own trouble in a client's terms.
+/// Logs a storage error and returns the reason to give the client.
 fn refusal(error: &osier::Error) -> Reason {
     if error.fault() == Fault::Busy {
-        let sentence = "too much waits to be stored; try again";
-        return Reason::new(Prefix::RateLimited, sentence);
+        let message = "too much waits to be stored; try again";
+        return Reason::new(Prefix::RateLimited, message);
     }
     tracing::error!(%error, "events cannot be stored");
     Reason::new(
@@ -234,22 +219,22 @@ mod tests {
     use osier_nostr::{ConnectionId, nip::nip17::Viewer, testing};
 
     use super::*;
-    use crate::ingest::room::Room;
+    use crate::ingest::budget::IngestBudget;
 
-    /// NOS-40: a client that gets no `OK` waits for ever, and is at last read from no more.
+    /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
     fn an_event_that_is_lost_is_answered() {
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
-        let room = Arc::new(Room::of(9, 9));
-        let waiting = Waiting::default();
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let waiting = PendingQueue::default();
         for n in 1..3 {
-            let held = Room::hold(&room, &peer, 1);
-            waiting.push(&peer, testing::note(1, n, ""), held);
+            let permit = budget.reserve(&peer, 1);
+            waiting.push(&peer, testing::note(1, n, ""), permit);
         }
-        let mut taken = waiting.take_now().into_iter();
-        taken.next().unwrap().answer(Published::Stored);
-        drop(taken);
-        let said: Vec<_> = peer.take_mail().into_iter().collect();
+        let mut batch = waiting.take_now().into_iter();
+        batch.next().unwrap().answer(Published::Stored);
+        drop(batch);
+        let said: Vec<_> = peer.take_events().into_iter().collect();
         match &said[..] {
             [
                 ConnectionEvent::Published {

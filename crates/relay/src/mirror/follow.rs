@@ -1,87 +1,79 @@
-//! Going on with what a relay gets from now on.
+//! Follows a relay's live events.
 
 use std::convert::Infallible;
 
-use osier_nostr::{Filter, RelayMessage, SubscriptionId, UnverifiedEvent};
+use osier_nostr::{RelayMessage, SubscriptionId, UnverifiedEvent};
 use tokio::time::Instant;
 
-use super::{Link, Mirror, MirrorError, Mirrored, Order, Target, request::Page, words};
+use super::{Mirror, Mirrored, Order, Result, Target, Transfer, reason_text, request::Page};
 use crate::limit;
 
-const DOING: &str = "to send live events";
+const ACTION: &str = "to send live events";
 
 impl Mirror {
-    /// Carries an order out, and takes in what the relay gets meanwhile and after that, until a
-    /// connection ends: whoever calls it connects again. `told` hears what the order did, once.
-    ///
-    /// # Errors
-    /// As [`Mirror::run`], or if the relay gives no sign of life any more; always one in the end.
+    /// Like [`Mirror::run`], but also stores live events until the connection fails. `on_synced`
+    /// receives the run's report. The caller reconnects.
     pub async fn follow(
         &self,
         target: &Target,
         order: &Order,
-        told: impl FnOnce(&Mirrored) + Send,
-    ) -> Result<Infallible, MirrorError> {
-        let key = order.key.clone();
-        let mut link = Link::open(&order.url, key, order.patience, self.clock).await?;
-        link.introduce().await?;
-        // First, so that nothing falls between the two. Of what is stored one event, since relays
-        // differ in what they make of none; it comes with the order.
+        on_synced: impl FnOnce(&Mirrored) + Send,
+    ) -> Result<Infallible> {
+        let mut transfer = Transfer::connect(self, target, order).await?;
+        // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
+        // one stored event and discard it.
         let filter = order.filter.clone().with_limit(Some(1));
-        let (id, _) = link.subscribe(DOING, &filter, &mut Page::default()).await?;
-        let mut live = Box::pin(self.live(&mut link, target, (&id, &order.filter)));
+        let (id, _) = transfer
+            .link
+            .subscribe(ACTION, &filter, &mut Page::default())
+            .await?;
+        let mut live = Box::pin(transfer.store_live(&id));
         tokio::select! {
             ended = &mut live => return ended,
-            done = Box::pin(self.run(target, order)) => told(&done?),
+            report = Box::pin(self.run(target, order)) => on_synced(&report?),
         }
         live.await
     }
-
-    /// Takes in what comes, batch by batch.
-    async fn live(
-        &self,
-        link: &mut Link,
-        target: &Target,
-        wanted: (&SubscriptionId, &Filter),
-    ) -> Result<Infallible, MirrorError> {
-        let mut done = Mirrored::default();
-        loop {
-            let mut events = Vec::new();
-            let gathered = gather(link, wanted, &mut events).await;
-            let events: Vec<&UnverifiedEvent> = events.iter().collect();
-            self.take((link, target), &events, &mut done).await?;
-            gathered?;
-        }
-    }
 }
 
-/// Waits for an event, and then a moment for those that follow it. What has come is there also when
-/// this fails.
-async fn gather(
-    link: &mut Link,
-    (own, filter): (&SubscriptionId, &Filter),
-    events: &mut Vec<UnverifiedEvent>,
-) -> Result<(), MirrorError> {
-    let mut until: Option<Instant> = None;
-    while events.len() < limit::MIRROR_IDS {
-        let patience = match until {
-            None => link.patience(),
-            Some(until) => until.saturating_duration_since(Instant::now()),
-        };
-        match link.next(DOING, patience).await? {
-            Some(RelayMessage::Event { id, event }) if id == *own => {
-                if event.claims_to_match(filter) {
-                    events.push(event);
-                    until.get_or_insert_with(|| Instant::now() + limit::MIRROR_GATHER);
-                }
-            }
-            Some(RelayMessage::Closed { id, reason }) if id == *own => {
-                return Err(link.refused(DOING, &words(&reason)));
-            }
-            Some(_) => {}
-            None if until.is_some() => return Ok(()),
-            None => link.ping(DOING).await?,
+impl Transfer<'_> {
+    async fn store_live(&mut self, id: &SubscriptionId) -> Result<Infallible> {
+        loop {
+            let mut events = Vec::new();
+            let result = self.next_batch(id, &mut events).await;
+            self.store(&events.iter().collect::<Vec<_>>()).await?;
+            result?;
         }
     }
-    Ok(())
+
+    /// Waits for an event, then briefly for more. `events` is valid even after an error.
+    async fn next_batch(
+        &mut self,
+        own: &SubscriptionId,
+        events: &mut Vec<UnverifiedEvent>,
+    ) -> Result<()> {
+        let link = &mut self.link;
+        let mut until: Option<Instant> = None;
+        while events.len() < limit::MIRROR_IDS {
+            let patience = match until {
+                None => link.patience,
+                Some(until) => until.saturating_duration_since(Instant::now()),
+            };
+            match link.next(ACTION, patience).await? {
+                Some(RelayMessage::Event { id, event }) if id == *own => {
+                    if event.claims_to_match(&self.order.filter) {
+                        events.push(event);
+                        until.get_or_insert_with(|| Instant::now() + limit::MIRROR_BATCH_DELAY);
+                    }
+                }
+                Some(RelayMessage::Closed { id, reason }) if id == *own => {
+                    return Err(link.refused(ACTION, &reason_text(&reason)));
+                }
+                Some(_) => {}
+                None if until.is_some() => return Ok(()),
+                None => link.ping(ACTION).await?,
+            }
+        }
+        Ok(())
+    }
 }
