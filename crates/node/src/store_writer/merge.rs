@@ -1,4 +1,4 @@
-//! A store transaction's outcome, dealt out to the commits that were merged into it.
+//! Splits a transaction's result among the commits that were merged into it.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,10 @@ use osier_engine::Commit;
 use osier_proto::Lsn;
 use osier_store::{Committed, CommittedTopic, InsertOutcome};
 
-/// A transaction's outcome, dealt out to the commits that were merged into it.
 pub(super) struct Merge {
     committed: Committed,
-    /// How many of a topic's entries have been dealt out.
-    dealt: BTreeMap<TopicId, usize>,
+    /// Entries per topic already assigned to a commit.
+    assigned: BTreeMap<TopicId, usize>,
 }
 
 /// One commit's part.
@@ -29,45 +28,44 @@ impl Merge {
     pub(super) fn new(committed: Committed) -> Self {
         Self {
             committed,
-            dealt: BTreeMap::new(),
+            assigned: BTreeMap::new(),
         }
     }
 
     pub(super) fn topic(&mut self, topic: TopicId) -> &mut CommittedTopic {
-        let made = self.committed.topics.get_mut(&topic);
-        made.expect("a commit with entries has made its topic")
+        let result = self.committed.topics.get_mut(&topic);
+        result.expect("a commit with entries has made its topic")
     }
 
-    /// A commit's part; none for one without entries. Commits come in the order of the merge.
+    /// Call once per commit, in order. Returns `None` for a commit without entries.
     pub(super) fn part(&mut self, commit: &Commit) -> Option<Part> {
         if commit.entries.is_empty() {
             return None;
         }
-        let from = self.dealt.entry(commit.topic).or_default();
+        let from = self.assigned.entry(commit.topic).or_default();
         let upto = *from + commit.entries.len();
-        let made = self.committed.topics.get_mut(&commit.topic)?;
-        let fates = made.entries.get(*from..upto)?;
+        let result = self.committed.topics.get_mut(&commit.topic)?;
+        let outcomes = result.entries.get(*from..upto)?;
         *from = upto;
-        let mut appended: Vec<(Lsn, EntryHash)> = new_entries(fates).collect();
-        let withheld = fates
+        let mut appended: Vec<(Lsn, EntryHash)> = new_entries(outcomes).collect();
+        let withheld = outcomes
             .iter()
-            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
-        let withheld = withheld.map(|(hash, _)| *hash).collect();
-        let last = upto == made.entries.len();
+            .filter(|(_, outcome)| *outcome == InsertOutcome::Withheld)
+            .map(|(hash, _)| *hash)
+            .collect();
+        let last = upto == result.entries.len();
         if last {
-            // What had waited comes with the last commit of the transaction that let it in.
-            appended.append(&mut made.released);
+            // Entries released from quarantine are attributed to the topic's last commit.
+            appended.append(&mut result.released);
         }
-        // The log is in causal order, which need not be that of the commit.
+        // The log is in causal order, which may differ from the commit's.
         appended.sort_unstable();
         let mine = |fork: &ForkProof| {
             let mut signers = commit.entries.iter().map(Verified::signer);
             !appended.is_empty() && signers.any(|signer| signer == fork.author)
         };
-        let forked = made.forked.iter().filter(|fork| mine(fork)).copied();
-        let forked: Vec<ForkProof> = forked.collect();
-        made.forked.retain(|fork| !forked.contains(fork));
-        let opened = |(lsn, _): &&(Lsn, EntryHash)| made.opened.binary_search(lsn).is_ok();
+        let forked = result.forked.extract_if(.., |fork| mine(fork)).collect();
+        let opened = |(lsn, _): &&(Lsn, EntryHash)| result.opened.binary_search(lsn).is_ok();
         Some(Part {
             forked,
             holes_opened: appended.iter().filter(opened).count() as u64,
@@ -79,9 +77,9 @@ impl Merge {
 }
 
 pub(super) fn new_entries(
-    fates: &[(EntryHash, InsertOutcome)],
+    outcomes: &[(EntryHash, InsertOutcome)],
 ) -> impl Iterator<Item = (Lsn, EntryHash)> + '_ {
-    fates.iter().filter_map(|(hash, fate)| match fate {
+    outcomes.iter().filter_map(|(hash, outcome)| match outcome {
         InsertOutcome::New(lsn) => Some((*lsn, *hash)),
         InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => None,
     })
