@@ -103,7 +103,7 @@ impl Completion {
 
     pub(super) fn camps(&self) -> Vec<(StateHash, Vec<NodeId>)> {
         match &self.reported {
-            Report::Diverged(camps) => as_told(camps.clone()),
+            Report::Diverged(camps) => groups_as_pairs(camps.clone()),
             _ => Vec::new(),
         }
     }
@@ -440,11 +440,11 @@ fn report_diverged(reported: &Report, camps: Vec<AgreementGroup>) -> (Report, Ve
     if *reported == new {
         return (new, Vec::new());
     }
-    let camps = as_told(camps);
+    let camps = groups_as_pairs(camps);
     (new, vec![SyncEvent::Diverged { camps }])
 }
 
-pub(super) fn as_told(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
+pub(super) fn groups_as_pairs(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
     let pairs = camps.into_iter().map(|camp| (camp.state, camp.members));
     pairs.collect()
 }

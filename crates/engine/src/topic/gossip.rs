@@ -105,7 +105,7 @@ impl Topic {
             Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
             Gossip::Announce { .. } => self.record_claim(signer, Claim::entry(cx.now), cx),
             Gossip::Watermark(watermark) => self.on_watermark(signer, &watermark, cx),
-            Gossip::Provider { role } => peer.role_said = role,
+            Gossip::Provider { role } => peer.claimed_role = role,
             Gossip::Ephemeral { kind, item } => {
                 // Excess items cost us only the signature check.
                 if peer.ephemeral.take(EPHEMERAL_RECEIVED, cx.now) {

@@ -226,7 +226,7 @@ impl Topic {
         });
         let peer = self.peer_mut(provider, cx.now);
         peer.unanswered = None;
-        peer.role_said = role;
+        peer.claimed_role = role;
         peer.progress.session = Some(session);
         if verifies && mode != Mode::Equal {
             // Gossip failed to keep us in sync, so link up directly.

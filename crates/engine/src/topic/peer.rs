@@ -70,7 +70,7 @@ pub(crate) struct Peer {
     pub(crate) session: Option<OutboundSession>,
     pub(crate) progress: SessionProgress,
     /// Self-declared, and only used for display.
-    pub(crate) role_said: Role,
+    pub(crate) claimed_role: Role,
     /// One for watermarks and announcements, one for role messages.
     replay_filters: [ReplayFilter; 2],
     pub(crate) backoff: Backoff,
@@ -97,7 +97,7 @@ impl Peer {
             unanswered: None,
             session: None,
             progress: SessionProgress::default(),
-            role_said: Role::Peer,
+            claimed_role: Role::Peer,
             replay_filters: [ReplayFilter::default(); 2],
             backoff: Backoff::default(),
             retry_at: None,

@@ -3,7 +3,7 @@
 use osier_core::{Instant, NodeId, StateHash};
 use osier_policy::{Convergence, Outcome, Verdict, no_provider_at, silent_at, verdict};
 
-use super::{Topic, completion::as_told, peer::Peer};
+use super::{Topic, completion::groups_as_pairs, peer::Peer};
 use crate::{
     event::{ProviderOutcome, ProviderState, Synced, TopicPhase, TopicState},
     proof::Drained,
@@ -61,7 +61,7 @@ fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeI
         Verdict::Synced {
             convergence: Convergence::Diverged { camps },
             ..
-        } if topic.completion.is_synced() => as_told(camps.clone()),
+        } if topic.completion.is_synced() => groups_as_pairs(camps.clone()),
         _ => topic.completion.camps(),
     }
 }
@@ -88,7 +88,7 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         node,
         trusted: standing.is_some(),
         rank: standing.map(|standing| standing.rank.get()),
-        role: standing.map_or(peer.role_said, |standing| standing.role),
+        role: standing.map_or(peer.claimed_role, |standing| standing.role),
         connected: peer.is_reached(),
         outcome_kind: outcome_kind(peer),
         session_phase: match peer.outcome {
