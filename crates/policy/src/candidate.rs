@@ -1,4 +1,4 @@
-//! Who counts, best first; who is open; which providers agree.
+//! Ranks the trusted providers and groups them by state.
 
 use osier_core::{Completeness, Coverage, NodeId, OrderKey, StateHash, limit::AWAY_LISTED_MAX};
 
@@ -25,14 +25,13 @@ pub(crate) struct Candidate<'a, P> {
 }
 
 impl<'a, P: Proof> Candidate<'a, P> {
-    /// Its proof, if it counts: a provider that left no longer vouches for the present (`POL-2`).
+    /// Its proof, which only counts while it is connected (`POL-2`).
     pub(crate) fn proof(&self) -> Option<&'a P> {
         self.provider.proof()
     }
 
-    /// What its proof may be said to cover. Only an archive says `Complete`, since only an archive
-    /// undertakes to keep everything, and only while it is itself complete; else it vouches for
-    /// nothing (`POL-5`).
+    /// The coverage that its proof supports (`POL-5`). Only an archive promises to keep everything,
+    /// so only an archive yields `Complete`. An incomplete archive yields `None`.
     pub(crate) fn coverage(&self) -> Option<Coverage> {
         let proof = self.proof()?;
         match proof.coverage() {
@@ -51,13 +50,12 @@ impl<'a, P: Proof> Candidate<'a, P> {
         self.provider.connected && self.provider.outcome.is_open()
     }
 
-    /// Whether it has drained and is known to lack a part of the history, or may lack one.
+    /// Whether it has drained but may lack history itself.
     pub(crate) fn is_incomplete_archive(&self) -> bool {
         self.proof().is_some() && self.coverage().is_none()
     }
 
-    /// Whether it is to be counted among the connected. A silent one is as if it were not in the
-    /// trust list, until a late marker comes (`POL-17`).
+    /// Whether it counts towards the size of a majority (`POL-17`). Silent providers do not.
     pub(crate) const fn has_vote(&self) -> bool {
         self.provider.connected && !matches!(self.provider.outcome, Outcome::Silent { .. })
     }
@@ -78,8 +76,8 @@ pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
     candidates
 }
 
-/// An outdated provider lacks at most what the nodes that it names hold. A client that has drained
-/// those itself need not wait for the provider to catch up with them.
+/// An outdated provider lacks only entries of the nodes that it lists. If we have drained those
+/// too, we need not wait for it to catch up.
 fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     let has_drained = |node| {
         facts
@@ -97,63 +95,53 @@ fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     }
 }
 
-/// Those whose outcome is open, best first.
+/// The candidates that may still drain, best first.
 pub(crate) fn open<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<NodeId> {
-    let open = candidates
+    candidates
         .into_iter()
-        .filter(|candidate| candidate.is_open());
-    open.map(|candidate| candidate.node).collect()
+        .filter_map(|it| it.is_open().then_some(it.node))
+        .collect()
 }
 
-/// The drained one that reaches back furthest; of equals the best (`POL-6`).
+/// The drained candidate that reaches back furthest; ties go to the best (`POL-6`).
 pub(crate) fn deepest<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Option<&'a Candidate<'a, P>> {
-    let drained = candidates
+    candidates
         .into_iter()
-        .filter_map(|candidate| Some((candidate, floor(candidate.coverage()?))));
-    drained
-        .min_by_key(|(_, floor)| *floor)
-        .map(|(candidate, _)| candidate)
+        .filter(|it| it.coverage().is_some())
+        .min_by_key(|it| it.coverage()?.floor())
 }
 
-/// `None`, the lowest, when nothing has been dropped.
-const fn floor(coverage: Coverage) -> Option<OrderKey> {
-    match coverage {
-        Coverage::Complete => None,
-        Coverage::From { floor } => Some(floor),
-    }
-}
-
-/// The drained ones by state hash: each camp and its members best first (`POL-6`).
-pub(crate) fn camps<'a, P: Proof + 'a>(
+/// Groups drained candidates by state hash, keeping the best first (`POL-6`).
+pub(crate) fn groups_by_state<'a, P: Proof + 'a>(
     candidates: impl IntoIterator<Item = &'a Candidate<'a, P>>,
 ) -> Vec<AgreementGroup> {
-    let mut camps: Vec<AgreementGroup> = Vec::new();
+    let mut groups: Vec<AgreementGroup> = Vec::new();
     for candidate in candidates {
         let Some(state) = candidate.proof().map(Proof::state) else {
             continue;
         };
-        match camps.iter_mut().find(|camp| camp.state == state) {
-            Some(camp) => camp.members.push(candidate.node),
-            None => camps.push(AgreementGroup {
+        match groups.iter_mut().find(|group| group.state == state) {
+            Some(group) => group.members.push(candidate.node),
+            None => groups.push(AgreementGroup {
                 state,
                 members: vec![candidate.node],
             }),
         }
     }
-    camps
+    groups
 }
 
-/// The members of the camp with this state.
-pub(crate) fn camp(camps: &[AgreementGroup], state: StateHash) -> &[NodeId] {
-    let found = camps.iter().find(|camp| camp.state == state);
-    found.map_or(&[], |camp| &camp.members)
+/// The members of the group with this state.
+pub(crate) fn members_in(groups: &[AgreementGroup], state: StateHash) -> &[NodeId] {
+    let found = groups.iter().find(|group| group.state == state);
+    found.map_or(&[], |group| &group.members)
 }
 
-/// How many; the trust list is bounded far below the range of `u32`.
+/// Never saturates in practice: the trust list is far smaller.
 pub(crate) fn count(nodes: &[NodeId]) -> u32 {
     u32::try_from(nodes.len()).unwrap_or(u32::MAX)
 }
