@@ -1,61 +1,54 @@
-//! When to send a watermark: the Trickle algorithm (RFC 6206). Often after a change, rarely while
-//! all agree, not at all when neighbours have already said the same (`GOS-8`).
+//! Schedules watermarks with Trickle, RFC 6206: frequent after a change, rare while all agree, and
+//! suppressed when others have sent the same (`GOS-8`).
 //!
-//! Trickle is made for a radio, where who speaks is heard at once. In a swarm a word takes some
-//! hops, and till it has come to all, others speak: in step with the number of nodes. So a node
-//! that hears too many at once takes its time from then on (`GOS-8`).
+//! Trickle assumes instant broadcast. Gossip takes several hops, so duplicates grow with the swarm.
+//! A node that hears too many therefore lengthens its minimum interval.
 
 use osier_core::{Duration, Instant};
 
-/// Shortest interval: a change is told within a second.
+/// A change is announced within a second.
 const INTERVAL_MIN: Duration = Duration::from_millis(1_000);
-/// Longest interval, 256 times the shortest: an idle topic costs a message in four minutes.
+/// An idle topic costs one message every four minutes.
 const INTERVAL_MAX: Duration = Duration::from_millis(256_000);
-/// Consistent messages heard in an interval that make ours superfluous (RFC 6206, "k").
+/// Consistent messages per interval that suppress ours ("k" in the RFC).
 const REDUNDANCY: u32 = 2;
-/// More than so many of those whom we could have spoken for, in one interval, are too many.
+/// More consistent messages than this per interval indicate a crowd.
 const CROWD_HEARD: u32 = 8;
-/// How often the shortest interval is doubled at first, where the word of an archive is enough. A
-/// swarm without one finds it too long and halves it.
+/// Initial doublings of a non-archive's minimum interval. They decay if no archive is heard.
 const CROWD_START: u32 = 2;
-/// How often the shortest interval is doubled at most: to 256 s. Wild guess.
+/// Caps the minimum interval at 256 s. Wild guess.
 const CROWD_MAX: u32 = 8;
-/// How intervals grow.
 const GROWTH: u64 = 2;
-/// How they grow where the word of an archive is enough. An archive's intervals grow as time since
-/// the change does, and it is silent for one and a half of them at most; half of three times that
-/// time is as long.
+/// An archive is silent for up to 1.5 of its intervals. Growing fourfold makes a member's listening
+/// half-interval at least that long, so the archive always sends first.
 const CROWD_GROWTH: u64 = 4;
 
-/// One topic's timer. All times are the caller's; `random` is any 64 random bits.
-///
-/// Public for models of swarms that are too large for engines: they must use the same timer.
+/// One topic's Trickle timer. `random` is always 64 random bits.
 #[derive(Debug, Clone)]
 pub struct Trickle {
     interval: Duration,
-    /// When to speak, until it has been decided; then when the interval ends.
+    /// The transmission time within the interval ("t" in the RFC).
     next: Instant,
     ends: Instant,
     decided: bool,
-    spoke: bool,
-    /// Words that count against ours in this interval.
+    sent: bool,
+    /// Consistent messages in this interval ("c" in the RFC).
     heard: u32,
-    /// Of these, words that ours would have made superfluous.
+    /// Those among them that ours could have suppressed.
     crowd_heard: u32,
-    /// How often the shortest interval is doubled.
+    /// Doublings of the minimum interval.
     crowd: u32,
 }
 
 impl Trickle {
-    /// Starts with the shortest interval: 1 s for an archive, 4 s for the others, so that an
-    /// archive's word is there before they would speak.
+    /// Starts at 1 s for an archive and 4 s for others, so that archives send first.
     pub fn new(now: Instant, is_archive: bool, random: u64) -> Self {
         let mut timer = Self {
             interval: INTERVAL_MIN,
             next: now,
             ends: now,
             decided: false,
-            spoke: false,
+            sent: false,
             heard: 0,
             crowd_heard: 0,
             crowd: if is_archive { 0 } else { CROWD_START },
@@ -79,7 +72,7 @@ impl Trickle {
         self.next = now.after(Duration::from_nanos(half + random % half.max(1)));
         self.ends = now.after(interval);
         self.decided = false;
-        self.spoke = false;
+        self.sent = false;
         self.heard = 0;
         self.crowd_heard = 0;
         assert!(self.next <= self.ends, "the point lies in the interval");
@@ -90,48 +83,48 @@ impl Trickle {
         if self.decided { self.ends } else { self.next }
     }
 
-    /// A node said what we would have said, and one like us could be silent.
+    /// Counts a matching watermark from a node of equal weight.
     pub fn hear_consistent(&mut self) {
         self.heard = self.heard.saturating_add(1);
         self.crowd_heard = self.crowd_heard.saturating_add(1);
     }
 
-    /// One said it whose word is enough: we need not.
+    /// Suppresses this interval's watermark.
     pub fn hear_enough(&mut self) {
         self.heard = self.heard.max(REDUNDANCY);
     }
 
-    /// Something differs: back to the shortest interval, unless already there (step 6).
+    /// Returns to the minimum interval after an inconsistency (step 6).
     pub fn reset(&mut self, now: Instant, random: u64) {
         if self.interval > self.shortest() {
-            self.learn();
+            self.adapt();
             self.begin(now, self.shortest(), random);
         }
     }
 
-    /// Whether to speak now.
+    /// Advances the timer and returns whether to send a watermark now.
     pub fn on_time(&mut self, now: Instant, random: u64) -> bool {
-        let mut speak = false;
+        let mut send = false;
         if !self.decided && now >= self.next {
             self.decided = true;
-            speak = self.heard < REDUNDANCY;
-            self.spoke = speak;
+            send = self.heard < REDUNDANCY;
+            self.sent = send;
         }
         if now >= self.ends {
-            self.learn();
+            self.adapt();
             let growth = if self.crowd > 0 { CROWD_GROWTH } else { GROWTH };
             let grown = self.interval.times(growth).max(self.shortest());
             self.begin(now, grown.min(self.longest()), random);
         }
-        speak
+        send
     }
 
-    /// What the interval that ends says of the crowd: too many spoke, or ours was needed.
-    fn learn(&mut self) {
+    /// Adapts the minimum interval to the number of duplicates just heard.
+    fn adapt(&mut self) {
         if self.crowd_heard > CROWD_HEARD {
             let more = (self.crowd_heard / (CROWD_HEARD / 2)).ilog2();
             self.crowd = (self.crowd + more).min(CROWD_MAX);
-        } else if self.spoke && self.heard < REDUNDANCY {
+        } else if self.sent && self.heard < REDUNDANCY {
             self.crowd = self.crowd.saturating_sub(1);
         }
     }
@@ -156,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn calm_costs_a_message_a_doubling() {
+    fn an_idle_topic_sends_once_per_interval() {
         assert!(
             (8..=11).contains(&sent_in_ten_minutes(0)),
             "{}",
@@ -165,12 +158,12 @@ mod tests {
     }
 
     #[test]
-    fn what_two_neighbours_said_is_not_said_again() {
+    fn two_matching_watermarks_suppress_ours() {
         assert_eq!(sent_in_ten_minutes(2), 0);
     }
 
     #[test]
-    fn an_archives_word_is_enough() {
+    fn one_archive_watermark_suppresses_ours() {
         let mut timer = Trickle::new(Instant::START, true, 3);
         for _ in 0..20 {
             timer.hear_enough();
@@ -221,7 +214,7 @@ mod tests {
 
     /// `GOS-8`: many at once make a node slow, being needed makes it fast again.
     #[test]
-    fn a_crowd_takes_its_time() {
+    fn duplicates_lengthen_the_interval() {
         let mut timer = Trickle::new(Instant::START, true, 3);
         assert_eq!(shortest_after(&mut timer, 8), INTERVAL_MIN);
         assert_eq!(shortest_after(&mut timer, 64), INTERVAL_MIN.times(16));

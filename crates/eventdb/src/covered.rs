@@ -1,6 +1,7 @@
-//! What of other relays has been read to its end (`NOS-72`). It lies beside the log that the events
-//! went to, so it never says more than the log holds: a backup is without it, and an index that is
-//! built anew begins with nothing. Whatever is not there is read again.
+//! Mirror progress: the time spans fully read from other relays (`NOS-72`).
+//!
+//! It shares the log's file, so it never claims more than the log holds. Backups and rebuilds omit
+//! it, and the spans are then read again.
 
 use std::collections::BTreeSet;
 
@@ -8,24 +9,29 @@ use osier_core::TopicId;
 use osier_nostr::{Coverage, Filter, PublicKey, Seconds, Span};
 use redb::{ReadableTable, TableDefinition, TableError};
 
-use crate::{error::EventDbError, index::EventIndex, limit::COVERED_SPANS_MAX, row::damaged};
+use crate::{
+    error::{Context, EventDbError},
+    index::EventIndex,
+    key::{concat, part},
+    limit::COVERED_SPANS_MAX,
+    row::damaged,
+};
 
-/// Digest of what was asked for, and the first second of a stretch, to the last second of it. Made
-/// when it is first written, so it is in no list of tables.
+/// Source digest and first second to last second. Created on first write, so not in `schema`.
 const COVERED: TableDefinition<'static, &[u8; 24], &[u8; 8]> =
     TableDefinition::new("nostr_covered");
 
-/// Names what is read: of which relay, into which logs, which events, and as whom.
+/// A digest of the relay, destination logs, filter and authenticated key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CoveredKey([u8; 16]);
 
-/// The logs of topics, by the numbers that the store gives them. A topic that was left and is
-/// joined again has another: what was known of the one that is gone is not known of the new one.
+/// The store's numbers for some topics. A rejoined topic gets a new number, and so inherits no
+/// coverage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logs(Vec<u8>);
 
 impl CoveredKey {
-    /// The name of what these say; times and limit of the filter take no part.
+    /// Ignores the filter's times and limit.
     pub fn new(relay: &str, logs: &Logs, filter: &Filter, who: Option<PublicKey>) -> Self {
         let filter = filter.clone().with_since(None).with_until(None);
         let filter = filter.with_limit(None).to_json();
@@ -35,66 +41,47 @@ impl CoveredKey {
             hasher.update(&(part.len() as u64).to_be_bytes());
             hasher.update(part);
         }
-        let mut key = [0; 16];
-        key.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
-        Self(key)
+        Self(part(hasher.finalize().as_bytes(), 0))
     }
 
     fn row(self, since: u64) -> [u8; 24] {
-        let mut row = [0; 24];
-        row[..16].copy_from_slice(&self.0);
-        row[16..].copy_from_slice(&since.to_be_bytes());
-        row
+        concat(&[&self.0, &since.to_be_bytes()])
     }
 }
 
 impl EventIndex {
-    /// The logs of these topics; of one that this node does not take part in there is none.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Identifies the logs of these topics, skipping those that are not joined.
     pub fn logs(&self, topics: &[TopicId]) -> Result<Logs, EventDbError> {
-        let fail = |cause| EventDbError::new("look up a topic in", cause);
-        let txn = self.store.begin_read().map_err(fail)?;
+        let doing = "look up a topic in";
+        let txn = self.store.begin_read().context(doing)?;
         let mut bytes = Vec::new();
         for topic in BTreeSet::from_iter(topics) {
-            let number = self.store.topic_number(&txn, topic).map_err(fail)?;
+            let number = self.store.topic_number(&txn, topic).context(doing)?;
             bytes.extend(number.iter().flat_map(|number| number.get().to_be_bytes()));
         }
         Ok(Logs(bytes))
     }
 
-    /// What has been read to its end.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The spans that have been fully read.
     pub fn coverage(&self, key: CoveredKey) -> Result<Coverage, EventDbError> {
-        let fail = |cause| EventDbError::new("look up what was read in", cause);
-        let txn = self.store.begin_read();
-        let txn = txn.map_err(|cause| EventDbError::new("look up what was read in", cause))?;
-        match txn.open_table(COVERED) {
-            Ok(table) => read(&table, key).map_err(fail),
+        let doing = "read mirror progress from";
+        match self.store.begin_read().context(doing)?.open_table(COVERED) {
             Err(TableError::TableDoesNotExist(_)) => Ok(Coverage::none()),
-            Err(error) => Err(fail(error.into())),
+            table => read(&table.context(doing)?, key).context(doing),
         }
     }
 
-    /// Notes that a stretch has been read to its end, under each of these names. Durable when this
-    /// returns; what it speaks of must be durable before.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Durably marks a span as read under each key. Its events must already be durable.
     pub fn cover(&self, keys: &[CoveredKey], span: Span) -> Result<(), EventDbError> {
-        let written = self.store.project("note what was read in", |txn, _| {
+        let written = self.store.project("record mirror progress in", |txn, _| {
             let mut table = txn.open_table(COVERED)?;
             for key in keys {
                 let mut coverage = read(&table, *key)?;
-                let held = coverage.clone();
-                coverage.add(span);
-                coverage.keep(COVERED_SPANS_MAX);
-                for span in held.spans() {
+                for span in coverage.spans() {
                     table.remove(&key.row(span.since.get()))?;
                 }
+                coverage.add(span);
+                coverage.keep(COVERED_SPANS_MAX);
                 for span in coverage.spans() {
                     let until = span.until.get().to_be_bytes();
                     table.insert(&key.row(span.since.get()), &until)?;
@@ -102,7 +89,7 @@ impl EventIndex {
             }
             Ok(())
         });
-        written.map_err(|cause| EventDbError::new("note what was read in", cause))
+        written.context("record mirror progress in")
     }
 }
 
@@ -114,16 +101,12 @@ fn read(
     let mut coverage = Coverage::none();
     for row in table.range::<&[u8; 24]>(&from..=&to)? {
         let (since, until) = row?;
-        let (_, since) = since
-            .value()
-            .split_last_chunk()
-            .ok_or_else(|| damaged("a span"))?;
-        let since = Seconds::new(u64::from_be_bytes(*since));
+        let since = Seconds::new(u64::from_be_bytes(part(since.value(), 16)));
         let until = Seconds::new(u64::from_be_bytes(*until.value()));
         let span = since
             .zip(until)
             .and_then(|(since, until)| Span::between(since, until));
-        coverage.add(span.ok_or_else(|| damaged("a row of what was read"))?);
+        coverage.add(span.ok_or_else(|| damaged("a coverage row"))?);
     }
     Ok(coverage)
 }

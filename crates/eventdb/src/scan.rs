@@ -1,27 +1,27 @@
 //! Stored events for a request, in chunks.
 
-use std::{
-    sync::Arc,
-    task::{Poll, ready},
-};
+use std::task::{Poll, ready};
 
 use osier_nostr::{
-    Event, EventId, EventKind, Filter, Page, Seconds, limit as nostr_limit,
+    Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
     nip::{nip01::Version, nip17::Viewer},
 };
 
 use crate::{
-    error::EventDbError, query_context::QueryContext, search::Search, view::EventView,
+    error::{Context, EventDbError},
+    query_context::QueryContext,
+    search::Search,
+    view::EventView,
     work_budget::WorkBudget,
 };
 
-/// How much one call of [`Scan::next`] gives.
+/// Limits for one call of [`Scan::next`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Budget {
     pub events: usize,
-    /// Bytes of event text; the event that reaches it is the last.
+    /// Bytes of JSON, which the last event may overshoot.
     pub bytes: usize,
-    /// Index rows looked at, whether they match or not: what a call costs.
+    /// Index rows read, whether or not they match.
     pub rows: usize,
 }
 
@@ -36,7 +36,6 @@ impl Default for Budget {
     }
 }
 
-/// One event of an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hit {
     event: Event,
@@ -47,76 +46,59 @@ impl Hit {
         self.event.id()
     }
 
-    /// Its time.
-    pub fn created_at(&self) -> Seconds {
-        self.event.created_at()
-    }
-
-    pub fn kind(&self) -> EventKind {
-        self.event.kind()
-    }
-
-    /// Its canonical JSON: what a frame carries. Shared, not copied.
-    pub fn json(&self) -> Arc<str> {
-        self.event.shared_json()
-    }
-
     pub fn event(&self) -> &Event {
         &self.event
     }
 }
 
-/// Some events of an answer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ScanChunk {
-    /// In order, following those of the chunk before; possibly none though there are more.
+    /// Continues the previous chunk. May be empty before the end.
     pub events: Vec<Hit>,
     /// Set in the last chunk.
     pub end: Option<ScanOutcome>,
 }
 
-/// How a scan ended: what `osier_nostr::ScanEnd` asks of the index.
+/// The index's part of [`osier_nostr::ScanEnd`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ScanOutcome {
-    /// Everything that matches was given, and the index holds all that the log holds.
+    /// Every match was returned, and the index is up to date with the log.
     pub drained: bool,
-    /// There is more that matches than was given. Neither is set where a short look behind full
-    /// pages did not tell.
+    /// An unreturned match exists. Both flags are false if the look-ahead was inconclusive.
     pub more: bool,
 }
 
-/// A scan under way. It can be kept for as long as its reader takes, and be sent between threads.
+/// A resumable scan of one snapshot.
 #[derive(Debug)]
 pub struct Scan {
-    asker: QueryContext,
+    context: QueryContext,
     pages: Vec<PageScan>,
-    /// Whether a turn has ended while it was looked for what is behind full pages.
-    has_looked: bool,
-    is_over: bool,
+    /// Whether the look-ahead has already exhausted one budget.
+    look_ahead_yielded: bool,
+    is_done: bool,
 }
 
-/// One page of a request.
 #[derive(Debug)]
 struct PageScan {
     page: Page,
     search: Search,
-    given: u64,
-    /// The last event that it gave out: of all that match it gave those up to here.
-    given_to: Option<Version>,
+    returned: u64,
+    /// The last event returned. All matches up to it have been returned.
+    last_returned: Option<Version>,
     head: Head,
-    /// What is left of the page's last second, where that is given out whole.
+    /// The search for the rest of the page's last second.
     rest: Option<(Filter, Search)>,
 }
 
-/// What comes next of a page.
+/// The next event of a page.
 #[derive(Debug)]
 enum Head {
-    /// It is not known yet.
+    /// Not read yet.
     Unknown,
     Event(Event),
-    /// Nothing: the page is full.
+    /// The page is full.
     Full,
-    /// Nothing: no more events match.
+    /// No more events match.
     End,
 }
 
@@ -125,90 +107,80 @@ impl Scan {
         let page = |page| PageScan {
             page,
             search: Search::default(),
-            given: 0,
-            given_to: None,
+            returned: 0,
+            last_returned: None,
             head: Head::Unknown,
             rest: None,
         };
         Self {
-            asker: QueryContext::new(view, viewer, now),
+            context: QueryContext::new(view, viewer, now),
             pages: pages.into_iter().map(page).collect(),
-            has_looked: false,
-            is_over: false,
+            look_ahead_yielded: false,
+            is_done: false,
         }
     }
 
-    /// The snapshot that is read.
     pub fn view(&self) -> &EventView {
-        &self.asker.view
+        &self.context.view
     }
 
-    /// The next events. After the chunk with an end there are none.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
-    pub fn next(&mut self, budget: Budget) -> Result<ScanChunk, EventDbError> {
-        self.read(budget)
-            .map_err(|cause| EventDbError::new("scan", cause))
+    /// Reads the next chunk. Returns no events after the one with `end` set.
+    pub fn next(&mut self, limits: Budget) -> Result<ScanChunk, EventDbError> {
+        self.read(limits).context("scan")
     }
 
-    fn read(&mut self, budget: Budget) -> Result<ScanChunk, redb::Error> {
+    fn read(&mut self, limits: Budget) -> Result<ScanChunk, redb::Error> {
         let mut chunk = ScanChunk::default();
-        let (mut bytes, mut turn) = (0, WorkBudget::of(budget.rows));
-        while !self.is_over && chunk.events.len() < budget.events.max(1) {
-            let mut first: Option<Version> = None;
+        let (mut bytes, mut budget) = (0, WorkBudget::new(limits.rows));
+        while !self.is_done && chunk.events.len() < limits.events.max(1) {
             for page in &mut self.pages {
-                if page.look(&self.asker, &mut turn)?.is_pending() {
+                if page.fill_head(&self.context, &mut budget)?.is_pending() {
                     return Ok(chunk);
                 }
-                first = match (first, page.version()) {
-                    (Some(one), Some(two)) => Some(one.min(two)),
-                    (one, two) => one.or(two),
-                };
             }
-            let Some(first) = first else {
-                chunk.end = self.outcome(&mut turn)?;
-                self.is_over = chunk.end.is_some();
+            let Some(first) = self.pages.iter().filter_map(PageScan::version).min() else {
+                chunk.end = self.outcome(&mut budget)?;
+                self.is_done = chunk.end.is_some();
                 break;
             };
-            let taken = self
-                .pages
-                .iter_mut()
-                .filter_map(|page| page.take(&first))
-                .last();
+            // Every page with this event advances, but it is returned only once.
+            let mut taken = None;
+            for page in &mut self.pages {
+                taken = page.take(&first).or(taken);
+            }
             if let Some(event) = taken {
                 bytes += event.json().len();
                 chunk.events.push(Hit { event });
             }
-            if bytes >= budget.bytes {
+            if bytes >= limits.bytes {
                 break;
             }
         }
         Ok(chunk)
     }
 
-    /// How it ended. Who waits for the end waits for one whole turn of looking ahead at most: a few
-    /// matches may be hidden among any number of events that have to be read.
-    fn outcome(&mut self, turn: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
-        let more = match self.look_ahead(turn)? {
+    /// Decides the outcome. The look-ahead gets at most one full budget, because the next match may
+    /// lie behind any number of events.
+    fn outcome(&mut self, budget: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
+        let more = match self.look_ahead(budget)? {
             Poll::Ready(more) => Some(more),
-            Poll::Pending if self.has_looked => None,
+            Poll::Pending if self.look_ahead_yielded => None,
             Poll::Pending => {
-                self.has_looked = true;
+                self.look_ahead_yielded = true;
                 return Ok(None);
             }
         };
         Ok(Some(ScanOutcome {
-            drained: more == Some(false) && self.view().is_whole(),
+            drained: more == Some(false) && self.view().is_caught_up(),
             more: more == Some(true),
         }))
     }
 
-    /// Whether there is something behind the full pages that no other page gave out.
-    fn look_ahead(&mut self, turn: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
+    /// Whether a full page has a further match that no other page returned.
+    fn look_ahead(&mut self, budget: &mut WorkBudget) -> Poll<Result<bool, redb::Error>> {
         for at in 0..self.pages.len() {
-            while let Some(event) = ready!(self.pages[at].next_behind(&self.asker, turn))? {
-                if !self.pages.iter().any(|page| page.gave(&event)) {
+            while let Some(event) = ready!(self.pages[at].next_beyond(&self.context, budget))? {
+                if !self.pages.iter().any(|page| page.has_returned(&event)) {
                     return Poll::Ready(Ok(true));
                 }
             }
@@ -218,21 +190,21 @@ impl Scan {
 }
 
 impl PageScan {
-    /// Finds out what comes next; not yet if the turn is over before.
-    fn look(
+    /// Fills `head`.
+    fn fill_head(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<(), redb::Error>> {
         if !matches!(self.head, Head::Unknown) {
             return Poll::Ready(Ok(()));
         }
-        // What other pages give does not wait for what is behind this one.
-        if self.given >= self.page.events_max {
-            return self.look_at_rest(asker, turn);
+        // Postpone the look-ahead, so that it does not delay other pages.
+        if self.returned >= self.page.events_max {
+            return self.fill_from_last_second(context, budget);
         }
-        while let Some(candidate) = ready!(self.search.next(asker, &self.page.filter, turn))? {
-            if let Some(event) = asker.event(&self.page.filter, &candidate, turn)? {
+        while let Some(candidate) = ready!(self.search.next(context, &self.page.filter, budget))? {
+            if let Some(event) = context.load(&self.page.filter, &candidate, budget)? {
                 self.head = Head::Event(event);
                 return Poll::Ready(Ok(()));
             }
@@ -241,30 +213,25 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// The same for a full page: only its last second may still have something. It is searched by
-    /// itself, since the next match of another second may be far.
-    fn look_at_rest(
+    /// Fills `head` from the last second of a full page. This is a separate search because the next
+    /// match in an earlier second may be far away.
+    fn fill_from_last_second(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<(), redb::Error>> {
-        let last = self.given_to.filter(|_| self.has_room_in_second());
+        let last = self.last_returned.filter(|_| self.has_room_in_second());
         if let Some(last) = last {
             let (filter, search) = self.rest.get_or_insert_with(|| {
                 let second = Some(last.created_at);
-                let filter = self
-                    .page
-                    .filter
-                    .clone()
-                    .with_since(second)
-                    .with_until(second);
-                (filter, Search::default())
+                let filter = self.page.filter.clone().with_since(second);
+                (filter.with_until(second), Search::default())
             });
-            while let Some(candidate) = ready!(search.next(asker, filter, turn))? {
+            while let Some(candidate) = ready!(search.next(context, filter, budget))? {
                 if candidate.version <= last {
                     continue;
                 }
-                if let Some(event) = asker.event(filter, &candidate, turn)? {
+                if let Some(event) = context.load(filter, &candidate, budget)? {
                     self.head = Head::Event(event);
                     return Poll::Ready(Ok(()));
                 }
@@ -274,19 +241,19 @@ impl PageScan {
         Poll::Ready(Ok(()))
     }
 
-    /// The next event that matches and has no room in the page.
-    fn next_behind(
+    /// The next match beyond a full page.
+    fn next_beyond(
         &mut self,
-        asker: &QueryContext,
-        turn: &mut WorkBudget,
+        context: &QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Event>, redb::Error>> {
         while matches!(self.head, Head::Full) {
-            let found = ready!(self.search.next(asker, &self.page.filter, turn))?;
+            let found = ready!(self.search.next(context, &self.page.filter, budget))?;
             let Some(candidate) = found else {
                 self.head = Head::End;
                 break;
             };
-            let event = asker.event(&self.page.filter, &candidate, turn)?;
+            let event = context.load(&self.page.filter, &candidate, budget)?;
             if event.is_some() {
                 return Poll::Ready(Ok(event));
             }
@@ -294,16 +261,18 @@ impl PageScan {
         Poll::Ready(Ok(None))
     }
 
-    /// Whether the page gave out an event that another one has found.
-    fn gave(&self, event: &Event) -> bool {
-        let is_within = self.given_to.is_some_and(|last| Version::of(event) <= last);
+    /// Whether this page has returned the event.
+    fn has_returned(&self, event: &Event) -> bool {
+        let is_within = self
+            .last_returned
+            .is_some_and(|last| Version::of(event) <= last);
         is_within && self.page.filter.matches(event)
     }
 
-    /// Whether a full page holds another event of its last second.
+    /// Whether a full page may grow by another event of its last second.
     fn has_room_in_second(&self) -> bool {
         let asked = self.page.filter.limit().unwrap_or(u64::MAX);
-        self.page.whole_second && self.given < asked.min(nostr_limit::PAGE_EVENTS_HARD_MAX)
+        self.page.whole_second && self.returned < asked.min(nostr_limit::PAGE_EVENTS_HARD_MAX)
     }
 
     fn version(&self) -> Option<Version> {
@@ -313,15 +282,12 @@ impl PageScan {
         }
     }
 
-    /// Gives out what comes next, if it is this one.
+    /// Takes the head if it has this version.
     fn take(&mut self, version: &Version) -> Option<Event> {
-        if self.version() != Some(*version) {
-            return None;
-        }
         match std::mem::replace(&mut self.head, Head::Unknown) {
-            Head::Event(event) => {
-                self.given += 1;
-                self.given_to = Some(*version);
+            Head::Event(event) if Version::of(&event) == *version => {
+                self.returned += 1;
+                self.last_returned = Some(*version);
                 Some(event)
             }
             head => {

@@ -1,4 +1,4 @@
-//! A snapshot of the index: every answer comes from the same moment.
+//! Consistent snapshots of the index.
 
 use std::sync::Arc;
 
@@ -6,54 +6,52 @@ use osier_nostr::{
     Commit, CountAnswer, Event, EventId, Filter, Hidden, Page, Published, Seconds, hidden_from_all,
     nip::nip17::Viewer,
 };
-use osier_store::{ItemPlace, ItemReader, ItemSource, RangeSet, Store};
-use redb::{ReadTransaction, ReadableTable};
+use osier_store::{ItemReader, RangeSet, Store};
+use redb::ReadTransaction;
 
 use crate::{
-    apply::read_text,
+    apply::read_event,
+    collect::Gathering,
     count::Count,
     db::EventDb,
-    error::EventDbError,
-    fact,
-    gather::Gathering,
-    key, meta,
+    error::{Cause, Context, EventDbError},
+    meta,
     records::Records,
-    row::{EventRow, Expires, damaged},
+    row::{EventRow, damaged},
     scan::Scan,
     schema::ReadTables,
 };
 
-/// The index as of one durable batch. Clones are the same snapshot. Holds disk pages until it is
-/// dropped, so the file grows while it is kept. The gate of viewers is that of
-/// [`crate::Settings::gate`].
+/// The index at one durable commit. Clones share the snapshot. It pins disk pages, so the file
+/// grows while it lives. Viewers must use [`crate::Settings::gate`].
 #[derive(Debug, Clone)]
 pub struct EventView {
-    inner: Arc<Inner>,
+    snapshot: Arc<Snapshot>,
 }
 
-pub(crate) struct Inner {
+pub(crate) struct Snapshot {
     pub(crate) db: Arc<EventDb>,
     pub(crate) txn: ReadTransaction,
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
     pub(crate) commit: Commit,
-    /// Whether the index holds what the log holds.
-    pub(crate) is_whole: bool,
+    /// Whether the index is up to date with the log.
+    pub(crate) is_caught_up: bool,
 }
 
 /// Whether an event may be appended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// It is not held and nothing hides it.
+    /// Neither indexed nor hidden.
     New,
-    /// It is held and nothing hides it from all.
+    /// Already indexed.
     Held,
-    /// It would not be shown (`NOS-32`).
+    /// It would never be served (`NOS-32`).
     Hidden(Hidden),
 }
 
 impl Admission {
-    /// What the publisher of an event that is not appended is told; none if it is to be appended.
+    /// The publisher's answer, or `None` if the event should be appended.
     pub fn answer(self) -> Option<Published> {
         match self {
             Self::New => None,
@@ -64,109 +62,76 @@ impl Admission {
 }
 
 impl EventView {
-    pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, EventDbError> {
-        let fail = |cause| EventDbError::new("open", cause);
-        let txn = store
-            .begin_read()
-            .map_err(|cause| EventDbError::new("open", cause))?;
-        let open = || -> Result<Inner, redb::Error> {
-            let tables = ReadTables::open(&txn)?;
-            Ok(Inner {
-                db: Arc::clone(db),
-                items: ItemReader::open(&txn)?,
-                commit: meta::commit(&tables.meta)?,
-                is_whole: !meta::is_behind(&tables.meta)?,
-                tables,
-                txn,
-            })
-        };
-        let inner = Arc::new(open().map_err(fail)?);
-        Ok(Self { inner })
+    pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, Cause> {
+        let txn = store.begin_read()?;
+        let tables = ReadTables::open(&txn)?;
+        let snapshot = Arc::new(Snapshot {
+            db: Arc::clone(db),
+            items: ItemReader::open(&txn)?,
+            commit: meta::commit(&tables.meta)?,
+            is_caught_up: !meta::is_behind(&tables.meta)?,
+            tables,
+            txn,
+        });
+        Ok(Self { snapshot })
     }
 
-    pub(crate) fn inner(&self) -> &Inner {
-        &self.inner
+    pub(crate) fn snapshot(&self) -> &Snapshot {
+        &self.snapshot
     }
 
-    /// The last batch that the snapshot holds.
+    /// The last commit in the snapshot.
     pub fn commit(&self) -> Commit {
-        self.inner.commit
+        self.snapshot.commit
     }
 
-    /// Whether the index holds all that the log holds. It does not while it is built; then no
-    /// scan is drained and counts are approximate (`NOS-60`).
-    pub fn is_whole(&self) -> bool {
-        self.inner.is_whole
+    /// False while the index lags the log (`NOS-60`). Then no scan is drained and counts are
+    /// approximate.
+    pub fn is_caught_up(&self) -> bool {
+        self.snapshot.is_caught_up
     }
 
-    /// Whether a verified event may be appended as of this snapshot. What else waits for the same
-    /// batch is not looked at.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Whether an event may be appended. Does not consider other events in the same batch.
     pub fn admit(&self, event: &Event, now: Seconds) -> Result<Admission, EventDbError> {
-        let admit = || -> Result<Admission, redb::Error> {
-            let facts = fact::read(&self.inner.tables);
-            if let Some(hidden) = hidden_from_all(event, &facts, now)? {
-                return Ok(Admission::Hidden(hidden));
-            }
-            let held = self
-                .inner
-                .tables
-                .event
-                .get(event.id().as_bytes())?
-                .is_some();
-            Ok(if held {
-                Admission::Held
-            } else {
-                Admission::New
-            })
-        };
-        admit().map_err(|cause| EventDbError::new("look an event up in", cause))
+        let doing = "look an event up in";
+        if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
+            return Ok(Admission::Hidden(hidden));
+        }
+        let row = self.snapshot.row(&event.id()).context(doing)?;
+        Ok(row.map_or(Admission::New, |_| Admission::Held))
     }
 
-    /// The event with an id, if it is held and this viewer may see it.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The event with this id, if it is indexed and visible to the viewer.
     pub fn get(
         &self,
         id: &EventId,
         viewer: &Viewer,
         now: Seconds,
     ) -> Result<Option<Event>, EventDbError> {
-        let get = || -> Result<Option<Event>, redb::Error> {
-            match self.inner.row(id)? {
-                Some(row) if !row.expires.is_over(now) => {
-                    let event = self.inner.load(id)?;
-                    Ok(Some(event).filter(|event| viewer.sees(event)))
-                }
-                _ => Ok(None),
-            }
-        };
-        get().map_err(|cause| EventDbError::new("read an event of", cause))
+        let doing = "read an event of";
+        let row = self.snapshot.row(id).context(doing)?;
+        if row.is_none_or(|row| row.expires.is_expired(now)) {
+            return Ok(None);
+        }
+        let event = self.snapshot.load(id).context(doing)?;
+        Ok(viewer.sees(&event).then_some(event))
     }
 
-    /// The stored events for a request: newest first, in one second the lowest id first (`NOS-10`),
-    /// each once, each page with its own bounds. Nothing is read yet.
+    /// Starts a lazy scan: newest first, then lowest id, without duplicates (`NOS-10`).
     pub fn scan(&self, pages: Vec<Page>, viewer: &Viewer, now: Seconds) -> Scan {
         Scan::new(self.clone(), pages, viewer, now)
     }
 
-    /// The size of the union of what filters match (`NOS-60`), and for one filter with a tag, and
-    /// without a limit, a sketch. Nothing is read yet.
+    /// Starts a lazy count of the filters' union (`NOS-60`). A single filter with a tag and no
+    /// limit also gets a sketch.
     ///
-    /// It is counted from index rows alone, as long as one condition besides kinds and times is
-    /// asked for; of others the events are read. So are those of several values of one tag, for the
-    /// sketch: it is left out where they are too many (`NOS-60`).
+    /// Index rows suffice for one condition besides kinds and times; otherwise events are loaded. A
+    /// sketch over several tag values loads them too, and is omitted if there are too many.
     pub fn start_count(&self, filters: Vec<Filter>, viewer: &Viewer, now: Seconds) -> Count {
         Count::new(self.clone(), filters, viewer, now)
     }
 
-    /// The same, to its end at once: for those who keep nobody waiting.
-    ///
-    /// # Errors
-    /// As of [`Count::next`].
+    /// Runs [`Self::start_count`] to completion without yielding.
     pub fn count(
         &self,
         filters: &[Filter],
@@ -181,10 +146,9 @@ impl EventView {
         }
     }
 
-    /// The set that a NIP-77 session compares (`NOS-80`). More than `cap` items are not gathered
-    /// (`NOS-80`): then [`Records::gathered`] says so, its length is more than `cap`, and it holds
-    /// nothing else that is right. What an order index holds (`NOS-80`) has no cap. Nothing is
-    /// read yet.
+    /// Starts collecting the set for a NIP-77 session (`NOS-80`). If that needs more than `cap`
+    /// items in memory, [`Records::gathered`] is `None` and the set cannot be read. Items in an
+    /// order index don't count towards the cap.
     pub fn start_records(
         &self,
         filter: Filter,
@@ -195,10 +159,7 @@ impl EventView {
         Gathering::new(self.clone(), filter, viewer, now, cap)
     }
 
-    /// The same, to its end at once: for those who keep nobody waiting.
-    ///
-    /// # Errors
-    /// As of [`Gathering::next`].
+    /// Runs [`Self::start_records`] to completion without yielding.
     pub fn records(
         &self,
         filter: &Filter,
@@ -215,58 +176,29 @@ impl EventView {
     }
 }
 
-impl Inner {
-    /// What is known of an event without its text; none if it is not in the index.
+impl Snapshot {
     pub(crate) fn row(&self, id: &EventId) -> Result<Option<EventRow>, redb::Error> {
-        let row = self.tables.event.get(id.as_bytes())?;
-        row.map(|row| EventRow::decode(row.value())).transpose()
+        self.tables.event_row(id)
     }
 
-    /// The text of an event that is in the index.
+    /// Loads an event that must be indexed.
     pub(crate) fn load(&self, id: &EventId) -> Result<Event, redb::Error> {
         if let Some(event) = self.db.cache.get(id) {
             return Ok(event);
         }
-        let row = self
-            .row(id)?
-            .ok_or_else(|| damaged("an event that a row names"))?;
-        let event = read_text(&self.items, row.place)?;
+        let row = self.row(id)?.ok_or_else(|| damaged("an indexed event"))?;
+        let event = read_event(&self.items, row.position)?;
         self.db.cache.insert(&event);
         Ok(event)
     }
 
-    /// The events at some places; what is there no longer is left out.
-    pub(crate) fn events_at(
-        &self,
-        places: impl Iterator<Item = ItemPlace>,
-    ) -> Result<Vec<Event>, redb::Error> {
-        let mut events = Vec::new();
-        for place in places {
-            if self.items.item(place)?.is_some() {
-                events.push(read_text(&self.items, place)?);
-            }
-        }
-        Ok(events)
-    }
-
-    /// A set that can be reconciled.
     pub(crate) fn set(&self, set: u32) -> Result<RangeSet, redb::Error> {
-        let version = self.tables.set.get(&set.to_be_bytes())?;
-        let version = version.map_or(0, |row| u64::from_be_bytes(*row.value()));
+        let version = self.tables.version_of_set(set)?;
         self.db.sets.open(&self.txn, set, version)
-    }
-
-    /// When the next event expires.
-    pub(crate) fn next_expiry(&self) -> Result<Option<Seconds>, redb::Error> {
-        let Some((key, _)) = self.tables.expiry.first()? else {
-            return Ok(None);
-        };
-        let id = key::of_expiry(key.value());
-        Ok(self.row(&id)?.and_then(|row| Expires::get(row.expires)))
     }
 }
 
-impl std::fmt::Debug for Inner {
+impl std::fmt::Debug for Snapshot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "EventView(as of {:?})", self.commit)
     }

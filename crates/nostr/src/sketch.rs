@@ -1,29 +1,29 @@
-//! `HyperLogLog` sketches of who signed the events that match (NIP-45), and the questions for
-//! which a relay keeps one.
+//! `HyperLogLog` sketches of event signers (NIP-45), and the queries for which they are cached.
 
 use std::fmt;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use crate::{event::Event, filter::Filter, kind::EventKind, tag::Letter};
+use crate::{
+    event::Event,
+    filter::Filter,
+    kind::EventKind,
+    tag::{Letter, Tag},
+};
 
 /// Registers of a sketch; NIP-45 fixes their number.
 pub const REGISTERS: usize = 256;
 
-/// 256 registers, each the longest run of leading zeros seen among the keys that fell to it.
-///
-/// Merging takes the greater register, so that it does not matter in which order, how often or
-/// on which relay a key was seen (`NOS-60`).
+/// 256 registers, each holding the longest run of leading zeros among its keys (`NOS-60`). Merging
+/// takes the maximum, so order and repetition don't matter.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Sketch(Box<[u8; REGISTERS]>);
 
 impl Sketch {
-    /// Nothing has been seen.
     pub fn empty() -> Self {
         Self(Box::new([0; REGISTERS]))
     }
 
-    /// With these registers.
     pub fn from_registers(registers: [u8; REGISTERS]) -> Self {
         Self(Box::new(registers))
     }
@@ -43,23 +43,22 @@ impl Sketch {
         data_encoding::HEXLOWER.encode(self.0.as_slice())
     }
 
-    /// Raises a register to at least this.
+    /// Raises a register to at least `to`.
     pub fn raise(&mut self, register: u8, to: u8) {
         if let Some(own) = self.0.get_mut(usize::from(register)) {
             *own = (*own).max(to);
         }
     }
 
-    /// Takes in what another sketch has seen, if both use one offset and one rule (`NOS-60`).
+    /// Both sketches must use the same offset and rule (`NOS-60`).
     pub fn merge(&mut self, other: &Self) {
         for (own, others) in self.0.iter_mut().zip(other.0.iter()) {
             *own = (*own).max(*others);
         }
     }
 
-    /// About how many keys have been seen: the estimator of Flajolet and others (2007), with
-    /// linear counting while registers are empty. Within some 6.5 percent (1.04 / 16), one time
-    /// in three further off.
+    /// Estimates the number of distinct keys (Flajolet et al., 2007), with linear counting for
+    /// small sets. The standard error is 1.04 / 16, or 6.5 percent.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -91,9 +90,9 @@ impl fmt::Debug for Sketch {
     }
 }
 
-/// The questions that NIP-45 lists: what a relay keeps a sketch for, one per question and value.
+/// The common queries listed in NIP-45. A sketch is cached per query and tag value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum CanonicalQuestion {
+pub enum CommonQuery {
     /// Kind 7 with this `e`.
     Reactions,
     /// Kind 6 with this `e`.
@@ -108,8 +107,7 @@ pub enum CanonicalQuestion {
     Followers,
 }
 
-impl CanonicalQuestion {
-    /// All of them.
+impl CommonQuery {
     pub const ALL: [Self; 6] = [
         Self::Reactions,
         Self::Reposts,
@@ -119,7 +117,7 @@ impl CanonicalQuestion {
         Self::Followers,
     ];
 
-    /// The letter of the tag, and the kinds.
+    /// The tag letter and the kinds.
     pub const fn shape(self) -> (u8, &'static [EventKind]) {
         match self {
             Self::Reactions => (b'e', &[EventKind::REACTION]),
@@ -131,7 +129,7 @@ impl CanonicalQuestion {
         }
     }
 
-    /// The question that a filter asks, and of which value; none for any other filter (`NOS-60`).
+    /// The query and tag value, if the filter is exactly such a query (`NOS-60`).
     pub fn of_filter(filter: &Filter) -> Option<(Self, &str)> {
         let [condition] = filter.tags() else {
             return None;
@@ -144,42 +142,37 @@ impl CanonicalQuestion {
             && filter.since().is_none()
             && filter.until().is_none()
             && filter.limit().is_none();
-        let asks = |question: &Self| {
-            let (letter, kinds) = question.shape();
+        let asks = |query: &Self| {
+            let (letter, kinds) = query.shape();
             Letter::new(letter) == Some(condition.letter()) && filter.kinds() == Some(kinds)
         };
-        let question = Self::ALL.into_iter().find(asks).filter(|_| plain)?;
-        Some((question, value))
+        let query = Self::ALL.into_iter().find(asks).filter(|_| plain)?;
+        Some((query, value))
     }
 
-    /// Which sketches an event belongs in, each once (`NOS-60`).
+    /// The distinct queries and tag values that the event matches (`NOS-60`).
     pub fn of_event(event: &Event) -> Vec<(Self, Box<str>)> {
-        let of = |question: Self| {
-            let (letter, kinds) = question.shape();
-            let tags = event
-                .tags()
-                .iter()
-                .filter(|_| kinds.contains(&event.kind()));
-            let indexed = tags.filter_map(|tag| tag.indexed());
-            let named = indexed.filter(move |(own, _)| own.get() == letter);
-            named.map(move |(_, value)| (question, value.into()))
-        };
-        let mut all: Vec<_> = Self::ALL.into_iter().flat_map(of).collect();
+        let mut all = Vec::new();
+        for query in Self::ALL {
+            let (letter, kinds) = query.shape();
+            if kinds.contains(&event.kind()) {
+                let tags = event.tags().iter().filter_map(Tag::indexed);
+                let named = tags.filter(|(name, _)| name.get() == letter);
+                all.extend(named.map(|(_, value)| (query, value.into())));
+            }
+        }
         all.sort_unstable();
         all.dedup();
         all
     }
 
-    /// The filter that asks it of this value.
+    /// The JSON filter for this query and tag value.
+    #[cfg(any(test, feature = "testing"))]
     pub fn filter_text(self, value: &str) -> String {
         let (letter, kinds) = self.shape();
-        let letter = char::from(letter);
-        let kinds: Vec<String> = kinds.iter().map(|kind| kind.get().to_string()).collect();
-        let value = crate::escape::string(value);
-        format!(
-            "{{\"kinds\":[{}],\"#{letter}\":[{value}]}}",
-            kinds.join(",")
-        )
+        let letter = Letter::new(letter).expect("an ASCII letter");
+        let filter = Filter::default().with_kinds(kinds.iter().copied());
+        filter.with_tag(letter, [value]).to_json()
     }
 }
 
@@ -209,18 +202,18 @@ mod tests {
     /// NOS-60.
     #[test]
     fn canonical_questions_are_those_of_nip_45() {
-        for question in CanonicalQuestion::ALL {
-            let text = question.filter_text(&"ab".repeat(32));
+        for query in CommonQuery::ALL {
+            let text = query.filter_text(&"ab".repeat(32));
             let filter = Filter::parse(&text).unwrap();
-            let found = CanonicalQuestion::of_filter(&filter);
-            assert_eq!(found, Some((question, &*"ab".repeat(32))));
+            let found = CommonQuery::of_filter(&filter);
+            assert_eq!(found, Some((query, &*"ab".repeat(32))));
             let more = filter.with_limit(Some(5));
-            assert_eq!(CanonicalQuestion::of_filter(&more), None);
+            assert_eq!(CommonQuery::of_filter(&more), None);
         }
         let p = testing::pubkey(2).to_string();
         let event = testing::event(1, 1, 3, &[&["p", &p], &["p", &p, "x"], &["e", "y"]], "");
-        let expected = [(CanonicalQuestion::Followers, p.into_boxed_str())];
-        assert_eq!(CanonicalQuestion::of_event(&event), expected);
+        let expected = [(CommonQuery::Followers, p.into_boxed_str())];
+        assert_eq!(CommonQuery::of_event(&event), expected);
     }
 
     #[test]

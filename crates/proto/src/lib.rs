@@ -1,7 +1,6 @@
-//! The sync wire: messages, frames, the two session machines, markers and watermarks.
+//! The sync protocol: its messages and both sans-I/O session state machines.
 //!
-//! Pure: a session is a state machine fed with messages and time. One QUIC stream carries one
-//! session of one topic (`specs/03-session.md`):
+//! One QUIC stream carries one session for one topic (`specs/03-session.md`):
 //!
 //! ```text
 //! client                                   provider
@@ -22,48 +21,29 @@
 //!   |----------------------------------------->|
 //! ```
 //!
-//! The client's end comes once its marker is judged; its uploads go on, so a driver goes by
-//! [`Session::is_over`] and not by the end.
+//! [`ClientSession`] and [`ProviderSession`] are driven through [`Session`]. They read the store
+//! through [`View`]; the driver supplies time and random ids, and does all writing.
 //!
-//! Both machines are [`Session`]s: inputs and the present time in, outputs out. Control messages
-//! are pushed through [`Session::poll`], bulk is pulled with [`Session::poll_bulk`] when the
-//! stream has room.
-//!
-//! | module | what it holds |
+//! | modules | contents |
 //! | --- | --- |
-//! | `message` | the wire enum and nothing else |
-//! | `version` | which wire versions are spoken |
-//! | `frame` | length-prefixed canonical frames |
-//! | `view` | the reads that a session needs of a store snapshot |
-//! | `session` | what both machines have in common for a driver |
-//! | `client` | the machine that asks, receives and judges; [`Evidence`] |
-//! | `provider` | the machine that serves one snapshot and signs for it |
-//! | `output` | what the machines ask of their driver; every end |
-//! | `proof` | who holds a topic's secret |
-//! | `heads` | what follows from two frontiers |
-//! | `window` | the part of the order that a ring takes part in |
-//! | `transfer` | sending entries in batches made on demand |
-//! | `intake` | receiving entries: form, topic, rule V |
-//! | `timer` | signs of life |
-//! | `marker` | the signed end of a session |
-//! | `peer_address` | where other nodes of the topic were reached |
-//! | `token` | resume tokens: sealed, opaque to the client |
-//! | `announce` | signed gossip: hints that fit their swarm |
-//! | `watermark` | what a node says that it holds |
-//! | `fault` | who is at fault; close codes |
-//! | `limit` | every bound of the wire |
-//! | `testing` | (feature `testing`) a store in memory; a pair of sessions, driven |
-//!
-//! Deliberately absent: clocks, randomness, sockets, disks, threads. Names of sessions and
-//! requests come in; stores are read through [`View`] and written by whoever drives.
+//! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
+//! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
+//! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `heads`, `window` | finding the difference |
+//! | `transfer`, `intake` | sending and receiving entries |
+//! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
+//! | `gossip`, `watermark` | gossip messages |
+//! | `testing` | an in-memory store and session pair (feature `testing`) |
 
-mod announce;
+mod channel;
 mod client;
 mod fault;
 mod frame;
+mod gossip;
 mod heads;
 mod intake;
 pub mod limit;
+mod liveness;
 mod marker;
 mod message;
 mod output;
@@ -75,7 +55,6 @@ mod session;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod timer;
 mod token;
 mod transfer;
 mod version;
@@ -83,10 +62,11 @@ mod view;
 mod watermark;
 mod window;
 
-pub use announce::{Gossip, GossipMessage, decode_gossip, encode_gossip};
 pub use client::{ClientConfig, ClientSession, Evidence};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
+pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
+pub use liveness::Moved;
 pub use marker::{
     FailureReason, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Streamed, Vouched,
 };
@@ -99,7 +79,6 @@ pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
-pub use timer::Moved;
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{WIRE_VERSION, WIRE_VERSION_1};
 pub use view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item};

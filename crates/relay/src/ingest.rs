@@ -1,14 +1,13 @@
-//! From a published event to its durable place: signatures on worker threads, then one batch for
-//! all that waits.
+//! The path of a published event: verification on worker threads, then a group commit.
 //!
 //! ```text
 //!  connection -> verifiers -> connection (admission) -> appender -> node -> OK
-//!                                         (ephemeral) -> passer   -> node, hub -> OK
+//!                                         (ephemeral) -> forwarder -> node, hub -> OK
 //! ```
 
 mod append;
-mod pass;
-mod room;
+mod budget;
+mod forward;
 mod verify;
 
 use std::{io, sync::Arc};
@@ -16,90 +15,72 @@ use std::{io, sync::Arc};
 use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent};
 
 use self::{
-    append::Waiting,
-    room::Room,
-    verify::{Check, check},
+    append::PendingQueue,
+    budget::IngestBudget,
+    verify::{VerifyJob, check},
 };
 pub(crate) use self::{
     append::{Appender, no_topic},
-    pass::EphemeralForwarder,
+    forward::EphemeralForwarder,
 };
 use crate::{limit, peer::Peer, workers::Workers};
 
-/// Events on their way in.
 #[derive(Debug)]
 pub(crate) struct Ingest {
-    room: Arc<Room>,
-    verifiers: Workers<Check>,
-    waiting: Arc<Waiting>,
-    passing: Arc<Waiting>,
+    budget: Arc<IngestBudget>,
+    verifiers: Workers<VerifyJob>,
+    pub(crate) to_append: Arc<PendingQueue>,
+    pub(crate) to_forward: Arc<PendingQueue>,
 }
 
 impl Ingest {
-    /// Starts the verifiers; appender and passer are run by the caller.
-    ///
-    /// # Errors
-    /// The system gives no more threads.
+    /// Starts the verifiers. The caller runs the appender and the forwarder.
     pub(crate) fn start(threads: usize) -> io::Result<Self> {
-        let room = Room::of(
+        let budget = IngestBudget::new(
             limit::INGEST_BYTES_WAITING_MAX,
             limit::INGEST_BYTES_PER_CLIENT_MAX,
         );
         let secp = secp256k1::Secp256k1::verification_only();
-        let run = move |it: Check| {
-            check(&secp, it);
+        let run = move |job: VerifyJob| {
+            check(&secp, job);
             None
         };
         Ok(Self {
             verifiers: Workers::start("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
-            waiting: Arc::default(),
-            passing: Arc::default(),
-            room: Arc::new(room),
+            to_append: Arc::default(),
+            to_forward: Arc::default(),
+            budget: Arc::new(budget),
         })
     }
 
-    /// Why no event at all is taken now; none if they are.
+    /// Refuses all events under overload.
     pub(crate) fn refusal(&self) -> Option<Reason> {
-        let sentence = "too many events wait to be stored; try again";
-        let overfull = self.room.is_overfull();
-        overfull.then(|| Reason::new(Prefix::RateLimited, sentence))
+        let message = "too many events wait to be stored; try again";
+        let overfull = self.budget.is_overfull();
+        overfull.then(|| Reason::new(Prefix::RateLimited, message))
     }
 
-    /// Whether frames may be read from this client; if not, it is woken when they may.
+    /// Whether to read from this client. If not, it is woken when that changes.
     pub(crate) fn has_room(&self, peer: &Arc<Peer>) -> bool {
-        self.room.has_room(peer)
+        self.budget.has_room(peer)
     }
 
-    /// Has an event checked.
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
-        let held = Room::hold(&self.room, peer, event.size());
-        self.verifiers.submit(Check {
+        let permit = self.budget.reserve(peer, event.size());
+        self.verifiers.submit(VerifyJob {
             peer: Arc::clone(peer),
             purpose,
             event,
-            _held: held,
+            _permit: permit,
         });
     }
 
-    /// Has a verified event stored.
-    pub(crate) fn append(&self, peer: &Arc<Peer>, event: Event) {
-        let held = Room::hold(&self.room, peer, event.json().len());
-        self.waiting.push(peer, event, held);
-    }
-
-    /// Has a verified ephemeral event handed out.
-    pub(crate) fn pass(&self, peer: &Arc<Peer>, event: Event) {
-        let held = Room::hold(&self.room, peer, event.json().len());
-        self.passing.push(peer, event, held);
-    }
-
-    /// What the passer takes from.
-    pub(crate) fn passing(&self) -> Arc<Waiting> {
-        Arc::clone(&self.passing)
-    }
-
-    /// What the appender takes from.
-    pub(crate) fn waiting(&self) -> Arc<Waiting> {
-        Arc::clone(&self.waiting)
+    pub(crate) fn publish(&self, peer: &Arc<Peer>, event: Event) {
+        let permit = self.budget.reserve(peer, event.json().len());
+        if event.kind().is_ephemeral() {
+            self.to_forward.push(peer, event, permit);
+        } else {
+            self.to_append.push(peer, event, permit);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! A relay for unit tests, over a node of its own, that listens nowhere.
+//! A node and a relay without a listener, for unit tests.
 
 use std::sync::Arc;
 
@@ -12,12 +12,11 @@ use tokio::{
 };
 
 use crate::{
-    Bridge, Giver, Settings, Target, clock::Clock, connection::Connection, hub::Hub, quota::Place,
-    relay::Relay, socket::Socket, topics::Completion,
+    Bridge, Giver, Settings, Target, clock::Clock, connection::Connection, hub::Hub,
+    quota::ClientAddr, relay::Relay, socket::Socket, topics::Completion,
 };
 
-/// The relay, and what it needs to live.
-pub(crate) struct Bench {
+pub(crate) struct Fixture {
     pub(crate) relay: Arc<Relay>,
     pub(crate) index: EventIndex,
     pub(crate) clock: Clock,
@@ -25,8 +24,8 @@ pub(crate) struct Bench {
     _dir: tempfile::TempDir,
 }
 
-impl Bench {
-    /// A relay that holds so many notes, each with the tags `t` of `x` and `r` of `y`.
+impl Fixture {
+    /// Each note has the tags `["t","x"]` and `["r","y"]`.
     pub(crate) async fn with_notes(notes: u64) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
         let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));
@@ -47,7 +46,7 @@ impl Bench {
             .await;
         assert_eq!(imported.expect("it is stored").stored, notes);
         let clock = Clock::start();
-        let index = EventIndex::clone(attached.index());
+        let index = attached.index.clone();
         let completion = Arc::new(Completion::new(watch::channel(0).1));
         let hub = Arc::new(Hub::new(1));
         let relay = Relay::start(
@@ -66,21 +65,26 @@ impl Bench {
         }
     }
 
-    /// The topic that holds the notes.
     pub(crate) fn topic(&self) -> TopicId {
         let topics = self.osier.topics().expect("its own topics");
         topics.first().expect("there is one").id()
     }
 
-    /// A connection that nobody runs, and its client.
+    /// A connection whose task is not running, and the client's end of it.
     pub(crate) async fn connect(&self) -> (Box<Connection>, TcpStream) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("an address"));
         let (client, server) = tokio::join!(client, listener.accept());
         let (server, _) = server.expect("a client");
         let socket = Socket::new(server, Vec::new()).await;
-        let who = (self.relay.next_connection(), Place::HERE);
-        let connection = Connection::open(Arc::clone(&self.relay), who, "c", socket);
+        let settings = Arc::clone(&self.relay.settings);
+        let connection = Connection::open(
+            Arc::clone(&self.relay),
+            ClientAddr::LOOPBACK,
+            settings,
+            "c",
+            socket,
+        );
         (connection, client.expect("a server"))
     }
 

@@ -1,52 +1,50 @@
-//! The node's topics: how complete each is, and what has come into their logs.
+//! Watches the node's topics for completion and new entries.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use osier::{Coverage, Fault, Lsn, Osier, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::nip::nip11::TopicState as Shown;
+use osier_nostr::nip::nip11::TopicState;
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
 };
 
-use crate::{ephemeral::Ephemeral, feed::Stretch, workers::Workers};
+use crate::{ephemeral::Ephemeral, feed::LogRange, workers::Workers};
 
-/// How complete the topics are. `finish` at `EOSE` needs all of them.
+/// `EOSE` carries `finish` only if every served topic is complete.
 #[derive(Debug)]
 pub(crate) struct Completion {
-    topics: Mutex<BTreeMap<TopicId, Known>>,
-    /// Which changes of the list of topics have been taken in.
-    seen: AtomicU64,
+    topics: Mutex<BTreeMap<TopicId, ServedTopic>>,
+    /// The version of the topic list that `topics` reflects.
+    version: AtomicU64,
     changes: watch::Receiver<u64>,
 }
 
 #[derive(Debug)]
-struct Known {
+struct ServedTopic {
     name: String,
     state: State,
 }
 
-/// How complete a topic is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 enum State {
-    /// This node is the only one that could know more.
+    /// Complete, because no other node could hold more.
     Sole,
-    /// Somebody whose word counts vouches for it.
+    /// A trusted provider confirmed the whole history.
     Complete,
-    /// The same, from a time on.
+    /// Confirmed only from some time on.
     From,
-    /// Not yet, or not any more.
     Pending,
-    /// Nobody can complete it.
     Failed,
-    /// Those whose word counts disagree.
     Diverged,
 }
 
@@ -69,63 +67,45 @@ impl State {
             (true, _) => Self::Complete,
         }
     }
-
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Sole => "sole",
-            Self::Complete => "complete",
-            Self::From => "from",
-            Self::Pending => "pending",
-            Self::Failed => "failed",
-            Self::Diverged => "diverged",
-        }
-    }
 }
 
 impl Completion {
-    /// Nothing is known yet.
     pub(crate) fn new(changes: watch::Receiver<u64>) -> Self {
         Self {
             topics: Mutex::default(),
             // Until the list has been read once, nothing is complete.
-            seen: AtomicU64::new(u64::MAX),
+            version: AtomicU64::new(u64::MAX),
             changes,
         }
     }
 
-    /// Whether every topic of the node is complete to its beginning.
     pub(crate) fn is_complete(&self) -> bool {
-        let current = self.seen.load(Ordering::SeqCst) == *self.changes.borrow();
-        let complete = |known: &Known| matches!(known.state, State::Sole | State::Complete);
-        current && self.lock().values().all(complete)
+        let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
+        let complete = |served: &ServedTopic| matches!(served.state, State::Sole | State::Complete);
+        current && self.topics.lock().values().all(complete)
     }
 
-    /// The topics as NIP-11 shows them.
-    pub(crate) fn shown(&self) -> Vec<Shown> {
-        let topics = self.lock();
-        let shown = topics.values().map(|known| Shown {
-            name: known.name.clone(),
-            state: known.state.word().to_owned(),
+    pub(crate) fn nip11_states(&self) -> Vec<TopicState> {
+        let topics = self.topics.lock();
+        let shown = topics.values().map(|served| TopicState {
+            name: served.name.clone(),
+            state: served.state.to_string(),
         });
         shown.collect()
     }
 
     fn set(&self, topic: TopicId, state: State) {
-        if let Some(known) = self.lock().get_mut(&topic) {
-            known.state = state;
+        if let Some(served) = self.topics.lock().get_mut(&topic) {
+            served.state = state;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<TopicId, Known>> {
-        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Follows the node's topics, those that it joins later too.
+/// Follows the served topics, including those joined later.
 #[derive(Debug)]
-pub(crate) struct Followed {
+pub(crate) struct TopicWatcher {
     osier: Osier,
-    /// The topics that are served; none is all.
+    /// `None` serves all topics.
     served: Option<BTreeSet<TopicId>>,
     completion: Arc<Completion>,
     changes: watch::Receiver<u64>,
@@ -133,21 +113,15 @@ pub(crate) struct Followed {
     ephemeral: Arc<Ephemeral>,
     tasks: JoinSet<()>,
     watched: BTreeMap<TopicId, AbortHandle>,
-    /// How far each topic has been told, also one that was left: it may be taken up again.
-    told: BTreeMap<TopicId, Arc<AtomicU64>>,
+    /// The last position fed per topic. Kept after leaving, since the topic may be rejoined.
+    fed: BTreeMap<TopicId, Arc<AtomicU64>>,
 }
 
-/// Time until the list of topics is read again after a failure.
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Where new entries are told.
-pub(crate) type Feed = Arc<Workers<Stretch>>;
+pub(crate) type Feed = Arc<Workers<LogRange>>;
 
-impl Followed {
-    /// Follows the present topics: what is appended from now on is told to `feed`.
-    ///
-    /// # Errors
-    /// If the node's topics cannot be read.
+impl TopicWatcher {
     pub(crate) async fn start(
         osier: Osier,
         served: Option<BTreeSet<TopicId>>,
@@ -155,7 +129,7 @@ impl Followed {
         ephemeral: Arc<Ephemeral>,
     ) -> osier::Result<Self> {
         let changes = osier.topic_changes();
-        let mut followed = Self {
+        let mut watcher = Self {
             completion: Arc::new(Completion::new(changes.clone())),
             osier,
             served,
@@ -164,18 +138,16 @@ impl Followed {
             ephemeral,
             tasks: JoinSet::new(),
             watched: BTreeMap::new(),
-            told: BTreeMap::new(),
+            fed: BTreeMap::new(),
         };
-        followed.look(Start::Now).await?;
-        Ok(followed)
+        watcher.refresh(Start::Now).await?;
+        Ok(watcher)
     }
 
-    /// How complete they are.
     pub(crate) fn completion(&self) -> Arc<Completion> {
         Arc::clone(&self.completion)
     }
 
-    /// Runs until it is dropped.
     pub(crate) async fn run(mut self) {
         let mut current = true;
         loop {
@@ -185,23 +157,21 @@ impl Followed {
                         return;
                     }
                 }
-                // A topic that is taken up anew, in another role, has a new stream.
+                // Reopening a topic in another role ends its stream.
                 Some(_) = self.tasks.join_next() => {}
-                () = tokio::time::sleep(AGAIN_AFTER), if !current => {}
+                () = tokio::time::sleep(RETRY_DELAY), if !current => {}
             }
-            let looked = self.look(Start::Beginning).await;
-            if let Err(error) = &looked {
-                // Nothing is complete until the list has been read, and nobody hears of what is new
-                // in a topic that is not followed: so it is tried again.
+            let refreshed = self.refresh(Start::Beginning).await;
+            if let Err(error) = &refreshed {
+                // Until a retry succeeds, nothing is complete and live events are delayed.
                 tracing::error!(%error, "cannot read the node's topics");
             }
-            current = looked.is_ok();
+            current = refreshed.is_ok();
         }
     }
 
-    /// Reads the list of topics.
-    async fn look(&mut self, start: Start) -> osier::Result<()> {
-        let seen = *self.changes.borrow_and_update();
+    async fn refresh(&mut self, start: Start) -> osier::Result<()> {
+        let version = *self.changes.borrow_and_update();
         let mut topics = self.osier.topics()?;
         if let Some(served) = &self.served {
             topics.retain(|topic| served.contains(&topic.id()));
@@ -212,19 +182,18 @@ impl Followed {
             let ended = |handle: &AbortHandle| handle.is_finished();
             if self.watched.get(&topic.id()).is_none_or(ended) {
                 match self.follow(topic, start).await {
-                    // It was left since the list was read, or is taken up anew: the list changes
-                    // again when that is done, and till then the topic is pending.
+                    // Left or reopened meanwhile. It stays pending until the list changes again.
                     Err(error) if error.fault() == Fault::Unknown => {}
-                    followed => followed?,
+                    watcher => watcher?,
                 }
             }
         }
-        self.completion.seen.store(seen, Ordering::SeqCst);
+        self.completion.version.store(version, Ordering::SeqCst);
         Ok(())
     }
 
     fn forget(&mut self, gone: impl Fn(&TopicId) -> bool) {
-        self.completion.lock().retain(|id, _| !gone(id));
+        self.completion.topics.lock().retain(|id, _| !gone(id));
         self.watched.retain(|id, handle| {
             let gone = gone(id);
             if gone {
@@ -236,43 +205,43 @@ impl Followed {
 
     async fn follow(&mut self, topic: Topic, start: Start) -> osier::Result<()> {
         let id = topic.id();
-        let known = Known {
+        let served = ServedTopic {
             name: topic.name().to_owned(),
             state: State::Pending,
         };
-        self.completion.lock().insert(id, known);
+        self.completion.topics.lock().insert(id, served);
         let mut events = topic.events().await?;
         let Some((upto, event)) = events.next().await else {
             return Ok(());
         };
-        note(&self.completion, id, &event);
-        let before = self.told.entry(id).or_default();
+        update_completion(&self.completion, id, &event);
+        let before = self.fed.entry(id).or_default();
         if start == Start::Now {
             before.store(upto.get(), Ordering::SeqCst);
         }
-        // A log that was removed and begun anew may be shorter than what was told of the old one.
+        // A recreated log may be shorter than the old one.
         before.fetch_min(upto.get(), Ordering::SeqCst);
         let before = Arc::clone(before);
-        let mut passing = topic.ephemeral().await?;
+        let mut ephemeral_items = topic.ephemeral().await?;
         let (completion, feed) = (Arc::clone(&self.completion), Arc::clone(&self.feed));
         let ephemeral = Arc::clone(&self.ephemeral);
         let handle = self.tasks.spawn(async move {
-            let tell = |upto: Lsn| {
+            let feed_up_to = |upto: Lsn| {
                 let after = Lsn::new(before.fetch_max(upto.get(), Ordering::SeqCst));
                 if upto > after {
-                    feed.submit(Stretch {
+                    feed.submit(LogRange {
                         topic: id,
                         after,
                         upto,
                     });
                 }
             };
-            tell(upto);
+            feed_up_to(upto);
             loop {
                 let next = tokio::select! {
                     next = events.next() => next,
-                    Some((kind, item)) = passing.next() => {
-                        tokio::task::block_in_place(|| ephemeral.hear(kind, &item));
+                    Some((kind, item)) = ephemeral_items.next() => {
+                        tokio::task::block_in_place(|| ephemeral.receive_remote(kind, &item));
                         continue;
                     }
                 };
@@ -281,8 +250,8 @@ impl Followed {
                     SyncEvent::Appended { upto: last, .. } => last.max(upto),
                     _ => upto,
                 };
-                tell(upto);
-                note(&completion, id, &event);
+                feed_up_to(upto);
+                update_completion(&completion, id, &event);
             }
         });
         self.watched.insert(id, handle);
@@ -290,17 +259,15 @@ impl Followed {
     }
 }
 
-/// From where a topic is followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
-    /// From its present end: every client that comes reads what is there.
+    /// At startup: clients will read existing events from the index.
     Now,
-    /// From its beginning: clients are there already, and all of it is new to them.
+    /// For a topic joined later: all its events are new to current subscribers.
     Beginning,
 }
 
-/// Takes in what an event says of completeness.
-fn note(completion: &Completion, topic: TopicId, event: &SyncEvent) {
+fn update_completion(completion: &Completion, topic: TopicId, event: &SyncEvent) {
     let state = match event {
         SyncEvent::State(state) => State::of(state.phase, state.synced.as_ref()),
         SyncEvent::HistorySynced(synced) => State::synced(synced),

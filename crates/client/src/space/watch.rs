@@ -21,28 +21,27 @@ use crate::{
     topic::Topic,
 };
 
-/// Changes that wait to be looked at, of all topics together. At it the topics' streams wait; they
-/// lose nothing, and a slow one is told as it is then.
+/// Queued changes of all topics. When it is full, the topics' streams wait and lose nothing.
 const CHANGES_WAITING_MAX: usize = 256;
 
-/// Time until a topic that is being opened anew is looked for again.
-const AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// Delay before retrying a topic that is being reopened.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Time until a space whose stream has broken is followed anew.
-const ANEW_AFTER: Duration = Duration::from_secs(5);
+/// Delay before restarting a space's broken stream.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
-/// What a watcher of a space is told.
+/// An item of a [`SpaceWatch`].
 #[derive(Debug)]
 pub enum SpaceEvent {
-    /// Where the space stands; first, and whenever it moves without being synced or withdrawn.
+    /// The current state, sent first and after each change.
     State(SpaceState),
-    /// Every topic of the list is synced, or has settled without.
+    /// Every listed topic has synced, failed or diverged.
     Synced {
-        /// Of which list.
+        /// The list's version.
         version: u64,
         /// How many topics it has.
         topics: usize,
-        /// Those that settled without being synced: failed or diverged.
+        /// The topics that failed or diverged.
         degraded: Vec<TopicId>,
     },
     /// It was synced and no longer is.
@@ -51,16 +50,16 @@ pub enum SpaceEvent {
     Broken(Error),
 }
 
-/// Where a space stands.
+/// A snapshot of a space.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceState {
-    /// The version of the list that this node knows; none until it has come.
+    /// The list's version. `None` until one arrives.
     pub version: Option<u64>,
-    /// Where the control topic stands.
+    /// The control topic's state.
     pub control: TopicState,
     /// The listed topics, by id.
     pub topics: Vec<SpaceMember>,
-    /// What they add up to.
+    /// The combined result.
     pub verdict: SpaceVerdict,
 }
 
@@ -85,20 +84,18 @@ impl SpaceState {
 /// One topic of a space.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpaceMember {
-    /// Which.
+    /// The topic's id.
     pub id: TopicId,
     /// Its name.
     pub name: String,
-    /// Where it stands.
+    /// Its sync state.
     pub state: TopicState,
 }
 
-/// What one of the streams had to say.
 #[derive(Debug)]
 enum Change {
-    Moved(TopicId, TopicState),
-    /// The owner said something in the control topic.
-    Said,
+    State(TopicId, TopicState),
+    ControlEntry,
     Broken(Error),
 }
 
@@ -107,13 +104,13 @@ enum Change {
 pub struct SpaceWatch {
     space: Space,
     changes: mpsc::Receiver<Change>,
-    tell: mpsc::Sender<Change>,
-    /// Each comes to its topic, when it is to be followed again.
+    sender: mpsc::Sender<Change>,
+    /// Each task returns its topic's id when the topic needs a new stream.
     streams: JoinSet<TopicId>,
     followed: BTreeSet<TopicId>,
     names: BTreeMap<TopicId, String>,
     facts: SpaceFacts,
-    told: Option<SpaceState>,
+    reported: Option<SpaceState>,
     waiting: Option<SpaceEvent>,
     broken: bool,
 }
@@ -124,11 +121,11 @@ impl Space {
     /// # Errors
     /// If the node is offline, or there are too many watchers.
     pub async fn watch(&self) -> Result<SpaceWatch> {
-        let (tell, changes) = mpsc::channel(CHANGES_WAITING_MAX);
+        let (sender, changes) = mpsc::channel(CHANGES_WAITING_MAX);
         let mut watch = SpaceWatch {
             space: self.clone(),
             changes,
-            tell,
+            sender,
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
             names: BTreeMap::new(),
@@ -137,7 +134,7 @@ impl Space {
                 manifest: None,
                 topics: BTreeMap::new(),
             },
-            told: None,
+            reported: None,
             waiting: None,
             broken: false,
         };
@@ -158,8 +155,8 @@ impl SpaceWatch {
                 return Some(event);
             }
             let state = self.state();
-            if self.told.as_ref() != Some(&state) {
-                return Some(self.tell(&state));
+            if self.reported.as_ref() != Some(&state) {
+                return Some(self.report(&state));
             }
             // This end of the channel is kept, so it does not close by itself.
             let change = tokio::select! {
@@ -185,23 +182,23 @@ impl SpaceWatch {
         }
     }
 
-    /// Joins what is listed for as long as the node takes part in the space, whatever breaks.
-    pub(super) async fn keep_on(mut self) {
+    /// Drives the watch until the space is left, restarting it after errors.
+    pub(super) async fn run(mut self) {
         while let Some(event) = self.next().await {
             let SpaceEvent::Broken(error) = event else {
                 continue;
             };
-            tracing::warn!(space = self.space.name(), %error, "a space is followed anew");
-            let Some(watch) = anew(&self.space).await else {
+            tracing::warn!(space = self.space.name(), %error, "restarting a space's stream");
+            let Some(watch) = restart(&self.space).await else {
                 return;
             };
             self = watch;
         }
     }
 
-    /// A state that moved: what changed by it, and then the state.
-    fn tell(&mut self, state: &SpaceState) -> SpaceEvent {
-        let before = self.told.replace(state.clone());
+    /// Returns the state event, and queues the transition that it implies.
+    fn report(&mut self, state: &SpaceState) -> SpaceEvent {
+        let before = self.reported.replace(state.clone());
         let before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
         if let Some(change) = space_change(&before, &state.verdict) {
             self.waiting = Some(change.into());
@@ -211,17 +208,17 @@ impl SpaceWatch {
 
     async fn take(&mut self, change: Change) -> Result<()> {
         match change {
-            Change::Moved(id, state) if id == self.space.id() => self.facts.control = state,
-            Change::Moved(id, state) => {
+            Change::State(id, state) if id == self.space.id() => self.facts.control = state,
+            Change::State(id, state) => {
                 self.facts.topics.insert(id, state);
             }
-            Change::Said => self.read_manifest().await?,
+            Change::ControlEntry => self.read_manifest().await?,
             Change::Broken(error) => return Err(error),
         }
         Ok(())
     }
 
-    /// Takes in the newest list; joins and follows what is new in it.
+    /// Reads the newest list, then joins and follows its new topics.
     async fn read_manifest(&mut self) -> Result<()> {
         let Some(manifest) = self.space.manifest()? else {
             return Ok(());
@@ -241,8 +238,7 @@ impl SpaceWatch {
         Ok(())
     }
 
-    /// A topic's stream has ended: the topic was left, or joined anew in another role, or the node
-    /// was shut down.
+    /// Handles the end of a topic's stream: it was left or reopened, or the node stopped.
     async fn follow_again(&mut self, id: TopicId) -> Result<()> {
         self.followed.remove(&id);
         let topic = match self.space.node.topic(id) {
@@ -265,20 +261,20 @@ impl SpaceWatch {
         Ok(())
     }
 
-    /// Follows a topic. One without a stream is being left or opened anew: it is looked for again.
+    /// Follows a topic, or retries later if it is being left or reopened.
     fn follow_once_open(&mut self, topic: &Topic, watch: Result<Watch>) {
         let id = topic.id();
         if let Ok(watch) = watch {
             self.follow(topic, watch);
         } else if self.followed.insert(id) {
             self.streams.spawn(async move {
-                sleep(AGAIN_AFTER).await;
+                sleep(RETRY_DELAY).await;
                 id
             });
         }
     }
 
-    /// In this order: a list that comes in between is read, told, or both, and not missed.
+    /// Takes the position before reading the manifest, so that a concurrent update is not missed.
     async fn watch_control(&mut self) -> Result<Watch> {
         let control = self.space.control.clone();
         let end = control.info().await?.end;
@@ -287,20 +283,22 @@ impl SpaceWatch {
     }
 
     fn follow(&mut self, topic: &Topic, mut watch: Watch) {
-        let (id, tell) = (topic.id(), self.tell.clone());
+        let (id, sender) = (topic.id(), self.sender.clone());
         self.followed.insert(id);
         self.streams.spawn(async move {
             while let Some(event) = watch.next().await {
                 let change = match event {
                     Event::Entry { entry, .. } if entry.header().kind() == Kind::CONTROL => {
-                        Some(Change::Said)
+                        Some(Change::ControlEntry)
                     }
                     Event::Entry { .. } => None,
-                    Event::Sync(event) => moved(&event).map(|state| Change::Moved(id, state)),
+                    Event::Sync(event) => {
+                        standing_after(&event).map(|state| Change::State(id, state))
+                    }
                     Event::Broken(error) => Some(Change::Broken(error)),
                 };
                 if let Some(change) = change
-                    && tell.send(change).await.is_err()
+                    && sender.send(change).await.is_err()
                 {
                     break;
                 }
@@ -314,10 +312,10 @@ impl SpaceWatch {
     }
 }
 
-/// The stream of a space that is there again; none if the space was left or the node shut down.
-async fn anew(space: &Space) -> Option<SpaceWatch> {
+/// Retries until the space can be watched. `None` if it was left or the node stopped.
+async fn restart(space: &Space) -> Option<SpaceWatch> {
     loop {
-        sleep(ANEW_AFTER).await;
+        sleep(RESTART_DELAY).await;
         let known = space.node.topic(space.id());
         if let Err(Error::UnknownTopic(_) | Error::Stopped) = known {
             return None;
@@ -345,7 +343,6 @@ impl From<SpaceChange> for SpaceEvent {
     }
 }
 
-/// Where a topic stands now; pending while the node is offline.
 pub(super) async fn standing_of(topic: &Topic) -> Result<TopicState> {
     let state = topic.info().await?.state;
     Ok(state.map_or(TopicState::Pending, |state| standing(state.phase)))
@@ -359,8 +356,7 @@ fn standing(phase: TopicPhase) -> TopicState {
     }
 }
 
-/// Where an event leaves its topic; none if it says nothing of that.
-fn moved(event: &SyncEvent) -> Option<TopicState> {
+fn standing_after(event: &SyncEvent) -> Option<TopicState> {
     match event {
         SyncEvent::State(state) => Some(standing(state.phase)),
         SyncEvent::HistorySynced(_) | SyncEvent::CaughtUp { .. } => Some(TopicState::Synced),

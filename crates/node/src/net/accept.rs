@@ -1,17 +1,18 @@
-//! Connections that peers open: admitted by where they come from, told apart by protocol.
+//! Admits inbound connections by source address and dispatches them by protocol.
 //!
-//! The loop is ours rather than iroh's `Router`, which stops for good when a handler panics.
+//! iroh's `Router` is not used because it stops permanently when a handler panics.
 
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv6Addr},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
 };
 
 use iroh::endpoint::{Incoming, IncomingAddr};
 use osier_core::NodeId;
 use osier_engine::{AskId, GrantSession};
 use osier_proto::{Hello, Refuse};
+use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
@@ -26,31 +27,24 @@ use crate::{
     },
 };
 
-/// A peer's request, waiting for the engine's word.
+/// An inbound session request awaiting the engine's decision.
 #[derive(Debug)]
 pub(crate) struct Ask {
-    /// Its number on this node.
     pub(crate) id: AskId,
-    /// Who asks, as the connection has proven.
+    /// Authenticated by the connection.
     pub(crate) peer: NodeId,
     /// Exported from the connection's key exchange.
     pub(crate) binding: [u8; 32],
-    /// The request.
     pub(crate) hello: Box<Hello>,
-    /// Takes the word.
     pub(crate) decide: oneshot::Sender<Decision>,
 }
 
-/// The engine's word on a request.
 #[derive(Debug)]
 pub(crate) enum Decision {
-    /// Serve it.
     Grant {
         grant: Box<GrantSession>,
-        /// The driver's orders to the session.
         orders: mpsc::Receiver<SessionCommand>,
     },
-    /// Do not.
     Refuse(Refuse),
 }
 
@@ -63,7 +57,6 @@ pub(crate) struct Acceptor {
 }
 
 impl Acceptor {
-    /// An acceptor that hands connections on by their protocol.
     pub(crate) fn new(connections: Arc<Connections>, swarms: Swarms) -> Self {
         Self {
             connections,
@@ -72,16 +65,15 @@ impl Acceptor {
         }
     }
 
-    /// Runs until the endpoint closes.
     pub(crate) async fn run(self) {
         let this = Arc::new(self);
         while let Some(incoming) = this.connections.endpoint().accept().await {
             let origin = Origin::of(&incoming);
             let is_verified = incoming.remote_addr_validated();
-            let place = match this.admission.admit(origin, is_verified) {
-                Verdict::Admit(place) => place,
+            let permit = match this.admission.admit(origin, is_verified) {
+                Verdict::Admit(permit) => permit,
                 Verdict::Verify => {
-                    // It fails only for an address that is verified.
+                    // Fails only if the address is already validated.
                     let _ = incoming.retry();
                     continue;
                 }
@@ -92,12 +84,12 @@ impl Acceptor {
                 }
             };
             let connections = Arc::clone(&this);
-            let task = async move { connections.shake_hands(incoming, place).await };
+            let task = async move { connections.handshake(incoming, permit).await };
             this.connections.net().tasks.spawn(task);
         }
     }
 
-    async fn shake_hands(&self, incoming: Incoming, place: ConnectionPermit) {
+    async fn handshake(&self, incoming: Incoming, permit: ConnectionPermit) {
         let seen = match incoming.remote_addr() {
             IncomingAddr::Ip(address) => Some(address),
             _ => None,
@@ -114,21 +106,21 @@ impl Acceptor {
         net.counters.connections_accepted.one();
         let peer = node_id(connection.remote_id());
         if let Some(address) = seen {
-            self.connections.book().note_seen(peer, address);
+            self.connections.book().add_seen(peer, address);
         }
         match Protocol::of(&connection) {
-            Protocol::Sync => self.connections.adopt(connection, Some(place)),
-            Protocol::Gossip => self.swarms.accept(connection, place),
+            Protocol::Sync => self.connections.adopt(connection, Some(permit)),
+            Protocol::Gossip => self.swarms.accept(connection, permit),
         }
     }
 }
 
-/// Where a connection comes from, as far as its bound goes.
+/// The key under which connections are counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Origin {
-    /// An IPv4 address, or a network of IPv6 as one customer gets it.
+    /// An IPv4 address, or an IPv6 /64 (one customer's allocation).
     Network(IpAddr),
-    /// Any relay: it tells an id, and ids are free.
+    /// All relayed peers count together, because node ids are free to create.
     Relay,
 }
 
@@ -147,7 +139,6 @@ impl Origin {
         })
     }
 
-    /// Connections that may come from there.
     fn max(self) -> usize {
         match self {
             Self::Network(_) => CONNECTIONS_PER_ADDRESS_MAX,
@@ -168,18 +159,15 @@ struct Counts {
     by_origin: BTreeMap<Origin, usize>,
 }
 
-/// What to do with a connection that asks to be let in.
 #[derive(Debug)]
 enum Verdict {
-    /// It has a place.
     Admit(ConnectionPermit),
-    /// Its address may be forged: it has to show that it receives what is sent there.
+    /// The address may be spoofed: send a QUIC retry.
     Verify,
-    /// There is no place.
     Refuse,
 }
 
-/// A connection's place; given back when dropped.
+/// Counts against the connection limits until dropped.
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     admission: Admission,
@@ -187,10 +175,9 @@ pub(crate) struct ConnectionPermit {
 }
 
 impl Admission {
-    /// Judges a connection by its first packet. Anybody can send one with any address, so only a
-    /// share of the places is given to addresses that nobody has verified.
+    /// A first packet's address can be spoofed, so unvalidated ones get only part of each limit.
     fn admit(&self, origin: Origin, is_verified: bool) -> Verdict {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut counts = self.counts.lock();
         let of_origin = counts.by_origin.get(&origin).copied().unwrap_or_default();
         let is_over = |share: usize| {
             counts.all >= CONNECTIONS_ACCEPTED_MAX / share || of_origin >= origin.max() / share
@@ -209,8 +196,8 @@ impl Admission {
         })
     }
 
-    fn give_back(&self, origin: Origin) {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+    fn release(&self, origin: Origin) {
+        let mut counts = self.counts.lock();
         assert!(counts.all > 0, "every place was counted");
         counts.all -= 1;
         if let Some(count) = counts.by_origin.get_mut(&origin) {
@@ -224,7 +211,7 @@ impl Admission {
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        self.admission.give_back(self.origin);
+        self.admission.release(self.origin);
     }
 }
 
@@ -238,24 +225,24 @@ mod tests {
 
     fn admit(admission: &Admission, origin: Origin) -> Option<ConnectionPermit> {
         match admission.admit(origin, true) {
-            Verdict::Admit(place) => Some(place),
+            Verdict::Admit(permit) => Some(permit),
             _ => None,
         }
     }
 
     #[test]
-    fn one_address_cannot_take_all_places() {
+    fn one_address_cannot_take_all_permits() {
         let admission = Admission::default();
         let (greedy, other) = (from("192.0.2.1"), from("192.0.2.2"));
-        let mut places: Vec<_> = (0..CONNECTIONS_PER_ADDRESS_MAX)
+        let mut permits: Vec<_> = (0..CONNECTIONS_PER_ADDRESS_MAX)
             .map(|_| admit(&admission, greedy).unwrap())
             .collect();
         assert!(admit(&admission, greedy).is_none());
         assert!(admit(&admission, other).is_some());
-        places.pop();
+        permits.pop();
         assert!(admit(&admission, greedy).is_some());
-        places.clear();
-        assert!(admission.counts.lock().unwrap().by_origin.is_empty());
+        permits.clear();
+        assert!(admission.counts.lock().by_origin.is_empty());
     }
 
     #[test]
@@ -267,39 +254,39 @@ mod tests {
 
     /// The address of a first packet may be forged.
     #[test]
-    fn forged_addresses_leave_places_to_others() {
+    fn spoofed_addresses_cannot_take_all_permits() {
         let admission = Admission::default();
         let forged = (0..).map(|n: u32| Origin::Network(IpAddr::V4(n.into())));
-        let mut places = Vec::new();
+        let mut permits = Vec::new();
         for origin in forged.take(CONNECTIONS_ACCEPTED_MAX) {
-            if let Verdict::Admit(place) = admission.admit(origin, false) {
-                places.push(place);
+            if let Verdict::Admit(permit) = admission.admit(origin, false) {
+                permits.push(permit);
             }
         }
-        assert_eq!(places.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
+        assert_eq!(permits.len(), CONNECTIONS_ACCEPTED_MAX / UNVERIFIED_SHARE);
         let peer = from("192.0.2.1");
         assert!(matches!(admission.admit(peer, false), Verdict::Verify));
         assert!(admit(&admission, peer).is_some());
     }
 
-    /// Nor can a chosen peer be kept out by packets in its name.
+    /// Spoofed packets must not lock out the real owner of an address.
     #[test]
-    fn forging_one_address_leaves_places_to_its_owner() {
+    fn spoofing_an_address_does_not_block_its_owner() {
         let admission = Admission::default();
         let peer = from("192.0.2.1");
-        let mut places = Vec::new();
-        while let Verdict::Admit(place) = admission.admit(peer, false) {
-            places.push(place);
+        let mut permits = Vec::new();
+        while let Verdict::Admit(permit) = admission.admit(peer, false) {
+            permits.push(permit);
         }
-        assert!(places.len() < CONNECTIONS_PER_ADDRESS_MAX);
+        assert!(permits.len() < CONNECTIONS_PER_ADDRESS_MAX);
         assert!(admit(&admission, peer).is_some());
     }
 
     #[test]
-    fn relays_cannot_take_all_places() {
+    fn relays_cannot_take_all_permits() {
         let admission = Admission::default();
-        let places: Vec<_> = std::iter::from_fn(|| admit(&admission, Origin::Relay)).collect();
-        assert_eq!(places.len(), CONNECTIONS_RELAYED_MAX);
+        let permits: Vec<_> = std::iter::from_fn(|| admit(&admission, Origin::Relay)).collect();
+        assert_eq!(permits.len(), CONNECTIONS_RELAYED_MAX);
         assert!(admit(&admission, from("192.0.2.1")).is_some());
     }
 }

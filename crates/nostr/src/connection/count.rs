@@ -1,4 +1,4 @@
-//! `COUNT`: one number, or a refusal; never a zero that means something else.
+//! `COUNT`. A failure is a refusal, never a count of zero.
 
 use std::collections::BTreeSet;
 
@@ -14,36 +14,28 @@ use crate::{
     subscription::{Generation, SubscriptionId},
 };
 
-/// A count that is being made.
 #[derive(Debug)]
-pub(super) struct Counting {
+pub(super) struct PendingCount {
     id: SubscriptionId,
-    /// How much its filters take.
     pub(super) weight: usize,
-    begun_at: Instant,
+    started_at: Instant,
 }
 
 impl Connection {
-    /// A number is asked for.
     pub(super) fn count(
         &mut self,
         now: Now,
         id: SubscriptionId,
         filters: Vec<Filter>,
         out: &mut Vec<Output>,
-    ) {
-        let weight = match self.may_count(&filters) {
-            Ok(weight) => weight,
-            Err(reason) => {
-                let target = Target::Request(id);
-                return self.refuse(Refusal { target, reason }, out);
-            }
-        };
+    ) -> Result<(), Refusal> {
+        let refuse = |reason| Target::Request(id.clone()).refuse(reason);
+        let weight = self.admit_count(&filters).map_err(refuse)?;
         let generation = self.next_generation();
-        let counting = Counting {
+        let counting = PendingCount {
             id,
             weight,
-            begun_at: now.instant,
+            started_at: now.instant,
         };
         self.counts.insert(generation, counting);
         let viewer = self.viewer.clone();
@@ -52,10 +44,11 @@ impl Connection {
             filters,
             viewer,
         });
+        Ok(())
     }
 
-    /// How much the filters of a count take, or why it is not made.
-    fn may_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
+    /// Checks that the count is allowed, and returns its filters' weight.
+    fn admit_count(&self, filters: &[Filter]) -> Result<usize, Reason> {
         if !self.settings.counts {
             let sentence = "events are not counted here";
             return Err(Reason::new(Prefix::Unsupported, sentence));
@@ -71,42 +64,32 @@ impl Connection {
         }
     }
 
-    /// A number is known, or why there is none (`NOS-60`).
+    /// Sends the result of a count (`NOS-60`).
     pub(super) fn counted(
         &mut self,
         generation: Generation,
         outcome: Result<CountAnswer, Reason>,
         out: &mut Vec<Output>,
     ) {
-        let Some(Counting { id, .. }) = self.counts.remove(&generation) else {
+        let Some(PendingCount { id, .. }) = self.counts.remove(&generation) else {
             return;
         };
         match outcome {
             Ok(answer) => send(&RelayMessage::Count { id, answer }, out),
-            Err(reason) => {
-                let target = Target::Request(id);
-                self.refuse(Refusal { target, reason }, out);
-            }
+            Err(reason) => self.refuse(Target::Request(id).refuse(reason), out),
         }
     }
 
-    /// Nobody waits for the counts under an id any more (`NOS-40`).
+    /// Cancels the counts with this id (`NOS-40`).
     pub(super) fn stop_counts(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
-        self.counts.retain(|generation, count| {
-            let stays = count.id != *id;
-            if !stays {
-                out.push(Output::Stop {
-                    generation: *generation,
-                });
-            }
-            stays
-        });
+        let stopped = self.counts.extract_if(.., |_, count| count.id == *id);
+        out.extend(stopped.map(|(generation, _)| Output::Stop { generation }));
     }
 
-    /// Counts that have been made for so long that their snapshots cost too much (`NOS-47`).
-    pub(super) fn end_old_counts(&mut self, now: Now, out: &mut Vec<Output>) {
-        let old_after = Duration::from_millis(limit::SNAPSHOT_MS);
-        let is_old = |count: &&Counting| now.instant.since(count.begun_at) >= old_after;
+    /// Ends counts that have held their snapshot for too long (`NOS-47`).
+    pub(super) fn expire_counts(&mut self, now: Now, out: &mut Vec<Output>) {
+        let max_age = Duration::from_millis(limit::SNAPSHOT_MS);
+        let is_old = |count: &&PendingCount| now.instant.since(count.started_at) >= max_age;
         let old = self.counts.values().filter(is_old).map(|it| it.id.clone());
         for id in old.collect::<BTreeSet<_>>() {
             let sentence = "counting took too long; ask for fewer conditions or a shorter time";

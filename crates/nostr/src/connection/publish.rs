@@ -1,4 +1,4 @@
-//! `EVENT` and `AUTH`: from the frame to its `OK`. Every event gets exactly one (`NOS-40`).
+//! `EVENT` and `AUTH` (`NOS-40`). Every event gets exactly one `OK`.
 
 use super::{Connection, Frame, Now, Output, Published, Purpose, Reach, send};
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Connection {
-    /// An event has been read: it is checked on a worker.
+    /// Hands a parsed event to a worker for verification.
     pub(super) fn verify(
         &mut self,
         purpose: Purpose,
@@ -21,7 +21,7 @@ impl Connection {
     ) {
         if self.unanswered >= limit::UNANSWERED_EVENTS_MAX {
             let reason = Reason::new(Prefix::RateLimited, "too many events wait for their OK");
-            return ok(event.claimed_id(), Err(reason), out);
+            return send(&ok_message(event.claimed_id(), Err(reason)), out);
         }
         self.unanswered += 1;
         if purpose == Purpose::Authenticate {
@@ -30,7 +30,6 @@ impl Connection {
         out.push(Output::Verify { purpose, event });
     }
 
-    /// An event has been checked.
     pub(super) fn verified(
         &mut self,
         now: Now,
@@ -40,7 +39,7 @@ impl Connection {
         out: &mut Vec<Output>,
     ) {
         if purpose == Purpose::Authenticate {
-            self.is_checked(id);
+            self.finish_auth(id);
         }
         let event = match outcome {
             Ok(event) => event,
@@ -53,7 +52,7 @@ impl Connection {
             Purpose::Authenticate => {
                 let outcome = self.authenticate(now, &event);
                 self.unanswered = self.unanswered.saturating_sub(1);
-                // It is no event that came to be stored.
+                // No verdict: `AUTH` does not count as a published event in the metrics.
                 let text = ok_message(id, outcome).to_json();
                 out.push(Output::Send(Frame::Text(text)));
             }
@@ -65,19 +64,21 @@ impl Connection {
         }
     }
 
-    /// An `AUTH` need not be waited for any more.
-    fn is_checked(&mut self, id: EventId) {
-        let at = self.authenticating.iter().position(|own| *own == id);
+    /// Stops waiting for this event if it is a pending `AUTH`.
+    fn finish_auth(&mut self, id: EventId) {
+        let at = self
+            .authenticating
+            .iter()
+            .position(|pending| *pending == id);
         if let Some(at) = at {
             self.authenticating.swap_remove(at);
         }
     }
 
-    /// An event has been stored or broadcast, or not. An `AUTH` comes here if it was refused
-    /// unchecked.
+    /// Sends the `OK`. Also handles an `AUTH` that the driver refused before verifying it.
     pub(super) fn published(&mut self, id: EventId, outcome: Published, out: &mut Vec<Output>) {
-        self.is_checked(id);
-        let said = match outcome {
+        self.finish_auth(id);
+        let result = match outcome {
             Published::Duplicate => {
                 Ok(Reason::new(Prefix::Duplicate, "this event is here already"))
             }
@@ -85,18 +86,12 @@ impl Connection {
             Published::Stored => Ok(Reason::none()),
             Published::Refused(reason) => Err(reason),
         };
-        self.answer(id, said, out);
+        self.answer(id, result, out);
     }
 
-    /// The signer of a verified event may be whom this connection speaks for (`NOS-40`).
+    /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
-        let urls = &self.settings.urls;
-        let expected = nip42::Expected {
-            challenge: &self.challenge,
-            urls,
-            now: now.wall,
-        };
-        nip42::check(event, &expected)?;
+        nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
         let known = self.viewer.keys().contains(&event.pubkey());
         if !known && self.viewer.keys().len() >= limit::AUTH_KEYS_MAX {
             let sentence = "this connection has authenticated too many keys";
@@ -106,8 +101,8 @@ impl Connection {
         Ok(Reason::none())
     }
 
-    /// Whether a verified event may be published here and now (`NOS-32`). What others have done
-    /// to it (deletion, a newer version) is seen where it is stored.
+    /// Applies the relay's publishing policy (`NOS-32`). The index checks for deletion and
+    /// replacement.
     fn admit(&self, now: Now, event: &Event) -> Result<(), Reason> {
         let settings = &self.settings;
         let invalid = |sentence: &str| Err(Reason::new(Prefix::Invalid, sentence));
@@ -124,23 +119,23 @@ impl Connection {
         if nip40::is_expired(event, now.wall) {
             return invalid("the event has expired");
         }
-        let most = settings.content_chars_max;
-        if event.content().len() > most && event.content().chars().count() > most {
+        let max = settings.content_chars_max;
+        if event.content().len() > max && event.content().chars().count() > max {
             return invalid("the content is too long");
         }
         nip13::check(event, settings.min_pow)?;
         nip70::check(event, self.viewer.keys())
     }
 
-    fn answer(&mut self, id: EventId, said: Result<Reason, Reason>, out: &mut Vec<Output>) {
+    fn answer(&mut self, id: EventId, result: Result<Reason, Reason>, out: &mut Vec<Output>) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        ok(id, said, out);
+        send(&ok_message(id, result), out);
     }
 }
 
-/// What is said of an ephemeral event: who got it, as far as this node can know (`NOS-32`).
+/// The `OK` for an ephemeral event, based on who may have received it (`NOS-32`).
 fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
-    let cut = match reach {
+    let obstacle = match reach {
         Reach::Topic => return Ok(Reason::none()),
         Reach::Alone if listeners > 0 => return Ok(Reason::none()),
         Reach::Alone => return Err(Reason::new(Prefix::Mute, NOBODY)),
@@ -148,21 +143,17 @@ fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
         Reach::TooMany => "too many are passed on to other nodes at once",
     };
     if listeners > 0 {
-        let sentence = format!("only clients of this node got it: {cut}");
+        let sentence = format!("only clients of this node got it: {obstacle}");
         return Ok(Reason::remark(&sentence));
     }
-    Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {cut}")))
+    Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {obstacle}")))
 }
 
 const NOBODY: &str = "nobody listens to this ephemeral event here";
 
-fn ok(id: EventId, said: Result<Reason, Reason>, out: &mut Vec<Output>) {
-    send(&ok_message(id, said), out);
-}
-
-fn ok_message(id: EventId, said: Result<Reason, Reason>) -> RelayMessage {
-    let accepted = said.is_ok();
-    let (Ok(reason) | Err(reason)) = said;
+fn ok_message(id: EventId, result: Result<Reason, Reason>) -> RelayMessage {
+    let accepted = result.is_ok();
+    let (Ok(reason) | Err(reason)) = result;
     RelayMessage::Ok {
         id,
         accepted,

@@ -1,9 +1,6 @@
 //! A relay in memory: connections, the fan-out index and the oracle, driven one input at a time.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::Instant;
 use osier_reconcile::VectorStorage;
@@ -11,28 +8,26 @@ use secp256k1::{Secp256k1, VerifyOnly};
 
 use super::Oracle;
 use crate::{
-    connection::{
-        Commit, Connection, Input, Now, Output, Published, Purpose, Reach, ScanEnd, Settings,
-    },
+    connection::{Commit, Connection, Input, Now, Output, Published, Reach, ScanEnd, Settings},
     event::Event,
     fanout::Fanout,
     message::CountAnswer,
-    nip::{nip42::RelayUrl, nip77::NegSession},
+    nip::{
+        nip42::RelayUrl,
+        nip77::{NegEnd, NegSession},
+    },
     subscription::{ConnectionId, Generation, RequestKey},
     time::Seconds,
 };
 
-/// The URL of the relay.
 const URL: &str = "wss://relay.test";
 
-/// A relay whose driver does everything at once. Time stands still unless it is moved.
+/// A relay with a synchronous driver and a manual clock.
 #[derive(Debug)]
 pub struct World {
-    /// What is stored.
     pub oracle: Oracle,
     /// Whether all topics are complete.
     pub synced: bool,
-    /// The present.
     pub now: Now,
     settings: Arc<Settings>,
     connections: BTreeMap<ConnectionId, Connection>,
@@ -75,18 +70,18 @@ impl World {
         id
     }
 
-    /// Whatever a client was sent since it was last asked.
+    /// Takes the frames sent to a client so far.
     pub fn frames(&mut self, id: ConnectionId) -> Vec<String> {
         self.frames.remove(&id).unwrap_or_default()
     }
 
-    /// A client sends a text frame; returns what it was sent since it was last asked.
+    /// Sends a text frame as the client and takes the replies.
     pub fn say(&mut self, id: ConnectionId, text: &str) -> Vec<String> {
         self.input(id, Input::Text(text));
         self.frames(id)
     }
 
-    /// A client publishes an event; returns what it was sent.
+    /// Publishes an event as the client and takes the replies.
     pub fn publish(&mut self, id: ConnectionId, event: &Event) -> Vec<String> {
         self.say(id, &format!("[\"EVENT\",{}]", event.json()))
     }
@@ -101,7 +96,7 @@ impl World {
             .any(|frame| frame.starts_with("[\"OK\"") && frame.contains(",true,"))
     }
 
-    /// An event that another node accepted.
+    /// Adds an event synced from another node.
     pub fn receive(&mut self, event: &Event) {
         let shown = self.oracle.fate(event, self.now.wall).is_none();
         self.oracle.receive(event);
@@ -111,7 +106,6 @@ impl World {
         }
     }
 
-    /// Something happens to a connection.
     pub fn input(&mut self, id: ConnectionId, input: Input<'_>) {
         let mut out = Vec::new();
         if let Some(connection) = self.connections.get_mut(&id) {
@@ -121,13 +115,11 @@ impl World {
     }
 
     fn drive(&mut self, id: ConnectionId, out: Vec<Output>) {
-        let mut queue: VecDeque<Output> = out.into();
-        while let Some(output) = queue.pop_front() {
+        for output in out {
             self.work(id, output);
         }
     }
 
-    /// A scan has come to its end, or nothing was to be read.
     fn scanned(&mut self, id: ConnectionId, generation: Generation, drained: bool) {
         let end = ScanEnd::Done {
             drained,
@@ -138,20 +130,29 @@ impl World {
         self.input(id, Input::ScanEnded { generation, end });
     }
 
-    fn work(&mut self, id: ConnectionId, output: Output) {
+    fn work(&mut self, connection: ConnectionId, output: Output) {
+        let key = |generation| RequestKey {
+            connection,
+            generation,
+        };
         match output {
-            Output::Send(frame) => self.frames.entry(id).or_default().push(frame.to_text()),
-            Output::Verify { purpose, event } => self.verify(id, purpose, event),
+            Output::Send(frame) => self
+                .frames
+                .entry(connection)
+                .or_default()
+                .push(frame.to_text()),
+            Output::Verify { purpose, event } => {
+                let input = Input::Verified {
+                    purpose,
+                    id: event.claimed_id(),
+                    outcome: event.verify(&self.secp),
+                };
+                self.input(connection, input);
+            }
             Output::Append(event) => {
-                let outcome = self.oracle.publish(&event, self.now.wall);
+                let (id, outcome) = (event.id(), self.oracle.publish(&event, self.now.wall));
                 let stored = outcome == Published::Stored;
-                self.input(
-                    id,
-                    Input::Published {
-                        id: event.id(),
-                        outcome,
-                    },
-                );
+                self.input(connection, Input::Published { id, outcome });
                 if stored {
                     self.commit.0 += 1;
                     self.fan_out(&event, Some(self.commit));
@@ -159,26 +160,14 @@ impl World {
             }
             Output::Broadcast(event) => {
                 let listeners = self.fan_out(&event, None);
-                let reach = Reach::Alone;
+                let (id, reach) = (event.id(), Reach::Alone);
                 let outcome = Published::Broadcast { listeners, reach };
-                self.input(
-                    id,
-                    Input::Published {
-                        id: event.id(),
-                        outcome,
-                    },
-                );
+                self.input(connection, Input::Published { id, outcome });
             }
             Output::Subscribe {
                 generation,
                 filters,
-            } => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
-                self.fanout.insert(key, filters.iter().cloned());
-            }
+            } => self.fanout.insert(key(generation), filters.iter().cloned()),
             Output::Scan {
                 generation,
                 pages,
@@ -186,25 +175,22 @@ impl World {
             } => {
                 let answer = self.oracle.answer(&pages, &viewer, self.now.wall);
                 for event in &answer.events {
-                    self.input(id, Input::Stored { generation, event });
+                    self.input(connection, Input::Stored { generation, event });
                 }
-                self.scanned(id, generation, answer.drained);
+                self.scanned(connection, generation, answer.drained);
             }
-            Output::Mark { generation } => self.scanned(id, generation, true),
+            Output::Mark { generation } => self.scanned(connection, generation, true),
             Output::Count {
                 generation,
                 filters,
                 viewer,
             } => {
                 let count = self.oracle.count(&filters, &viewer, self.now.wall);
-                let outcome = Ok(CountAnswer::exact(count));
-                self.input(
-                    id,
-                    Input::Counted {
-                        generation,
-                        outcome,
-                    },
-                );
+                let input = Input::Counted {
+                    generation,
+                    outcome: Ok(CountAnswer::exact(count)),
+                };
+                self.input(connection, input);
             }
             Output::NegOpen {
                 generation,
@@ -213,31 +199,14 @@ impl World {
                 frame,
             } => {
                 let records = self.oracle.records(&filter, &viewer, self.now.wall);
-                self.open_session(id, generation, records, &frame);
+                self.open_session(key(generation), records, &frame);
             }
-            Output::NegFrame { generation, frame } => self.answer_session(id, generation, &frame),
+            Output::NegFrame { generation, frame } => self.answer_session(key(generation), &frame),
             Output::Stop { generation } => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
-                self.fanout.remove(&key);
-                self.sessions.remove(&key);
+                self.fanout.remove(&key(generation));
+                self.sessions.remove(&key(generation));
             }
         }
-    }
-
-    fn verify(&mut self, id: ConnectionId, purpose: Purpose, event: crate::UnverifiedEvent) {
-        let claimed = event.claimed_id();
-        let outcome = event.verify(&self.secp);
-        self.input(
-            id,
-            Input::Verified {
-                purpose,
-                id: claimed,
-                outcome,
-            },
-        );
     }
 
     fn fan_out(&mut self, event: &Event, commit: Option<Commit>) -> usize {
@@ -247,62 +216,39 @@ impl World {
             connection.is_some_and(|it| it.viewer().sees(event))
         });
         for key in &keys {
-            let generation = key.generation;
-            self.input(
-                key.connection,
-                Input::Live {
-                    generation,
-                    event,
-                    commit,
-                },
-            );
+            let input = Input::Live {
+                generation: key.generation,
+                event,
+                commit,
+            };
+            self.input(key.connection, input);
         }
         keys.len()
     }
 
-    fn open_session(
-        &mut self,
-        id: ConnectionId,
-        generation: Generation,
-        records: VectorStorage,
-        frame: &[u8],
-    ) {
-        let opened = NegSession::open(&records, self.settings.neg_items_max);
-        match opened {
+    fn open_session(&mut self, key: RequestKey, records: VectorStorage, frame: &[u8]) {
+        match NegSession::open(&records, self.settings.neg_items_max) {
             Ok(session) => {
-                let key = RequestKey {
-                    connection: id,
-                    generation,
-                };
                 self.sessions.insert(key, (session, records));
-                self.answer_session(id, generation, frame);
+                self.answer_session(key, frame);
             }
-            Err(end) => self.input(
-                id,
-                Input::NegAnswered {
-                    generation,
-                    outcome: Err(end),
-                },
-            ),
+            Err(end) => self.session_answered(key, Err(end)),
         }
     }
 
-    fn answer_session(&mut self, id: ConnectionId, generation: Generation, frame: &[u8]) {
-        let key = RequestKey {
-            connection: id,
-            generation,
+    fn answer_session(&mut self, key: RequestKey, frame: &[u8]) {
+        if let Some((session, records)) = self.sessions.get_mut(&key) {
+            let outcome = session.answer(records, frame);
+            self.session_answered(key, outcome);
+        }
+    }
+
+    fn session_answered(&mut self, key: RequestKey, outcome: Result<Vec<u8>, NegEnd>) {
+        let input = Input::NegAnswered {
+            generation: key.generation,
+            outcome,
         };
-        let Some((session, records)) = self.sessions.get_mut(&key) else {
-            return;
-        };
-        let outcome = session.answer(records, frame);
-        self.input(
-            id,
-            Input::NegAnswered {
-                generation,
-                outcome,
-            },
-        );
+        self.input(key.connection, input);
     }
 }
 

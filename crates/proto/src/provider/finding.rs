@@ -1,4 +1,4 @@
-//! Finding what both sides lack: heads (`SES-7`), then or instead ranges (`SES-8`).
+//! The provider's side of finding the difference, by heads (`SES-7`) or ranges (`SES-8`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,39 +14,36 @@ use super::{
 };
 use crate::{
     fault::{Fault, Rule},
-    heads::{self, Tails, TailsWalk, Walked},
+    heads::{self, Tails, TailsWalk, WalkStep},
     limit::{
         PLANNED_HASHES_MAX, RANGE_BUCKETS, RANGE_FRAME_BYTES_MAX, RANGE_ROUNDS_MAX, WORK_SLICE,
     },
     message::{Expect, Heads, Message, Mode, RangeFrame, Want},
-    transfer::{Shipment, damaged},
+    transfer::{SendQueue, damaged},
     view::{View, ViewError},
     window,
 };
 
-/// What is not known yet.
+/// The stage of finding the difference.
 #[derive(Debug)]
 pub(super) enum Finding {
-    /// Nothing: both sides' lacks are planned.
     Done,
-    /// The client's heads are awaited; these are ours.
+    /// We sent these heads and await the client's.
     Heads(Vec<Head>),
-    /// They are here: what the client lacks is worked out. Beside it what the client will upload.
+    /// Computing what the client lacks. The sum is its announced upload.
     Comparing(Box<TailsWalk>, SetSum),
     /// The client's range frame is awaited, or ours is held back.
     Ranges(Box<Ranges>),
 }
 
-/// A range exchange that this side drives.
 #[derive(Debug)]
 pub(super) struct Ranges {
     initiator: Initiator,
-    /// The next frame, while too much is planned already.
+    /// The next frame, held back while the transfer queues are too long.
     held: Option<Vec<u8>>,
 }
 
 impl ProviderSession {
-    /// Sets out on a plan.
     pub(super) fn begin(&mut self, plan: Plan, now: Instant) -> Result<(), ViewError> {
         match plan {
             Plan::Equal => {}
@@ -58,9 +55,9 @@ impl ProviderSession {
                 let last = self.view.point().last;
                 self.flow = Flow::Log(LogFlow::new(after, last, prefix));
                 if mode == Mode::Resume {
-                    // A prefix that is no subset was sealed by ourselves: the count is for show.
+                    // We sealed the prefix ourselves, so it should be a subset of our set.
                     let entries = self.ours.set.count().saturating_sub(prefix.count());
-                    self.send(Message::Expect(Expect { entries }), now);
+                    self.channel.send(Message::Expect(Expect { entries }), now);
                 }
             }
             Plan::Heads(ours) => {
@@ -68,7 +65,7 @@ impl ProviderSession {
                     heads: ours.clone(),
                     surplus: SetSum::EMPTY,
                 };
-                self.send(Message::Heads(message), now);
+                self.channel.send(Message::Heads(message), now);
                 self.finding = Finding::Heads(ours);
             }
             Plan::Ranges => self.begin_ranges(now)?,
@@ -89,31 +86,31 @@ impl ProviderSession {
         Ok(())
     }
 
-    /// A slice of working out what the client lacks; false when there is nothing to work out.
+    /// Runs one slice of the heads comparison. Returns `false` if there is none to run.
     pub(super) fn compare(&mut self, now: Instant) -> Result<bool, Fault> {
         let Finding::Comparing(walk, surplus) = &mut self.finding else {
             return Ok(false);
         };
         let tails = match walk.step(&*self.view, WORK_SLICE)? {
-            Walked::More => {
-                if self.watch.says_it_works(now) {
-                    self.say_alive(now);
+            WalkStep::More => {
+                if self.channel.liveness.compare_alive_due(now) {
+                    self.send_alive(now);
                 }
                 return Ok(true);
             }
-            Walked::Tails(tails) => Some(tails),
-            Walked::TooMuch => None,
+            WalkStep::Tails(tails) => Some(tails),
+            WalkStep::TooMuch => None,
         };
         let (surplus, ours) = (*surplus, walk.ours().to_vec());
         let theirs = walk.theirs().to_vec();
         self.finding = Finding::Done;
         if let Some(tails) = tails.filter(|tails| self.adds_up(tails, surplus)) {
             let entries = tails.sum.count();
-            let mut shipment = Shipment::default();
-            shipment.plan_tails(tails, &*self.view)?;
-            self.flow = Flow::Hashes(shipment);
+            let mut queue = SendQueue::default();
+            queue.plan_tails(tails, &*self.view)?;
+            self.flow = Flow::Hashes(queue);
             self.uploads.expect_sum(surplus);
-            self.send(Message::Expect(Expect { entries }), now);
+            self.channel.send(Message::Expect(Expect { entries }), now);
             return Ok(true);
         }
         self.plan_low_tips(&ours, &theirs)?;
@@ -121,8 +118,7 @@ impl ProviderSession {
         Ok(true)
     }
 
-    /// The client will hold exactly what we hold, once it has what we send, and without what it
-    /// sends.
+    /// Whether `theirs + tails - surplus` equals our set, meaning that heads found everything.
     fn adds_up(&self, tails: &Tails, surplus: SetSum) -> bool {
         let mut total = self.theirs.set;
         total.add(&tails.sum);
@@ -130,13 +126,12 @@ impl ProviderSession {
         total == self.ours.set
     }
 
-    /// In a window, tips and the owner's words below the floor are out of the ranges' sight: they
-    /// are sent when the client shows no tip as late.
+    /// Plans the tips and control records that the client needs but that lie below the window.
     fn plan_low_tips(&mut self, ours: &[Head], theirs: &[Head]) -> Result<(), Fault> {
         let Some(window) = self.window else {
             return Ok(());
         };
-        // Sorted, so the last of an author is its latest.
+        // Heads are sorted, so each author's latest tip wins.
         let shown: BTreeMap<NodeId, Seq> = theirs.iter().map(|tip| (tip.author, tip.seq)).collect();
         let is_unseen = |head: &&Head| shown.get(&head.author).is_none_or(|seq| *seq < head.seq);
         let unseen: Vec<Head> = ours.iter().filter(is_unseen).copied().collect();
@@ -147,33 +142,32 @@ impl ProviderSession {
                 low.insert(head.hash);
             }
         }
-        // So are the owner's words, to one that does not show the latest of the owner's entries;
-        // and those on an author of whom the client shows other tips. It may have missed the word
-        // and hold a later one: then its floor hides the word from the ranges.
+        // Send a control record if the client lacks the owner's latest entry, or has different tips
+        // for the affected author: it may have missed the record but received a later one.
         let held: BTreeSet<&Head> = ours.iter().collect();
         let seen: BTreeSet<&Head> = theirs.iter().collect();
-        let apart: BTreeSet<NodeId> = held
+        let differing: BTreeSet<NodeId> = held
             .symmetric_difference(&seen)
             .map(|head| head.author)
             .collect();
         let unseen: BTreeSet<NodeId> = unseen.iter().map(|head| head.author).collect();
-        let words = if apart.is_empty() {
+        let records = if differing.is_empty() {
             Vec::new()
         } else {
             self.view.low_words(&window.floor)?
         };
-        for word in words {
-            let entry = self.stored(&word)?;
+        for record in records {
+            let entry = self.stored(&record)?;
             let is_unseen = unseen.contains(&entry.signer());
-            let about = Control::of(&entry).and_then(|word| word.leave());
-            let is_wanted = is_unseen || about.is_some_and(|(node, _)| apart.contains(&node));
+            let about = Control::of(&entry).and_then(|record| record.leave());
+            let is_wanted = is_unseen || about.is_some_and(|(node, _)| differing.contains(&node));
             if is_wanted && !window::contains(Some(&window.floor), &entry.order_key()) {
-                low.insert(word);
+                low.insert(record);
             }
         }
-        let mut shipment = Shipment::default();
-        shipment.plan(low.into_iter().collect(), &*self.view)?;
-        self.flow = Flow::Hashes(shipment);
+        let mut queue = SendQueue::default();
+        queue.plan(low.into_iter().collect(), &*self.view)?;
+        self.flow = Flow::Hashes(queue);
         Ok(())
     }
 
@@ -206,14 +200,15 @@ impl ProviderSession {
                 },
             })?;
         if matches!(self.flow, Flow::Nothing) {
-            self.flow = Flow::Hashes(Shipment::default());
+            self.flow = Flow::Hashes(SendQueue::default());
         }
         self.uploads.expect_hashes();
         self.finding = Finding::Ranges(Box::new(Ranges {
             initiator,
             held: None,
         }));
-        self.send(Message::Range(RangeFrame(frame.into())), now);
+        self.channel
+            .send(Message::Range(RangeFrame(frame.into())), now);
         Ok(())
     }
 
@@ -241,19 +236,19 @@ impl ProviderSession {
         self.want(ids(progress.need), done, now)?;
         if done {
             let entries = self.sent.count() + self.planned() as u64;
-            self.send(Message::Expect(Expect { entries }), now);
+            self.channel.send(Message::Expect(Expect { entries }), now);
         }
         Ok(())
     }
 
     fn plan_found(&mut self, found: Vec<EntryHash>) -> Result<(), Fault> {
-        let Flow::Hashes(shipment) = &mut self.flow else {
+        let Flow::Hashes(queue) = &mut self.flow else {
             unreachable!("ranges are sent by hash");
         };
-        Ok(shipment.plan(found, &*self.view)?)
+        Ok(queue.plan(found, &*self.view)?)
     }
 
-    /// Asks for what we lack. The client's lists name it, so it can hold no more than it said.
+    /// Requests the entries that we lack. They cannot outnumber the client's summary.
     fn want(&mut self, need: Vec<EntryHash>, last: bool, now: Instant) -> Result<(), Fault> {
         let fresh: BTreeSet<EntryHash> = need.into_iter().collect();
         self.uploads.want(&fresh);
@@ -271,19 +266,19 @@ impl ProviderSession {
         let count = parts.len();
         for (at, hashes) in parts.into_iter().enumerate() {
             let last = last && at + 1 == count;
-            self.send(Message::Want(Want { hashes, last }), now);
+            self.channel.send(Message::Want(Want { hashes, last }), now);
         }
         Ok(())
     }
 
     fn planned(&self) -> usize {
         match &self.flow {
-            Flow::Hashes(shipment) => shipment.len(),
+            Flow::Hashes(queue) => queue.len(),
             Flow::Nothing | Flow::Log(_) => 0,
         }
     }
 
-    /// Sends the frame held back once there is room to plan what it may find.
+    /// Sends the held frame once the queues have room for its results.
     pub(super) fn release_range(&mut self, now: Instant) {
         let room = self.planned() < PLANNED_HASHES_MAX / 2
             && self.uploads.outstanding() < PLANNED_HASHES_MAX / 2;
@@ -291,12 +286,13 @@ impl ProviderSession {
             return;
         };
         if room && let Some(frame) = ranges.held.take() {
-            self.send(Message::Range(RangeFrame(frame.into())), now);
+            self.channel
+                .send(Message::Range(RangeFrame(frame.into())), now);
         }
     }
 }
 
-/// Whether an entry is held, for plans of what a peer names.
+/// Splits `hashes` into stored and missing entries.
 pub(super) fn held(
     view: &dyn View,
     hashes: &[EntryHash],

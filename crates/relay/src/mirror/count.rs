@@ -1,49 +1,40 @@
-//! Asking several relays for a number, and adding the answers up (NIP-45).
+//! Counts events across several relays (NIP-45).
 
+use futures_util::future::join_all;
 use osier_nostr::{
     Asking, CountAnswer, EventKey, Filter, Step,
     nip::nip45::{self, RelayCount, Total},
 };
-use tokio::task::JoinSet;
 
-use super::{Link, MirrorError};
+use super::{Link, Result};
 use crate::{clock::Clock, limit};
 
-const DOING: &str = "to count";
+const ACTION: &str = "to count";
 
-/// What one relay said.
 #[derive(Debug)]
 pub struct Answer {
-    /// Which relay.
     pub url: String,
-    /// The number, or why there is none.
-    pub outcome: Result<CountAnswer, MirrorError>,
+    pub outcome: Result<CountAnswer>,
 }
 
-/// What all of them said.
 #[derive(Debug)]
 pub struct Counted {
-    /// One by one, in the order in which they were asked.
+    /// In the order of the URLs.
     pub answers: Vec<Answer>,
-    /// Together; none if no relay answered.
+    /// `None` if no relay answered.
     pub total: Option<Total>,
 }
 
-/// Asks relays, all at once, how many events match. One that wants to know who asks is shown the
-/// key.
+/// Asks all relays concurrently, authenticating with `key` where challenged.
 pub async fn count(urls: &[String], filter: &Filter, key: Option<&EventKey>) -> Counted {
     let clock = Clock::start();
-    let mut asked = JoinSet::new();
-    for (at, url) in urls.iter().cloned().enumerate() {
-        let (filter, key) = (filter.clone(), key.cloned());
-        asked.spawn(async move {
-            let outcome = ask(&url, filter, key, clock).await;
-            (at, Answer { url, outcome })
-        });
-    }
-    let mut answers = asked.join_all().await;
-    answers.sort_unstable_by_key(|(at, _)| *at);
-    let answers: Vec<Answer> = answers.into_iter().map(|(_, answer)| answer).collect();
+    let requests = urls.iter().map(|url| async move {
+        Answer {
+            url: url.clone(),
+            outcome: ask(url, filter.clone(), key.cloned(), clock).await,
+        }
+    });
+    let answers = join_all(requests).await;
     let counts = answers.iter().map(|answer| match &answer.outcome {
         Ok(answer) => RelayCount::Answered(answer.clone()),
         Err(_) => RelayCount::Missing,
@@ -57,19 +48,18 @@ async fn ask(
     filter: Filter,
     key: Option<EventKey>,
     clock: Clock,
-) -> Result<CountAnswer, MirrorError> {
+) -> Result<CountAnswer> {
     let mut link = Link::open(url, key, limit::MIRROR_PATIENCE, clock).await?;
-    link.introduce().await?;
-    let (id, now, patience) = (link.next_id(), link.now(), link.for_asking());
+    let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
     let (mut asking, request) = Asking::count(id, filter, patience, now);
-    link.begin(DOING, &mut asking, &request).await?;
+    link.begin(ACTION, &mut asking, &request).await?;
     loop {
-        match link.step(DOING, &mut asking, &request).await? {
+        match link.step(ACTION, &mut asking, &request).await? {
             Step::Counted(answer) => {
                 link.close().await;
                 return Ok(answer);
             }
-            Step::Ended(ending) => return Err(link.ended(DOING, &ending)),
+            Step::Ended(ending) => return Err(link.ended(ACTION, &ending)),
             _ => {}
         }
     }

@@ -1,0 +1,86 @@
+//! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-101`).
+
+use osier_nostr::{Address, Effect, Effects, EventId, PublicKey, Seconds, nip::nip01::Version};
+use redb::{
+    ReadTransaction, ReadableTable, ReadableTableMetadata, StorageError, TableDefinition,
+    TableError, WriteTransaction,
+};
+
+use crate::{
+    key, row,
+    schema::{self, TableSet, Tables, Transaction},
+};
+
+impl<T: Transaction> Effects for TableSet<T> {
+    type Error = StorageError;
+
+    fn newest(&self, address: &Address) -> Result<Option<Version>, StorageError> {
+        let row = self.newest.get(&key::address(address))?;
+        Ok(row.map(|row| row::decode_version(row.value())))
+    }
+
+    fn deletes_event(&self, id: &EventId, by: &PublicKey) -> Result<bool, StorageError> {
+        // Many relays have no deletions, and hashing the key is the main cost.
+        if self.deleted.is_empty()? {
+            return Ok(false);
+        }
+        Ok(self.deleted.get(&key::deletion(id, by))?.is_some())
+    }
+
+    fn address_deleted_until(&self, address: &Address) -> Result<Option<Seconds>, StorageError> {
+        let row = self.deleted_address.get(&key::address(address))?;
+        Ok(row.map(|row| row::decode_until(*row.value())))
+    }
+
+    fn vanished_until(&self, pubkey: &PublicKey) -> Result<Option<Seconds>, StorageError> {
+        let row = self.vanished.get(pubkey.as_bytes())?;
+        Ok(row.map(|row| row::decode_until(*row.value())))
+    }
+}
+
+/// Stores an effect, overwriting the weaker one that it supersedes.
+pub(crate) fn insert(tables: &mut Tables<'_>, effect: &Effect) -> Result<(), StorageError> {
+    match effect {
+        Effect::Replaces { address, version } => {
+            let row = row::encode_version(version);
+            tables.newest.insert(&key::address(address), &row)?;
+        }
+        Effect::DeletesEvent { id, by } => {
+            tables.deleted.insert(&key::deletion(id, by), ())?;
+        }
+        Effect::DeletesAddress { address, until } => {
+            let (key, row) = (key::address(address), until.get().to_be_bytes());
+            tables.deleted_address.insert(&key, &row)?;
+        }
+        Effect::Vanishes { pubkey, until } => {
+            let row = until.get().to_be_bytes();
+            tables.vanished.insert(pubkey.as_bytes(), &row)?;
+        }
+    }
+    Ok(())
+}
+
+/// Copies all effects to another database and returns the number of rows.
+pub(crate) fn copy(from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
+    Ok(copy_table(from, to, schema::newest)?
+        + copy_table(from, to, schema::deleted)?
+        + copy_table(from, to, schema::deleted_address)?
+        + copy_table(from, to, schema::vanished)?)
+}
+
+fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
+    from: &ReadTransaction,
+    to: &WriteTransaction,
+    table: TableDefinition<'static, K, V>,
+) -> Result<u64, redb::Error> {
+    let source = match from.open_table(table) {
+        Err(TableError::TableDoesNotExist(_)) => return Ok(0),
+        source => source?,
+    };
+    let mut target = to.open_table(table)?;
+    for row in source.iter()? {
+        let (key, value) = row?;
+        target.insert(key.value(), value.value())?;
+    }
+    Ok(source.len()?)
+}
