@@ -84,7 +84,7 @@ fn relay_address(text: &str) -> Result<String, String> {
 pub(crate) enum Task {
     /// With the settings.
     #[command(flatten)]
-    Settled(Command),
+    Configured(Command),
     /// Print a completion script for a shell
     Completions {
         /// Which shell
@@ -271,7 +271,8 @@ mod tests {
     #[test]
     fn trust_takes_rank_and_role() {
         let cli = parse("osier trust add lobby abcd --rank 2 --role replay");
-        let Some(Task::Settled(Command::Trust(TrustCommand::Add { rank, role, .. }))) = cli.command
+        let Some(Task::Configured(Command::Trust(TrustCommand::Add { rank, role, .. }))) =
+            cli.command
         else {
             panic!("not trust add");
         };

@@ -21,7 +21,7 @@ use crate::{
     config::{Config, RelayConfig},
     destination::{self, FIRST_TOPIC},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Output,
     progress, store_failure,
 };
@@ -34,16 +34,16 @@ pub(crate) fn prepare(config: &Config) -> Bridge {
 }
 
 /// How often it is told how far the event index is, where there is no bar.
-const INDEX_TOLD_EVERY: Duration = Duration::from_secs(2);
+const INDEX_REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Brings the event index up to what the node's log holds.
-pub(crate) fn attach(out: Output, bridge: Bridge, osier: &Osier) -> Outcome<Attached> {
-    let bar = progress::open(out, "event index");
+pub(crate) fn attach(out: Output, bridge: Bridge, osier: &Osier) -> Result<Attached> {
+    let bar = progress::spinner(out, "event index");
     let mut told = Instant::now();
     let attached = bridge.attach(osier, &mut |done, total| {
         bar.set_length(total);
         bar.set_position(done);
-        if !out.draws() && told.elapsed() >= INDEX_TOLD_EVERY {
+        if !out.shows_progress() && told.elapsed() >= INDEX_REPORT_INTERVAL {
             told = Instant::now();
             out.note(&format!(
                 "building the event index: {done} of {total} entries"
@@ -98,7 +98,7 @@ pub(crate) async fn serve(
     config: &Config,
     attached: Attached,
     target: Target,
-) -> Outcome<Server> {
+) -> Result<Server> {
     match attached.clone().serve(target.clone()).await {
         Ok(server) => Ok(server),
         Err(RelayError::Bind { listen, cause }) if config.listen_relay_is_default => {
@@ -156,7 +156,7 @@ async fn keep_mirroring(mirror: Mirror, target: Target, order: Order) {
 }
 
 /// The topic that a route names.
-fn topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Outcome<Topic> {
+fn topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Result<Topic> {
     let failed = |error| store_failure::from(&error);
     let topics = destination::candidates(osier).map_err(failed)?;
     let id = destination::named(&topics, &relay.topics, wanted);
@@ -165,10 +165,10 @@ fn topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Outcome<Topic> {
 }
 
 /// The topic of events that no route takes, if there is one.
-fn default_topic(osier: &Osier, relay: &RelayConfig) -> Outcome<Option<Topic>> {
+fn default_topic(osier: &Osier, relay: &RelayConfig) -> Result<Option<Topic>> {
     let failed = |error| store_failure::from(&error);
     let topics = destination::candidates(osier).map_err(failed)?;
-    let id = destination::of_the_rest(&topics, &relay.topics, &relay.topic);
+    let id = destination::default_topic(&topics, &relay.topics, &relay.topic);
     let id = id.map_err(|why| no_topic(DEFAULT, &relay.topic, why))?;
     id.map(|id| osier.topic(id)).transpose().map_err(failed)
 }
@@ -196,12 +196,12 @@ fn no_topic(key: &str, wanted: &str, why: &str) -> Failure {
     );
     Failure::new(Exit::NotFound, format!("{key} is {wanted:?}"))
         .because(why)
-        .next(next)
+        .hint(next)
 }
 
 /// Where published events go, each in a topic that is served. Nowhere if nobody has chosen and
 /// there is more than one way; that, and a choice that the node made, is said.
-pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Outcome<Target> {
+pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Result<Target> {
     let relay = &config.relay;
     if !takes_events(config) {
         return Ok(Target::default());
@@ -224,7 +224,7 @@ pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Outcome<Tar
 }
 
 /// The same, with this topic for what no route takes.
-fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Outcome<Target> {
+fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Result<Target> {
     let mut target = default.map(Target::to).unwrap_or_default();
     for route in &relay.routes {
         target.route(route.filter.clone(), topic(osier, relay, &route.topic)?);
@@ -238,7 +238,7 @@ fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Outcome
         let next = format!("Add {} to relay.topics", hidden.id());
         return Err(Failure::new(Exit::Usage, what)
             .because("relay.topics lacks it")
-            .next(next));
+            .hint(next));
     }
     Ok(target)
 }
@@ -253,7 +253,7 @@ fn no_relay(error: &RelayError) -> Failure {
     let failure = Failure::other("the Nostr relay cannot be served").because(error);
     match error {
         RelayError::Bind { .. } => {
-            failure.next("Choose another port with --listen-relay, or \"\" for no relay")
+            failure.hint("Choose another port with --listen-relay, or \"\" for no relay")
         }
         _ => failure,
     }

@@ -13,7 +13,7 @@ pub(crate) use self::{
     log::filter as log_filter,
     relay::RelayConfig,
 };
-use crate::failure::{Failure, Outcome};
+use crate::failure::{Failure, Result};
 
 /// The effective settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,7 +62,7 @@ pub(crate) struct Config {
 
 impl Config {
     /// Parses the winning value of each key.
-    pub(crate) fn from_layers(layers: &Layers) -> Outcome<Self> {
+    pub(crate) fn from_layers(layers: &Layers) -> Result<Self> {
         let listen_relay = layers.text("listen_relay")?;
         let config = Self {
             data_dir: PathBuf::from(layers.text("data_dir")?),
@@ -98,7 +98,7 @@ impl Config {
         Ok(config)
     }
 
-    fn check(&self, layers: &Layers) -> Outcome {
+    fn check(&self, layers: &Layers) -> Result {
         if log_filter(&self.log).is_none() {
             let why = "expected levels such as \"info\" or \"warn,osier_node=debug\"";
             return Err(layers.invalid("log", why));
@@ -108,12 +108,12 @@ impl Config {
         }
         let why = "the local API has one token and no encryption, so it listens on this machine";
         let next = "Use 127.0.0.1 or [::1], and a reverse proxy for other machines";
-        Err(layers.invalid("listen_api", why).next(next))
+        Err(layers.invalid("listen_api", why).hint(next))
     }
 }
 
 /// Addresses that somebody can dial.
-fn announced(layers: &Layers, key: &'static str) -> Outcome<Vec<SocketAddr>> {
+fn announced(layers: &Layers, key: &'static str) -> Result<Vec<SocketAddr>> {
     let can_dial = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified();
     let texts = layers.list(key)?;
     let addresses = texts.iter().map(|text| text.parse().ok().filter(can_dial));
@@ -123,7 +123,7 @@ fn announced(layers: &Layers, key: &'static str) -> Outcome<Vec<SocketAddr>> {
         .ok_or_else(|| layers.invalid(key, why))
 }
 
-fn size(layers: &Layers, key: &'static str, least: u64) -> Outcome<usize> {
+fn size(layers: &Layers, key: &'static str, least: u64) -> Result<usize> {
     let number = layers.number(key, least)?;
     usize::try_from(number).map_err(|_| layers.invalid(key, "too large for this machine"))
 }

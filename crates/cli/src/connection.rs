@@ -9,11 +9,11 @@ use serde_json::json;
 use tokio::runtime::Runtime;
 
 use crate::{
-    api::Api,
     bridge::{self, Intake},
+    client::Client,
     config::Config,
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Output,
     store_failure,
 };
@@ -26,7 +26,7 @@ const TELLS_WITHIN: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(crate) struct NodeConnection {
     /// Its API.
-    pub(crate) api: Api,
+    pub(crate) api: Client,
     here: Option<EmbeddedNode>,
 }
 
@@ -49,7 +49,7 @@ pub(crate) enum Missing {
 
 impl NodeConnection {
     /// The running node; or this process over the store.
-    pub(crate) fn any(config: &Config, missing: Missing) -> Outcome<Self> {
+    pub(crate) fn any(config: &Config, missing: Missing) -> Result<Self> {
         if let Some(api) = running(config)? {
             return Ok(Self { api, here: None });
         }
@@ -61,7 +61,7 @@ impl NodeConnection {
         let token = home
             .read_token()
             .map_err(|error| store_failure::from(&error))?;
-        let api = Api::new(here.console.address(), &token);
+        let api = Client::new(here.console.address(), &token);
         Ok(Self {
             api,
             here: Some(here),
@@ -69,7 +69,7 @@ impl NodeConnection {
     }
 
     /// The running node, for what only it can do.
-    pub(crate) fn running(config: &Config) -> Outcome<Self> {
+    pub(crate) fn running(config: &Config) -> Result<Self> {
         let api = running(config)?.ok_or_else(|| no_node(config))?;
         Ok(Self { api, here: None })
     }
@@ -92,7 +92,7 @@ impl Drop for NodeConnection {
 }
 
 impl EmbeddedNode {
-    fn start(config: &Config, home: &Home) -> Outcome<Self> {
+    fn start(config: &Config, home: &Home) -> Result<Self> {
         let runtime = Runtime::new()
             .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
         let (osier, console) = runtime.block_on(async {
@@ -133,7 +133,7 @@ impl EmbeddedNode {
 ///
 /// # Errors
 /// If one seems to run and cannot be asked.
-fn running(config: &Config) -> Outcome<Option<Api>> {
+fn running(config: &Config) -> Result<Option<Client>> {
     let home = Home::at(&config.data_dir);
     let Some(run) = home.read_run() else {
         return Ok(None);
@@ -148,7 +148,7 @@ fn running(config: &Config) -> Outcome<Option<Api>> {
     let token = home
         .read_token()
         .map_err(|error| store_failure::from(&error))?;
-    let api = Api::new(address, &token);
+    let api = Client::new(address, &token);
     let told = api
         .who(TELLS_WITHIN)?
         .filter(|told| told["node"] == json!(run.node));
@@ -164,11 +164,11 @@ fn start_hint(config: &Config) -> String {
 
 fn no_node(config: &Config) -> Failure {
     let what = format!("no node is running on {}", config.data_dir.display());
-    Failure::new(Exit::NoNode, what).next(start_hint(config))
+    Failure::new(Exit::NoNode, what).hint(start_hint(config))
 }
 
 pub(crate) fn nothing_here(config: &Config) -> Failure {
     let what = format!("there is no node in {}", config.data_dir.display());
     let next = format!("{}, or name another directory", start_hint(config));
-    Failure::new(Exit::NoNode, what).next(next)
+    Failure::new(Exit::NoNode, what).hint(next)
 }

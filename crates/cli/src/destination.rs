@@ -58,7 +58,7 @@ pub(crate) fn named(
 }
 
 /// The same for `relay.topic`. Where nobody has chosen, the only topic is meant; of several, none.
-pub(crate) fn of_the_rest(
+pub(crate) fn default_topic(
     topics: &[TopicLabel],
     served: &[TopicId],
     wanted: &str,
@@ -110,11 +110,11 @@ mod tests {
     #[test]
     fn only_the_default_may_be_missing() {
         let one = topics(&[("aa", "a", true)]);
-        assert_eq!(of_the_rest(&one, &[], FIRST_TOPIC), Ok(Some(id("aa"))));
-        assert!(of_the_rest(&one, &[], "b").is_err());
+        assert_eq!(default_topic(&one, &[], FIRST_TOPIC), Ok(Some(id("aa"))));
+        assert!(default_topic(&one, &[], "b").is_err());
         let two = topics(&[("aa", "a", true), ("bb", "b", true)]);
-        assert_eq!(of_the_rest(&two, &[], FIRST_TOPIC), Ok(None));
-        assert_eq!(of_the_rest(&two, &[], "b"), Ok(Some(id("bb"))));
+        assert_eq!(default_topic(&two, &[], FIRST_TOPIC), Ok(None));
+        assert_eq!(default_topic(&two, &[], "b"), Ok(Some(id("bb"))));
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub(crate) struct Failure {
 }
 
 /// What a command returns.
-pub(crate) type Outcome<T = ()> = Result<T, Failure>;
+pub(crate) type Result<T = (), E = Failure> = std::result::Result<T, E>;
 
 impl Failure {
     /// A failure that is described by `what`: a sentence without its full stop.
@@ -42,7 +42,7 @@ impl Failure {
 
     /// Adds what to do.
     #[must_use]
-    pub(crate) fn next(mut self, next: impl Into<String>) -> Self {
+    pub(crate) fn hint(mut self, next: impl Into<String>) -> Self {
         self.next = Some(capital(&next.into()));
         self
     }
@@ -85,13 +85,13 @@ mod tests {
     fn reads_as_one_paragraph() {
         let failure = Failure::new(Exit::NotFound, "cannot read notes.jsonl")
             .because("no such file")
-            .next("Check the path");
+            .hint("Check the path");
         assert_eq!(
             failure.to_string(),
             "cannot read notes.jsonl: no such file. Check the path."
         );
         assert_eq!(Failure::other("it broke").to_string(), "it broke.");
-        let failure = Failure::other("it broke").next("look at it");
+        let failure = Failure::other("it broke").hint("look at it");
         assert_eq!(failure.to_string(), "it broke. Look at it.");
     }
 }

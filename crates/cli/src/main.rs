@@ -13,9 +13,9 @@
 //! | `output`, `table`, `text`, `progress` | all that is printed |
 //! | `exit`, `failure`, `store_failure`, `interrupt` | how a command ends |
 
-mod api;
 mod args;
 mod bridge;
+mod client;
 mod command;
 mod config;
 mod connection;
@@ -40,7 +40,7 @@ use crate::{
     command::Context,
     config::{Config, Flags, Layers},
     exit::Exit,
-    failure::Outcome,
+    failure::Result,
     output::Output,
 };
 
@@ -74,9 +74,9 @@ fn usage(error: &clap::Error) -> ExitCode {
     }
 }
 
-fn run(out: Output, cli: Cli) -> Outcome {
+fn run(out: Output, cli: Cli) -> Result {
     let command = match cli.command {
-        Some(Task::Settled(command)) => command,
+        Some(Task::Configured(command)) => command,
         Some(Task::Completions { shell }) => return command::completions::run(out, shell),
         Some(Task::Man) => return command::man::run(out),
         None => Command::Run(cli.run),
@@ -156,6 +156,6 @@ fn log_to_stderr(out: Output, setting: &str, verbose: u8) {
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
-        .with_ansi(out.draws() && !output::no_colour())
+        .with_ansi(out.shows_progress() && !output::no_colour())
         .init();
 }

@@ -7,7 +7,7 @@ use std::{
 
 use serde_json::Value;
 
-use crate::failure::{self, Failure, Outcome};
+use crate::failure::{self, Failure, Result};
 
 /// How this run prints.
 #[derive(Debug, Clone, Copy)]
@@ -56,7 +56,7 @@ impl Output {
     }
 
     /// Whether bars may be drawn: standard error is a terminal.
-    pub(crate) const fn draws(self) -> bool {
+    pub(crate) const fn shows_progress(self) -> bool {
         self.progress
     }
 
@@ -75,7 +75,7 @@ impl Output {
     }
 
     /// A line of data.
-    pub(crate) fn line(self, line: &str) -> Outcome {
+    pub(crate) fn line(self, line: &str) -> Result {
         let mut out = io::stdout().lock();
         let written = out
             .write_all(line.as_bytes())
@@ -86,27 +86,27 @@ impl Output {
     }
 
     /// A JSON value on a line of its own.
-    pub(crate) fn value(self, value: &Value) -> Outcome {
+    pub(crate) fn json_line(self, value: &Value) -> Result {
         self.line(&value.to_string())
     }
 
     /// A JSON value for a program, or `text` for people.
-    pub(crate) fn either(self, value: &Value, text: &str) -> Outcome {
+    pub(crate) fn print(self, value: &Value, text: &str) -> Result {
         if self.json {
-            self.value(value)
+            self.json_line(value)
         } else {
             self.line(text.trim_end())
         }
     }
 
     /// Raw bytes of data, as an export writes them.
-    pub(crate) fn bytes(self, bytes: &[u8]) -> Outcome {
+    pub(crate) fn bytes(self, bytes: &[u8]) -> Result {
         let mut out = io::stdout().lock();
         out.write_all(bytes).map_err(|error| closed(&error))
     }
 
     /// Hands everything written to whoever reads it.
-    pub(crate) fn flush(self) -> Outcome {
+    pub(crate) fn flush(self) -> Result {
         io::stdout().lock().flush().map_err(|error| closed(&error))
     }
 

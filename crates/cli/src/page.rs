@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::{
-    api::{Api, segment, topic_path},
-    failure::Outcome,
+    client::{Client, segment, topic_path},
+    failure::Result,
 };
 
 /// Entries asked for at once.
@@ -13,7 +13,7 @@ const PAGE_ENTRIES: usize = 500;
 /// Reads on from a place, in one order.
 #[derive(Debug)]
 pub(crate) struct Pages<'a> {
-    api: &'a Api,
+    api: &'a Client,
     path: String,
     after: Option<String>,
     done: bool,
@@ -21,7 +21,7 @@ pub(crate) struct Pages<'a> {
 
 impl<'a> Pages<'a> {
     /// Entries of a topic in `arrival`, `time` or `causal` order, after a place or from the first.
-    pub(crate) fn new(api: &'a Api, topic: &str, order: &str, after: Option<&str>) -> Self {
+    pub(crate) fn new(api: &'a Client, topic: &str, order: &str, after: Option<&str>) -> Self {
         let entries = format!("{}/entries", topic_path(topic));
         Self {
             api,
@@ -32,7 +32,7 @@ impl<'a> Pages<'a> {
     }
 
     /// The next page; none once all that is there now was read.
-    pub(crate) fn next(&mut self) -> Outcome<Option<Vec<Value>>> {
+    pub(crate) fn next(&mut self) -> Result<Option<Vec<Value>>> {
         if self.done {
             return Ok(None);
         }

@@ -21,12 +21,12 @@ pub(crate) fn bytes(out: Output, prefix: &str, len: u64) -> ProgressBar {
 }
 
 /// A counter whose end is not known.
-pub(crate) fn open(out: Output, prefix: &str) -> ProgressBar {
+pub(crate) fn spinner(out: Output, prefix: &str) -> ProgressBar {
     bar(out, prefix, None, OPEN)
 }
 
 fn bar(out: Output, prefix: &str, len: Option<u64>, template: &str) -> ProgressBar {
-    let target = if out.draws() {
+    let target = if out.shows_progress() {
         ProgressDrawTarget::stderr()
     } else {
         ProgressDrawTarget::hidden()
@@ -35,7 +35,7 @@ fn bar(out: Output, prefix: &str, len: Option<u64>, template: &str) -> ProgressB
     let style = ProgressStyle::with_template(template).expect("the templates above are valid");
     bar.set_style(style.progress_chars("=> "));
     bar.set_prefix(prefix.to_owned());
-    if out.draws() {
+    if out.shows_progress() {
         bar.enable_steady_tick(Duration::from_millis(200));
     }
     bar

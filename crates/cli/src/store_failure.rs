@@ -18,6 +18,6 @@ pub(crate) fn from(error: &Error) -> Failure {
     let failure = Failure::new(exit, error.to_string());
     match error.hint() {
         "" => failure,
-        hint => failure.next(hint),
+        hint => failure.hint(hint),
     }
 }

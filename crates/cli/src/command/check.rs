@@ -6,24 +6,24 @@ use super::Context;
 use crate::{
     connection::{Missing, NodeConnection},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     progress,
 };
 
-pub(crate) fn run(context: &Context) -> Outcome {
+pub(crate) fn run(context: &Context) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let bar = progress::open(context.out, "check");
-    let report = connection.api.post_patiently("/v1/check", &json!({}));
+    let bar = progress::spinner(context.out, "check");
+    let report = connection.api.post_slow("/v1/check", &json!({}));
     bar.finish_and_clear();
     let report = report?;
     let faults = report["faults"].as_array().cloned().unwrap_or_default();
-    context.out.either(&report, &text(&report, &faults))?;
+    context.out.print(&report, &text(&report, &faults))?;
     if faults.is_empty() {
         return Ok(());
     }
     let what = format!("the store has {} faults", faults.len());
     let next = "Restore a backup, or go on without one as docs/operating.md tells";
-    Err(Failure::new(Exit::Store, what).next(next))
+    Err(Failure::new(Exit::Store, what).hint(next))
 }
 
 fn text(report: &Value, faults: &[Value]) -> String {

@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::Context;
-use crate::{connection::NodeConnection, failure::Outcome};
+use crate::{connection::NodeConnection, failure::Result};
 
-pub(crate) fn run(context: &Context) -> Outcome {
+pub(crate) fn run(context: &Context) -> Result {
     let connection = NodeConnection::running(&context.config)?;
     let answer = connection.api.post("/v1/links", &json!({}))?;
     let link = answer["link"].as_str().unwrap_or_default().to_owned();
@@ -13,5 +13,5 @@ pub(crate) fn run(context: &Context) -> Outcome {
     context
         .out
         .note(&format!("opens once, within {minutes} minutes"));
-    context.out.either(&answer, &link)
+    context.out.print(&answer, &link)
 }

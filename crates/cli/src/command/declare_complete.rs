@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 
 use super::{Context, status};
 use crate::{
-    api::topic_path,
+    client::topic_path,
     connection::{Missing, NodeConnection},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     text,
 };
 
-pub(crate) fn run(context: &Context, named: &str, yes: bool) -> Outcome {
+pub(crate) fn run(context: &Context, named: &str, yes: bool) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let topic = connection.api.get(&topic_path(named))?;
     if !yes {
@@ -23,7 +23,7 @@ pub(crate) fn run(context: &Context, named: &str, yes: bool) -> Outcome {
     let path = format!("{}/declare-complete", topic_path(named));
     let declared = connection.api.post(&path, &json!({}))?;
     let shown = status::describe(context, &declared);
-    context.out.either(&declared, &shown)
+    context.out.print(&declared, &shown)
 }
 
 /// What a person should know before saying so.
@@ -52,9 +52,9 @@ fn consequence(topic: &Value) -> String {
 }
 
 /// Waits for the topic's name to be typed.
-fn confirm(topic: &Value) -> Outcome {
+fn confirm(topic: &Value) -> Result {
     let name = topic["name"].as_str().unwrap_or_default();
-    let refused = |what: &str| Failure::new(Exit::Usage, what).next("Say --yes to declare it");
+    let refused = |what: &str| Failure::new(Exit::Usage, what).hint("Say --yes to declare it");
     if !io::stdin().is_terminal() {
         return Err(refused("nobody is there to confirm it"));
     }

@@ -17,7 +17,7 @@ use self::cast::Cast;
 use super::Context;
 use crate::{
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Tone,
     progress, store_failure, text,
 };
@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(15);
 /// Time for the nodes to say goodbye to each other at the end.
 const GOODBYE_WITHIN: Duration = Duration::from_millis(200);
 
-pub(crate) fn run(context: &Context) -> Outcome {
+pub(crate) fn run(context: &Context) -> Result {
     let runtime = Runtime::new()
         .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
     let played = runtime.block_on(play(context));
@@ -46,7 +46,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     played
 }
 
-async fn play(context: &Context) -> Outcome {
+async fn play(context: &Context) -> Result {
     let began = Instant::now();
     let cast = Cast::new()?;
     say(
@@ -89,7 +89,7 @@ async fn play(context: &Context) -> Outcome {
 }
 
 /// The archive writes history.
-async fn write(context: &Context, topic: &Topic, archive: &Osier) -> Outcome {
+async fn write(context: &Context, topic: &Topic, archive: &Osier) -> Result {
     let who = archive.id().short();
     say(
         context,
@@ -106,7 +106,7 @@ async fn write(context: &Context, topic: &Topic, archive: &Osier) -> Outcome {
 }
 
 /// The replay node syncs, and drops all but the newest.
-async fn keep_a_ring(context: &Context, archive: &Osier, topic: &Topic, replay: &Osier) -> Outcome {
+async fn keep_a_ring(context: &Context, archive: &Osier, topic: &Topic, replay: &Osier) -> Result {
     let (who, from) = (replay.id().short(), archive.id().short());
     say(
         context,
@@ -129,7 +129,7 @@ async fn join_by_replay(
     context: &Context,
     replay: &Osier,
     joiner: &Osier,
-) -> Outcome<(Topic, Watch)> {
+) -> Result<(Topic, Watch)> {
     let (who, by) = (joiner.id().short(), replay.id().short());
     say(
         context,
@@ -154,7 +154,7 @@ async fn join_by_replay(
 }
 
 /// With the archive back, history becomes complete.
-async fn complete(context: &Context, (topic, watch): &mut (Topic, Watch)) -> Outcome {
+async fn complete(context: &Context, (topic, watch): &mut (Topic, Watch)) -> Result {
     let whole = |synced: &Synced| synced.coverage.is_complete();
     let synced = follow(context, "joiner", topic, watch, whole).await?;
     assert_eq!(synced.coverage, Coverage::Complete, "that was waited for");
@@ -173,7 +173,7 @@ async fn follow(
     topic: &Topic,
     watch: &mut Watch,
     wanted: impl Fn(&Synced) -> bool,
-) -> Outcome<Synced> {
+) -> Result<Synced> {
     let bar = progress::count(context.out, who, 0);
     loop {
         let event = match timeout(PATIENCE, watch.next()).await {
@@ -204,23 +204,23 @@ async fn follow(
     }
 }
 
-fn show(context: &Context, who: &str, topic: &Topic, watch: &Watch, event: &Event) -> Outcome {
+fn show(context: &Context, who: &str, topic: &Topic, watch: &Watch, event: &Event) -> Result {
     let mut value = json::event(topic.id(), watch.position(), event);
     if context.out.json {
         value["node"] = json!(who);
-        return context.out.value(&value);
+        return context.out.json_line(&value);
     }
     context
         .out
         .line(&format!("  {who}: {}", text::event(context.out, &value)))
 }
 
-fn say(context: &Context, text: &str) -> Outcome {
+fn say(context: &Context, text: &str) -> Result {
     context
         .out
-        .either(&json!({ "type": "demo", "text": text }), text)
+        .print(&json!({ "type": "demo", "text": text }), text)
 }
 
-fn ok<T>(result: osier::Result<T>) -> Outcome<T> {
+fn ok<T>(result: osier::Result<T>) -> Result<T> {
     result.map_err(|error| store_failure::from(&error))
 }

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::Context;
 use crate::{
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Tone,
     table::Table,
 };
@@ -61,13 +61,13 @@ impl Finding {
     }
 }
 
-pub(crate) fn run(context: &Context) -> Outcome {
+pub(crate) fn run(context: &Context) -> Result {
     let findings = look(context);
     let value = findings.iter().map(|it| {
         json!({ "what": it.what, "verdict": it.verdict_name(), "seen": it.seen, "hint": it.hint })
     });
     let value = json!({ "findings": value.collect::<Vec<_>>() });
-    context.out.either(&value, &text(context, &findings))?;
+    context.out.print(&value, &text(context, &findings))?;
     let bad = findings
         .iter()
         .filter(|it| it.verdict == Verdict::Bad)
@@ -76,7 +76,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
         return Ok(());
     }
     let failure = Failure::new(Exit::Failure, format!("{bad} of these must be mended"));
-    Err(failure.next("The hints say how"))
+    Err(failure.hint("The hints say how"))
 }
 
 /// Everything that is looked at, cheapest first.

@@ -4,15 +4,15 @@ use serde_json::Value;
 
 use super::Context;
 use crate::{
-    api::topic_path,
+    client::topic_path,
     connection::{Missing, NodeConnection},
-    failure::Outcome,
+    failure::Result,
     output::Output,
     page::Pages,
     progress, text,
 };
 
-pub(crate) fn run(context: &Context, topic: &str) -> Outcome {
+pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let out = context.out;
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let shown = connection.api.get(&topic_path(topic))?;
@@ -22,7 +22,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Outcome {
     while let Some(entries) = pages.next()? {
         for entry in &entries {
             if out.json {
-                out.value(entry)?;
+                out.json_line(entry)?;
             } else {
                 items(out, entry, &mut odd)?;
             }
@@ -36,7 +36,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Outcome {
 }
 
 /// Writes each item of an entry as a line.
-fn items(out: Output, entry: &Value, odd: &mut Odd) -> Outcome {
+fn items(out: Output, entry: &Value, odd: &mut Odd) -> Result {
     // What an owner says to nodes is no line of anybody's, and would be none when imported.
     if text::is_control(entry) {
         return Ok(());

@@ -4,13 +4,13 @@ use serde_json::json;
 
 use super::Context;
 use crate::{
-    api::{segment, topic_path},
     args::GrantArgs,
+    client::{segment, topic_path},
     connection::{Missing, NodeConnection},
-    failure::Outcome,
+    failure::Result,
 };
 
-pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Outcome {
+pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let GrantArgs {
         topic,
@@ -21,10 +21,10 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Outcome {
     let standing = json!({ "rank": rank, "role": role });
     let answer = connection.api.put(&path(topic, node), &standing)?;
     let text = format!("everybody in {topic} may count on {node} as {role} with rank {rank}");
-    context.out.either(&answer, &text)
+    context.out.print(&answer, &text)
 }
 
-pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&str>) -> Outcome {
+pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&str>) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = match after {
         Some(after) => format!("{}?after={}", path(topic, node), segment(after)),
@@ -32,7 +32,7 @@ pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&
     };
     let answer = connection.api.delete(&path)?;
     let text = format!("{node} does not count in {topic} any more, wherever this is heard");
-    context.out.either(&answer, &text)
+    context.out.print(&answer, &text)
 }
 
 fn path(topic: &str, node: &str) -> String {

@@ -24,10 +24,10 @@ use super::{
     publish::{Lines, open_file, trimmed},
 };
 use crate::{
-    api::{Api, topic_path},
     args::ImportArgs,
+    client::{Client, topic_path},
     connection::{Missing, NodeConnection},
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Output,
     page::Pages,
     progress,
@@ -40,7 +40,7 @@ const BATCH_BYTES: usize = 512 * 1024;
 /// Lines in one request.
 const BATCH_LINES: u64 = 2048;
 
-pub(crate) fn run(context: &Context, args: &ImportArgs) -> Outcome {
+pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let mut file = open_file(&args.file)?;
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let topic = connection.api.get(&topic_path(&args.topic))?;
@@ -68,20 +68,20 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Outcome {
     report(context.out, &import)
 }
 
-fn report(out: Output, import: &Import<'_>) -> Outcome {
+fn report(out: Output, import: &Import<'_>) -> Result {
     let (written, before) = (import.written, import.skipped);
     let text = match before {
         0 => format!("imported {written} lines"),
         _ => format!("imported {written} lines; {before} were there from an earlier import"),
     };
-    out.either(
+    out.print(
         &json!({ "entries": written, "lines_before": before }),
         &text,
     )
 }
 
 struct Import<'a> {
-    api: &'a Api,
+    api: &'a Client,
     topic: String,
     input: Lines<BufReader<File>>,
     mark: Mark,
@@ -92,7 +92,7 @@ struct Import<'a> {
 
 impl Import<'_> {
     /// Goes to where the last import of this file into this topic stopped, and says so.
-    fn resume(&mut self, out: Output) -> Outcome<ProgressBar> {
+    fn resume(&mut self, out: Output) -> Result<ProgressBar> {
         let bytes = self
             .input
             .file()
@@ -116,7 +116,7 @@ impl Import<'_> {
     }
 
     /// Sends the rest of the file.
-    fn copy(&mut self, bar: &ProgressBar) -> Outcome {
+    fn copy(&mut self, bar: &ProgressBar) -> Result {
         loop {
             let (batch, lines) = self.read_batch()?;
             if lines == 0 {
@@ -144,7 +144,7 @@ impl Import<'_> {
         }
     }
 
-    fn read_batch(&mut self) -> Outcome<(Vec<u8>, u64)> {
+    fn read_batch(&mut self) -> Result<(Vec<u8>, u64)> {
         let (mut batch, mut lines) = (Vec::new(), 0);
         while lines < BATCH_LINES && batch.len() < BATCH_BYTES && self.input.add_to(&mut batch)? {
             lines += 1;
@@ -154,7 +154,7 @@ impl Import<'_> {
 
     /// This node has written what is not accounted for: by an import that was stopped, or by
     /// somebody else.
-    fn find_out(&mut self) -> Outcome {
+    fn find_out(&mut self) -> Result {
         let (before, lines) = (self.mark.anchor.clone(), self.mark.lines);
         self.account()?;
         self.skipped += self.mark.lines - lines;
@@ -167,7 +167,7 @@ impl Import<'_> {
 
     /// Passes over the lines that this node has written behind the anchor, and moves it there. In
     /// another log than the one that was noted there is no such place, and nothing to pass over.
-    fn account(&mut self) -> Outcome {
+    fn account(&mut self) -> Result {
         self.seek()?;
         if place(&self.mark.anchor) > place(&self.present_end()?) {
             return Ok(());
@@ -199,15 +199,15 @@ impl Import<'_> {
         self.seek()
     }
 
-    fn next_line(&mut self) -> Outcome<Option<Line>> {
+    fn next_line(&mut self) -> Result<Option<Line>> {
         Line::read(&mut self.input)
     }
 
-    fn seek(&mut self) -> Outcome {
+    fn seek(&mut self) -> Result {
         self.input.go_to(self.mark.bytes, self.mark.lines)
     }
 
-    fn present_end(&self) -> Outcome<Anchor> {
+    fn present_end(&self) -> Result<Anchor> {
         let topic = self.api.get(&topic_path(&self.topic))?;
         Ok(Anchor {
             position: topic["position"].as_str().unwrap_or("0").to_owned(),
@@ -229,7 +229,7 @@ struct Line {
 }
 
 impl Line {
-    fn read(input: &mut Lines<impl BufRead>) -> Outcome<Option<Self>> {
+    fn read(input: &mut Lines<impl BufRead>) -> Result<Option<Self>> {
         let (mut bytes, mut lines) = (Vec::new(), 0);
         loop {
             let start = bytes.len();

@@ -6,18 +6,18 @@ use serde_json::Value;
 
 use super::{Context, watch};
 use crate::{
-    api::Api,
     args::{LogArgs, LogOrder},
+    client::Client,
     connection::{Missing, NodeConnection},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     interrupt,
     output::Output,
     page::Pages,
     text,
 };
 
-pub(crate) fn run(context: &Context, args: &LogArgs) -> Outcome {
+pub(crate) fn run(context: &Context, args: &LogArgs) -> Result {
     let order = order(args)?;
     let connection = if args.follow {
         NodeConnection::running(&context.config)?
@@ -29,7 +29,7 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Outcome {
         left: args.limit.unwrap_or(u64::MAX),
     };
     if args.follow {
-        interrupt::ends_well();
+        interrupt::exit_on_ctrl_c();
         return follow(context, &connection.api, args, &mut shown);
     }
     let mut pages = Pages::new(&connection.api, &args.topic, order, args.after.as_deref());
@@ -44,13 +44,13 @@ pub(crate) fn run(context: &Context, args: &LogArgs) -> Outcome {
 
 /// The order by its name in the API. A position of an entry is a place in order of arrival, and
 /// that is the order in which entries are told of as they come.
-fn order(args: &LogArgs) -> Outcome<&'static str> {
+fn order(args: &LogArgs) -> Result<&'static str> {
     let by_arrival = args.follow || args.after.is_some();
     match args.order {
         Some(LogOrder::Arrival) => Ok("arrival"),
         Some(_) if by_arrival => {
             let what = "--follow and --after go by order of arrival";
-            Err(Failure::new(Exit::Usage, what).next("Leave out --order"))
+            Err(Failure::new(Exit::Usage, what).hint("Leave out --order"))
         }
         None if by_arrival => Ok("arrival"),
         None | Some(LogOrder::Causal) => Ok("causal"),
@@ -65,24 +65,24 @@ struct Shown {
 }
 
 impl Shown {
-    fn entry(&mut self, entry: &Value) -> Outcome {
+    fn entry(&mut self, entry: &Value) -> Result {
         if self.left == 0 {
             return Ok(());
         }
         self.left -= 1;
         if self.out.json {
-            return self.out.value(entry);
+            return self.out.json_line(entry);
         }
         self.out.line(&text::entry(self.out, entry))
     }
 
-    fn entries(&mut self, entries: &[Value]) -> Outcome {
+    fn entries(&mut self, entries: &[Value]) -> Result {
         entries.iter().try_for_each(|entry| self.entry(entry))
     }
 }
 
 /// Entries as the node tells of them: in the order in which they came to it.
-fn follow(context: &Context, api: &Api, args: &LogArgs, shown: &mut Shown) -> Outcome {
+fn follow(context: &Context, api: &Client, args: &LogArgs, shown: &mut Shown) -> Result {
     let from = args.after.as_deref().unwrap_or("start");
     let over = |broke: Option<&io::Error>, last: Option<String>| {
         watch::over(&context.config, broke, last.as_deref())

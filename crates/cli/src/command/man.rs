@@ -5,11 +5,11 @@ use clap_mangen::Man;
 
 use crate::{
     args::Cli,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Output,
 };
 
-pub(crate) fn run(out: Output) -> Outcome {
+pub(crate) fn run(out: Output) -> Result {
     let mut page = Vec::new();
     let failed = |error| Failure::other("cannot write the manual page").because(error);
     render(&mut page).map_err(failed)?;

@@ -8,14 +8,14 @@ use tokio::runtime::Runtime;
 
 use super::Context;
 use crate::{
-    api::topic_path,
     args::{CountArgs, MirrorArgs, NostrCommand},
     bridge::event_key,
+    client::topic_path,
     config::RelayConfig,
     connection::{Missing, NodeConnection},
     destination,
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     interrupt,
     output::Output,
     progress,
@@ -30,7 +30,7 @@ const AGAIN_AFTER_MAX: Duration = Duration::from_mins(1);
 /// Holds the key by which this node authenticates.
 const KEY: &str = "OSIER_NOSTR_KEY";
 
-pub(crate) fn run(context: &Context, command: NostrCommand) -> Outcome {
+pub(crate) fn run(context: &Context, command: NostrCommand) -> Result {
     match command {
         NostrCommand::Pull(args) => transfer(context, &args, "pull"),
         NostrCommand::Push(args) => transfer(context, &args, "push"),
@@ -40,34 +40,34 @@ pub(crate) fn run(context: &Context, command: NostrCommand) -> Outcome {
     }
 }
 
-fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Outcome {
+fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Result {
     check(args)?;
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = path(context, &connection, args)?;
-    let bar = progress::open(context.out, direction);
+    let bar = progress::spinner(context.out, direction);
     let done = connection
         .api
-        .post_patiently(&path, &order(args, direction, false));
+        .post_slow(&path, &order(args, direction, false));
     bar.finish_and_clear();
     let done = done?;
     for reason in done["reasons"].as_array().into_iter().flatten() {
         context.out.note(reason.as_str().unwrap_or_default());
     }
-    context.out.either(&done, &text(&done, direction))?;
+    context.out.print(&done, &text(&done, direction))?;
     if let Some(why) = done["incomplete_because"].as_str() {
         let what = format!("not everything of {} could be read", args.url);
         return Err(Failure::new(Exit::Incomplete, what)
             .because(why)
-            .next("Narrow the filter by authors or kinds, or ask for a relay with NIP-77"));
+            .hint("Narrow the filter by authors or kinds, or ask for a relay with NIP-77"));
     }
     Ok(())
 }
 
 /// Goes on until it is stopped.
-fn mirror(context: &Context, args: &MirrorArgs) -> Outcome {
+fn mirror(context: &Context, args: &MirrorArgs) -> Result {
     check(args)?;
     let path = path(context, &NodeConnection::running(&context.config)?, args)?;
-    interrupt::ends_well();
+    interrupt::exit_on_ctrl_c();
     let mut wait = AGAIN_AFTER;
     loop {
         let begun = std::time::Instant::now();
@@ -90,11 +90,11 @@ fn mirror(context: &Context, args: &MirrorArgs) -> Outcome {
 
 /// Until the connection to the relay ends, or the node does. One that was started again since has
 /// another address and another token.
-fn follow(context: &Context, path: &str, args: &MirrorArgs) -> Outcome {
+fn follow(context: &Context, path: &str, args: &MirrorArgs) -> Result {
     let connection = NodeConnection::running(&context.config)?;
     connection
         .api
-        .post_patiently(path, &order(args, "pull", true))
+        .post_slow(path, &order(args, "pull", true))
         .map(drop)
 }
 
@@ -113,7 +113,7 @@ fn order(args: &MirrorArgs, direction: &str, follow: bool) -> Value {
     order
 }
 
-fn path(context: &Context, connection: &NodeConnection, args: &MirrorArgs) -> Outcome<String> {
+fn path(context: &Context, connection: &NodeConnection, args: &MirrorArgs) -> Result<String> {
     let id = match &args.topic {
         Some(named) => {
             let topic = connection.api.get(&topic_path(named))?;
@@ -125,7 +125,7 @@ fn path(context: &Context, connection: &NodeConnection, args: &MirrorArgs) -> Ou
 }
 
 /// The topic of published events, as the relay finds it.
-fn published_to(connection: &NodeConnection, relay: &RelayConfig) -> Outcome<String> {
+fn published_to(connection: &NodeConnection, relay: &RelayConfig) -> Result<String> {
     let wanted = &relay.topic;
     let topics = destination::listed(
         &connection.api.get("/v1/topics")?,
@@ -133,31 +133,31 @@ fn published_to(connection: &NodeConnection, relay: &RelayConfig) -> Outcome<Str
     );
     let missing = |what: String| {
         let next = "Name a topic with --topic, or set relay.topic; `osier topic ls` lists them";
-        Failure::new(Exit::NotFound, what).next(next)
+        Failure::new(Exit::NotFound, what).hint(next)
     };
-    let found = destination::of_the_rest(&topics, &relay.topics, wanted);
+    let found = destination::default_topic(&topics, &relay.topics, wanted);
     let found = found.map_err(|why| missing(format!("relay.topic is {wanted:?}")).because(why))?;
     let id = found.ok_or_else(|| missing("no topic takes published events".to_owned()))?;
     Ok(id.to_string())
 }
 
 /// What no node need be asked about.
-fn check(args: &MirrorArgs) -> Outcome {
+fn check(args: &MirrorArgs) -> Result {
     check_url(&args.url)?;
     check_filter(args.filter.as_deref())?;
     Ok(())
 }
 
-fn check_url(url: &str) -> Outcome {
+fn check_url(url: &str) -> Result {
     let invalid = || {
         Failure::new(Exit::Usage, format!("{url:?} is not the URL of a relay"))
-            .next("It begins with ws:// or wss://")
+            .hint("It begins with ws:// or wss://")
     };
     RelayUrl::parse(url).map(drop).ok_or_else(invalid)
 }
 
 /// The key by which this node says who it is, if there is one.
-fn key() -> Outcome<Option<EventKey>> {
+fn key() -> Result<Option<EventKey>> {
     let Ok(hex) = env::var(KEY) else {
         return Ok(None);
     };
@@ -165,7 +165,7 @@ fn key() -> Outcome<Option<EventKey>> {
     event_key(&hex).map(Some).ok_or_else(invalid)
 }
 
-fn check_filter(filter: Option<&str>) -> Outcome<Filter> {
+fn check_filter(filter: Option<&str>) -> Result<Filter> {
     Filter::parse(filter.unwrap_or("{}")).map_err(|error| {
         Failure::new(Exit::Usage, "--filter is not a filter of NIP-01").because(error)
     })
@@ -200,7 +200,7 @@ fn text(done: &Value, direction: &str) -> String {
     lines.join("\n")
 }
 
-fn count(context: &Context, args: &CountArgs) -> Outcome {
+fn count(context: &Context, args: &CountArgs) -> Result {
     let filter = check_filter(Some(&args.filter))?;
     for url in &args.urls {
         check_url(url)?;
@@ -211,12 +211,12 @@ fn count(context: &Context, args: &CountArgs) -> Outcome {
     let counted = runtime.block_on(osier_relay::count(&args.urls, &filter, key.as_ref()));
     show_count(context.out, &counted)?;
     if counted.total.is_none() {
-        return Err(Failure::other("no relay answered").next("The reasons are above"));
+        return Err(Failure::other("no relay answered").hint("The reasons are above"));
     }
     Ok(())
 }
 
-fn show_count(out: Output, counted: &Counted) -> Outcome {
+fn show_count(out: Output, counted: &Counted) -> Result {
     let mut answers = Vec::new();
     for answer in &counted.answers {
         let url = &answer.url;
@@ -234,7 +234,7 @@ fn show_count(out: Output, counted: &Counted) -> Outcome {
         });
     }
     let Some(total) = &counted.total else {
-        return out.either(&json!({ "count": null, "relays": answers }), "no count");
+        return out.print(&json!({ "count": null, "relays": answers }), "no count");
     };
     let mut text: Vec<String> = answers
         .iter()
@@ -259,5 +259,5 @@ fn show_count(out: Output, counted: &Counted) -> Outcome {
         "count": total.count, "approximate": total.approximate, "partial": total.partial,
         "relays": answers,
     });
-    out.either(&value, &text.join("\n"))
+    out.print(&value, &text.join("\n"))
 }

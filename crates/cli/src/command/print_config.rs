@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::Context;
-use crate::{config::Layers, failure::Outcome};
+use crate::{config::Layers, failure::Result};
 
-pub(crate) fn run(context: &Context, layers: &Layers) -> Outcome {
+pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
     if context.out.json {
         let all = layers.all().map(|(key, value, origin)| {
             let value = serde_json::to_value(value).unwrap_or(Value::Null);
@@ -14,7 +14,7 @@ pub(crate) fn run(context: &Context, layers: &Layers) -> Outcome {
                 json!({ "value": value, "origin": origin.to_string() }),
             )
         });
-        return context.out.value(&Value::Object(all.collect()));
+        return context.out.json_line(&Value::Object(all.collect()));
     }
     context.out.line(&render(layers))
 }

@@ -10,11 +10,11 @@ use serde_json::json;
 
 use super::Context;
 use crate::{
-    api::{Api, topic_path},
     args::PublishArgs,
+    client::{Client, topic_path},
     connection::{Missing, NodeConnection},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
 };
 
 /// Bytes of lines sent together, at most; a longer line goes alone.
@@ -46,7 +46,7 @@ impl<R: BufRead> Lines<R> {
 
     /// Adds the next line with its end to a batch. False at the end of the input, and where the
     /// batch must go first because the line after it is too long: that is told next.
-    pub(super) fn add_to(&mut self, batch: &mut Vec<u8>) -> Outcome<bool> {
+    pub(super) fn add_to(&mut self, batch: &mut Vec<u8>) -> Result<bool> {
         if let Some(failure) = self.failed.take() {
             return Err(failure);
         }
@@ -63,7 +63,7 @@ impl<R: BufRead> Lines<R> {
             "line {} is larger than an entry can be, 1 MiB",
             self.number + 1
         );
-        let failure = Failure::new(Exit::Usage, what).next("The lines before it are published");
+        let failure = Failure::new(Exit::Usage, what).hint("The lines before it are published");
         if before == 0 {
             return Err(failure);
         }
@@ -78,7 +78,7 @@ impl Lines<BufReader<File>> {
     }
 
     /// Goes to a place where so many lines have been read.
-    pub(super) fn go_to(&mut self, bytes: u64, number: u64) -> Outcome {
+    pub(super) fn go_to(&mut self, bytes: u64, number: u64) -> Result {
         let at = self.input.seek(SeekFrom::Start(bytes));
         at.map_err(|error| read_failed(&error))?;
         (self.number, self.failed) = (number, None);
@@ -86,7 +86,7 @@ impl Lines<BufReader<File>> {
     }
 }
 
-pub(crate) fn run(context: &Context, args: &PublishArgs) -> Outcome {
+pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     let input = open(args.file.as_deref())?;
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}/entries", topic_path(&args.topic));
@@ -100,13 +100,13 @@ pub(crate) fn run(context: &Context, args: &PublishArgs) -> Outcome {
     let value = json!({ "entries": count, "last": last });
     let plural = if count == 1 { "entry" } else { "entries" };
     let last = last.unwrap_or_default();
-    context.out.either(
+    context.out.print(
         &value,
         &format!("published {count} {plural}; the last is {last}"),
     )
 }
 
-fn open(file: Option<&Path>) -> Outcome<Input> {
+fn open(file: Option<&Path>) -> Result<Input> {
     let source: Box<dyn Read> = match file {
         None => Box::new(io::stdin()),
         Some(path) if path == Path::new("-") => Box::new(io::stdin()),
@@ -116,7 +116,7 @@ fn open(file: Option<&Path>) -> Outcome<Input> {
 }
 
 /// Opens a file that a person named.
-pub(super) fn open_file(path: &Path) -> Outcome<File> {
+pub(super) fn open_file(path: &Path) -> Result<File> {
     File::open(path).map_err(|error| {
         let exit = match error.kind() {
             io::ErrorKind::NotFound => Exit::NotFound,
@@ -126,7 +126,7 @@ pub(super) fn open_file(path: &Path) -> Outcome<File> {
     })
 }
 
-fn publish_whole(api: &Api, path: &str, input: Input) -> Outcome<(u64, Option<String>)> {
+fn publish_whole(api: &Client, path: &str, input: Input) -> Result<(u64, Option<String>)> {
     let mut bytes = Vec::new();
     input
         .take(ENTRY_BYTES_MAX + 1)
@@ -137,13 +137,13 @@ fn publish_whole(api: &Api, path: &str, input: Input) -> Outcome<(u64, Option<St
             Exit::Usage,
             "the input is larger than an entry can be, 1 MiB",
         );
-        return Err(failure.next("Use --lines for an entry a line, or split it"));
+        return Err(failure.hint("Use --lines for an entry a line, or split it"));
     }
     let answer = api.post_bytes(path, "application/octet-stream", &bytes)?;
     Ok((1, answer["hashes"][0].as_str().map(str::to_owned)))
 }
 
-fn publish_lines(api: &Api, path: &str, input: Input) -> Outcome<(u64, Option<String>)> {
+fn publish_lines(api: &Client, path: &str, input: Input) -> Result<(u64, Option<String>)> {
     let (mut count, mut last) = (0, None);
     let mut lines = Lines::of(input);
     loop {
@@ -159,7 +159,7 @@ fn publish_lines(api: &Api, path: &str, input: Input) -> Outcome<(u64, Option<St
 
 /// Whole lines: at least one, and no more than have already come, so that the lines of a slow
 /// writer are published as they come.
-fn read_batch(lines: &mut Lines<Input>) -> Outcome<Vec<u8>> {
+fn read_batch(lines: &mut Lines<Input>) -> Result<Vec<u8>> {
     let mut batch = Vec::new();
     while batch.len() < BATCH_BYTES {
         let more = lines.add_to(&mut batch)?;

@@ -8,22 +8,22 @@ use serde_json::json;
 use super::Context;
 use crate::{
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     progress, store_failure,
 };
 
-pub(crate) fn run(context: &Context, file: &Path, replace: bool) -> Outcome {
+pub(crate) fn run(context: &Context, file: &Path, replace: bool) -> Result {
     let home = Home::at(&context.config.data_dir);
     if !file.exists() {
         let what = format!("there is no file {}", file.display());
-        return Err(Failure::new(Exit::NotFound, what).next("Check the path"));
+        return Err(Failure::new(Exit::NotFound, what).hint("Check the path"));
     }
     if !replace && home.store_path().exists() {
         let what = format!("there is a store in {} already", home.dir().display());
         let next = "Say --replace, and it is kept beside the new one";
-        return Err(Failure::new(Exit::Usage, what).next(next));
+        return Err(Failure::new(Exit::Usage, what).hint(next));
     }
-    let bar = progress::open(context.out, "restore");
+    let bar = progress::spinner(context.out, "restore");
     let restored = home.restore(file, replace);
     bar.finish_and_clear();
     let restored = restored.map_err(|error| store_failure::from(&error))?;
@@ -41,5 +41,5 @@ pub(crate) fn run(context: &Context, file: &Path, replace: bool) -> Outcome {
     let store = home.store_path();
     let value = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
     let text = format!("restored {} bytes to {}", restored.bytes, store.display());
-    context.out.either(&value, &text)
+    context.out.print(&value, &text)
 }

@@ -22,14 +22,14 @@ use crate::{
     config::Config,
     destination::FIRST_TOPIC,
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     store_failure,
 };
 
 /// Remembers the port for other nodes, so that tickets stay good over a restart.
 const PORT_FILE: &str = "p2p.port";
 
-pub(crate) fn run(context: &Context) -> Outcome {
+pub(crate) fn run(context: &Context) -> Result {
     let runtime = Runtime::new()
         .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
     let ended = runtime.block_on(serve(context));
@@ -38,7 +38,7 @@ pub(crate) fn run(context: &Context) -> Outcome {
     ended
 }
 
-async fn serve(context: &Context) -> Outcome {
+async fn serve(context: &Context) -> Result {
     let config = &context.config;
     let bridge = bridge::prepare(config);
     let osier = open(config, &bridge)
@@ -50,7 +50,7 @@ async fn serve(context: &Context) -> Outcome {
     ended
 }
 
-async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Outcome {
+async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Result {
     let config = &context.config;
     let failed = |error: osier::Error| store_failure::from(&error);
     if osier.topics().map_err(failed)?.is_empty() {
@@ -198,7 +198,7 @@ async fn start_console(
     token: String,
     intake: Arc<Intake>,
     relay: Option<RelayFigures>,
-) -> Outcome<Console> {
+) -> Result<Console> {
     let config = &context.config;
     let mut settings = Settings::new(config.listen_api, token);
     settings.request_bytes_max = config.request_bytes_max;
@@ -226,7 +226,7 @@ fn no_console(error: &ConsoleError) -> Failure {
 }
 
 /// Says where everything is.
-fn announce(context: &Context, osier: &Osier, run: &RunFile, link: &str) -> Outcome {
+fn announce(context: &Context, osier: &Osier, run: &RunFile, link: &str) -> Result {
     let mut topics = Vec::new();
     for topic in osier
         .topics()
@@ -250,7 +250,7 @@ fn announce(context: &Context, osier: &Osier, run: &RunFile, link: &str) -> Outc
         "data_dir": context.config.data_dir,
         "topics": topics,
     });
-    context.out.either(&value, &announcement(&value))?;
+    context.out.print(&value, &announcement(&value))?;
     context.out.note("running; Ctrl-C stops it");
     Ok(())
 }

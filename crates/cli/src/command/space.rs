@@ -4,17 +4,17 @@ use serde_json::{Value, json};
 
 use super::{Context, watch::over};
 use crate::{
-    api::segment,
     args::SpaceCommand,
+    client::segment,
     connection::{Missing, NodeConnection},
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     interrupt,
     table::Table,
     text,
 };
 
-pub(crate) fn run(context: &Context, command: SpaceCommand) -> Outcome {
+pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
     match command {
         SpaceCommand::New { name } => new(context, &name),
         SpaceCommand::Join { ticket } => join(context, &ticket),
@@ -34,7 +34,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Outcome {
         SpaceCommand::Show { space } => {
             let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
             let answer = connection.api.get(&path(&space))?;
-            context.out.either(&answer, &shown(&answer))
+            context.out.print(&answer, &shown(&answer))
         }
         SpaceCommand::Watch {
             space,
@@ -51,7 +51,7 @@ fn topic_path(space: &str, topic: &str) -> String {
     format!("{}/topics/{}", path(space), segment(topic))
 }
 
-fn new(context: &Context, name: &str) -> Outcome {
+fn new(context: &Context, name: &str) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Create)?;
     let space = connection
         .api
@@ -61,12 +61,12 @@ fn new(context: &Context, name: &str) -> Outcome {
         .out
         .note(&format!("made space {name} ({id}); its ticket:"));
     let ticket = space["ticket"].as_str().unwrap_or_default();
-    context.out.either(&space, ticket)?;
-    super::topic::tell_of_missing_address(context, &connection);
+    context.out.print(&space, ticket)?;
+    super::topic::warn_of_missing_address(context, &connection);
     Ok(())
 }
 
-fn join(context: &Context, ticket: &str) -> Outcome {
+fn join(context: &Context, ticket: &str) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Create)?;
     let space = connection
         .api
@@ -74,7 +74,7 @@ fn join(context: &Context, ticket: &str) -> Outcome {
     let (name, id) = (word(&space["name"]), text::short(&space["id"]));
     context
         .out
-        .either(&space, &format!("joined space {name} ({id})"))?;
+        .print(&space, &format!("joined space {name} ({id})"))?;
     if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context
@@ -84,12 +84,12 @@ fn join(context: &Context, ticket: &str) -> Outcome {
     Ok(())
 }
 
-fn changed(context: &Context, answer: &Value, done: &str) -> Outcome {
+fn changed(context: &Context, answer: &Value, done: &str) -> Result {
     let text = format!("{done}, by version {} of its list", answer["version"]);
-    context.out.either(answer, &text)
+    context.out.print(answer, &text)
 }
 
-fn list(context: &Context) -> Outcome {
+fn list(context: &Context) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let answer = connection.api.get("/v1/spaces")?;
     let spaces = answer["spaces"].as_array().map_or(&[][..], Vec::as_slice);
@@ -110,7 +110,7 @@ fn list(context: &Context) -> Outcome {
             version(space),
         ]);
     }
-    context.out.either(&answer, &table.render())
+    context.out.print(&answer, &table.render())
 }
 
 fn shown(space: &Value) -> String {
@@ -147,14 +147,14 @@ fn topics(space: &Value) -> String {
     table.render()
 }
 
-fn watch(context: &Context, space: &str, until_synced: bool) -> Outcome {
+fn watch(context: &Context, space: &str, until_synced: bool) -> Result {
     let connection = NodeConnection::running(&context.config)?;
-    interrupt::ends_well();
+    interrupt::exit_on_ctrl_c();
     for message in connection.api.stream(&format!("{}/events", path(space)))? {
         let message = message.map_err(|error| over(&context.config, Some(&error), None))?;
         let event: Value = serde_json::from_str(&message.data)
             .map_err(|error| Failure::other("the node sent what is no event").because(error))?;
-        context.out.either(&event, &told(&event))?;
+        context.out.print(&event, &told(&event))?;
         if let Some(end) = end(&event, until_synced) {
             return end;
         }
@@ -163,7 +163,7 @@ fn watch(context: &Context, space: &str, until_synced: bool) -> Outcome {
 }
 
 /// How this event ends the stream, if it does.
-fn end(event: &Value, until_synced: bool) -> Option<Outcome> {
+fn end(event: &Value, until_synced: bool) -> Option<Result> {
     match event["type"].as_str()? {
         "broken" => {
             let failure = Failure::new(Exit::Store, "the stream broke off");
@@ -173,7 +173,7 @@ fn end(event: &Value, until_synced: bool) -> Option<Outcome> {
         "state" if until_synced && event["verdict"] == "control_degraded" => {
             let text = "the space's list of topics could not be synced";
             Some(Err(
-                Failure::new(Exit::Incomplete, text).next("`osier status` says why")
+                Failure::new(Exit::Incomplete, text).hint("`osier status` says why")
             ))
         }
         _ => None,
@@ -181,13 +181,13 @@ fn end(event: &Value, until_synced: bool) -> Option<Outcome> {
 }
 
 /// The end of `--until-synced`.
-fn settled(event: &Value) -> Outcome {
+fn settled(event: &Value) -> Result {
     let degraded = event["degraded"].as_array().map_or(0, Vec::len);
     if degraded == 0 {
         return Ok(());
     }
     let text = format!("{degraded} topics of the space could not be synced");
-    Err(Failure::new(Exit::Incomplete, text).next("`osier status` says why"))
+    Err(Failure::new(Exit::Incomplete, text).hint("`osier status` says why"))
 }
 
 /// An event for people.

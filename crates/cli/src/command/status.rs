@@ -4,18 +4,18 @@ use serde_json::{Value, json};
 
 use super::{Context, topic};
 use crate::{
-    api::topic_path,
+    client::topic_path,
     connection::{Missing, NodeConnection},
-    failure::Outcome,
+    failure::Result,
     table::Table,
     text,
 };
 
-pub(crate) fn run(context: &Context, named: Option<&str>) -> Outcome {
+pub(crate) fn run(context: &Context, named: Option<&str>) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     if let Some(named) = named {
         let shown = connection.api.get(&topic_path(named))?;
-        return context.out.either(&shown, &describe(context, &shown));
+        return context.out.print(&shown, &describe(context, &shown));
     }
     let node = connection.api.get("/v1/node")?;
     let answer = connection.api.get("/v1/topics")?;
@@ -28,7 +28,7 @@ pub(crate) fn run(context: &Context, named: Option<&str>) -> Outcome {
         "data_dir": node["data_dir"],
         "topics": topics,
     });
-    context.out.either(&value, &whole(context, &value, &topics))
+    context.out.print(&value, &whole(context, &value, &topics))
 }
 
 fn whole(context: &Context, node: &Value, topics: &[Value]) -> String {
@@ -38,14 +38,14 @@ fn whole(context: &Context, node: &Value, topics: &[Value]) -> String {
         _ => "not running".to_owned(),
     };
     let mut parts = vec![format!("node {id}, {place}"), topic::table(context, topics)];
-    parts.extend(topics.iter().filter_map(in_the_way));
-    parts.extend(topics.iter().filter_map(worth_knowing));
+    parts.extend(topics.iter().filter_map(obstacles));
+    parts.extend(topics.iter().filter_map(caveats));
     parts.join("\n\n")
 }
 
 /// Why a topic is not complete, with the providers that it depends on; none when it is, or
 /// no node runs that could say.
-fn in_the_way(topic: &Value) -> Option<String> {
+fn obstacles(topic: &Value) -> Option<String> {
     if topic["phase"] == "offline" {
         return None;
     }
@@ -59,7 +59,7 @@ fn in_the_way(topic: &Value) -> Option<String> {
 }
 
 /// What a person should know of a topic that is complete as far as anybody here can know.
-fn worth_knowing(topic: &Value) -> Option<String> {
+fn caveats(topic: &Value) -> Option<String> {
     let name = topic["name"].as_str().unwrap_or_default();
     let away = text::away(&topic["synced"]).map(|away| format!("away: {away}"));
     let forks = text::forks(topic).map(|forks| format!("forked: {forks}"));
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_in_the_way_is_told_and_nothing_else() {
+    fn what_is_in_the_way_is_reported_and_nothing_else() {
         let mut topic = json!({
             "name": "photos", "why": "No trusted provider could complete it.",
             "providers": [{
@@ -202,13 +202,13 @@ mod tests {
             }],
         });
         assert_eq!(
-            in_the_way(&topic).unwrap(),
+            obstacles(&topic).unwrap(),
             "photos: No trusted provider could complete it.\n\
              PROVIDER  RANK  ROLE     LINK  RECEIVED  DEADLINE  OUTCOME\n\
              aabbccdd  100   archive  down  0         -         silent: it said nothing for too \
              long after it was asked"
         );
         topic["why"] = Value::Null;
-        assert_eq!(in_the_way(&topic), None);
+        assert_eq!(obstacles(&topic), None);
     }
 }

@@ -5,17 +5,17 @@ use serde_json::{Value, json};
 
 use super::{Context, declare_complete, status};
 use crate::{
-    api::topic_path,
     args::TopicCommand,
+    client::topic_path,
     connection::{Missing, NodeConnection},
     destination,
     exit::Exit,
-    failure::Outcome,
+    failure::Result,
     table::Table,
     text,
 };
 
-pub(crate) fn run(context: &Context, command: TopicCommand) -> Outcome {
+pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
     match command {
         TopicCommand::New { name, writing } => new(context, &name, writing),
         TopicCommand::Join {
@@ -35,7 +35,7 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Outcome {
     }
 }
 
-fn new(context: &Context, name: &str, writing: Writing) -> Outcome {
+fn new(context: &Context, name: &str, writing: Writing) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Create)?;
     let made = connection.api.post(
         "/v1/topics",
@@ -46,13 +46,13 @@ fn new(context: &Context, name: &str, writing: Writing) -> Outcome {
         "made topic {name} ({}); its ticket:",
         text::short(&made["id"])
     ));
-    context.out.either(&made, ticket)?;
-    tell_of_missing_address(context, &connection);
-    tell_of_namesakes(context, &connection, name)
+    context.out.print(&made, ticket)?;
+    warn_of_missing_address(context, &connection);
+    warn_of_duplicate_name(context, &connection, name)
 }
 
 /// Owners choose names, so a node can come to have several topics of one name.
-fn tell_of_namesakes(context: &Context, connection: &NodeConnection, name: &str) -> Outcome {
+fn warn_of_duplicate_name(context: &Context, connection: &NodeConnection, name: &str) -> Result {
     let mut topics = destination::labels(&connection.api.get("/v1/topics")?);
     topics.retain(|topic| topic.name == name);
     if topics.len() < 2 {
@@ -74,7 +74,7 @@ fn tell_of_namesakes(context: &Context, connection: &NodeConnection, name: &str)
 }
 
 /// Only a running node has addresses for its tickets.
-pub(super) fn tell_of_missing_address(context: &Context, connection: &NodeConnection) {
+pub(super) fn warn_of_missing_address(context: &Context, connection: &NodeConnection) {
     if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context.out.note(&format!(
@@ -84,7 +84,7 @@ pub(super) fn tell_of_missing_address(context: &Context, connection: &NodeConnec
     }
 }
 
-fn join(context: &Context, ticket: &str, role: Option<String>, delete_history: bool) -> Outcome {
+fn join(context: &Context, ticket: &str, role: Option<String>, delete_history: bool) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Create)?;
     let mut add = json!({ "ticket": ticket, "delete_history": delete_history });
     if let Some(role) = role {
@@ -98,18 +98,18 @@ fn join(context: &Context, ticket: &str, role: Option<String>, delete_history: b
     let id = text::short(&joined["id"]);
     context
         .out
-        .either(&joined, &format!("joined topic {name} ({id}) as {role}"))?;
+        .print(&joined, &format!("joined topic {name} ({id}) as {role}"))?;
     if !connection.is_running() {
         let dir = context.config.data_dir.display();
         context
             .out
             .note(&format!("it syncs once `osier run --data-dir {dir}` runs"));
     }
-    tell_of_namesakes(context, &connection, name)
+    warn_of_duplicate_name(context, &connection, name)
 }
 
 /// Whether the node takes part in a ticket's topic already. What is no ticket is told by the API.
-fn is_known(connection: &NodeConnection, ticket: &str) -> Outcome<bool> {
+fn is_known(connection: &NodeConnection, ticket: &str) -> Result<bool> {
     let Ok(ticket) = ticket.parse::<Ticket>() else {
         return Ok(false);
     };
@@ -120,7 +120,7 @@ fn is_known(connection: &NodeConnection, ticket: &str) -> Outcome<bool> {
     }
 }
 
-fn list(context: &Context) -> Outcome {
+fn list(context: &Context) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let answer = connection.api.get("/v1/topics")?;
     let topics = answer["topics"].as_array().cloned().unwrap_or_default();
@@ -130,7 +130,7 @@ fn list(context: &Context) -> Outcome {
             .note("no topics; `osier topic new NAME` makes one");
         return Ok(());
     }
-    context.out.either(&answer, &table(context, &topics))
+    context.out.print(&answer, &table(context, &topics))
 }
 
 /// Topics with their phase.
@@ -156,41 +156,41 @@ pub(super) fn table(context: &Context, topics: &[Value]) -> String {
     table.render()
 }
 
-fn show(context: &Context, topic: &str) -> Outcome {
+fn show(context: &Context, topic: &str) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let shown = connection.api.get(&topic_path(topic))?;
     context
         .out
-        .either(&shown, &status::describe(context, &shown))
+        .print(&shown, &status::describe(context, &shown))
 }
 
-fn ticket(context: &Context, topic: &str) -> Outcome {
+fn ticket(context: &Context, topic: &str) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let answer = connection
         .api
         .get(&format!("{}/ticket", topic_path(topic)))?;
     context
         .out
-        .either(&answer, answer["ticket"].as_str().unwrap_or_default())?;
-    tell_of_missing_address(context, &connection);
+        .print(&answer, answer["ticket"].as_str().unwrap_or_default())?;
+    warn_of_missing_address(context, &connection);
     Ok(())
 }
 
-fn set_rule(context: &Context, topic: &str, rule: &str) -> Outcome {
+fn set_rule(context: &Context, topic: &str, rule: &str) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}/rule", topic_path(topic));
     let shown = connection.api.post(&path, &json!({ "rule": rule }))?;
     context
         .out
-        .either(&shown, &status::describe(context, &shown))
+        .print(&shown, &status::describe(context, &shown))
 }
 
-fn leave(context: &Context, topic: &str, delete_history: bool) -> Outcome {
+fn leave(context: &Context, topic: &str, delete_history: bool) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = format!("{}?delete_history={delete_history}", topic_path(topic));
     let answer = connection.api.delete(&path)?;
     let name = answer["name"].as_str().unwrap_or_default();
-    context.out.either(
+    context.out.print(
         &answer,
         &format!("left topic {name}; its history is gone from this node"),
     )

@@ -4,14 +4,14 @@ use serde_json::{Value, json};
 
 use super::Context;
 use crate::{
-    api::{segment, topic_path},
     args::TrustCommand,
+    client::{segment, topic_path},
     connection::{Missing, NodeConnection},
-    failure::Outcome,
+    failure::Result,
     table::Table,
 };
 
-pub(crate) fn run(context: &Context, command: TrustCommand) -> Outcome {
+pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
     let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
     let path = |topic: &str, node: &str| format!("{}/trust/{}", topic_path(topic), segment(node));
     match command {
@@ -24,11 +24,11 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Outcome {
             let standing = json!({ "rank": rank, "role": role });
             let answer = connection.api.put(&path(&topic, &node), &standing)?;
             let text = format!("{node} is trusted as {role} with rank {rank} in {topic}");
-            context.out.either(&answer, &text)
+            context.out.print(&answer, &text)
         }
         TrustCommand::Rm { topic, node } => {
             let answer = connection.api.delete(&path(&topic, &node))?;
-            context.out.either(
+            context.out.print(
                 &answer,
                 &format!("{node} does not count in {topic} any more"),
             )
@@ -37,7 +37,7 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Outcome {
             let answer = connection
                 .api
                 .get(&format!("{}/trust", topic_path(&topic)))?;
-            context.out.either(&answer, &table(&answer))
+            context.out.print(&answer, &table(&answer))
         }
     }
 }

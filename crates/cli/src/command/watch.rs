@@ -11,17 +11,17 @@ use crate::{
     config::Config,
     connection::NodeConnection,
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     interrupt,
     output::Output,
     progress, text,
 };
 
-pub(crate) fn run(context: &Context, args: &WatchArgs) -> Outcome {
+pub(crate) fn run(context: &Context, args: &WatchArgs) -> Result {
     let connection = NodeConnection::running(&context.config)?;
-    interrupt::ends_well();
+    interrupt::exit_on_ctrl_c();
     let mut screen = Screen::new(context.out);
-    let mut ending = Ending::default();
+    let mut ending = UntilSynced::default();
     for message in connection.api.events(&args.topic, &args.from)? {
         let message = match message {
             Ok(message) => message,
@@ -45,14 +45,14 @@ pub(super) fn over(config: &Config, broke: Option<&io::Error>, from: Option<&str
     let go_on = from.map_or_else(String::new, |from| format!(", and go on with {from}"));
     if let Err(failure) = NodeConnection::running(config) {
         let stopped = Failure::new(failure.exit, "the node has stopped");
-        return stopped.next(format!("Start it with `osier run`{go_on}"));
+        return stopped.hint(format!("Start it with `osier run`{go_on}"));
     }
     let failure = Failure::other("the stream of events ended");
     match broke {
-        Some(error) => failure.because(error).next(format!("Call it again{go_on}")),
+        Some(error) => failure.because(error).hint(format!("Call it again{go_on}")),
         None => failure
             .because("the node does not follow the topic any more, or follows it anew")
-            .next(format!("See `osier topic ls`{go_on}")),
+            .hint(format!("See `osier topic ls`{go_on}")),
     }
 }
 
@@ -73,15 +73,15 @@ impl Screen {
         }
     }
 
-    fn show(&mut self, event: &Value) -> Outcome {
+    fn show(&mut self, event: &Value) -> Result {
         if let Some(at) = event["position"].as_str() {
             self.position = Some(at.to_owned());
         }
         if self.out.json {
-            return self.out.value(event);
+            return self.out.json_line(event);
         }
         match event["type"].as_str() {
-            Some("progress") if self.out.draws() => {
+            Some("progress") if self.out.shows_progress() => {
                 self.draw(event);
                 return Ok(());
             }
@@ -97,7 +97,9 @@ impl Screen {
 
     fn draw(&mut self, event: &Value) {
         let out = self.out;
-        let bar = self.bar.get_or_insert_with(|| progress::open(out, "sync"));
+        let bar = self
+            .bar
+            .get_or_insert_with(|| progress::spinner(out, "sync"));
         if let Some(expected) = event["expected"].as_u64() {
             if bar.length().is_none() {
                 bar.finish_and_clear();
@@ -124,13 +126,13 @@ impl Screen {
 
 /// Decides when `--until-synced` ends, and how.
 #[derive(Debug, Default)]
-struct Ending {
+struct UntilSynced {
     /// A state said how it ends: once the entries up to this place have been shown.
-    settled: Option<(u64, Outcome)>,
+    settled: Option<(u64, Result)>,
 }
 
-impl Ending {
-    fn judge(&mut self, event: &Value) -> Option<Outcome> {
+impl UntilSynced {
+    fn judge(&mut self, event: &Value) -> Option<Result> {
         match event["type"].as_str()? {
             "state" => self.judge_state(event),
             "entry" => self.judge_place(place(event)),
@@ -153,13 +155,13 @@ impl Ending {
         }
     }
 
-    fn judge_state(&mut self, state: &Value) -> Option<Outcome> {
+    fn judge_state(&mut self, state: &Value) -> Option<Result> {
         let outcome = match state["phase"].as_str()? {
             "synced" => end(state["synced"]["coverage"] == "complete"),
             "diverged" => Err(incomplete().because("trusted providers disagree")),
             "failed" => Err(incomplete()
                 .because("no trusted provider could complete it")
-                .next("`osier status` says why")),
+                .hint("`osier status` says why")),
             _ => {
                 self.settled = None;
                 return None;
@@ -170,7 +172,7 @@ impl Ending {
         self.judge_place(place(state))
     }
 
-    fn judge_place(&self, place: u64) -> Option<Outcome> {
+    fn judge_place(&self, place: u64) -> Option<Result> {
         let (upto, outcome) = self.settled.as_ref()?;
         (place >= *upto).then(|| outcome.clone())
     }
@@ -183,14 +185,14 @@ fn place(event: &Value) -> u64 {
         .unwrap_or(0)
 }
 
-fn end(complete: bool) -> Outcome {
+fn end(complete: bool) -> Result {
     if complete {
         return Ok(());
     }
     let next = "Ask a node that archives the topic: `osier trust add`, or wait for it to appear";
     Err(incomplete()
         .because("it reaches back to a floor only")
-        .next(next))
+        .hint(next))
 }
 
 fn incomplete() -> Failure {
@@ -203,7 +205,7 @@ mod tests {
 
     use super::*;
 
-    fn exit(ending: &mut Ending, event: &Value) -> Option<Exit> {
+    fn exit(ending: &mut UntilSynced, event: &Value) -> Option<Exit> {
         let outcome = ending.judge(event)?;
         Some(outcome.err().map_or(Exit::Ok, |failure| failure.exit))
     }
@@ -216,7 +218,7 @@ mod tests {
             json!({ "type": kind, "coverage": coverage, "still_pending": 1 })
         };
         let complete = json!("complete");
-        let new = Ending::default;
+        let new = UntilSynced::default;
         assert_eq!(exit(&mut new(), &synced(&complete)), Some(Exit::Ok));
         assert_eq!(exit(&mut new(), &synced(&floor)), Some(Exit::Incomplete));
         let failed = json!({ "type": "history_sync_failed", "reasons": [] });
@@ -229,7 +231,7 @@ mod tests {
 
     #[test]
     fn a_state_that_is_synced_ends_once_its_entries_were_shown() {
-        let mut ending = Ending::default();
+        let mut ending = UntilSynced::default();
         let state = json!({
             "type": "state", "phase": "synced", "upto": 2, "position": "0",
             "synced": { "coverage": "complete" },
@@ -242,13 +244,13 @@ mod tests {
             "type": "state", "phase": "synced", "upto": 0, "position": "0",
             "synced": { "coverage": "complete" },
         });
-        assert_eq!(exit(&mut Ending::default(), &empty), Some(Exit::Ok));
+        assert_eq!(exit(&mut UntilSynced::default(), &empty), Some(Exit::Ok));
     }
 
     #[test]
     fn a_state_that_is_failed_or_diverged_ends_once_its_entries_were_shown() {
         for phase in ["failed", "diverged"] {
-            let mut ending = Ending::default();
+            let mut ending = UntilSynced::default();
             let state = json!({ "type": "state", "phase": phase, "upto": 1, "position": "0" });
             assert_eq!(exit(&mut ending, &state), None, "{phase}");
             let entry = json!({ "type": "entry", "position": "1" });
@@ -258,7 +260,7 @@ mod tests {
 
     #[test]
     fn a_state_that_syncs_is_waited_for() {
-        let mut ending = Ending::default();
+        let mut ending = UntilSynced::default();
         for phase in ["failed", "syncing", "behind"] {
             let state = json!({ "type": "state", "phase": phase, "upto": 1, "position": "0" });
             assert_eq!(exit(&mut ending, &state), None, "{phase}");

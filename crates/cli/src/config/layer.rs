@@ -10,7 +10,7 @@ use std::{
 use toml::{Table, Value};
 
 use super::{default_data_dir, key, key::KEYS, nearest, usage};
-use crate::failure::{Failure, Outcome};
+use crate::failure::{Failure, Result};
 
 /// The file that is read when none is named, if it is there.
 const FILE: &str = "osier.toml";
@@ -56,7 +56,7 @@ pub(crate) struct Layers {
 
 impl Layers {
     /// Reads the file and the environment of this process.
-    pub(crate) fn load(flags: &Flags) -> Outcome<Self> {
+    pub(crate) fn load(flags: &Flags) -> Result<Self> {
         let var = |name: &str| std::env::var(name).ok();
         let named = flags
             .file
@@ -75,7 +75,7 @@ impl Layers {
         flags: &Flags,
         var: impl Fn(&str) -> Option<String>,
         file: Option<(String, PathBuf)>,
-    ) -> Outcome<Self> {
+    ) -> Result<Self> {
         let mut values = BTreeMap::new();
         for key in KEYS {
             let value = key
@@ -98,7 +98,7 @@ impl Layers {
         Ok(layers)
     }
 
-    fn add_file(&mut self, text: &str, path: &Path) -> Outcome {
+    fn add_file(&mut self, text: &str, path: &Path) -> Result {
         let table: Table = text.parse().map_err(|error: toml::de::Error| {
             let before = error.span().map_or(0, |span| span.start).min(text.len());
             let line = text.as_bytes()[..before]
@@ -120,7 +120,7 @@ impl Layers {
     }
 
     /// A value from a layer that has only text takes the type of the default.
-    fn add_text(&mut self, name: &'static str, text: &str, origin: Origin) -> Outcome {
+    fn add_text(&mut self, name: &'static str, text: &str, origin: Origin) -> Result {
         let (value, _) = &self.values[name];
         let parsed = match value {
             Value::Boolean(_) => text.parse().ok().map(Value::Boolean),
@@ -167,18 +167,18 @@ impl Layers {
         usage(format!("{name} ({origin}) is {value}")).because(why)
     }
 
-    pub(super) fn text(&self, name: &'static str) -> Outcome<String> {
+    pub(super) fn text(&self, name: &'static str) -> Result<String> {
         let text = self.values[name].0.as_str().map(str::to_owned);
         text.ok_or_else(|| self.invalid(name, "expected text in quotes"))
     }
 
-    pub(super) fn parsed<T: FromStr>(&self, name: &'static str, expected: &str) -> Outcome<T> {
+    pub(super) fn parsed<T: FromStr>(&self, name: &'static str, expected: &str) -> Result<T> {
         let text = self.text(name)?;
         text.parse()
             .map_err(|_| self.invalid(name, &format!("expected {expected}")))
     }
 
-    pub(super) fn one_of(&self, name: &'static str, allowed: &[&str]) -> Outcome<String> {
+    pub(super) fn one_of(&self, name: &'static str, allowed: &[&str]) -> Result<String> {
         let text = self.text(name)?;
         if allowed.contains(&text.as_str()) {
             return Ok(text);
@@ -186,12 +186,12 @@ impl Layers {
         Err(self.invalid(name, &format!("expected one of {}", allowed.join(", "))))
     }
 
-    pub(super) fn flag(&self, name: &'static str) -> Outcome<bool> {
+    pub(super) fn flag(&self, name: &'static str) -> Result<bool> {
         let flag = self.values[name].0.as_bool();
         flag.ok_or_else(|| self.invalid(name, "expected true or false"))
     }
 
-    pub(super) fn number(&self, name: &'static str, least: u64) -> Outcome<u64> {
+    pub(super) fn number(&self, name: &'static str, least: u64) -> Result<u64> {
         let number = self.values[name].0.as_integer();
         let number = number.and_then(|number| u64::try_from(number).ok());
         number
@@ -199,7 +199,7 @@ impl Layers {
             .ok_or_else(|| self.invalid(name, &format!("expected a whole number from {least}")))
     }
 
-    pub(super) fn list(&self, name: &'static str) -> Outcome<Vec<String>> {
+    pub(super) fn list(&self, name: &'static str) -> Result<Vec<String>> {
         let items = self.values[name].0.as_array();
         let texts = items.and_then(|items| {
             items
@@ -215,7 +215,7 @@ impl Layers {
         &self,
         name: &'static str,
         keys: [&str; N],
-    ) -> Outcome<Vec<[String; N]>> {
+    ) -> Result<Vec<[String; N]>> {
         let why = || {
             format!(
                 "expected tables, each with the texts {}",
@@ -235,7 +235,7 @@ impl Layers {
     }
 }
 
-fn read(path: &Path) -> Outcome<String> {
+fn read(path: &Path) -> Result<String> {
     fs::read_to_string(path).map_err(|error| {
         usage(format!("cannot read the settings file {}", path.display())).because(error)
     })
@@ -268,7 +268,7 @@ fn flatten(prefix: &str, table: &Table, found: &mut Vec<(String, Value)>) {
 fn unknown(name: &str, path: &Path) -> Failure {
     let failure = usage(format!("{} sets {name}", path.display())).because("there is no such key");
     match nearest(name, KEYS.iter().map(|key| key.name)) {
-        Some(near) => failure.next(format!("Did you mean {near}?")),
-        None => failure.next("`osier run --print-config` prints every key"),
+        Some(near) => failure.hint(format!("Did you mean {near}?")),
+        None => failure.hint("`osier run --print-config` prints every key"),
     }
 }

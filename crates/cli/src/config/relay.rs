@@ -4,7 +4,7 @@ use osier::TopicId;
 use osier_relay::{Filter, HllRule, Network, Proxies, PublicKey, Quotas, RelayUrl};
 
 use super::{Layers, size};
-use crate::failure::Outcome;
+use crate::failure::Result;
 
 /// What an operator chooses of the relay, but where it listens.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub(crate) struct Route {
 }
 
 impl RelayConfig {
-    pub(super) fn from_layers(layers: &Layers) -> Outcome<Self> {
+    pub(super) fn from_layers(layers: &Layers) -> Result<Self> {
         let pubkey = layers.text("relay.pubkey")?;
         let hex = || layers.invalid("relay.pubkey", "expected 64 hex digits in lower case");
         Ok(Self {
@@ -123,20 +123,20 @@ impl RelayConfig {
 }
 
 /// So much in a minute; 0 is no bound.
-fn quota(layers: &Layers, key: &'static str) -> Outcome<Option<u32>> {
+fn quota(layers: &Layers, key: &'static str) -> Result<Option<u32>> {
     let number = u32::try_from(layers.number(key, 0)?);
     let number = number.map_err(|_| layers.invalid(key, "too large; 0 is no bound"))?;
     Ok(Some(number).filter(|number| *number > 0))
 }
 
-fn topics(layers: &Layers) -> Outcome<Vec<TopicId>> {
+fn topics(layers: &Layers) -> Result<Vec<TopicId>> {
     let why = "expected whole topic ids, as `osier topic show NAME` prints them";
     let ids = layers.list("relay.topics")?.into_iter();
     ids.map(|id| id.parse().map_err(|_| layers.invalid("relay.topics", why)))
         .collect()
 }
 
-fn routes(layers: &Layers) -> Outcome<Vec<Route>> {
+fn routes(layers: &Layers) -> Result<Vec<Route>> {
     let key = "relay.route";
     let tables = layers.tables(key, ["filter", "topic"])?.into_iter();
     let route = |[filter, topic]: [String; 2]| {
@@ -150,7 +150,7 @@ fn routes(layers: &Layers) -> Outcome<Vec<Route>> {
     tables.map(route).collect()
 }
 
-fn proxies(layers: &Layers) -> Outcome<Proxies> {
+fn proxies(layers: &Layers) -> Result<Proxies> {
     let key = "relay.proxies";
     let list = layers.list(key)?.into_iter();
     let network = |text: String| text.parse::<Network>();
@@ -158,7 +158,7 @@ fn proxies(layers: &Layers) -> Outcome<Proxies> {
         .collect()
 }
 
-fn urls(layers: &Layers, key: &'static str) -> Outcome<Vec<RelayUrl>> {
+fn urls(layers: &Layers, key: &'static str) -> Result<Vec<RelayUrl>> {
     let why = "expected URLs such as wss://relay.example";
     let urls = layers.list(key)?.into_iter();
     urls.map(|url| RelayUrl::parse(&url).ok_or_else(|| layers.invalid(key, why)))

@@ -4,7 +4,7 @@ use osier::{Builder, Osier};
 use tempfile::TempDir;
 
 use crate::{
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     store_failure,
 };
 
@@ -16,10 +16,10 @@ pub(crate) struct Cast {
 
 impl Cast {
     /// An empty stage.
-    pub(crate) fn new() -> Outcome<Self> {
+    pub(crate) fn new() -> Result<Self> {
         let dir = tempfile::tempdir().map_err(|error| {
             let failure = Failure::other("cannot make a temporary directory").because(error);
-            failure.next("Set TMPDIR to a directory that can be written")
+            failure.hint("Set TMPDIR to a directory that can be written")
         })?;
         Ok(Self { dir })
     }
@@ -29,7 +29,7 @@ impl Cast {
         &self,
         name: &str,
         set: impl FnOnce(Builder) -> Builder,
-    ) -> Outcome<Osier> {
+    ) -> Result<Osier> {
         let builder = Osier::builder().data_dir(self.dir.path().join(name));
         set(builder)
             .open()

@@ -12,7 +12,7 @@ const FREE_BYTES_MIN: u64 = 1024 * 1024 * 1024;
 /// Whether files can be made in the directory, or in what it will be made in.
 pub(crate) fn directory(dir: &Path) -> Finding {
     let seen = dir.display().to_string();
-    match probe(existing(dir)) {
+    match probe(existing_ancestor(dir)) {
         Ok(()) if dir.exists() => Finding::ok("data directory", seen),
         Ok(()) => Finding::ok("data directory", format!("{seen} (made at first start)")),
         Err(error) => {
@@ -29,7 +29,7 @@ pub(crate) fn directory(dir: &Path) -> Finding {
 }
 
 /// The nearest directory on the way up that exists.
-fn existing(dir: &Path) -> &Path {
+fn existing_ancestor(dir: &Path) -> &Path {
     let mut here = dir;
     while !here.exists() {
         match here.parent() {
@@ -48,7 +48,7 @@ fn probe(dir: &Path) -> io::Result<()> {
 
 /// Room on the disk.
 pub(crate) fn space(dir: &Path) -> Finding {
-    let Ok(found) = rustix::fs::statvfs(existing(dir)) else {
+    let Ok(found) = rustix::fs::statvfs(existing_ancestor(dir)) else {
         return Finding::ok("disk", "this system does not tell its free space");
     };
     let free = found.f_bavail.saturating_mul(found.f_frsize);
@@ -68,7 +68,7 @@ pub(crate) fn secrets(dir: &Path) -> Finding {
     }
     let open: Vec<String> = [home.key_path(), home.token_path()]
         .iter()
-        .filter(|path| is_open(path))
+        .filter(|path| is_exposed(path))
         .map(|path| path.display().to_string())
         .collect();
     if open.is_empty() {
@@ -85,13 +85,13 @@ pub(crate) fn secrets(dir: &Path) -> Finding {
 }
 
 #[cfg(unix)]
-fn is_open(path: &Path) -> bool {
+fn is_exposed(path: &Path) -> bool {
     use std::os::unix::fs::PermissionsExt;
     fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
 }
 
 #[cfg(not(unix))]
-fn is_open(_: &Path) -> bool {
+fn is_exposed(_: &Path) -> bool {
     false
 }
 
@@ -103,7 +103,7 @@ mod tests {
     fn a_directory_that_is_not_there_is_probed_above() {
         let dir = tempfile::tempdir().unwrap();
         let deep = dir.path().join("a/b/c");
-        assert_eq!(existing(&deep), dir.path());
+        assert_eq!(existing_ancestor(&deep), dir.path());
         assert_eq!(directory(&deep).verdict, Verdict::Ok);
         assert_eq!(space(&deep).what, "disk");
     }

@@ -22,10 +22,10 @@ pub(crate) fn clock() -> Finding {
     let since = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
-    judge_clock(since)
+    check_clock(since)
 }
 
-fn judge_clock(since_epoch: Duration) -> Finding {
+fn check_clock(since_epoch: Duration) -> Finding {
     let ms = i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX);
     let time = chrono::DateTime::from_timestamp_millis(ms);
     let seen = time.map_or_else(|| "beyond all dates".to_owned(), |time| time.to_rfc3339());
@@ -73,8 +73,8 @@ mod tests {
 
     #[test]
     fn a_clock_at_the_epoch_is_wrong() {
-        assert_eq!(judge_clock(Duration::ZERO).verdict, Verdict::Bad);
-        assert_eq!(judge_clock(EARLIEST).verdict, Verdict::Ok);
+        assert_eq!(check_clock(Duration::ZERO).verdict, Verdict::Bad);
+        assert_eq!(check_clock(EARLIEST).verdict, Verdict::Ok);
     }
 
     #[test]

@@ -10,16 +10,16 @@ use serde_json::{Value, json};
 
 use super::{BATCH_BYTES, Line, unreadable};
 use crate::{
-    api::{Api, topic_path},
+    client::{Client, topic_path},
     command::publish::Lines,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     output::Output,
     progress,
 };
 
 /// Whether the first line of a file that is not empty is a Nostr event. The file is read from its
 /// start afterwards.
-pub(super) fn begins_with_one(file: &mut File) -> Outcome<bool> {
+pub(super) fn begins_with_one(file: &mut File) -> Result<bool> {
     let first = Line::read(&mut Lines::of(BufReader::new(&*file)))?;
     file.rewind().map_err(|error| unreadable(&error))?;
     let text = first
@@ -29,7 +29,7 @@ pub(super) fn begins_with_one(file: &mut File) -> Outcome<bool> {
 }
 
 /// Sends every line.
-pub(super) fn run(out: Output, api: &Api, topic: &str, file: File) -> Outcome {
+pub(super) fn run(out: Output, api: &Client, topic: &str, file: File) -> Result {
     let bytes = file.metadata().map_err(|error| unreadable(&error))?.len();
     let bar = progress::bytes(out, "import", bytes);
     let mut input = Lines::of(BufReader::with_capacity(BATCH_BYTES, file));
@@ -75,7 +75,7 @@ impl Sum {
         }
     }
 
-    fn report(&self, out: Output) -> Outcome {
+    fn report(&self, out: Output) -> Result {
         let Self {
             stored,
             held,
@@ -91,13 +91,13 @@ impl Sum {
             _ => format!("; {refused} lines were refused"),
         };
         let text = format!("imported {stored} Nostr events{held_too}{refused_too}");
-        out.either(
+        out.print(
             &json!({ "stored": stored, "held": held, "refused": refused }),
             &text,
         )?;
         if stored + held == 0 && *refused > 0 {
             return Err(Failure::other("no line was taken")
-                .next("The reasons are above; --plain appends lines as they are"));
+                .hint("The reasons are above; --plain appends lines as they are"));
         }
         Ok(())
     }

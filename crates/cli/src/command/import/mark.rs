@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::failure::{Failure, Outcome};
+use crate::failure::{Failure, Result};
 
 /// Progress of one file into one topic.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ impl Mark {
     }
 
     /// Saves it, whole or not at all.
-    pub(crate) fn save(&self) -> Outcome {
+    pub(crate) fn save(&self) -> Result {
         let saved = Saved {
             file: self.file.clone(),
             lines: self.lines,
@@ -89,7 +89,7 @@ impl Mark {
     }
 
     /// Forgets it: the import is over, or begins afresh.
-    pub(crate) fn clear(&self) -> Outcome {
+    pub(crate) fn clear(&self) -> Result {
         match fs::remove_file(&self.at) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.failed(&error)),
             _ => Ok(()),

@@ -9,7 +9,7 @@ use tokio::{task::JoinSet, time::sleep};
 use crate::{output::Output, text};
 
 /// Topics are made and joined through the API too, so they are looked for this often.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Follows every topic, present and later, until dropped.
 pub(super) async fn follow_all(out: Output, osier: Osier) {
@@ -26,11 +26,11 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
             }
         }
         tokio::select! {
-            () = sleep(LOOK_EVERY) => {}
+            () = sleep(POLL_INTERVAL) => {}
             // A topic that was left, or joined anew in another role, is followed again.
             Some(Ok(id)) = tasks.join_next() => {
                 followed.remove(&id);
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     }
@@ -41,7 +41,7 @@ async fn follow(out: Output, topic: Topic) {
         return;
     };
     while let Some(event) = watch.next().await {
-        if is_told(&event) {
+        if is_reported(&event) {
             let value = json::event(topic.id(), watch.position(), &event);
             out.note(&format!("{}: {}", topic.name(), text::event(out, &value)));
         }
@@ -49,7 +49,7 @@ async fn follow(out: Output, topic: Topic) {
 }
 
 /// What a person who looks after the node wants to see; progress and links are in `osier watch`.
-fn is_told(event: &Event) -> bool {
+fn is_reported(event: &Event) -> bool {
     let Event::Sync(event) = event else {
         return matches!(event, Event::Broken(_));
     };

@@ -14,7 +14,7 @@ use ureq::{
 
 use crate::{
     exit::Exit,
-    failure::{Failure, Outcome},
+    failure::{Failure, Result},
     sse::Messages,
 };
 
@@ -30,7 +30,7 @@ const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
 /// A node's API with its token.
 #[derive(Debug, Clone)]
-pub(crate) struct Api {
+pub(crate) struct Client {
     agent: Agent,
     base: String,
     bearer: String,
@@ -39,7 +39,7 @@ pub(crate) struct Api {
 /// The events of a topic as they come.
 pub(crate) type Events = Messages<BufReader<ureq::BodyReader<'static>>>;
 
-impl Api {
+impl Client {
     /// At `address`, for whoever holds `token`.
     pub(crate) fn new(address: std::net::SocketAddr, token: &str) -> Self {
         let config = Agent::config_builder()
@@ -59,7 +59,7 @@ impl Api {
     ///
     /// # Errors
     /// If something listens and says nothing for so long.
-    pub(crate) fn who(&self, within: Duration) -> Outcome<Option<Value>> {
+    pub(crate) fn who(&self, within: Duration) -> Result<Option<Value>> {
         let request = self
             .agent
             .get(self.url("/v1/node"))
@@ -74,7 +74,7 @@ impl Api {
     }
 
     /// Reads.
-    pub(crate) fn get(&self, path: &str) -> Outcome<Value> {
+    pub(crate) fn get(&self, path: &str) -> Result<Value> {
         let request = self
             .agent
             .get(self.url(path))
@@ -83,7 +83,7 @@ impl Api {
     }
 
     /// Sends JSON.
-    pub(crate) fn post(&self, path: &str, body: &Value) -> Outcome<Value> {
+    pub(crate) fn post(&self, path: &str, body: &Value) -> Result<Value> {
         let request = self
             .agent
             .post(self.url(path))
@@ -92,12 +92,12 @@ impl Api {
     }
 
     /// Sends JSON, and waits for the answer for as long as it takes.
-    pub(crate) fn post_patiently(&self, path: &str, body: &Value) -> Outcome<Value> {
+    pub(crate) fn post_slow(&self, path: &str, body: &Value) -> Result<Value> {
         answer(self.post_to(path).send_json(body))
     }
 
     /// Sends bytes of a media type.
-    pub(crate) fn post_bytes(&self, path: &str, media: &str, body: &[u8]) -> Outcome<Value> {
+    pub(crate) fn post_bytes(&self, path: &str, media: &str, body: &[u8]) -> Result<Value> {
         answer(self.post_to(path).header("Content-Type", media).send(body))
     }
 
@@ -107,7 +107,7 @@ impl Api {
         path: &str,
         media: &str,
         body: &[u8],
-    ) -> Outcome<Option<Value>> {
+    ) -> Result<Option<Value>> {
         let request = self.post_to(path).header("Content-Type", media);
         let response = request.send(body);
         let unmet = |response: &Response<Body>| response.status().as_u16() == 409;
@@ -125,7 +125,7 @@ impl Api {
     }
 
     /// Puts JSON.
-    pub(crate) fn put(&self, path: &str, body: &Value) -> Outcome<Value> {
+    pub(crate) fn put(&self, path: &str, body: &Value) -> Result<Value> {
         let request = self
             .agent
             .put(self.url(path))
@@ -134,7 +134,7 @@ impl Api {
     }
 
     /// Removes.
-    pub(crate) fn delete(&self, path: &str) -> Outcome<Value> {
+    pub(crate) fn delete(&self, path: &str) -> Result<Value> {
         let request = self
             .agent
             .delete(self.url(path))
@@ -143,17 +143,17 @@ impl Api {
     }
 
     /// Follows a topic from a position.
-    pub(crate) fn events(&self, topic: &str, from: &str) -> Outcome<Events> {
+    pub(crate) fn events(&self, topic: &str, from: &str) -> Result<Events> {
         let path = format!("{}/events", topic_path(topic));
         self.follow(self.agent.get(self.url(&path)).query("from", from))
     }
 
     /// Follows a stream from its present state.
-    pub(crate) fn stream(&self, path: &str) -> Outcome<Events> {
+    pub(crate) fn stream(&self, path: &str) -> Result<Events> {
         self.follow(self.agent.get(self.url(path)))
     }
 
-    fn follow(&self, request: RequestBuilder<WithoutBody>) -> Outcome<Events> {
+    fn follow(&self, request: RequestBuilder<WithoutBody>) -> Result<Events> {
         let response = request.header("Authorization", &self.bearer).call();
         let response = response.map_err(|error| unreachable_node(&error))?;
         if response.status().is_success() {
@@ -186,7 +186,7 @@ pub(crate) fn segment(text: &str) -> String {
     text.bytes().map(escape).collect()
 }
 
-fn answer(result: Result<Response<Body>, ureq::Error>) -> Outcome<Value> {
+fn answer(result: Result<Response<Body>, ureq::Error>) -> Result<Value> {
     let response = result.map_err(|error| unreachable_node(&error))?;
     if !response.status().is_success() {
         return Err(refusal(response));
@@ -202,20 +202,20 @@ fn answer(result: Result<Response<Body>, ureq::Error>) -> Outcome<Value> {
 
 fn broken_off(cause: &str) -> Failure {
     let failure = Failure::other("the node's answer broke off").because(cause);
-    failure.next("Try again; `osier doctor` looks for what is wrong")
+    failure.hint("Try again; `osier doctor` looks for what is wrong")
 }
 
 fn says_nothing(base: &str, within: Duration) -> Failure {
     let why = format!("{base} said nothing for {} s", within.as_secs());
     Failure::new(Exit::NoNode, "the node does not answer")
         .because(why)
-        .next("It is stopped, or has too much to do: look at its process, or start it again")
+        .hint("It is stopped, or has too much to do: look at its process, or start it again")
 }
 
 fn unreachable_node(error: &ureq::Error) -> Failure {
     Failure::new(Exit::NoNode, "the node does not answer")
         .because(error)
-        .next("Start it with `osier run`, or try again in a moment")
+        .hint("Start it with `osier run`, or try again in a moment")
 }
 
 /// The node's own words on why not.
@@ -235,11 +235,11 @@ fn refusal_in_words(status: u16, error: Option<&str>, hint: Option<&str>) -> Fai
     };
     let Some(error) = error else {
         let what = format!("the node answered with status {status}");
-        return Failure::new(exit, what).next("Is another program on its port? Try `osier doctor`");
+        return Failure::new(exit, what).hint("Is another program on its port? Try `osier doctor`");
     };
     let failure = Failure::new(exit, error);
     match hint {
-        Some(hint) if !hint.is_empty() => failure.next(hint),
+        Some(hint) if !hint.is_empty() => failure.hint(hint),
         _ => failure,
     }
 }
@@ -270,9 +270,9 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_says_nothing_is_told_of() {
+    fn a_node_that_says_nothing_is_reported_of() {
         let stopped = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let api = Api::new(stopped.local_addr().unwrap(), "secret");
+        let api = Client::new(stopped.local_addr().unwrap(), "secret");
         let failure = api.who(Duration::from_millis(50)).unwrap_err();
         assert_eq!(failure.exit, Exit::NoNode);
         assert!(failure.to_string().contains("said nothing"), "{failure}");
