@@ -1,4 +1,4 @@
-//! The command line. Names and meanings here are relied on by scripts.
+//! The command line. Doc comments are the help text, and scripts rely on the names.
 
 mod nostr;
 mod space;
@@ -33,17 +33,15 @@ pub(crate) struct Cli {
     pub(crate) run: RunArgs,
 }
 
-/// What every command takes.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Global {
-    /// Where the node keeps its key, store and token [default: osier in the data
-    /// folder of this user, as ~/.local/share/osier]
+    /// Directory for the node's key, store and token [default: ~/.local/share/osier]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Settings file [default: osier.toml in the current directory, if there]
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
-    /// Print JSON: one value, or one a line for streams
+    /// Print JSON; streams print one value per line
     #[arg(long, global = true)]
     pub(crate) json: bool,
     /// Log more to standard error; twice for everything
@@ -51,10 +49,9 @@ pub(crate) struct Global {
     pub(crate) verbose: u8,
 }
 
-/// Flags of `run`.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct RunArgs {
-    /// Address for other nodes; port 0 takes the port of last time if free, else any
+    /// Address for other nodes; port 0 reuses the last port if it is free
     #[arg(long, value_name = "ADDR:PORT")]
     pub(crate) listen_p2p: Option<SocketAddr>,
     /// Address of the local HTTP API; port 0 takes any free one
@@ -68,7 +65,7 @@ pub(crate) struct RunArgs {
     pub(crate) print_config: bool,
 }
 
-/// The address of a relay; the empty text for none.
+/// Maps `off` to the empty string.
 fn relay_address(text: &str) -> Result<String, String> {
     if text == "off" || text.is_empty() {
         return Ok(String::new());
@@ -79,10 +76,8 @@ fn relay_address(text: &str) -> Result<String, String> {
         .map_err(|_| "expected an address such as 127.0.0.1:7777, or off".to_owned())
 }
 
-/// What to do.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Task {
-    /// With the settings.
     #[command(flatten)]
     Configured(Command),
     /// Print a completion script for a shell
@@ -94,14 +89,14 @@ pub(crate) enum Task {
     Man,
 }
 
-/// What needs the settings.
+/// Commands that load the settings.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Start the node and run until Ctrl-C (the command when none is given)
     Run(RunArgs),
-    /// Show the promise on one screen: an archive, a replay node and a joiner
+    /// Watch an archive, a replay node and a joiner sync on this machine
     Demo,
-    /// Make, join and look at topics
+    /// Create, join and inspect topics
     #[command(subcommand)]
     Topic(TopicCommand),
     /// Append entries to a topic
@@ -111,56 +106,56 @@ pub(crate) enum Command {
     Import(ImportArgs),
     /// Write a topic's items to standard output, one a line
     Export {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
-    /// Follow what an app would see: entries and what becomes of history
+    /// Follow a topic's entries and sync events, as an application sees them
     Watch(WatchArgs),
     /// Read history
     Log(LogArgs),
     /// Show topics, providers and how complete history is
     Status {
-        /// Topic: name, id, or the start of an id; all when left out
+        /// Topic: name, id or id prefix; all when left out
         topic: Option<String>,
     },
-    /// This node's own trust list
+    /// Manage this node's trust list
     #[command(subcommand)]
     Trust(TrustCommand),
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
-    /// Let a node's word count for everybody in a topic that this node owns
+    /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
-    /// Take a grant back, for everybody
+    /// Revoke a grant on every member
     Revoke {
-        /// Topic of this node: name, id, or the start of an id
+        /// Topic of this node: name, id or id prefix
         topic: String,
         /// Node id, 64 hex digits
         node: String,
-        /// In a granted topic: the hash of the last entry of the node that counts, or `none`; what
-        /// this node holds of it when left out. What comes after leaves the history everywhere
+        /// In a granted topic: hash of the node's last valid entry, or `none`. Later entries are
+        /// removed everywhere [default: the last one stored here]
         #[arg(long, value_name = "HASH")]
         after: Option<String>,
     },
-    /// Several topics as one
+    /// Manage spaces: groups of topics that are joined together
     #[command(subcommand)]
     Space(SpaceCommand),
     /// Verify the whole store: every signature, every derived table
     Check,
     /// Print a link that opens the running node's dashboard, once
     Dashboard,
-    /// Look for what commonly goes wrong on this machine, with a hint for each
+    /// Check this machine for common problems
     Doctor,
     /// Copy the store to a new file; the copy is a store itself
     Backup {
-        /// Where to; must not exist
+        /// Destination; must not exist
         file: PathBuf,
     },
-    /// Put a backup in the place of the store of a node that is not running
+    /// Restore the store from a backup; the node must not be running
     Restore {
         /// A file that `osier backup` wrote
         file: PathBuf,
-        /// Replace the store that is there; it is kept beside the new one
+        /// Replace an existing store, which is kept beside the new one
         #[arg(long)]
         replace: bool,
     },
@@ -168,22 +163,20 @@ pub(crate) enum Command {
     Compact,
 }
 
-/// Arguments of `publish`.
 #[derive(Debug, Args)]
 pub(crate) struct PublishArgs {
-    /// Topic: name, id, or the start of an id
+    /// Topic: name, id or id prefix
     pub(crate) topic: String,
     /// What to publish; `-` or nothing reads standard input
     pub(crate) file: Option<PathBuf>,
-    /// One entry a line, in place of one entry for all
+    /// Publish each line as an entry
     #[arg(long)]
     pub(crate) lines: bool,
 }
 
-/// Arguments of `import`.
 #[derive(Debug, Args)]
 pub(crate) struct ImportArgs {
-    /// Topic: name, id, or the start of an id
+    /// Topic: name, id or id prefix
     pub(crate) topic: String,
     /// A file of lines: Nostr events in JSON, or anything else, byte for byte
     pub(crate) file: PathBuf,
@@ -195,10 +188,9 @@ pub(crate) struct ImportArgs {
     pub(crate) restart: bool,
 }
 
-/// Arguments of `watch`.
 #[derive(Debug, Args)]
 pub(crate) struct WatchArgs {
-    /// Topic: name, id, or the start of an id
+    /// Topic: name, id or id prefix
     pub(crate) topic: String,
     /// Where to begin: `start`, `now`, or a position that an earlier watch printed
     #[arg(long, value_name = "POS", default_value = "start")]
@@ -208,10 +200,9 @@ pub(crate) struct WatchArgs {
     pub(crate) until_synced: bool,
 }
 
-/// Arguments of `log`.
 #[derive(Debug, Args)]
 pub(crate) struct LogArgs {
-    /// Topic: name, id, or the start of an id
+    /// Topic: name, id or id prefix
     pub(crate) topic: String,
     /// In which order [default: causal; arrival with --after or --follow]
     #[arg(long, value_enum)]
@@ -219,22 +210,21 @@ pub(crate) struct LogArgs {
     /// Begin after this position of an entry, in order of arrival
     #[arg(long, value_name = "POS")]
     pub(crate) after: Option<String>,
-    /// At most so many entries
+    /// Print at most this many entries
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u64>,
-    /// Go on with entries as they come; needs a running node
+    /// Keep printing new entries; needs a running node
     #[arg(long)]
     pub(crate) follow: bool,
 }
 
-/// The order of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LogOrder {
-    /// After everything that an entry names
+    /// Each entry after its dependencies
     Causal,
     /// By the authors' clocks
     Time,
-    /// As they came to this node
+    /// By arrival at this node
     Arrival,
 }
 

@@ -1,4 +1,4 @@
-//! The Nostr relay of a node: from the settings to a running one.
+//! Sets up the node's Nostr relay from the settings.
 
 use std::{
     net::SocketAddr,
@@ -23,29 +23,29 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
     output::Output,
-    progress, store_failure,
+    progress,
 };
 
-/// The event index of a node that is to be opened, with the settings of its relay.
+/// Creates the event index, which must exist before the node opens its store.
 pub(crate) fn prepare(config: &Config) -> Bridge {
-    // Without a relay the index is kept all the same, for imports and for later.
+    // The index is maintained even without a relay, for imports and for later use.
     let nowhere = ([127, 0, 0, 1], 0).into();
     Bridge::new(settings(config, config.listen_relay.unwrap_or(nowhere)))
 }
 
-/// How often it is told how far the event index is, where there is no bar.
+/// Interval between progress lines when there is no terminal.
 const INDEX_REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Brings the event index up to what the node's log holds.
+/// Catches the event index up with the log.
 pub(crate) fn attach(out: Output, bridge: Bridge, osier: &Osier) -> Result<Attached> {
     let bar = progress::spinner(out, "event index");
-    let mut told = Instant::now();
+    let mut reported = Instant::now();
     let attached = bridge.attach(osier, &mut |done, total| {
         bar.set_length(total);
         bar.set_position(done);
-        if !out.shows_progress() && told.elapsed() >= INDEX_REPORT_INTERVAL {
-            told = Instant::now();
-            out.note(&format!(
+        if !out.shows_progress() && reported.elapsed() >= INDEX_REPORT_INTERVAL {
+            reported = Instant::now();
+            out.note(format!(
                 "building the event index: {done} of {total} entries"
             ));
         }
@@ -83,16 +83,22 @@ fn settings(config: &Config, listen: SocketAddr) -> Settings {
     nostr.negentropy = relay.negentropy;
     nostr.min_pow = relay.min_pow;
     nostr.newest_s = relay.newest_s;
-    nostr.page_events_max = relay.page_events_max;
-    nostr.quotas = relay.quotas;
+    nostr.page_events_max = relay.page_events_max.get();
+    let quota = |per_minute| (per_minute > 0).then_some(per_minute);
+    nostr.quotas = osier_relay::Quotas {
+        events_per_key: quota(relay.events_per_minute_per_key),
+        events_per_address: quota(relay.events_per_minute_per_ip),
+        requests: quota(relay.requests_per_minute),
+        ..Default::default()
+    };
     settings.drop_hidden = relay.drop_hidden;
-    settings.connections_max = relay.connections_max;
-    settings.connections_per_ip_max = relay.connections_per_ip_max;
+    settings.connections_max = relay.connections_max.get();
+    settings.connections_per_ip_max = relay.connections_per_ip_max.get();
     settings.proxies = relay.proxies.clone();
     settings
 }
 
-/// Serves clients. If nobody chose the port and it is taken, any free one will do.
+/// Starts the relay. Falls back to a free port if the default one is busy.
 pub(crate) async fn serve(
     out: Output,
     config: &Config,
@@ -102,7 +108,7 @@ pub(crate) async fn serve(
     match attached.clone().serve(target.clone()).await {
         Ok(server) => Ok(server),
         Err(RelayError::Bind { listen, cause }) if config.listen_relay_is_default => {
-            out.note(&format!(
+            out.note(format!(
                 "{listen} is taken ({cause}): the relay takes a free port"
             ));
             let free = SocketAddr::new(listen.ip(), 0);
@@ -155,26 +161,22 @@ async fn keep_mirroring(mirror: Mirror, target: Target, order: Order) {
     }
 }
 
-/// The topic that a route names.
-fn topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Result<Topic> {
-    let failed = |error| store_failure::from(&error);
-    let topics = destination::candidates(osier).map_err(failed)?;
+fn route_topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Result<Topic> {
+    let topics = destination::candidates(osier)?;
     let id = destination::named(&topics, &relay.topics, wanted);
-    let id = id.map_err(|why| no_topic(ROUTE, wanted, why))?;
-    osier.topic(id).map_err(failed)
+    let id = id.map_err(|why| no_topic("relay.route's topic", wanted, why))?;
+    Ok(osier.topic(id)?)
 }
 
-/// The topic of events that no route takes, if there is one.
 fn default_topic(osier: &Osier, relay: &RelayConfig) -> Result<Option<Topic>> {
-    let failed = |error| store_failure::from(&error);
-    let topics = destination::candidates(osier).map_err(failed)?;
+    let topics = destination::candidates(osier)?;
     let id = destination::default_topic(&topics, &relay.topics, &relay.topic);
-    let id = id.map_err(|why| no_topic(DEFAULT, &relay.topic, why))?;
-    id.map(|id| osier.topic(id)).transpose().map_err(failed)
+    let id = id.map_err(|why| no_topic("relay.topic", &relay.topic, why))?;
+    Ok(id.map(|id| osier.topic(id)).transpose()?)
 }
 
-/// Where events go after a topic was joined, made or left, if a name in the settings means another
-/// topic now. While the settings name none, the relay goes on as it was.
+/// Returns the new target if a name in the settings now resolves to another topic. The relay keeps
+/// its old target while a name does not resolve.
 pub(crate) fn changed_target(osier: &Osier, config: &Config, old: &Target) -> Option<Target> {
     if !takes_events(config) {
         return None;
@@ -185,22 +187,19 @@ pub(crate) fn changed_target(osier: &Osier, config: &Config, old: &Target) -> Op
     (!is_same).then_some(new)
 }
 
-/// Whether Nostr events come in by themselves, from clients or from mirrored relays.
 fn takes_events(config: &Config) -> bool {
     config.listen_relay.is_some() || !config.relay.mirrors.is_empty()
 }
 
 fn no_topic(key: &str, wanted: &str, why: &str) -> Failure {
-    let next = format!(
-        "`osier topic ls` lists the topics; set {key} to one, or listen_relay to \"\" for no relay"
-    );
+    let hint =
+        format!("`osier topic ls` lists the topics; set {key} to one, or listen_relay to \"off\"");
     Failure::new(Exit::NotFound, format!("{key} is {wanted:?}"))
         .because(why)
-        .hint(next)
+        .hint(hint)
 }
 
-/// Where published events go, each in a topic that is served. Nowhere if nobody has chosen and
-/// there is more than one way; that, and a choice that the node made, is said.
+/// Resolves the topics that receive published events, and reports any implicit choice.
 pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Result<Target> {
     let relay = &config.relay;
     if !takes_events(config) {
@@ -209,12 +208,12 @@ pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Result<Targ
     let topic = default_topic(osier, relay)?;
     match &topic {
         None => out.note(
-            "no topic is chosen for Nostr events, so none are taken but those of routes: set \
+            "no topic is chosen for Nostr events, so only routed ones are accepted: set \
              relay.topic to a name or id (`osier topic ls`), and start again",
         ),
         Some(topic) if relay.topic == FIRST_TOPIC && topic.name() != FIRST_TOPIC => {
             let name = topic.name();
-            out.note(&format!(
+            out.note(format!(
                 "published events go to {name:?}; relay.topic chooses another"
             ));
         }
@@ -223,11 +222,14 @@ pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Result<Targ
     routed(osier, relay, topic)
 }
 
-/// The same, with this topic for what no route takes.
+/// Adds the configured routes to `default`, and checks that every topic is served.
 fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Result<Target> {
     let mut target = default.map(Target::to).unwrap_or_default();
     for route in &relay.routes {
-        target.route(route.filter.clone(), topic(osier, relay, &route.topic)?);
+        target.route(
+            route.filter.clone(),
+            route_topic(osier, relay, &route.topic)?,
+        );
     }
     let served = |topic: &Topic| relay.topics.is_empty() || relay.topics.contains(&topic.id());
     if let Some(hidden) = target.topics().find(|topic| !served(topic)) {
@@ -235,25 +237,19 @@ fn routed(osier: &Osier, relay: &RelayConfig, default: Option<Topic>) -> Result<
             "events go to the topic {:?}, which is not served",
             hidden.name()
         );
-        let next = format!("Add {} to relay.topics", hidden.id());
-        return Err(Failure::new(Exit::Usage, what)
+        let hint = format!("Add {} to relay.topics", hidden.id());
+        return Err(Failure::usage(what)
             .because("relay.topics lacks it")
-            .hint(next));
+            .hint(hint));
     }
     Ok(target)
 }
-
-/// The setting that names the topic of events that no route takes.
-const DEFAULT: &str = "relay.topic";
-
-/// The setting that names the topic of a route.
-const ROUTE: &str = "relay.route's topic";
 
 fn no_relay(error: &RelayError) -> Failure {
     let failure = Failure::other("the Nostr relay cannot be served").because(error);
     match error {
         RelayError::Bind { .. } => {
-            failure.hint("Choose another port with --listen-relay, or \"\" for no relay")
+            failure.hint("Choose another port with --listen-relay, or `off` for no relay")
         }
         _ => failure,
     }

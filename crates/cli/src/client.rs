@@ -1,247 +1,202 @@
-//! The local HTTP API, as commands speak to it.
+//! A blocking, typed client for the node's local API.
+
+mod embedded;
+mod remote;
+mod sse;
 
 use std::{
     io::{BufReader, Read},
+    iter,
     time::Duration,
 };
 
-use serde_json::Value;
-use ureq::{
-    Agent, Body, RequestBuilder,
-    http::Response,
-    typestate::{WithBody, WithoutBody},
-};
+use osier_api::{Entry, EntryPage, ErrorBody, Node, Topic, Topics};
+use percent_encoding::{NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
+use serde::{Serialize, de::DeserializeOwned};
+use ureq::http::{Request, StatusCode, header::CONTENT_TYPE, request::Builder};
 
+pub(crate) use self::{embedded::EmbeddedNode, remote::RemoteNode};
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
-    sse::Messages,
 };
 
-/// Time to connect to a server on this machine.
-const CONNECT_WITHIN: Duration = Duration::from_secs(2);
+/// For requests that the node answers without scanning its store.
+const TIMEOUT: Option<Duration> = Some(Duration::from_mins(1));
 
-/// Time for the answer to what a node does at once. Reading, checking and copying a store take as long
-/// as they take.
-const ANSWER_WITHIN: Duration = Duration::from_mins(1);
+const PAGE_ENTRIES: usize = 500;
 
-/// Bytes of an answer that is read whole: a page of the largest entries, in JSON.
-const ANSWER_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
+/// Fits a page of the largest entries, as JSON.
+const RESPONSE_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
-/// A node's API with its token.
-#[derive(Debug, Clone)]
-pub(crate) struct Client {
-    agent: Agent,
-    base: String,
-    bearer: String,
+type Response = ureq::http::Response<Box<dyn Read>>;
+
+pub(crate) enum Client {
+    Remote(RemoteNode),
+    Embedded(EmbeddedNode),
 }
 
-/// The events of a topic as they come.
-pub(crate) type Events = Messages<BufReader<ureq::BodyReader<'static>>>;
-
 impl Client {
-    /// At `address`, for whoever holds `token`.
-    pub(crate) fn new(address: std::net::SocketAddr, token: &str) -> Self {
-        let config = Agent::config_builder()
-            .http_status_as_error(false)
-            .timeout_connect(Some(CONNECT_WITHIN))
-            .timeout_recv_response(Some(ANSWER_WITHIN))
-            .proxy(None)
-            .build();
-        Self {
-            agent: config.into(),
-            base: format!("http://{address}"),
-            bearer: format!("Bearer {token}"),
-        }
+    /// Whether the node runs in another process, with networking.
+    pub(crate) fn is_running(&self) -> bool {
+        matches!(self, Self::Remote(_))
     }
 
-    /// What listens there, by its own word; none if nothing does, or not this token's node.
-    ///
-    /// # Errors
-    /// If something listens and says nothing for so long.
-    pub(crate) fn who(&self, within: Duration) -> Result<Option<Value>> {
-        let request = self
-            .agent
-            .get(self.url("/v1/node"))
-            .config()
-            .timeout_global(Some(within))
-            .build();
-        let answered = request.header("Authorization", &self.bearer).call();
-        match answered {
-            Err(ureq::Error::Timeout(_)) => Err(says_nothing(&self.base, within)),
-            told => Ok(answer(told).ok()),
-        }
+    pub(crate) fn info(&self) -> Result<Node> {
+        self.get("/v1/node")
     }
 
-    /// Reads.
-    pub(crate) fn get(&self, path: &str) -> Result<Value> {
-        let request = self
-            .agent
-            .get(self.url(path))
-            .header("Authorization", &self.bearer);
-        answer(request.call())
+    pub(crate) fn topics(&self) -> Result<Topics> {
+        self.get("/v1/topics")
     }
 
-    /// Sends JSON.
-    pub(crate) fn post(&self, path: &str, body: &Value) -> Result<Value> {
-        let request = self
-            .agent
-            .post(self.url(path))
-            .header("Authorization", &self.bearer);
-        answer(request.send_json(body))
+    pub(crate) fn topic(&self, name: &str) -> Result<Topic> {
+        self.get(&topic_path(name))
     }
 
-    /// Sends JSON, and waits for the answer for as long as it takes.
-    pub(crate) fn post_slow(&self, path: &str, body: &Value) -> Result<Value> {
-        answer(self.post_to(path).send_json(body))
+    /// Reads a topic's entries in `arrival`, `time` or `causal` order.
+    pub(crate) fn pages<'a>(
+        &'a self,
+        topic: &str,
+        order: &str,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = Result<Vec<Entry>>> + use<'a> {
+        let topic = topic_path(topic);
+        let path = format!("{topic}/entries?order={order}&limit={PAGE_ENTRIES}");
+        let query = |after: &str| format!("&after={}", escape(after));
+        let mut next = Some(after.map(query).unwrap_or_default());
+        iter::from_fn(move || {
+            let page = self.get::<EntryPage>(&format!("{path}{}", next.take()?));
+            Some(page.map(|page| {
+                next = (!page.done).then(|| query(&page.next));
+                page.entries
+            }))
+        })
     }
 
-    /// Sends bytes of a media type.
-    pub(crate) fn post_bytes(&self, path: &str, media: &str, body: &[u8]) -> Result<Value> {
-        answer(self.post_to(path).header("Content-Type", media).send(body))
+    /// Follows an event stream of a running node.
+    pub(crate) fn stream<T: DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> Result<impl Iterator<Item = std::io::Result<T>> + use<T>> {
+        let response = self.send(Request::get(path), &[], TIMEOUT)?;
+        let mut reader = BufReader::new(success_body(response)?);
+        let messages = iter::from_fn(move || sse::read_message(&mut reader).transpose());
+        Ok(messages.map(|data| Ok(serde_json::from_str(&data?)?)))
     }
 
-    /// Sends bytes that are to be written only if a condition holds; none if it does not.
-    pub(crate) fn post_bytes_if(
+    pub(crate) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        parse(self.send(Request::get(path), &[], TIMEOUT)?)
+    }
+
+    pub(crate) fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
+        parse(self.send(Request::delete(path), &[], TIMEOUT)?)
+    }
+
+    pub(crate) fn put<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
+        self.send_json(Request::put(path), body, TIMEOUT)
+    }
+
+    pub(crate) fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
+        self.send_json(Request::post(path), body, TIMEOUT)
+    }
+
+    /// Like `post`, without a timeout.
+    pub(crate) fn post_slow<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T> {
+        self.send_json(Request::post(path), body, None)
+    }
+
+    pub(crate) fn post_bytes<T: DeserializeOwned>(
         &self,
         path: &str,
         media: &str,
         body: &[u8],
-    ) -> Result<Option<Value>> {
-        let request = self.post_to(path).header("Content-Type", media);
-        let response = request.send(body);
-        let unmet = |response: &Response<Body>| response.status().as_u16() == 409;
-        if response.as_ref().is_ok_and(unmet) {
-            return Ok(None);
+    ) -> Result<T> {
+        parse(self.send(Request::post(path).header(CONTENT_TYPE, media), body, None)?)
+    }
+
+    /// A conditional write. Returns `None` if the condition in `path` does not hold.
+    pub(crate) fn post_bytes_if<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        media: &str,
+        body: &[u8],
+    ) -> Result<Option<T>> {
+        let response = self.send(Request::post(path).header(CONTENT_TYPE, media), body, None)?;
+        match response.status() {
+            StatusCode::CONFLICT => Ok(None),
+            _ => parse(response).map(Some),
         }
-        answer(response).map(Some)
     }
 
-    /// A request whose answer may take long.
-    fn post_to(&self, path: &str) -> RequestBuilder<WithBody> {
-        let request = self.agent.post(self.url(path)).config();
-        let request = request.timeout_recv_response(None).build();
-        request.header("Authorization", &self.bearer)
+    fn send_json<T: DeserializeOwned>(
+        &self,
+        request: Builder,
+        body: &impl Serialize,
+        timeout: Option<Duration>,
+    ) -> Result<T> {
+        let body = serde_json::to_vec(body).map_err(invalid_request)?;
+        let request = request.header(CONTENT_TYPE, "application/json");
+        parse(self.send(request, &body, timeout)?)
     }
 
-    /// Puts JSON.
-    pub(crate) fn put(&self, path: &str, body: &Value) -> Result<Value> {
-        let request = self
-            .agent
-            .put(self.url(path))
-            .header("Authorization", &self.bearer);
-        answer(request.send_json(body))
-    }
-
-    /// Removes.
-    pub(crate) fn delete(&self, path: &str) -> Result<Value> {
-        let request = self
-            .agent
-            .delete(self.url(path))
-            .header("Authorization", &self.bearer);
-        answer(request.call())
-    }
-
-    /// Follows a topic from a position.
-    pub(crate) fn events(&self, topic: &str, from: &str) -> Result<Events> {
-        let path = format!("{}/events", topic_path(topic));
-        self.follow(self.agent.get(self.url(&path)).query("from", from))
-    }
-
-    /// Follows a stream from its present state.
-    pub(crate) fn stream(&self, path: &str) -> Result<Events> {
-        self.follow(self.agent.get(self.url(path)))
-    }
-
-    fn follow(&self, request: RequestBuilder<WithoutBody>) -> Result<Events> {
-        let response = request.header("Authorization", &self.bearer).call();
-        let response = response.map_err(|error| unreachable_node(&error))?;
-        if response.status().is_success() {
-            let reader = response.into_body().into_reader();
-            return Ok(Messages::new(BufReader::new(reader)));
+    fn send(&self, request: Builder, body: &[u8], timeout: Option<Duration>) -> Result<Response> {
+        let request = request.body(body).map_err(invalid_request)?;
+        match self {
+            Self::Embedded(node) => Ok(node.send(request)),
+            Self::Remote(node) => node.send(request, timeout).map_err(|error| {
+                Failure::new(Exit::NoNode, "the node does not answer")
+                    .because(error)
+                    .hint("Try again, or restart the node")
+            }),
         }
-        Err(refusal(response))
-    }
-
-    fn url(&self, path: &str) -> String {
-        format!("{}{path}", self.base)
     }
 }
 
-/// The path of a topic as a person named it.
 pub(crate) fn topic_path(topic: &str) -> String {
-    format!("/v1/topics/{}", segment(topic))
+    format!("/v1/topics/{}", escape(topic))
 }
 
-/// One segment of a path.
-pub(crate) fn segment(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
-    let escape = |byte: u8| {
-        if plain(byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    text.bytes().map(escape).collect()
+/// Escapes a path segment or query value.
+pub(crate) fn escape(text: &str) -> PercentEncode<'_> {
+    utf8_percent_encode(text, NON_ALPHANUMERIC)
 }
 
-fn answer(result: Result<Response<Body>, ureq::Error>) -> Result<Value> {
-    let response = result.map_err(|error| unreachable_node(&error))?;
-    if !response.status().is_success() {
-        return Err(refusal(response));
-    }
-    let mut text = String::new();
-    let mut reader = response.into_body().into_reader().take(ANSWER_BYTES_MAX);
-    let read = reader
-        .read_to_string(&mut text)
-        .map_err(|error| broken_off(&error.to_string()))?;
-    assert_eq!(read, text.len(), "the text began empty");
-    serde_json::from_str(&text).map_err(|error| broken_off(&error.to_string()))
+fn parse<T: DeserializeOwned>(response: Response) -> Result<T> {
+    read_json(success_body(response)?).map_err(|error| {
+        Failure::other("cannot read the node's response")
+            .because(error)
+            .hint("Try again, or run `osier doctor`")
+    })
 }
 
-fn broken_off(cause: &str) -> Failure {
-    let failure = Failure::other("the node's answer broke off").because(cause);
-    failure.hint("Try again; `osier doctor` looks for what is wrong")
+fn read_json<T: DeserializeOwned>(body: impl Read) -> std::io::Result<T> {
+    let text = std::io::read_to_string(body.take(RESPONSE_BYTES_MAX))?;
+    Ok(serde_json::from_str(&text)?)
 }
 
-fn says_nothing(base: &str, within: Duration) -> Failure {
-    let why = format!("{base} said nothing for {} s", within.as_secs());
-    Failure::new(Exit::NoNode, "the node does not answer")
-        .because(why)
-        .hint("It is stopped, or has too much to do: look at its process, or start it again")
-}
-
-fn unreachable_node(error: &ureq::Error) -> Failure {
-    Failure::new(Exit::NoNode, "the node does not answer")
-        .because(error)
-        .hint("Start it with `osier run`, or try again in a moment")
-}
-
-/// The node's own words on why not.
-fn refusal(response: Response<Body>) -> Failure {
-    let status = response.status().as_u16();
-    let text = response.into_body().read_to_string().unwrap_or_default();
-    let value: Value = serde_json::from_str(&text).unwrap_or_default();
-    refusal_in_words(status, value["error"].as_str(), value["hint"].as_str())
-}
-
-fn refusal_in_words(status: u16, error: Option<&str>, hint: Option<&str>) -> Failure {
+fn success_body(response: Response) -> Result<Box<dyn Read>> {
+    let (status, body) = (response.status().as_u16(), response.into_body());
     let exit = match status {
+        200..300 => return Ok(body),
         401 | 403 => Exit::Denied,
         404 => Exit::NotFound,
         400 | 405 | 413 | 422 => Exit::Usage,
         _ => Exit::Failure,
     };
-    let Some(error) = error else {
-        let what = format!("the node answered with status {status}");
-        return Failure::new(exit, what).hint("Is another program on its port? Try `osier doctor`");
-    };
-    let failure = Failure::new(exit, error);
-    match hint {
-        Some(hint) if !hint.is_empty() => failure.hint(hint),
-        _ => failure,
-    }
+    Err(match read_json(body) {
+        Ok(ErrorBody { error, hint }) => Failure::new(exit, error).hint(hint),
+        Err(_) => Failure::new(exit, format!("the node answered with status {status}"))
+            .hint("Is another program on its port? Try `osier doctor`"),
+    })
+}
+
+fn invalid_request(error: impl std::error::Error) -> Failure {
+    Failure::usage("an argument cannot be sent to the node").because(error)
 }
 
 #[cfg(test)]
@@ -254,29 +209,19 @@ mod tests {
     }
 
     #[test]
-    fn refusals_read_as_one_paragraph() {
-        let failure = refusal_in_words(
-            404,
-            Some("this node has no topic \"x\""),
-            Some("did you mean \"y\"?"),
-        );
-        assert_eq!(failure.exit, Exit::NotFound);
+    fn error_responses_become_failures() {
+        let failure = |status: u16, body: &'static str| {
+            let mut response = Response::new(Box::new(body.as_bytes()));
+            *response.status_mut() = status.try_into().unwrap();
+            parse::<()>(response).unwrap_err()
+        };
+        let body = r#"{"error": "no topic x", "hint": "did you mean y?"}"#;
+        assert_eq!(failure(404, body).exit, Exit::NotFound);
         assert_eq!(
-            failure.to_string(),
-            "this node has no topic \"x\". Did you mean \"y\"?"
+            failure(404, body).to_string(),
+            "no topic x. Did you mean y?"
         );
-        assert_eq!(refusal_in_words(401, Some("no"), None).exit, Exit::Denied);
-        assert_eq!(refusal_in_words(502, None, None).exit, Exit::Failure);
-    }
-
-    #[test]
-    fn a_node_that_says_nothing_is_reported_of() {
-        let stopped = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let api = Client::new(stopped.local_addr().unwrap(), "secret");
-        let failure = api.who(Duration::from_millis(50)).unwrap_err();
-        assert_eq!(failure.exit, Exit::NoNode);
-        assert!(failure.to_string().contains("said nothing"), "{failure}");
-        drop(stopped);
-        assert_eq!(api.who(Duration::from_secs(1)), Ok(None));
+        assert_eq!(failure(401, body).exit, Exit::Denied);
+        assert_eq!(failure(502, "").exit, Exit::Failure);
     }
 }

@@ -1,36 +1,80 @@
-//! One file a command.
+//! The commands, and the context that they share.
 
-pub(crate) mod backup;
-pub(crate) mod check;
-pub(crate) mod compact;
 pub(crate) mod completions;
 pub(crate) mod dashboard;
 pub(crate) mod declare_complete;
 pub(crate) mod demo;
 pub(crate) mod doctor;
 pub(crate) mod export;
-pub(crate) mod grant;
 pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;
 pub(crate) mod nostr;
 pub(crate) mod print_config;
 pub(crate) mod publish;
-pub(crate) mod restore;
 pub(crate) mod run;
 pub(crate) mod space;
 pub(crate) mod status;
+pub(crate) mod store;
 pub(crate) mod topic;
 pub(crate) mod trust;
 pub(crate) mod watch;
 
-use crate::{config::Config, output::Output};
+use osier::Home;
+use tokio::runtime::Runtime;
 
-/// What every command has.
+use crate::{
+    client::{Client, EmbeddedNode, RemoteNode},
+    config::Config,
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+};
+
 #[derive(Debug)]
 pub(crate) struct Context {
-    /// How to print.
     pub(crate) out: Output,
-    /// The settings.
     pub(crate) config: Config,
+}
+
+impl Context {
+    fn home(&self) -> Home {
+        Home::at(&self.config.data_dir)
+    }
+
+    /// Connects to the running node, or else opens its store in this process.
+    fn connect(&self) -> Result<Client> {
+        if !self.home().is_initialised() && RemoteNode::find(&self.home())?.is_none() {
+            return Err(self.no_node("there is no node in"));
+        }
+        self.connect_or_create()
+    }
+
+    /// Like `connect`, but initialises an empty data directory.
+    fn connect_or_create(&self) -> Result<Client> {
+        match RemoteNode::find(&self.home())? {
+            Some(node) => Ok(Client::Remote(node)),
+            None => EmbeddedNode::open(self).map(Client::Embedded),
+        }
+    }
+
+    fn connect_running(&self) -> Result<Client> {
+        let node = RemoteNode::find(&self.home())?.map(Client::Remote);
+        node.ok_or_else(|| self.no_node("no node is running on"))
+    }
+
+    fn no_node(&self, problem: &str) -> Failure {
+        let (dir, run) = (self.config.data_dir.display(), self.run_command());
+        Failure::new(Exit::NoNode, format!("{problem} {dir}"))
+            .hint(format!("Start one with {run}, or name another directory"))
+    }
+
+    /// The command that starts this node, for hints.
+    fn run_command(&self) -> String {
+        format!("`osier run --data-dir {}`", self.config.data_dir.display())
+    }
+}
+
+pub(crate) fn runtime() -> Result<Runtime> {
+    Runtime::new().map_err(|error| Failure::other("cannot start worker threads").because(error))
 }

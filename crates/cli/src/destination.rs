@@ -1,43 +1,38 @@
-//! Which topic takes the events that no route takes, by `relay.topic`: one rule for the relay and
-//! for `osier nostr` without `--topic`.
+//! Resolves the topic names in the relay settings, for the relay and for `osier nostr`.
 
 use osier::{Osier, TopicId, TopicLabel, Unresolved};
-use serde_json::Value;
+use osier_api::{Spaces, Topic, Topics, hex};
 
-/// The topic that a node makes for itself when it starts without any. It is also what `relay.topic`
-/// says when nobody has chosen, so it may be missing.
+/// Created on first start. As the default of `relay.topic`, it is allowed not to exist.
 pub(crate) const FIRST_TOPIC: &str = "lobby";
 
-/// The topics that can take events: all but those that hold the list of a space.
+/// The topics that can receive events: all except the control topics of spaces.
 pub(crate) fn candidates(osier: &Osier) -> osier::Result<Vec<TopicLabel>> {
     let (mut topics, spaces) = (osier.topic_labels()?, osier.spaces()?);
     topics.retain(|topic| spaces.iter().all(|space| space.id() != topic.id));
     Ok(topics)
 }
 
-/// The same, of what the local API answers.
-pub(crate) fn listed(topics: &Value, spaces: &Value) -> Vec<TopicLabel> {
-    let spaces = || spaces["spaces"].as_array().into_iter().flatten();
+/// Like [`candidates`], from API responses.
+pub(crate) fn listed(topics: &Topics, spaces: &Spaces) -> Vec<TopicLabel> {
     let mut topics = labels(topics);
-    topics.retain(|topic| spaces().all(|space| space["id"] != topic.id.to_string()));
+    topics.retain(|topic| spaces.spaces.iter().all(|space| space.id != hex(topic.id)));
     topics
 }
 
-/// Every topic in an answer to `GET /v1/topics`.
-pub(crate) fn labels(topics: &Value) -> Vec<TopicLabel> {
-    let label = |topic: &Value| {
+pub(crate) fn labels(list: &Topics) -> Vec<TopicLabel> {
+    let label = |topic: &Topic| {
         Some(TopicLabel {
-            id: topic["id"].as_str()?.parse().ok()?,
-            name: topic["name"].as_str()?.to_owned(),
-            owned: topic["owned"] == true,
-            yields: topic["owned"] == true && topic["entries"] == 0,
+            id: topic.id.as_str().parse().ok()?,
+            name: topic.name.clone(),
+            owned: topic.owned,
+            yields: topic.owned && topic.entries == 0,
         })
     };
-    let topics = topics["topics"].as_array().into_iter().flatten();
-    topics.filter_map(label).collect()
+    list.topics.iter().filter_map(label).collect()
 }
 
-/// The topic that a setting names, one of those `served` if any fits; or why there is none.
+/// Resolves a name from the settings, preferring `served` topics.
 pub(crate) fn named(
     topics: &[TopicLabel],
     served: &[TopicId],
@@ -52,12 +47,12 @@ pub(crate) fn named(
         Err(Unresolved::Ambiguous(several)) if several[0].name == wanted => {
             Ok(several.iter().find(|it| it.owned).unwrap_or(&several[0]).id)
         }
-        Err(Unresolved::Ambiguous(_)) => Err("several ids start so"),
+        Err(Unresolved::Ambiguous(_)) => Err("several ids have that prefix"),
         Err(Unresolved::Unknown) => Err("there is no such topic that takes events"),
     }
 }
 
-/// The same for `relay.topic`. Where nobody has chosen, the only topic is meant; of several, none.
+/// Resolves `relay.topic`. If the default topic does not exist, falls back to the only topic.
 pub(crate) fn default_topic(
     topics: &[TopicLabel],
     served: &[TopicId],
@@ -74,6 +69,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::tests::response;
 
     fn id(start: &str) -> TopicId {
         format!("{start:0<64}").parse().unwrap()
@@ -125,6 +121,9 @@ mod tests {
             { "id": notes, "name": "notes", "owned": false },
         ] });
         let spaces = json!({ "spaces": [{ "id": space, "name": "lobby" }] });
-        assert_eq!(listed(&all, &spaces), topics(&[("bb", "notes", false)]));
+        assert_eq!(
+            listed(&response(&all), &response(&spaces)),
+            topics(&[("bb", "notes", false)])
+        );
     }
 }

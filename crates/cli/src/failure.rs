@@ -1,80 +1,76 @@
-//! What a command says when it fails: what failed, why, what to do next, in one short paragraph.
+//! The error type of all commands: what failed, why, and what to do about it.
 
 use std::fmt;
 
+use osier::Fault;
+
 use crate::exit::Exit;
 
-/// A failed command.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Failure {
-    /// How the process ends.
-    pub(crate) exit: Exit,
-    what: String,
-    why: Option<String>,
-    next: Option<String>,
-}
-
-/// What a command returns.
 pub(crate) type Result<T = (), E = Failure> = std::result::Result<T, E>;
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Failure {
+    pub(crate) exit: Exit,
+    message: String,
+    hint: String,
+}
+
 impl Failure {
-    /// A failure that is described by `what`: a sentence without its full stop.
-    pub(crate) fn new(exit: Exit, what: impl Into<String>) -> Self {
+    /// `message` is a lowercase sentence without a full stop.
+    pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self {
             exit,
-            what: what.into(),
-            why: None,
-            next: None,
+            message: message.into(),
+            hint: String::new(),
         }
     }
 
-    /// Something that has no code of its own.
-    pub(crate) fn other(what: impl Into<String>) -> Self {
-        Self::new(Exit::Failure, what)
+    pub(crate) fn usage(message: impl Into<String>) -> Self {
+        Self::new(Exit::Usage, message)
     }
 
-    /// Adds the cause.
+    pub(crate) fn other(message: impl Into<String>) -> Self {
+        Self::new(Exit::Failure, message)
+    }
+
     #[must_use]
-    pub(crate) fn because(mut self, why: impl fmt::Display) -> Self {
-        self.why = Some(why.to_string());
+    pub(crate) fn because(mut self, cause: impl fmt::Display) -> Self {
+        self.message = format!("{}: {cause}", self.message);
         self
     }
 
-    /// Adds what to do.
     #[must_use]
-    pub(crate) fn hint(mut self, next: impl Into<String>) -> Self {
-        self.next = Some(capital(&next.into()));
+    pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
+        self.hint = hint.into();
+        // The node's hints are lowercase fragments, but here they start a sentence.
+        if let Some(first) = self.hint.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
         self
+    }
+}
+
+impl From<osier::Error> for Failure {
+    fn from(error: osier::Error) -> Self {
+        let exit = match error.fault() {
+            _ if error.is_store() => Exit::Store,
+            Fault::Caller => Exit::Usage,
+            Fault::Unknown => Exit::NotFound,
+            Fault::Busy | Fault::Local => Exit::Failure,
+        };
+        Self::new(exit, error.to_string()).hint(error.hint())
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.what)?;
-        if let Some(why) = &self.why {
-            write!(f, ": {}", why.trim_end_matches('.'))?;
-        }
-        f.write_str(".")?;
-        match &self.next {
-            Some(next) if next.ends_with('?') => write!(f, " {next}"),
-            Some(next) => write!(f, " {}.", next.trim_end_matches('.')),
-            None => Ok(()),
+        write!(f, "{}.", self.message.trim_end_matches('.'))?;
+        match self.hint.trim_end_matches('.') {
+            "" => Ok(()),
+            question if question.ends_with('?') => write!(f, " {question}"),
+            hint => write!(f, " {hint}."),
         }
     }
-}
-
-/// A hint begins a sentence here, unless it begins with something to type.
-fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    match letters.next() {
-        Some(first) => first.to_uppercase().chain(letters).collect(),
-        None => String::new(),
-    }
-}
-
-/// A reader of our output has gone: not a fault of the command.
-pub(crate) fn is_closed_pipe(error: &std::io::Error) -> bool {
-    error.kind() == std::io::ErrorKind::BrokenPipe
 }
 
 #[cfg(test)]

@@ -1,12 +1,10 @@
-//! Ctrl-C in commands that follow something that has no end.
+//! Ctrl-C for commands that follow an endless stream.
 
 use std::{process, thread};
 
 use tokio::{runtime::Builder, signal};
 
-/// From here on Ctrl-C ends the process with 0: to stop is what it is there for.
-///
-/// Such a command waits for the next line of an answer, and holds no store, so nothing is lost.
+/// Makes Ctrl-C exit with 0. Such commands have no store open, so there is nothing to clean up.
 pub(crate) fn exit_on_ctrl_c() {
     thread::spawn(|| {
         // Without a handler the signal itself ends the process.

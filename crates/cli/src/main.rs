@@ -1,34 +1,32 @@
 //! The `osier` command.
 //!
-//! Commands speak to the node of a data directory over its local API: to the running one, or, for
-//! what needs no network, to one that the command itself opens over the store (`connection`).
+//! Commands call the local API of a data directory's node: over HTTP if the node is running, and
+//! otherwise in-process, on a node opened without networking.
 //!
-//! | module | what it holds |
+//! | module | purpose |
 //! | --- | --- |
 //! | `args` | the command line |
-//! | `command` | one file a command |
-//! | `config` | settings with their origin |
-//! | `bridge` | the Nostr relay, from its settings |
-//! | `connection`, `api`, `sse`, `page` | the way to a node |
-//! | `output`, `table`, `text`, `progress` | all that is printed |
-//! | `exit`, `failure`, `store_failure`, `interrupt` | how a command ends |
+//! | `command` | one file per command |
+//! | `config` | settings and their origins |
+//! | `bridge`, `destination` | the Nostr relay, and the topics that receive its events |
+//! | `client` | the typed API client |
+//! | `output`, `table`, `text`, `progress` | printing |
+//! | `exit`, `failure`, `interrupt` | how a command ends |
 
 mod args;
 mod bridge;
 mod client;
 mod command;
 mod config;
-mod connection;
 mod destination;
 mod exit;
 mod failure;
 mod interrupt;
 mod output;
-mod page;
 mod progress;
-mod sse;
-mod store_failure;
 mod table;
+#[cfg(test)]
+mod tests;
 mod text;
 
 use std::{io, process::ExitCode};
@@ -36,7 +34,7 @@ use std::{io, process::ExitCode};
 use clap::{CommandFactory, FromArgMatches};
 
 use crate::{
-    args::{Cli, Command, RunArgs, Task},
+    args::{Cli, Command, Task},
     command::Context,
     config::{Config, Flags, Layers},
     exit::Exit,
@@ -45,32 +43,16 @@ use crate::{
 };
 
 fn main() -> ExitCode {
-    let definition = Cli::command().after_help(exit::help());
-    let parsed = definition
-        .try_get_matches()
-        .and_then(|matches| Cli::from_arg_matches(&matches));
-    let cli = match parsed {
-        Ok(cli) => cli,
-        Err(error) => return usage(&error),
-    };
+    // clap exits with 2 on a usage error, which is `Exit::Usage`.
+    let matches = Cli::command().after_help(exit::help()).get_matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let out = Output::detect(cli.global.json);
     match run(out, cli) {
         Ok(()) => Exit::Ok.into(),
         Err(failure) => {
-            out.failure(&failure);
+            out.note(format!("osier: {failure}"));
             failure.exit.into()
         }
-    }
-}
-
-/// Help and version go to standard output and are no failure.
-fn usage(error: &clap::Error) -> ExitCode {
-    // Nobody is there to be told when the stream is closed.
-    drop(error.print());
-    if error.use_stderr() {
-        Exit::Usage.into()
-    } else {
-        Exit::Ok.into()
     }
 }
 
@@ -83,7 +65,7 @@ fn run(out: Output, cli: Cli) -> Result {
     };
     let layers = Layers::load(&flags(&cli.global, &command))?;
     let config = Config::from_layers(&layers)?;
-    log_to_stderr(out, &log_of(&command, &config.log), cli.global.verbose);
+    log_to_stderr(out, &command, &config.log, cli.global.verbose);
     let context = Context { out, config };
     match command {
         Command::Run(args) if args.print_config => command::print_config::run(&context, &layers),
@@ -97,40 +79,31 @@ fn run(out: Output, cli: Cli) -> Result {
         Command::Log(args) => command::log::run(&context, &args),
         Command::Status { topic } => command::status::run(&context, topic.as_deref()),
         Command::Trust(trust) => command::trust::run(&context, trust),
-        Command::Grant(args) => command::grant::grant(&context, &args),
+        Command::Grant(args) => command::trust::grant(&context, &args),
         Command::Revoke { topic, node, after } => {
-            command::grant::revoke(&context, &topic, &node, after.as_deref())
+            command::trust::revoke(&context, &topic, &node, after.as_deref())
         }
         Command::Space(space) => command::space::run(&context, space),
         Command::Nostr(nostr) => command::nostr::run(&context, nostr),
-        Command::Check => command::check::run(&context),
+        Command::Check => command::store::check(&context),
         Command::Dashboard => command::dashboard::run(&context),
         Command::Doctor => command::doctor::run(&context),
-        Command::Backup { file } => command::backup::run(&context, &file),
-        Command::Restore { file, replace } => command::restore::run(&context, &file, replace),
-        Command::Compact => command::compact::run(&context),
+        Command::Backup { file } => command::store::backup(&context, &file),
+        Command::Restore { file, replace } => command::store::restore(&context, &file, replace),
+        Command::Compact => command::store::compact(&context),
     }
 }
 
-/// Flags that are settings too.
+/// Collects the flags that override settings.
 fn flags(global: &args::Global, command: &Command) -> Flags {
     let mut values = Vec::new();
     if let Some(dir) = &global.data_dir {
         values.push(("data_dir", dir.display().to_string()));
     }
-    if let Command::Run(RunArgs {
-        listen_p2p,
-        listen_api,
-        listen_relay,
-        ..
-    }) = command
-    {
-        let listens = [("listen_p2p", listen_p2p), ("listen_api", listen_api)];
-        let chosen = listens
-            .into_iter()
-            .filter_map(|(key, it)| Some((key, (*it)?.to_string())));
-        values.extend(chosen);
-        values.extend(listen_relay.clone().map(|it| ("listen_relay", it)));
+    if let Command::Run(run) = command {
+        values.extend(run.listen_p2p.map(|at| ("listen_p2p", at.to_string())));
+        values.extend(run.listen_api.map(|at| ("listen_api", at.to_string())));
+        values.extend(run.listen_relay.clone().map(|at| ("listen_relay", at)));
     }
     Flags {
         file: global.config.clone(),
@@ -138,17 +111,11 @@ fn flags(global: &args::Global, command: &Command) -> Flags {
     }
 }
 
-/// What is logged. Other commands write to the store without a network, where nobody follows.
-fn log_of(command: &Command, setting: &str) -> String {
-    match command {
-        Command::Run(_) => setting.to_owned(),
-        _ => format!("{setting},osier_node::gossip=error"),
-    }
-}
-
-fn log_to_stderr(out: Output, setting: &str, verbose: u8) {
+fn log_to_stderr(out: Output, command: &Command, setting: &str, verbose: u8) {
     let level = match verbose {
-        0 => setting,
+        0 if matches!(command, Command::Run(_)) => setting,
+        // Other commands write without a network, so gossip has nobody to reach.
+        0 => &format!("{setting},osier_node::gossip=error"),
         1 => "info",
         _ => "debug",
     };

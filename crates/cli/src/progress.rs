@@ -1,4 +1,4 @@
-//! Progress of long work: a bar on a terminal, nothing elsewhere.
+//! Progress bars. They are drawn on a terminal only, and cleared when dropped.
 
 use std::time::Duration;
 
@@ -8,21 +8,24 @@ use crate::output::Output;
 
 const COUNT: &str = "{prefix} {wide_bar:.green} {human_pos}/{human_len} {per_sec} {eta}";
 const BYTES: &str = "{prefix} {wide_bar:.green} {bytes}/{total_bytes} {binary_bytes_per_sec} {eta}";
-const OPEN: &str = "{prefix} {spinner} {human_pos} {per_sec}";
+const SPINNER: &str = "{prefix} {spinner} {human_pos} {per_sec}";
 
-/// A bar that counts things.
 pub(crate) fn count(out: Output, prefix: &str, len: u64) -> ProgressBar {
     bar(out, prefix, Some(len), COUNT)
 }
 
-/// A bar that counts bytes.
 pub(crate) fn bytes(out: Output, prefix: &str, len: u64) -> ProgressBar {
     bar(out, prefix, Some(len), BYTES)
 }
 
-/// A counter whose end is not known.
 pub(crate) fn spinner(out: Output, prefix: &str) -> ProgressBar {
-    bar(out, prefix, None, OPEN)
+    bar(out, prefix, None, SPINNER)
+}
+
+/// Shows a spinner while `work` runs.
+pub(crate) fn during<T>(out: Output, prefix: &str, work: impl FnOnce() -> T) -> T {
+    let _spinner = bar(out, prefix, None, "{prefix} {spinner} {elapsed}");
+    work()
 }
 
 fn bar(out: Output, prefix: &str, len: Option<u64>, template: &str) -> ProgressBar {

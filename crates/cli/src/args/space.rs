@@ -1,62 +1,60 @@
-//! Commands on spaces, and what an owner says of a topic.
+//! Arguments of `osier space` and `osier grant`.
 
 use clap::{Args, Subcommand};
 
-/// `osier space`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum SpaceCommand {
-    /// Make a space that this node owns; prints its ticket
+    /// Create a space and print its ticket
     New {
-        /// Its name, for people
+        /// Display name
         name: String,
     },
-    /// Take part in a space, and in every topic that its owner lists
+    /// Join a space and all its topics
     Join {
-        /// The ticket, whole
+        /// The space's ticket
         ticket: String,
     },
     /// List the spaces of this node
     Ls,
     /// Add a topic to a space of this node, for everybody in it
     Add {
-        /// Space: name, id, or the start of an id
+        /// Space: name, id or id prefix
         space: String,
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
-    /// Take a topic off the list; nodes that have joined it keep it
+    /// Remove a topic from a space; nodes that have joined the topic keep it
     Rm {
-        /// Space: name, id, or the start of an id
+        /// Space: name, id or id prefix
         space: String,
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
     /// Show a space with its topics
     Show {
-        /// Space: name, id, or the start of an id
+        /// Space: name, id or id prefix
         space: String,
     },
-    /// Follow a space: one word when every topic is synced
+    /// Follow a space's sync state
     Watch {
-        /// Space: name, id, or the start of an id
+        /// Space: name, id or id prefix
         space: String,
-        /// End when every topic is synced (exit 0) or has settled without (exit 6)
+        /// Exit once every topic is synced (0), or has settled with some degraded (6)
         #[arg(long)]
         until_synced: bool,
     },
 }
 
-/// Arguments of `grant`.
 #[derive(Debug, Args)]
 pub(crate) struct GrantArgs {
-    /// Topic of this node: name, id, or the start of an id
+    /// Topic of this node: name, id or id prefix
     pub(crate) topic: String,
     /// Node id, 64 hex digits
     pub(crate) node: String,
-    /// Asked in this order; lower first
+    /// Providers with a lower rank are asked first
     #[arg(long, default_value_t = 100)]
     pub(crate) rank: u16,
-    /// In which role its word counts
+    /// The role in which the node is trusted
     #[arg(long, default_value = "archive", value_parser = ["archive", "replay", "peer"])]
     pub(crate) role: String,
 }

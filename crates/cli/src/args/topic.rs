@@ -1,28 +1,27 @@
-//! Commands on topics and on the trust list.
+//! Arguments of `osier topic` and `osier trust`.
 
 use clap::Subcommand;
 
-/// `osier topic`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
-    /// Make a topic that this node owns and archives; prints its ticket
+    /// Create a topic that this node owns and archives, and print its ticket
     New {
-        /// Its name, for people
+        /// Display name
         name: String,
         /// Who may write: open (whoever has the ticket) or granted (this node, and nodes that it
         /// grants); it cannot be changed later
         #[arg(long, value_name = "WHO", default_value_t)]
         writing: osier::Writing,
     },
-    /// Take part in a topic that somebody gave you the ticket of
+    /// Join a topic
     Join {
-        /// The ticket, whole
+        /// The topic's ticket
         ticket: String,
         /// What this node keeps: everything (archive, peer) or the newest entries (replay)
         /// [default: as before, or `role` of the settings for a topic that is new here]
         #[arg(long, value_parser = ["archive", "replay", "peer"])]
         role: Option<String>,
-        /// Needed for `--role replay` where this node archives the topic: older entries go
+        /// Confirm that `--role replay` may delete the older entries of an archive
         #[arg(long)]
         delete_history: bool,
     },
@@ -30,65 +29,64 @@ pub(crate) enum TopicCommand {
     Ls,
     /// Show one topic with its providers
     Show {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
     /// Print a topic's ticket; whoever has it can read the topic
     Ticket {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
     /// Choose when history counts as complete
     Rule {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
         /// storage-first, first-trusted, strict-majority, quorum:N or quorum:N:ROLE
         rule: String,
     },
-    /// Declare that what this node holds is all there is, when whoever held more is gone for good
+    /// Declare this node's history complete, when the nodes that held more are gone for good
     DeclareComplete {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
-        /// Do not ask
+        /// Skip the confirmation
         #[arg(long)]
         yes: bool,
     },
-    /// Stop taking part, and remove the topic's history from this node
+    /// Leave a topic and delete its history from this node
     Leave {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
-        /// Needed where this node archives the topic: others may have no other copy
+        /// Required if this node archives the topic, since there may be no other copy
         #[arg(long)]
         delete_history: bool,
     },
 }
 
-/// `osier trust`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum TrustCommand {
-    /// Let a node's word count
+    /// Trust a node to vouch for a topic's history
     Add {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
         /// Node id, 64 hex digits
         node: String,
-        /// Asked in this order; lower first
+        /// Providers with a lower rank are asked first
         #[arg(long, default_value_t = 0)]
         rank: u16,
-        /// In which role it is trusted
+        /// The role in which the node is trusted
         #[arg(long, default_value = "archive", value_parser = ["archive", "replay", "peer"])]
         role: String,
     },
-    /// Do not let a node's word count
+    /// Stop trusting a node
     Rm {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
         /// Node id, 64 hex digits
         node: String,
     },
-    /// List whose word counts
+    /// List the trusted nodes
     Ls {
-        /// Topic: name, id, or the start of an id
+        /// Topic: name, id or id prefix
         topic: String,
     },
 }

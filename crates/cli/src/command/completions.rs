@@ -1,4 +1,4 @@
-//! `osier completions`: a script for a shell.
+//! `osier completions`: prints a shell completion script.
 
 use clap::CommandFactory;
 use clap_complete::Shell;

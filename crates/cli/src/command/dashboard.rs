@@ -1,17 +1,13 @@
 //! `osier dashboard`: a link that opens the running node's dashboard once.
 
-use serde_json::json;
+use osier_api::Link;
 
 use super::Context;
-use crate::{connection::NodeConnection, failure::Result};
+use crate::failure::Result;
 
 pub(crate) fn run(context: &Context) -> Result {
-    let connection = NodeConnection::running(&context.config)?;
-    let answer = connection.api.post("/v1/links", &json!({}))?;
-    let link = answer["link"].as_str().unwrap_or_default().to_owned();
-    let minutes = answer["expires_s"].as_u64().unwrap_or_default() / 60;
-    context
-        .out
-        .note(&format!("opens once, within {minutes} minutes"));
-    context.out.print(&answer, &link)
+    let link: Link = context.connect_running()?.post("/v1/links", &())?;
+    let (out, minutes) = (context.out, link.expires_s / 60);
+    out.note(format!("opens once, within {minutes} minutes"));
+    out.print(&link, &link.link)
 }

@@ -1,226 +1,146 @@
-//! `osier demo`: the promise on one screen.
+//! `osier demo`: shows that partial history is never reported as complete.
 //!
-//! An archive writes history, a replay node keeps the newest part of it, the archive goes away. A
-//! joiner that finds only the replay node must be told where its history begins, and not that it is
-//! complete. The archive comes back, and now it is.
-
-mod cast;
+//! An archive writes history, a replay node keeps the newest part, and the archive stops. A joiner
+//! that reaches only the replay node is synced from a floor until the archive returns.
 
 use std::time::{Duration, Instant};
 
-use osier::{Coverage, Event, Osier, Rank, Role, SyncEvent, Synced, Topic, Watch};
-use osier_console::json;
+use osier::{Event, Osier, Position, Rank, Role, SyncEvent, Synced, Topic, Watch};
+use osier_api::{Coverage, Message};
 use serde_json::json;
-use tokio::{runtime::Runtime, time::timeout};
+use tokio::time::timeout;
 
-use self::cast::Cast;
 use super::Context;
 use crate::{
-    exit::Exit,
     failure::{Failure, Result},
-    output::Tone,
-    progress, store_failure, text,
+    output::{Output, Tone},
+    progress, text,
 };
 
-/// Entries that the archive writes.
 const ENTRIES: usize = 3000;
+const REPLAY_ENTRIES: u64 = 500;
 
-/// Entries that the replay node keeps.
-const RING: u64 = 500;
+/// Small enough for the progress bar to move.
+const WRITE_BATCH: usize = 250;
 
-/// Entries written at once, so that the bar moves.
-const WRITE_AT_ONCE: usize = 250;
+/// Far more than loopback needs, so that a timeout indicates a fault.
+const EVENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Longest wait for a word on history: far beyond what loopback needs, so a fault is told.
-const PATIENCE: Duration = Duration::from_secs(15);
-
-/// Time for the nodes to say goodbye to each other at the end.
-const GOODBYE_WITHIN: Duration = Duration::from_millis(200);
+/// The data is temporary, so a clean shutdown is not worth a longer wait.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
 
 pub(crate) fn run(context: &Context) -> Result {
-    let runtime = Runtime::new()
-        .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
-    let played = runtime.block_on(play(context));
-    // The process ends now, and with it what is left of the nodes' goodbyes.
+    let runtime = super::runtime()?;
+    let result = runtime.block_on(play(context.out));
+    // Dropping the runtime would wait for nodes that are still shutting down.
     std::mem::forget(runtime);
-    played
+    result
 }
 
-async fn play(context: &Context) -> Result {
-    let began = Instant::now();
-    let cast = Cast::new()?;
-    say(
-        context,
-        "one topic, three nodes in this process, on this machine only",
-    )?;
+async fn play(out: Output) -> Result {
+    let started = Instant::now();
+    let dir = tempfile::tempdir().map_err(|error| {
+        Failure::other("cannot create a temporary directory")
+            .because(error)
+            .hint("Set TMPDIR to a writable directory")
+    })?;
+    let node = |name: &str| Osier::builder().data_dir(dir.path().join(name));
+    let say = |text: &str| out.print(&json!({ "type": "demo", "text": text }), text);
+    say("one topic, three nodes in this process, on this machine only")?;
 
-    let archive = cast.open("archive", |it| it).await?;
-    let topic = ok(archive.create_topic("demo").await)?;
-    write(context, &topic, &archive).await?;
+    let archive = node("archive").open().await?;
+    let id = archive.id().short();
+    say(&format!(
+        "archive {id} writes {ENTRIES} entries and keeps them all"
+    ))?;
+    let original = archive.create_topic("demo").await?;
+    write_entries(out, &original).await?;
 
-    let replay = cast.open("replay", |it| it.replay_entries(RING)).await?;
-    keep_a_ring(context, &archive, &topic, &replay).await?;
+    let replay = node("replay").replay_entries(REPLAY_ENTRIES).open().await?;
+    let id = replay.id().short();
+    say(&format!(
+        "replay {id} syncs from the archive and keeps about the newest {REPLAY_ENTRIES}"
+    ))?;
+    let recent = replay.join_as(&original.ticket()?, Role::Replay).await?;
+    let mut watch = recent.watch(Position::START).await?;
+    next_synced(out, "replay", &recent, &mut watch).await?;
+    let info = recent.info().await?;
+    let (held, floor) = (info.entries, Coverage::from(info.coverage));
+    say(&format!("replay {id} now holds {held} entries, {floor}"))?;
 
-    say(context, "the archive goes away")?;
-    let address = archive.addresses().iter().find_map(|at| at.parse().ok());
+    say("the archive goes away")?;
+    let restart = match archive.listens_on() {
+        Some(address) => node("archive").listen(address),
+        None => node("archive"),
+    };
     archive.shutdown().await;
-    drop((archive, topic));
+    drop((archive, original, watch));
 
-    let joiner = cast.open("joiner", |it| it).await?;
-    let mut joined = join_by_replay(context, &replay, &joiner).await?;
-
-    say(context, "the archive comes back")?;
-    let archive = cast
-        .open("archive", |it| {
-            address.map_or(it.clone(), |at| it.listen(at))
-        })
+    let joiner = node("joiner").open().await?;
+    let id = joiner.id().short();
+    say(&format!("joiner {id} joins through the replay node"))?;
+    let topic = joiner.join(&recent.ticket()?).await?;
+    topic
+        .trust(replay.id(), Rank::DEFAULT, Role::Replay)
         .await?;
-    complete(context, &mut joined).await?;
-
-    let took = began.elapsed().as_secs_f32();
-    say(
-        context,
-        &format!("done in {took:.1} s; `osier run` starts a node of your own"),
-    )?;
-    let goodbyes = async { tokio::join!(archive.shutdown(), replay.shutdown(), joiner.shutdown()) };
-    // Nothing is kept, so nobody waits for long goodbyes.
-    drop(timeout(GOODBYE_WITHIN, goodbyes).await);
-    Ok(())
-}
-
-/// The archive writes history.
-async fn write(context: &Context, topic: &Topic, archive: &Osier) -> Result {
-    let who = archive.id().short();
-    say(
-        context,
-        &format!("archive {who} writes {ENTRIES} entries and keeps them all"),
-    )?;
-    let bar = progress::count(context.out, "write", ENTRIES as u64);
-    for from in (0..ENTRIES).step_by(WRITE_AT_ONCE) {
-        let entries = (from..from + WRITE_AT_ONCE).map(|n| format!("entry {}", n + 1).into());
-        ok(topic.publish_many(entries.collect()).await)?;
-        bar.inc(WRITE_AT_ONCE as u64);
-    }
-    bar.finish_and_clear();
-    Ok(())
-}
-
-/// The replay node syncs, and drops all but the newest.
-async fn keep_a_ring(context: &Context, archive: &Osier, topic: &Topic, replay: &Osier) -> Result {
-    let (who, from) = (replay.id().short(), archive.id().short());
-    say(
-        context,
-        &format!("replay {who} syncs from {from} and keeps about the newest {RING}"),
-    )?;
-    let ring = ok(replay.join_as(&ok(topic.ticket())?, Role::Replay).await)?;
-    let mut watch = ok(ring.watch(osier::Position::START).await)?;
-    follow(context, "replay", &ring, &mut watch, |_| true).await?;
-    drop(watch);
-    let held = ok(ring.info().await)?;
-    let from = text::coverage(&json!(held.coverage));
-    say(
-        context,
-        &format!("replay {who} now holds {} entries, {from}", held.entries),
-    )
-}
-
-/// A node that finds only the replay node must not be told that history is complete.
-async fn join_by_replay(
-    context: &Context,
-    replay: &Osier,
-    joiner: &Osier,
-) -> Result<(Topic, Watch)> {
-    let (who, by) = (joiner.id().short(), replay.id().short());
-    say(
-        context,
-        &format!("joiner {who} joins; the replay node {by} is all that it finds"),
-    )?;
-    let ring = ok(replay.topics())?.into_iter().next();
-    let ring = ring.ok_or_else(|| Failure::other("the replay node has lost its topic"))?;
-    let topic = ok(joiner.join(&ok(ring.ticket())?).await)?;
-    ok(topic.trust(replay.id(), Rank::DEFAULT, Role::Replay).await)?;
-    let mut watch = ok(topic.watch(osier::Position::START).await)?;
-    let synced = follow(context, "joiner", &topic, &mut watch, |_| true).await?;
+    let mut watch = topic.watch(Position::START).await?;
+    let mut synced = next_synced(out, "joiner", &topic, &mut watch).await?;
     if synced.coverage.is_complete() {
-        let what = "a replay node's history was called complete: the promise is broken";
-        return Err(Failure::new(Exit::Failure, what));
+        return Err(Failure::other("partial history was reported as complete"));
     }
-    let word = context.out.paint(Tone::Warn, "not complete");
-    say(
-        context,
-        &format!("{word}: a ring can vouch for its history only down to its floor"),
-    )?;
-    Ok((topic, watch))
+    let verdict = out.paint(Tone::Warn, "not complete");
+    say(&format!(
+        "{verdict}: a replay node can vouch for history only back to its floor"
+    ))?;
+
+    say("the archive comes back")?;
+    let archive = restart.open().await?;
+    while !synced.coverage.is_complete() {
+        synced = next_synced(out, "joiner", &topic, &mut watch).await?;
+    }
+    let verdict = out.paint(Tone::Good, "complete");
+    let held = topic.info().await?.entries;
+    say(&format!(
+        "{verdict}: {held} of {ENTRIES} entries are here, and proven linked"
+    ))?;
+
+    let seconds = started.elapsed().as_secs_f32();
+    say(&format!(
+        "done in {seconds:.1} s; `osier run` starts a node of your own"
+    ))?;
+    let shutdown = async { tokio::join!(archive.shutdown(), replay.shutdown(), joiner.shutdown()) };
+    drop(timeout(SHUTDOWN_TIMEOUT, shutdown).await);
+    Ok(())
 }
 
-/// With the archive back, history becomes complete.
-async fn complete(context: &Context, (topic, watch): &mut (Topic, Watch)) -> Result {
-    let whole = |synced: &Synced| synced.coverage.is_complete();
-    let synced = follow(context, "joiner", topic, watch, whole).await?;
-    assert_eq!(synced.coverage, Coverage::Complete, "that was waited for");
-    let held = ok(topic.info().await)?.entries;
-    let word = context.out.paint(Tone::Good, "complete");
-    say(
-        context,
-        &format!("{word}: {held} of {ENTRIES} entries are here, and proven linked"),
-    )
+async fn write_entries(out: Output, topic: &Topic) -> Result {
+    let bar = progress::count(out, "write", ENTRIES as u64);
+    for first in (1..=ENTRIES).step_by(WRITE_BATCH) {
+        let entries = (first..first + WRITE_BATCH).map(|n| format!("entry {n}").into());
+        topic.publish_many(entries.collect()).await?;
+        bar.inc(WRITE_BATCH as u64);
+    }
+    Ok(())
 }
 
-/// Shows what a node's watcher is told, until history is synced as wanted.
-async fn follow(
-    context: &Context,
-    who: &str,
-    topic: &Topic,
-    watch: &mut Watch,
-    wanted: impl Fn(&Synced) -> bool,
-) -> Result<Synced> {
-    let bar = progress::count(context.out, who, 0);
-    loop {
-        let event = match timeout(PATIENCE, watch.next()).await {
-            Ok(Some(event)) => event,
-            Ok(None) => return Err(Failure::other("the stream ended")),
-            Err(_) => return Err(Failure::other("no word on history came in time")),
-        };
+/// Prints a node's sync events up to the next `HistorySynced`.
+async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) -> Result<Synced> {
+    let bar = progress::spinner(out, node);
+    while let Ok(Some(event)) = timeout(EVENT_TIMEOUT, watch.next()).await {
         match &event {
-            Event::Entry { .. } => {
-                bar.inc_length(1);
-                bar.inc(1);
-                continue;
+            Event::Entry { .. } => bar.inc(1),
+            Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}
+            _ => {
+                let message = Message::new(topic.id(), watch.position(), &event);
+                let line = format!("  {node}: {}", text::event(out, &message.event));
+                let mut json = json!(message);
+                json["node"] = node.into();
+                bar.suspend(|| out.print(&json, line))?;
             }
-            Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => continue,
-            Event::Sync(SyncEvent::Progress {
-                expected: Some(expected),
-                ..
-            }) => bar.set_length(*expected),
-            _ => {}
         }
-        bar.suspend(|| show(context, who, topic, watch, &event))?;
-        if let Event::Sync(SyncEvent::HistorySynced(synced)) = event
-            && wanted(&synced)
-        {
-            bar.finish_and_clear();
+        if let Event::Sync(SyncEvent::HistorySynced(synced)) = event {
             return Ok(synced);
         }
     }
-}
-
-fn show(context: &Context, who: &str, topic: &Topic, watch: &Watch, event: &Event) -> Result {
-    let mut value = json::event(topic.id(), watch.position(), event);
-    if context.out.json {
-        value["node"] = json!(who);
-        return context.out.json_line(&value);
-    }
-    context
-        .out
-        .line(&format!("  {who}: {}", text::event(context.out, &value)))
-}
-
-fn say(context: &Context, text: &str) -> Result {
-    context
-        .out
-        .print(&json!({ "type": "demo", "text": text }), text)
-}
-
-fn ok<T>(result: osier::Result<T>) -> Result<T> {
-    result.map_err(|error| store_failure::from(&error))
+    Err(Failure::other(format!("the {node} did not sync in time")))
 }

@@ -1,117 +1,95 @@
-//! `osier doctor`: what commonly goes wrong on a machine, with a hint for each.
+//! `osier doctor`: checks this machine for common problems.
 
 mod disk;
 mod network;
 mod system;
 
+use serde::Serialize;
 use serde_json::json;
 
 use super::Context;
 use crate::{
-    exit::Exit,
     failure::{Failure, Result},
     output::Tone,
-    table::Table,
+    table,
 };
 
-/// What came of one look.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Finding {
-    /// What was looked at.
-    pub(crate) what: &'static str,
-    pub(crate) verdict: Verdict,
-    /// What was seen.
-    pub(crate) seen: String,
-    /// What to do; empty when all is well.
-    pub(crate) hint: String,
+pub(crate) fn run(context: &Context) -> Result {
+    let dir = &context.config.data_dir;
+    let mut findings = vec![
+        Check("version").ok(concat!("osier ", env!("CARGO_PKG_VERSION"))),
+        system::clock(),
+        system::file_limit(),
+        disk::directory(dir),
+        disk::space(dir),
+        disk::secrets(dir),
+    ];
+    findings.extend(network::node(context));
+    findings.push(network::reachability(&context.config));
+    let text = render(context, &findings);
+    context.out.print(&json!({ "findings": findings }), text)?;
+    let failed = findings.iter().filter(|it| it.verdict == Verdict::Bad);
+    match failed.count() {
+        0 => Ok(()),
+        count => Err(Failure::other(format!("{count} of the checks failed")).hint("See above")),
+    }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+fn render(context: &Context, findings: &[Finding]) -> String {
+    let rows = findings.iter().map(|it| {
+        let tone = match it.verdict {
+            Verdict::Ok => Tone::Plain,
+            Verdict::Warn => Tone::Warn,
+            Verdict::Bad => Tone::Bad,
+        };
+        (
+            tone,
+            [it.what.into(), it.verdict.to_string(), it.seen.clone()],
+        )
+    });
+    let mut paragraphs = vec![table::render(
+        context.out,
+        ["check", "verdict", "seen"],
+        rows,
+    )];
+    for finding in findings.iter().filter(|it| !it.hint.is_empty()) {
+        paragraphs.push(format!("{}: {}", finding.what, finding.hint));
+    }
+    paragraphs.join("\n\n")
+}
+
+#[derive(Serialize)]
+struct Finding {
+    what: &'static str,
+    verdict: Verdict,
+    seen: String,
+    /// Empty if the check passed.
+    hint: String,
+}
+
+#[derive(Debug, PartialEq, Eq, Serialize, strum::Display)]
+#[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
+enum Verdict {
     Ok,
     Warn,
     Bad,
 }
 
-impl Finding {
-    pub(crate) fn ok(what: &'static str, seen: impl Into<String>) -> Self {
-        Self::new(what, Verdict::Ok, seen, "")
+/// A named check that has no result yet.
+struct Check(&'static str);
+
+impl Check {
+    fn ok(self, seen: impl Into<String>) -> Finding {
+        self.report(Verdict::Ok, seen, "")
     }
 
-    pub(crate) fn new(
-        what: &'static str,
-        verdict: Verdict,
-        seen: impl Into<String>,
-        hint: impl Into<String>,
-    ) -> Self {
-        Self {
-            what,
+    fn report(self, verdict: Verdict, seen: impl Into<String>, hint: &str) -> Finding {
+        Finding {
+            what: self.0,
             verdict,
             seen: seen.into(),
             hint: hint.into(),
         }
     }
-
-    fn verdict_name(&self) -> &'static str {
-        match self.verdict {
-            Verdict::Ok => "ok",
-            Verdict::Warn => "warn",
-            Verdict::Bad => "bad",
-        }
-    }
-}
-
-pub(crate) fn run(context: &Context) -> Result {
-    let findings = look(context);
-    let value = findings.iter().map(|it| {
-        json!({ "what": it.what, "verdict": it.verdict_name(), "seen": it.seen, "hint": it.hint })
-    });
-    let value = json!({ "findings": value.collect::<Vec<_>>() });
-    context.out.print(&value, &text(context, &findings))?;
-    let bad = findings
-        .iter()
-        .filter(|it| it.verdict == Verdict::Bad)
-        .count();
-    if bad == 0 {
-        return Ok(());
-    }
-    let failure = Failure::new(Exit::Failure, format!("{bad} of these must be mended"));
-    Err(failure.hint("The hints say how"))
-}
-
-/// Everything that is looked at, cheapest first.
-fn look(context: &Context) -> Vec<Finding> {
-    let config = &context.config;
-    let mut findings = vec![
-        system::version(),
-        system::clock(),
-        system::file_limit(),
-        disk::directory(&config.data_dir),
-        disk::space(&config.data_dir),
-        disk::secrets(&config.data_dir),
-    ];
-    findings.extend(network::node(config));
-    findings.push(network::reachability(config));
-    findings
-}
-
-fn text(context: &Context, findings: &[Finding]) -> String {
-    let mut table = Table::new(&["check", "verdict", "seen"]);
-    for finding in findings {
-        let tone = match finding.verdict {
-            Verdict::Ok => Tone::Good,
-            Verdict::Warn => Tone::Warn,
-            Verdict::Bad => Tone::Bad,
-        };
-        let verdict = context.out.paint(tone, finding.verdict_name());
-        table.row(vec![finding.what.to_owned(), verdict, finding.seen.clone()]);
-    }
-    let hints = findings.iter().filter(|it| !it.hint.is_empty());
-    let hints: Vec<String> = hints
-        .map(|it| format!("{}: {}", it.what, it.hint))
-        .collect();
-    if hints.is_empty() {
-        return table.render();
-    }
-    format!("{}\n\n{}", table.render(), hints.join("\n"))
 }

@@ -1,25 +1,18 @@
 //! `osier export`: a topic's items, one a line, in the order in which they came.
 
-use serde_json::Value;
+use osier_api::{Entry, Item};
 
 use super::Context;
-use crate::{
-    client::topic_path,
-    connection::{Missing, NodeConnection},
-    failure::Result,
-    output::Output,
-    page::Pages,
-    progress, text,
-};
+use crate::{failure::Result, output::Output, progress, text};
 
 pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let out = context.out;
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let shown = connection.api.get(&topic_path(topic))?;
-    let bar = progress::count(out, "export", shown["entries"].as_u64().unwrap_or(0));
+    let node = context.connect()?;
+    let shown = node.topic(topic)?;
+    let bar = progress::count(out, "export", shown.entries);
     let mut odd = Odd::default();
-    let mut pages = Pages::new(&connection.api, topic, "arrival", None);
-    while let Some(entries) = pages.next()? {
+    let mut pages = node.pages(topic, "arrival", None);
+    while let Some(entries) = pages.next().transpose()? {
         for entry in &entries {
             if out.json {
                 out.json_line(entry)?;
@@ -36,16 +29,12 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
 }
 
 /// Writes each item of an entry as a line.
-fn items(out: Output, entry: &Value, odd: &mut Odd) -> Result {
+fn items(out: Output, entry: &Entry, odd: &mut Odd) -> Result {
     // What an owner says to nodes is no line of anybody's, and would be none when imported.
     if text::is_control(entry) {
         return Ok(());
     }
-    for item in entry["items"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default()
-    {
+    for item in &entry.items {
         let Some(mut bytes) = item_bytes(item) else {
             odd.dropped += 1;
             continue;
@@ -68,28 +57,27 @@ impl Odd {
     fn tell(&self, context: &Context) {
         if self.line_ends > 0 {
             let items = self.line_ends;
-            context.out.note(&format!(
+            context.out.note(format!(
                 "{items} items hold line ends, so they take more than one line here; --json keeps \
                  them apart"
             ));
         }
         if self.dropped > 0 {
             let items = self.dropped;
-            context.out.note(&format!(
+            context.out.note(format!(
                 "{items} items were dropped earlier and are left out"
             ));
         }
     }
 }
 
-/// The bytes of an item as the API shows it; none if it was dropped.
-pub(super) fn item_bytes(item: &Value) -> Option<Vec<u8>> {
-    if let Some(text) = item["text"].as_str() {
-        return Some(text.as_bytes().to_vec());
+/// The bytes of an item; none if it was dropped.
+pub(super) fn item_bytes(item: &Item) -> Option<Vec<u8>> {
+    match item {
+        Item::Text(text) => Some(text.as_bytes().to_vec()),
+        Item::Base64(text) => data_encoding::BASE64.decode(text.as_bytes()).ok(),
+        Item::Dropped(_) | Item::Gone(_) => None,
     }
-    data_encoding::BASE64
-        .decode(item["base64"].as_str()?.as_bytes())
-        .ok()
 }
 
 #[cfg(test)]
@@ -100,11 +88,12 @@ mod tests {
 
     #[test]
     fn items_return_byte_for_byte() {
+        let item_bytes = |json| item_bytes(&serde_json::from_value(json).unwrap());
         assert_eq!(
-            item_bytes(&json!({ "text": "h\u{e9}" })).unwrap(),
+            item_bytes(json!({ "text": "h\u{e9}" })).unwrap(),
             "h\u{e9}".as_bytes()
         );
-        assert_eq!(item_bytes(&json!({ "base64": "AP8=" })).unwrap(), [0, 255]);
-        assert_eq!(item_bytes(&json!({ "dropped": "aa" })), None);
+        assert_eq!(item_bytes(json!({ "base64": "AP8=" })).unwrap(), [0, 255]);
+        assert_eq!(item_bytes(json!({ "dropped": "aa" })), None);
     }
 }

@@ -26,10 +26,8 @@ use super::{
 use crate::{
     args::ImportArgs,
     client::{Client, topic_path},
-    connection::{Missing, NodeConnection},
     failure::{Failure, Result},
     output::Output,
-    page::Pages,
     progress,
 };
 
@@ -42,16 +40,16 @@ const BATCH_LINES: u64 = 2048;
 
 pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let mut file = open_file(&args.file)?;
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let topic = connection.api.get(&topic_path(&args.topic))?;
-    let id = topic["id"].as_str().unwrap_or_default().to_owned();
+    let node = context.connect()?;
+    let topic = node.topic(&args.topic)?;
+    let id = topic.id.to_string();
     if !args.plain && events::begins_with_one(&mut file)? {
-        return events::run(context.out, &connection.api, &id, file);
+        return events::run(context.out, &node, &id, file);
     }
     let path = std::path::absolute(&args.file).unwrap_or_else(|_| args.file.clone());
     let mark = Mark::at(&context.config.data_dir, &id, &path);
     let mut import = Import {
-        api: &connection.api,
+        api: &node,
         topic: id,
         input: Lines::of(BufReader::with_capacity(BATCH_BYTES, file)),
         mark,
@@ -103,7 +101,7 @@ impl Import<'_> {
         if self.mark.load(bytes) {
             self.account()?;
             self.skipped = self.mark.lines;
-            out.note(&format!(
+            out.note(format!(
                 "an earlier import of this file was stopped after line {}; going on there \
                  (--restart begins at line 1)",
                 self.mark.lines,
@@ -125,9 +123,11 @@ impl Import<'_> {
             self.mark.save()?;
             let own_seq = self.mark.anchor.own_seq;
             let path = format!("{}/entries?own_seq={own_seq}", topic_path(&self.topic));
-            let Some(answer) = self
-                .api
-                .post_bytes_if(&path, "application/x-ndjson", &batch)?
+            let Some(answer) = self.api.post_bytes_if::<serde_json::Value>(
+                &path,
+                "application/x-ndjson",
+                &batch,
+            )?
             else {
                 self.find_out()?;
                 continue;
@@ -172,20 +172,20 @@ impl Import<'_> {
         if place(&self.mark.anchor) > place(&self.present_end()?) {
             return Ok(());
         }
-        let me = self.api.get("/v1/node")?["node"].clone();
+        let me = self.api.info()?.node;
         let after = self.mark.anchor.position.clone();
-        let mut pages = Pages::new(self.api, &self.topic, "arrival", Some(&after));
+        let mut pages = self.api.pages(&self.topic, "arrival", Some(&after));
         let mut next = self.next_line()?;
-        while let Some(entries) = pages.next()? {
-            for entry in entries.iter().filter(|entry| entry["author"] == me) {
-                let seq = entry["seq"].as_u64().unwrap_or(0);
+        while let Some(entries) = pages.next().transpose()? {
+            for entry in entries.iter().filter(|entry| entry.author == me) {
+                let seq = entry.seq;
                 if seq <= self.mark.anchor.own_seq {
                     continue;
                 }
                 self.mark.anchor.own_seq = seq;
-                let at = entry["position"].as_str().unwrap_or_default();
+                let at = entry.position.as_deref().unwrap_or_default();
                 at.clone_into(&mut self.mark.anchor.position);
-                let item = super::export::item_bytes(&entry["items"][0]);
+                let item = entry.items.first().and_then(super::export::item_bytes);
                 if let Some(line) = next
                     .as_ref()
                     .filter(|line| item.as_deref() == Some(line.text()))
@@ -208,10 +208,10 @@ impl Import<'_> {
     }
 
     fn present_end(&self) -> Result<Anchor> {
-        let topic = self.api.get(&topic_path(&self.topic))?;
+        let topic = self.api.topic(&self.topic)?;
         Ok(Anchor {
-            position: topic["position"].as_str().unwrap_or("0").to_owned(),
-            own_seq: topic["own_seq"].as_u64().unwrap_or(0),
+            position: topic.position,
+            own_seq: topic.own_seq,
         })
     }
 }

@@ -1,4 +1,4 @@
-//! `osier man`: the manual page, every command in it.
+//! `osier man`: one manual page for all commands.
 
 use clap::{Command, CommandFactory};
 use clap_mangen::Man;
@@ -17,7 +17,7 @@ pub(crate) fn run(out: Output) -> Result {
     out.flush()
 }
 
-/// The page of `osier`, then the synopsis and options of each command under its whole name.
+/// Renders the main page, then a section for each subcommand.
 fn render(page: &mut Vec<u8>) -> std::io::Result<()> {
     let mut osier = Cli::command();
     osier.build();
@@ -25,8 +25,11 @@ fn render(page: &mut Vec<u8>) -> std::io::Result<()> {
     commands(&osier, "osier", page)
 }
 
-fn commands(of: &Command, name: &str, page: &mut Vec<u8>) -> std::io::Result<()> {
-    for command in of.get_subcommands().filter(|it| it.get_name() != "help") {
+fn commands(parent: &Command, name: &str, page: &mut Vec<u8>) -> std::io::Result<()> {
+    for command in parent
+        .get_subcommands()
+        .filter(|it| it.get_name() != "help")
+    {
         let name = format!("{name} {}", command.get_name());
         page.extend_from_slice(format!(".SH {}\n", name.to_uppercase()).as_bytes());
         let man = Man::new(command.clone());

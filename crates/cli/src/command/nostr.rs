@@ -10,9 +10,8 @@ use super::Context;
 use crate::{
     args::{CountArgs, MirrorArgs, NostrCommand},
     bridge::event_key,
-    client::topic_path,
+    client::{Client, topic_path},
     config::RelayConfig,
-    connection::{Missing, NodeConnection},
     destination,
     exit::Exit,
     failure::{Failure, Result},
@@ -42,18 +41,16 @@ pub(crate) fn run(context: &Context, command: NostrCommand) -> Result {
 
 fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Result {
     check(args)?;
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let path = path(context, &connection, args)?;
+    let node = context.connect()?;
+    let path = path(context, &node, args)?;
     let bar = progress::spinner(context.out, direction);
-    let done = connection
-        .api
-        .post_slow(&path, &order(args, direction, false));
+    let done = node.post_slow(&path, &order(args, direction, false));
     bar.finish_and_clear();
-    let done = done?;
+    let done: Value = done?;
     for reason in done["reasons"].as_array().into_iter().flatten() {
         context.out.note(reason.as_str().unwrap_or_default());
     }
-    context.out.print(&done, &text(&done, direction))?;
+    context.out.print(&done, text(&done, direction))?;
     if let Some(why) = done["incomplete_because"].as_str() {
         let what = format!("not everything of {} could be read", args.url);
         return Err(Failure::new(Exit::Incomplete, what)
@@ -66,7 +63,7 @@ fn transfer(context: &Context, args: &MirrorArgs, direction: &str) -> Result {
 /// Goes on until it is stopped.
 fn mirror(context: &Context, args: &MirrorArgs) -> Result {
     check(args)?;
-    let path = path(context, &NodeConnection::running(&context.config)?, args)?;
+    let path = path(context, &context.connect_running()?, args)?;
     interrupt::exit_on_ctrl_c();
     let mut wait = AGAIN_AFTER;
     loop {
@@ -75,14 +72,14 @@ fn mirror(context: &Context, args: &MirrorArgs) -> Result {
             if matches!(failure.exit, Exit::Usage | Exit::NotFound | Exit::Denied) {
                 return Err(failure);
             }
-            context.out.note(&failure.to_string());
+            context.out.note(&failure);
         }
         if begun.elapsed() > AGAIN_AFTER_MAX {
             wait = AGAIN_AFTER;
         }
         context
             .out
-            .note(&format!("connecting again in {} s", wait.as_secs()));
+            .note(format!("connecting again in {} s", wait.as_secs()));
         thread::sleep(wait);
         wait = (wait * 2).min(AGAIN_AFTER_MAX);
     }
@@ -91,10 +88,8 @@ fn mirror(context: &Context, args: &MirrorArgs) -> Result {
 /// Until the connection to the relay ends, or the node does. One that was started again since has
 /// another address and another token.
 fn follow(context: &Context, path: &str, args: &MirrorArgs) -> Result {
-    let connection = NodeConnection::running(&context.config)?;
-    connection
-        .api
-        .post_slow(path, &order(args, "pull", true))
+    let node = context.connect_running()?;
+    node.post_slow::<Value>(path, &order(args, "pull", true))
         .map(drop)
 }
 
@@ -113,24 +108,21 @@ fn order(args: &MirrorArgs, direction: &str, follow: bool) -> Value {
     order
 }
 
-fn path(context: &Context, connection: &NodeConnection, args: &MirrorArgs) -> Result<String> {
+fn path(context: &Context, node: &Client, args: &MirrorArgs) -> Result<String> {
     let id = match &args.topic {
         Some(named) => {
-            let topic = connection.api.get(&topic_path(named))?;
-            topic["id"].as_str().unwrap_or_default().to_owned()
+            let topic = node.topic(named)?;
+            topic.id.to_string()
         }
-        None => published_to(connection, &context.config.relay)?,
+        None => published_to(node, &context.config.relay)?,
     };
     Ok(format!("{}/nostr/mirror", topic_path(&id)))
 }
 
 /// The topic of published events, as the relay finds it.
-fn published_to(connection: &NodeConnection, relay: &RelayConfig) -> Result<String> {
+fn published_to(node: &Client, relay: &RelayConfig) -> Result<String> {
     let wanted = &relay.topic;
-    let topics = destination::listed(
-        &connection.api.get("/v1/topics")?,
-        &connection.api.get("/v1/spaces")?,
-    );
+    let topics = destination::listed(&node.get("/v1/topics")?, &node.get("/v1/spaces")?);
     let missing = |what: String| {
         let next = "Name a topic with --topic, or set relay.topic; `osier topic ls` lists them";
         Failure::new(Exit::NotFound, what).hint(next)
@@ -228,7 +220,7 @@ fn show_count(out: Output, counted: &Counted) -> Result {
                 })
             }
             Err(error) => {
-                out.note(&error.to_string());
+                out.note(error);
                 json!({ "url": url, "error": error.to_string() })
             }
         });
@@ -259,5 +251,5 @@ fn show_count(out: Output, counted: &Counted) -> Result {
         "count": total.count, "approximate": total.approximate, "partial": total.partial,
         "relays": answers,
     });
-    out.print(&value, &text.join("\n"))
+    out.print(&value, text.join("\n"))
 }

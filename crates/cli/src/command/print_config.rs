@@ -1,35 +1,29 @@
 //! `osier run --print-config`: the effective settings with the origin of each.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Context;
 use crate::{config::Layers, failure::Result};
 
 pub(crate) fn run(context: &Context, layers: &Layers) -> Result {
-    if context.out.json {
-        let all = layers.all().map(|(key, value, origin)| {
-            let value = serde_json::to_value(value).unwrap_or(Value::Null);
-            (
-                key.to_owned(),
-                json!({ "value": value, "origin": origin.to_string() }),
-            )
-        });
-        return context.out.json_line(&Value::Object(all.collect()));
+    let mut json = json!({});
+    for it in &layers.settings {
+        json[&it.key] = json!({ "value": it.value, "origin": it.origin.to_string() });
     }
-    context.out.line(&render(layers))
+    context.out.print(&json, render(layers))
 }
 
-/// A file that could be used as `osier.toml`.
+/// The output is itself a valid `osier.toml`.
 fn render(layers: &Layers) -> String {
     let mut lines = Vec::new();
     let mut section = "";
-    for (key, value, origin) in layers.all() {
-        let (table, name) = key.split_once('.').unwrap_or(("", key));
+    for it in &layers.settings {
+        let (table, name) = it.key.split_once('.').unwrap_or(("", &it.key));
         if table != section {
             lines.push(format!("\n[{table}]"));
             section = table;
         }
-        lines.push(format!("{name} = {value} # {origin}"));
+        lines.push(format!("{name} = {} # {}", it.value, it.origin));
     }
     lines.join("\n")
 }
@@ -51,12 +45,13 @@ mod tests {
         let layers = Layers::merge(&flags, |_| None, None).unwrap();
         let text = render(&layers);
         insta::assert_snapshot!(text);
-        let file = Some((text, "printed.toml".into()));
+        let file = Some((text.as_str(), "printed.toml"));
         let again = Layers::merge(&Flags::default(), |_| None, file).unwrap();
         let values = |layers: &Layers| -> Vec<String> {
             layers
-                .all()
-                .map(|(_, value, _)| value.to_string())
+                .settings
+                .iter()
+                .map(|it| it.value.to_string())
                 .collect()
         };
         assert_eq!(values(&again), values(&layers));

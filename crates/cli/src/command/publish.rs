@@ -1,4 +1,4 @@
-//! `osier publish`: append what a file or standard input holds.
+//! `osier publish`: appends a file or standard input to a topic.
 
 use std::{
     fs::File,
@@ -6,32 +6,30 @@ use std::{
     path::Path,
 };
 
+use osier_api::{Hex, Written};
 use serde_json::json;
 
 use super::Context;
 use crate::{
     args::PublishArgs,
     client::{Client, topic_path},
-    connection::{Missing, NodeConnection},
     exit::Exit,
     failure::{Failure, Result},
 };
 
-/// Bytes of lines sent together, at most; a longer line goes alone.
+/// A batch of lines is sent once it reaches this size.
 const BATCH_BYTES: usize = 1024 * 1024;
 
-/// Bytes of one entry: the node refuses more, so more is not read.
+/// The node's limit. Reading stops there, so that endless input cannot fill memory.
 const ENTRY_BYTES_MAX: u64 = 1024 * 1024;
 
-/// What is published, read ahead by a batch.
 type Input = BufReader<Box<dyn Read>>;
 
-/// Lines of an input, up to the first that is too long for an entry.
+/// Reads lines up to the first that is too long for an entry.
 pub(super) struct Lines<R> {
     input: R,
-    /// How many have been read.
     number: u64,
-    /// A line that is too long comes after those that were given.
+    /// Deferred until the lines before the oversized one have been sent.
     failed: Option<Failure>,
 }
 
@@ -44,8 +42,8 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
-    /// Adds the next line with its end to a batch. False at the end of the input, and where the
-    /// batch must go first because the line after it is too long: that is told next.
+    /// Appends the next line with its terminator. Returns `false` at the end of the input, or
+    /// before an oversized line, in which case the next call fails.
     pub(super) fn add_to(&mut self, batch: &mut Vec<u8>) -> Result<bool> {
         if let Some(failure) = self.failed.take() {
             return Err(failure);
@@ -63,7 +61,7 @@ impl<R: BufRead> Lines<R> {
             "line {} is larger than an entry can be, 1 MiB",
             self.number + 1
         );
-        let failure = Failure::new(Exit::Usage, what).hint("The lines before it are published");
+        let failure = Failure::usage(what).hint("The lines before it are published");
         if before == 0 {
             return Err(failure);
         }
@@ -77,7 +75,7 @@ impl Lines<BufReader<File>> {
         self.input.get_ref()
     }
 
-    /// Goes to a place where so many lines have been read.
+    /// Seeks to offset `bytes`, which is the end of line `number`.
     pub(super) fn go_to(&mut self, bytes: u64, number: u64) -> Result {
         let at = self.input.seek(SeekFrom::Start(bytes));
         at.map_err(|error| read_failed(&error))?;
@@ -88,21 +86,21 @@ impl Lines<BufReader<File>> {
 
 pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     let input = open(args.file.as_deref())?;
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
+    let node = context.connect()?;
     let path = format!("{}/entries", topic_path(&args.topic));
-    // A wrong topic is told before standard input is waited for.
-    connection.api.get(&topic_path(&args.topic))?;
+    // Report a wrong topic before blocking on standard input.
+    node.topic(&args.topic)?;
     let (count, last) = if args.lines {
-        publish_lines(&connection.api, &path, input)?
+        publish_lines(&node, &path, input)?
     } else {
-        publish_whole(&connection.api, &path, input)?
+        publish_whole(&node, &path, input)?
     };
     let value = json!({ "entries": count, "last": last });
     let plural = if count == 1 { "entry" } else { "entries" };
-    let last = last.unwrap_or_default();
+    let last = crate::text::or_dash(last);
     context.out.print(
         &value,
-        &format!("published {count} {plural}; the last is {last}"),
+        format!("published {count} {plural}; the last is {last}"),
     )
 }
 
@@ -115,7 +113,6 @@ fn open(file: Option<&Path>) -> Result<Input> {
     Ok(BufReader::with_capacity(BATCH_BYTES, source))
 }
 
-/// Opens a file that a person named.
 pub(super) fn open_file(path: &Path) -> Result<File> {
     File::open(path).map_err(|error| {
         let exit = match error.kind() {
@@ -126,24 +123,28 @@ pub(super) fn open_file(path: &Path) -> Result<File> {
     })
 }
 
-fn publish_whole(api: &Client, path: &str, input: Input) -> Result<(u64, Option<String>)> {
+fn publish_whole(node: &Client, path: &str, input: Input) -> Result<(u64, Option<Hex>)> {
     let mut bytes = Vec::new();
     input
         .take(ENTRY_BYTES_MAX + 1)
         .read_to_end(&mut bytes)
         .map_err(|error| read_failed(&error))?;
     if bytes.len() as u64 > ENTRY_BYTES_MAX {
-        let failure = Failure::new(
-            Exit::Usage,
-            "the input is larger than an entry can be, 1 MiB",
-        );
+        let failure = Failure::usage("the input is larger than an entry can be, 1 MiB");
         return Err(failure.hint("Use --lines for an entry a line, or split it"));
     }
-    let answer = api.post_bytes(path, "application/octet-stream", &bytes)?;
-    Ok((1, answer["hashes"][0].as_str().map(str::to_owned)))
+    send(node, path, "application/octet-stream", &bytes)
 }
 
-fn publish_lines(api: &Client, path: &str, input: Input) -> Result<(u64, Option<String>)> {
+/// Returns the number of entries written and the hash of the last.
+fn send(node: &Client, path: &str, media: &str, body: &[u8]) -> Result<(u64, Option<Hex>)> {
+    Ok(match node.post_bytes(path, media, body)? {
+        Written::Hashes { mut hashes } => (hashes.len() as u64, hashes.pop()),
+        Written::Lines { entries, last, .. } => (entries, last),
+    })
+}
+
+fn publish_lines(node: &Client, path: &str, input: Input) -> Result<(u64, Option<Hex>)> {
     let (mut count, mut last) = (0, None);
     let mut lines = Lines::of(input);
     loop {
@@ -151,14 +152,13 @@ fn publish_lines(api: &Client, path: &str, input: Input) -> Result<(u64, Option<
         if batch.is_empty() {
             return Ok((count, last));
         }
-        let answer = api.post_bytes(path, "text/plain", &batch)?;
-        count += answer["entries"].as_u64().unwrap_or(0);
-        last = answer["last"].as_str().map(str::to_owned).or(last);
+        let (entries, hash) = send(node, path, "text/plain", &batch)?;
+        count += entries;
+        last = hash.or(last);
     }
 }
 
-/// Whole lines: at least one, and no more than have already come, so that the lines of a slow
-/// writer are published as they come.
+/// Blocks for the first line only, so that a slow writer's lines are published as they arrive.
 fn read_batch(lines: &mut Lines<Input>) -> Result<Vec<u8>> {
     let mut batch = Vec::new();
     while batch.len() < BATCH_BYTES {
@@ -170,7 +170,6 @@ fn read_batch(lines: &mut Lines<Input>) -> Result<Vec<u8>> {
     Ok(batch)
 }
 
-/// A line without its end.
 pub(super) fn trimmed(line: &[u8]) -> &[u8] {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     line.strip_suffix(b"\r").unwrap_or(line)
@@ -184,7 +183,6 @@ fn read_failed(error: &io::Error) -> Failure {
 mod tests {
     use super::*;
 
-    /// What comes before a line that is too long is published first, as it says.
     #[test]
     fn a_line_that_is_too_long_comes_after_those_before_it() {
         let long = "x".repeat(1024 * 1024 + 1);

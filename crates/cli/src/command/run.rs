@@ -1,5 +1,6 @@
-//! `osier run`: start the node, say where it is, run until Ctrl-C.
+//! `osier run`: runs the node, its local API and its relay until interrupted.
 
+mod banner;
 mod report;
 
 use std::{
@@ -11,29 +12,26 @@ use std::{
 };
 
 use osier::{Osier, RunFile};
-use osier_console::{Console, ConsoleError, Refused, RelayFigures, RelayNumbers, Settings};
-use osier_relay::{Bridge, Figures, Refusals, Server};
-use serde_json::{Value, json};
-use tokio::runtime::Runtime;
+use osier_api::{Refused, RelayNumbers};
+use osier_console::{Console, ConsoleError, RelayFigures, Settings};
+use osier_relay::{Bridge, Refusals, Server};
 
 use super::Context;
 use crate::{
     bridge::{self, Intake},
-    config::Config,
+    config::{Config, Mdns},
     destination::FIRST_TOPIC,
     exit::Exit,
     failure::{Failure, Result},
-    store_failure,
 };
 
-/// Remembers the port for other nodes, so that tickets stay good over a restart.
+/// Stores the peer port, so that tickets stay valid across restarts.
 const PORT_FILE: &str = "p2p.port";
 
 pub(crate) fn run(context: &Context) -> Result {
-    let runtime = Runtime::new()
-        .map_err(|error| Failure::other("cannot start worker threads").because(error))?;
+    let runtime = super::runtime()?;
     let ended = runtime.block_on(serve(context));
-    // A check or a backup that somebody asked for may go on for long, and nobody waits for it now.
+    // Do not wait for a long check or backup whose caller is gone.
     runtime.shutdown_background();
     ended
 }
@@ -41,9 +39,7 @@ pub(crate) fn run(context: &Context) -> Result {
 async fn serve(context: &Context) -> Result {
     let config = &context.config;
     let bridge = bridge::prepare(config);
-    let osier = open(config, &bridge)
-        .await
-        .map_err(|error| store_failure::from(&error))?;
+    let osier = open(config, &bridge).await?;
     let ended = serve_opened(context, &osier, bridge).await;
     osier.shutdown().await;
     osier.home().remove_run();
@@ -52,12 +48,11 @@ async fn serve(context: &Context) -> Result {
 
 async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Result {
     let config = &context.config;
-    let failed = |error: osier::Error| store_failure::from(&error);
-    if osier.topics().map_err(failed)?.is_empty() {
-        osier.create_topic(FIRST_TOPIC).await.map_err(failed)?;
+    if osier.topics()?.is_empty() {
+        osier.create_topic(FIRST_TOPIC).await?;
     }
-    for space in osier.spaces().map_err(failed)? {
-        space.follow().await.map_err(failed)?;
+    for space in osier.spaces()? {
+        space.follow().await?;
     }
     let attached = bridge::attach(context.out, bridge, osier)?;
     let intake = Intake::of(&attached, osier, config);
@@ -70,7 +65,7 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
         }
         None => None,
     };
-    let token = osier.new_token().map_err(failed)?;
+    let token = osier.new_token()?;
     let figures = relay.as_ref().map(figures);
     let console = start_console(context, osier, token, intake, figures).await?;
     let p2p = osier.listens_on();
@@ -83,9 +78,10 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
         api: Some(console.address()),
         relay: relay.as_ref().map(Server::address),
     };
-    osier.home().write_run(&run).map_err(failed)?;
-    let link = console.link().map_err(failed)?;
-    announce(context, osier, &run, &link)?;
+    osier.home().write_run(&run)?;
+    let link = console.link()?;
+    banner::print(context.out, osier, run, link)?;
+    context.out.note("running; Ctrl-C stops it");
     let reports = tokio::spawn(report::follow_all(context.out, osier.clone()));
     let follow_names = async {
         while topic_changes.changed().await.is_ok() {
@@ -97,7 +93,7 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
                 let ids: Vec<String> = new.topics().map(|it| it.id().short()).collect();
                 context
                     .out
-                    .note(&format!("published events go to {} now", ids.join(", ")));
+                    .note(format!("published events go to {} now", ids.join(", ")));
                 target = new;
             }
         }
@@ -105,7 +101,7 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
     let ended = tokio::select! {
         () = interrupted() => Ok(()),
         () = follow_names => Ok(()),
-        error = osier.failed() => Err(failed(error)),
+        error = osier.failed() => Err(error.into()),
     };
     context.out.note("stopping; Ctrl-C again ends it at once");
     tokio::spawn(async {
@@ -126,17 +122,17 @@ async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
         .data_dir(&config.data_dir)
         .listen(listen(config))
         .announce(config.announce_p2p.iter().copied())
-        .relays(config.relays.clone())
-        .dns(config.dns)
-        .port_mapping(config.port_mapping)
-        .replay_entries(config.replay_entries);
-    if let Some(on) = config.mdns {
-        builder = builder.mdns(on);
+        .relays(config.discovery.relays.clone())
+        .dns(config.discovery.dns)
+        .port_mapping(config.discovery.port_mapping)
+        .replay_entries(config.limits.replay_entries.get());
+    if config.discovery.mdns != Mdns::Auto {
+        builder = builder.mdns(config.discovery.mdns == Mdns::On);
     }
     builder.projection(bridge.projection()).open().await
 }
 
-/// The configured address; for port 0 the port of last time, if it is free.
+/// Port 0 reuses the last port if it is free.
 fn listen(config: &Config) -> SocketAddr {
     let mut address = config.listen_p2p;
     if address.port() != 0 {
@@ -159,11 +155,13 @@ fn remember_port(dir: &Path, p2p: Option<SocketAddr>) {
     }
 }
 
-/// What the dashboard and the metrics show of the relay.
+/// The relay's counters, for the dashboard and the metrics.
 fn figures(relay: &Server) -> RelayFigures {
     let (url, figures) = (format!("ws://{}", relay.address()), relay.figures());
     RelayFigures::new(move || {
-        let refused = refused(&figures);
+        let refused: Vec<_> = refused("event", figures.events_refused())
+            .chain(refused("request", figures.requests_refused()))
+            .collect();
         RelayNumbers {
             url: url.clone(),
             connections: figures.connections() as u64,
@@ -177,19 +175,12 @@ fn figures(relay: &Server) -> RelayFigures {
     })
 }
 
-fn refused(figures: &Figures) -> Vec<Refused> {
-    let of = |what, refusals: Refusals| {
-        let refused = move |(reason, total)| Refused {
-            what,
-            reason,
-            total,
-        };
-        refusals.into_iter().map(refused)
-    };
-    let events = of("event", figures.events_refused());
-    events
-        .chain(of("request", figures.requests_refused()))
-        .collect()
+fn refused(what: &str, counts: Refusals) -> impl Iterator<Item = Refused> {
+    counts.into_iter().map(|(reason, total)| Refused {
+        what: what.to_owned(),
+        reason: reason.to_owned(),
+        total,
+    })
 }
 
 async fn start_console(
@@ -201,98 +192,24 @@ async fn start_console(
 ) -> Result<Console> {
     let config = &context.config;
     let mut settings = Settings::new(config.listen_api, token);
-    settings.request_bytes_max = config.request_bytes_max;
-    settings.streams_max = config.streams_max;
+    settings.request_bytes_max = config.limits.request_bytes_max;
+    settings.streams_max = config.limits.streams_max.get();
     settings.origins.clone_from(&config.api_origins);
     settings.nostr = Some(intake);
     settings.relay = relay;
-    match Console::start(osier.clone(), settings.clone()).await {
-        Ok(console) => Ok(console),
-        Err(ConsoleError::Bind { listen, cause }) if config.listen_api_is_default => {
-            context.out.note(&format!(
-                "{listen} is taken ({cause}): the API takes a free port"
-            ));
-            settings.listen.set_port(0);
-            Console::start(osier.clone(), settings)
-                .await
-                .map_err(|error| no_console(&error))
-        }
-        Err(error) => Err(no_console(&error)),
-    }
-}
-
-fn no_console(error: &ConsoleError) -> Failure {
-    Failure::new(Exit::Failure, "the local API cannot be served").because(error)
-}
-
-/// Says where everything is.
-fn announce(context: &Context, osier: &Osier, run: &RunFile, link: &str) -> Result {
-    let mut topics = Vec::new();
-    for topic in osier
-        .topics()
-        .map_err(|error| store_failure::from(&error))?
+    let mut started = Console::start(osier.clone(), settings.clone()).await;
+    if let Err(ConsoleError::Bind { listen, cause }) = &started
+        && config.listen_api_is_default
     {
-        let ticket = topic
-            .ticket()
-            .map_err(|error| store_failure::from(&error))?;
-        topics.push(json!({
-            "id": topic.id(), "name": topic.name(), "ticket": ticket.to_string(),
-        }));
+        let note = format!("{listen} is taken ({cause}): the API takes a free port");
+        context.out.note(note);
+        settings.listen.set_port(0);
+        started = Console::start(osier.clone(), settings).await;
     }
-    let value = json!({
-        "node": run.node,
-        "pid": run.pid,
-        "addresses": run.addresses,
-        "p2p": run.p2p,
-        "api": run.api.map(|api| format!("http://{api}")),
-        "dashboard": link,
-        "relay": run.relay.map(|relay| format!("ws://{relay}")),
-        "data_dir": context.config.data_dir,
-        "topics": topics,
-    });
-    context.out.print(&value, &announcement(&value))?;
-    context.out.note("running; Ctrl-C stops it");
-    Ok(())
+    started.map_err(|error| Failure::other("the local API cannot be served").because(error))
 }
 
-fn announcement(value: &Value) -> String {
-    let text = |value: &Value| value.as_str().unwrap_or("-").to_owned();
-    let addresses = value["addresses"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default();
-    let addresses: Vec<String> = addresses.iter().map(text).collect();
-    let data = text(&value["data_dir"]);
-    let mut lines = vec![
-        format!("node    {}", text(&value["node"])),
-        format!("peers   {}", addresses.join(" ")),
-        format!(
-            "API     {} (token in {data}/api.token)",
-            text(&value["api"])
-        ),
-        format!(
-            "page    {} (opens once; `osier dashboard` prints another)",
-            text(&value["dashboard"])
-        ),
-        format!("relay   {}", text(&value["relay"])),
-        format!("data    {data}"),
-    ];
-    for topic in value["topics"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default()
-    {
-        lines.push(format!(
-            "topic   {} ({})",
-            text(&topic["name"]),
-            text(&topic["id"])
-        ));
-        lines.push(format!("ticket  {}", text(&topic["ticket"])));
-    }
-    lines.join("\n")
-}
-
-/// Waits for Ctrl-C, or for what a service manager sends.
+/// Waits for Ctrl-C or SIGTERM.
 async fn interrupted() {
     #[cfg(unix)]
     {
@@ -307,20 +224,4 @@ async fn interrupted() {
     }
     // Without a handler the process ends at once, which the store survives.
     let _ = tokio::signal::ctrl_c().await;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn says_where_everything_is() {
-        let value = json!({
-            "node": "aa", "addresses": ["127.0.0.1:4", "192.0.2.1:4"],
-            "api": "http://127.0.0.1:7780", "dashboard": "http://127.0.0.1:7780/#c0de",
-            "relay": "ws://127.0.0.1:7777", "data_dir": "d",
-            "topics": [{ "id": "bb", "name": "lobby", "ticket": "osier1x" }],
-        });
-        insta::assert_snapshot!(announcement(&value));
-    }
 }

@@ -1,252 +1,196 @@
-//! `osier space`: several topics as one.
+//! `osier space`: groups of topics that are joined together.
 
-use serde_json::{Value, json};
+use std::fmt::Display;
 
-use super::{Context, watch::over};
+use osier_api::{AddSpace, Space, SpaceMessage, SpaceVerdict, SpaceVersion, Spaces};
+
+use super::{Context, topic, watch};
 use crate::{
     args::SpaceCommand,
-    client::segment,
-    connection::{Missing, NodeConnection},
+    client::escape,
     exit::Exit,
     failure::{Failure, Result},
-    interrupt,
-    table::Table,
-    text,
+    output::{Output, Tone},
+    table,
+    text::{one_line, or_dash},
 };
 
 pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
+    let out = context.out;
     match command {
-        SpaceCommand::New { name } => new(context, &name),
-        SpaceCommand::Join { ticket } => join(context, &ticket),
-        SpaceCommand::Ls => list(context),
+        SpaceCommand::New { name } => new(context, name),
+        SpaceCommand::Join { ticket } => join(context, ticket),
+        SpaceCommand::Ls => list(out, &context.connect()?.get("/v1/spaces")?),
         SpaceCommand::Add { space, topic } => {
-            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-            let answer = connection
-                .api
-                .put(&topic_path(&space, &topic), &json!({}))?;
-            changed(context, &answer, &format!("{topic} is in {space}"))
+            let version = context.connect()?.put(&member_path(&space, &topic), &())?;
+            show_change(out, &version, &format!("{topic} is in {space}"))
         }
         SpaceCommand::Rm { space, topic } => {
-            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-            let answer = connection.api.delete(&topic_path(&space, &topic))?;
-            changed(context, &answer, &format!("{topic} is not in {space}"))
+            let version = context.connect()?.delete(&member_path(&space, &topic))?;
+            show_change(out, &version, &format!("{topic} is not in {space}"))
         }
-        SpaceCommand::Show { space } => {
-            let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-            let answer = connection.api.get(&path(&space))?;
-            context.out.print(&answer, &shown(&answer))
-        }
+        SpaceCommand::Show { space } => show(out, &context.connect()?.get(&path(&space))?),
         SpaceCommand::Watch {
             space,
             until_synced,
-        } => watch(context, &space, until_synced),
+        } => watch::follow(
+            context,
+            &(path(&space) + "/events"),
+            |_| None,
+            |message| {
+                out.print(&message, describe(&message))?;
+                is_last(&message, until_synced)
+            },
+        ),
     }
 }
 
 fn path(space: &str) -> String {
-    format!("/v1/spaces/{}", segment(space))
+    format!("/v1/spaces/{}", escape(space))
 }
 
-fn topic_path(space: &str, topic: &str) -> String {
-    format!("{}/topics/{}", path(space), segment(topic))
+fn member_path(space: &str, topic: &str) -> String {
+    format!("{}/topics/{}", path(space), escape(topic))
 }
 
-fn new(context: &Context, name: &str) -> Result {
-    let connection = NodeConnection::any(&context.config, Missing::Create)?;
-    let space = connection
-        .api
-        .post("/v1/spaces", &json!({ "name": name }))?;
-    let id = text::short(&space["id"]);
-    context
-        .out
-        .note(&format!("made space {name} ({id}); its ticket:"));
-    let ticket = space["ticket"].as_str().unwrap_or_default();
-    context.out.print(&space, ticket)?;
-    super::topic::warn_of_missing_address(context, &connection);
+fn new(context: &Context, name: String) -> Result {
+    let (node, out) = (context.connect_or_create()?, context.out);
+    let request = AddSpace {
+        name: Some(name),
+        ticket: None,
+    };
+    let space: Space = node.post("/v1/spaces", &request)?;
+    out.note(format!("made space {}; its ticket:", title(&space)));
+    out.print(&space, space.ticket.as_deref().unwrap_or_default())?;
+    topic::warn_of_missing_address(context, &node);
     Ok(())
 }
 
-fn join(context: &Context, ticket: &str) -> Result {
-    let connection = NodeConnection::any(&context.config, Missing::Create)?;
-    let space = connection
-        .api
-        .post("/v1/spaces", &json!({ "ticket": ticket }))?;
-    let (name, id) = (word(&space["name"]), text::short(&space["id"]));
-    context
-        .out
-        .print(&space, &format!("joined space {name} ({id})"))?;
-    if !connection.is_running() {
-        let dir = context.config.data_dir.display();
-        context
-            .out
-            .note(&format!("it syncs once `osier run --data-dir {dir}` runs"));
+fn join(context: &Context, ticket: String) -> Result {
+    let (node, out) = (context.connect_or_create()?, context.out);
+    let request = AddSpace {
+        name: None,
+        ticket: Some(ticket),
+    };
+    let space: Space = node.post("/v1/spaces", &request)?;
+    out.print(&space, format!("joined space {}", title(&space)))?;
+    if !node.is_running() {
+        out.note(format!("it syncs once {} runs", context.run_command()));
     }
     Ok(())
 }
 
-fn changed(context: &Context, answer: &Value, done: &str) -> Result {
-    let text = format!("{done}, by version {} of its list", answer["version"]);
-    context.out.print(answer, &text)
+fn show_change(out: Output, new: &SpaceVersion, change: &str) -> Result {
+    let text = format!("{change}, by version {} of its list", new.version);
+    out.print(new, text)
 }
 
-fn list(context: &Context) -> Result {
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let answer = connection.api.get("/v1/spaces")?;
-    let spaces = answer["spaces"].as_array().map_or(&[][..], Vec::as_slice);
-    if spaces.is_empty() && !context.out.json {
-        context
-            .out
-            .note("no spaces; `osier space new NAME` makes one");
+fn list(out: Output, list: &Spaces) -> Result {
+    if list.spaces.is_empty() && !out.json {
+        out.note("no spaces; `osier space new NAME` creates one");
         return Ok(());
     }
-    let mut table = Table::new(&["space", "id", "state", "topics", "version"]);
-    for space in spaces {
-        let topics = space["topics"].as_array().map_or(0, Vec::len);
-        table.row(vec![
-            word(&space["name"]),
-            text::short(&space["id"]),
-            word(&space["verdict"]),
-            topics.to_string(),
-            version(space),
-        ]);
-    }
-    context.out.print(&answer, &table.render())
+    let headings = ["space", "id", "state", "topics", "version"];
+    let rows = list.spaces.iter().map(|space| {
+        let cells = [
+            space.name.clone(),
+            space.id.short().to_owned(),
+            spaced(space.state.verdict),
+            space.state.topics.len().to_string(),
+            or_dash(space.state.version),
+        ];
+        (Tone::Plain, cells)
+    });
+    out.print(list, table::render(out, headings, rows))
 }
 
-fn shown(space: &Value) -> String {
-    let head = format!(
-        "{} ({}): {}, version {}, control topic {}",
-        word(&space["name"]),
-        text::short(&space["id"]),
-        word(&space["verdict"]),
-        version(space),
-        word(&space["control"]),
-    );
-    let topics = topics(space);
-    if topics.is_empty() {
-        head
-    } else {
-        format!("{head}\n{topics}")
+fn show(out: Output, space: &Space) -> Result {
+    let state = &space.state;
+    let mut lines = vec![format!(
+        "{}: {}, version {}, control topic {}",
+        title(space),
+        spaced(state.verdict),
+        or_dash(state.version),
+        state.control
+    )];
+    lines.push(one_line(&state.text));
+    if !state.topics.is_empty() {
+        let rows = state.topics.iter().map(|it| {
+            let cells = [it.name.clone(), it.id.short().into(), it.state.to_string()];
+            (Tone::Plain, cells)
+        });
+        lines.push(table::render(out, ["topic", "id", "state"], rows));
     }
+    out.print(space, lines.join("\n"))
 }
 
-/// The topics of a space or of a state, one a line.
-fn topics(space: &Value) -> String {
-    let listed = space["topics"].as_array().map_or(&[][..], Vec::as_slice);
-    if listed.is_empty() {
-        return String::new();
-    }
-    let mut table = Table::new(&["topic", "id", "state"]);
-    for topic in listed {
-        table.row(vec![
-            word(&topic["name"]),
-            text::short(&topic["id"]),
-            word(&topic["state"]),
-        ]);
-    }
-    table.render()
-}
-
-fn watch(context: &Context, space: &str, until_synced: bool) -> Result {
-    let connection = NodeConnection::running(&context.config)?;
-    interrupt::exit_on_ctrl_c();
-    for message in connection.api.stream(&format!("{}/events", path(space)))? {
-        let message = message.map_err(|error| over(&context.config, Some(&error), None))?;
-        let event: Value = serde_json::from_str(&message.data)
-            .map_err(|error| Failure::other("the node sent what is no event").because(error))?;
-        context.out.print(&event, &told(&event))?;
-        if let Some(end) = end(&event, until_synced) {
-            return end;
+fn is_last(message: &SpaceMessage, until_synced: bool) -> Result<bool> {
+    let problem = match message {
+        SpaceMessage::Broken { error } => return Err(watch::broken(error)),
+        _ if !until_synced => return Ok(false),
+        SpaceMessage::SpaceSynced { degraded, .. } => match degraded.len() {
+            0 => return Ok(true),
+            count => format!("{count} topics of the space could not be synced"),
+        },
+        SpaceMessage::State(state) if state.verdict == SpaceVerdict::ControlDegraded => {
+            "the space's list of topics could not be synced".to_owned()
         }
-    }
-    Err(over(&context.config, None, None))
+        _ => return Ok(false),
+    };
+    Err(Failure::new(Exit::Incomplete, problem).hint("`osier status` says why"))
 }
 
-/// How this event ends the stream, if it does.
-fn end(event: &Value, until_synced: bool) -> Option<Result> {
-    match event["type"].as_str()? {
-        "broken" => {
-            let failure = Failure::new(Exit::Store, "the stream broke off");
-            Some(Err(failure.because(word(&event["error"]))))
-        }
-        "space_synced" if until_synced => Some(settled(event)),
-        "state" if until_synced && event["verdict"] == "control_degraded" => {
-            let text = "the space's list of topics could not be synced";
-            Some(Err(
-                Failure::new(Exit::Incomplete, text).hint("`osier status` says why")
-            ))
-        }
-        _ => None,
-    }
-}
-
-/// The end of `--until-synced`.
-fn settled(event: &Value) -> Result {
-    let degraded = event["degraded"].as_array().map_or(0, Vec::len);
-    if degraded == 0 {
-        return Ok(());
-    }
-    let text = format!("{degraded} topics of the space could not be synced");
-    Err(Failure::new(Exit::Incomplete, text).hint("`osier status` says why"))
-}
-
-/// An event for people.
-fn told(event: &Value) -> String {
-    let count = |key: &str| event[key].as_array().map_or(0, Vec::len);
-    match event["type"].as_str().unwrap_or_default() {
-        "state" => {
-            let synced = |topic: &&Value| topic["state"] == "synced";
-            let listed = event["topics"].as_array().map_or(&[][..], Vec::as_slice);
-            format!(
-                "space is {}: {} of {} topics synced",
-                word(&event["verdict"]),
-                listed.iter().filter(synced).count(),
-                listed.len()
-            )
-        }
-        "space_synced" => format!(
-            "SpaceSynced: version {}, {} topics, {} degraded",
-            event["version"],
-            event["topics"],
-            count("degraded")
+fn describe(message: &SpaceMessage) -> String {
+    match message {
+        SpaceMessage::State(state) => format!(
+            "space is {}: {}",
+            spaced(state.verdict),
+            one_line(&state.text)
         ),
-        "space_withdrawn" => format!(
-            "SpaceWithdrawn: {}, waiting for {} topics",
-            word(&event["reason"]),
-            count("waiting")
-        ),
-        _ => word(&event["error"]),
+        SpaceMessage::SpaceSynced {
+            version,
+            topics,
+            degraded,
+        } => {
+            let degraded = degraded.len();
+            format!("SpaceSynced: version {version}, {topics} topics, {degraded} degraded")
+        }
+        SpaceMessage::SpaceWithdrawn { reason, waiting } => {
+            let (reason, waiting) = (spaced(reason), waiting.len());
+            format!("SpaceWithdrawn: {reason}, waiting for {waiting} topics")
+        }
+        SpaceMessage::Broken { error } => error.clone(),
     }
 }
 
-fn version(space: &Value) -> String {
-    space["version"]
-        .as_u64()
-        .map_or_else(|| "-".to_owned(), |version| version.to_string())
+fn title(space: &Space) -> String {
+    format!("{} ({})", one_line(&space.name), space.id.short())
 }
 
-fn word(value: &Value) -> String {
-    value.as_str().unwrap_or("-").replace('_', " ")
+fn spaced(snake_case: impl Display) -> String {
+    snake_case.to_string().replace('_', " ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::response;
+    use serde_json::{Value, json};
 
     #[test]
-    fn a_stream_ends_by_what_it_said() {
-        let code = |event: &Value, until_synced| {
-            let outcome = end(event, until_synced)?;
-            Some(outcome.err().map_or(Exit::Ok, |failure| failure.exit))
+    fn the_last_message_decides_the_exit_code() {
+        let code = |event: &Value, until_synced| match is_last(&response(event), until_synced) {
+            Ok(last) => last.then_some(Exit::Ok),
+            Err(failure) => Some(failure.exit),
         };
         let state = |verdict: &str| json!({ "type": "state", "verdict": verdict });
         assert_eq!(code(&state("control_pending"), true), None);
         let away = state("control_degraded");
         assert_eq!(code(&away, true), Some(Exit::Incomplete));
         assert_eq!(code(&away, false), None);
-        let synced = json!({ "type": "space_synced", "degraded": [] });
+        let synced = json!({ "type": "space_synced", "topics": 1, "degraded": [] });
         assert_eq!(code(&synced, true), Some(Exit::Ok));
-        let degraded = json!({ "type": "space_synced", "degraded": ["aa"] });
+        let degraded = json!({ "type": "space_synced", "topics": 1, "degraded": ["aa"] });
         assert_eq!(code(&degraded, true), Some(Exit::Incomplete));
         let broken = json!({ "type": "broken", "error": "no disk" });
         assert_eq!(code(&broken, false), Some(Exit::Store));

@@ -1,195 +1,152 @@
-//! `osier status`: topics, providers, and how complete history is.
+//! `osier status`: topics, their providers, and how complete their history is.
 
-use serde_json::{Value, json};
+use osier_api::{Phase, Provider, Topic};
+use serde_json::json;
 
-use super::{Context, topic};
+use super::Context;
 use crate::{
-    client::topic_path,
-    connection::{Missing, NodeConnection},
     failure::Result,
-    table::Table,
-    text,
+    output::{Output, Tone},
+    table,
+    text::{self, one_line, or_dash},
 };
 
-pub(crate) fn run(context: &Context, named: Option<&str>) -> Result {
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    if let Some(named) = named {
-        let shown = connection.api.get(&topic_path(named))?;
-        return context.out.print(&shown, &describe(context, &shown));
+pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
+    let (node, out) = (context.connect()?, context.out);
+    if let Some(topic) = topic {
+        return show_topic(out, &node.topic(topic)?);
     }
-    let node = connection.api.get("/v1/node")?;
-    let answer = connection.api.get("/v1/topics")?;
-    let topics = answer["topics"].as_array().cloned().unwrap_or_default();
-    let value = json!({
-        "node": node["node"],
-        "running": connection.is_running(),
-        "addresses": node["addresses"],
-        "version": node["version"],
-        "data_dir": node["data_dir"],
+    let (info, topics) = (node.info()?, node.topics()?.topics);
+    let heading = if node.is_running() {
+        let addresses = or_dash(text::list(&info.addresses));
+        format!("node {}, running at {addresses}", info.node)
+    } else {
+        format!("node {}, not running", info.node)
+    };
+    let mut paragraphs = vec![heading, topic_table(out, &topics)];
+    paragraphs.extend(topics.iter().filter_map(|topic| obstacles(out, topic)));
+    for topic in &topics {
+        let name = one_line(&topic.name);
+        paragraphs.extend(caveats(topic).map(|(label, text)| format!("{name}: {label}: {text}")));
+    }
+    let json = json!({
+        "node": info.node,
+        "running": node.is_running(),
+        "addresses": info.addresses,
+        "version": info.version,
+        "data_dir": info.data_dir,
         "topics": topics,
     });
-    context.out.print(&value, &whole(context, &value, &topics))
+    out.print(&json, paragraphs.join("\n\n"))
 }
 
-fn whole(context: &Context, node: &Value, topics: &[Value]) -> String {
-    let id = node["node"].as_str().unwrap_or_default();
-    let place = match node["running"].as_bool() {
-        Some(true) => format!("running at {}", text::list(&node["addresses"])),
-        _ => "not running".to_owned(),
+pub(super) fn topic_table(out: Output, topics: &[Topic]) -> String {
+    let headings = [
+        "topic", "id", "phase", "entries", "authors", "role", "writing", "coverage",
+    ];
+    let rows = topics.iter().map(|topic| {
+        let cells = [
+            topic.name.clone(),
+            topic.id.short().to_owned(),
+            topic.phase.to_string(),
+            topic.entries.to_string(),
+            topic.authors.to_string(),
+            topic.role.to_string(),
+            topic.writing.to_string(),
+            or_dash(topic.synced.as_ref().map(|synced| &synced.coverage)),
+        ];
+        (topic.status.badge.kind.tone().into(), cells)
+    });
+    table::render(out, headings, rows)
+}
+
+pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
+    let own = if topic.owned { " (this node)" } else { "" };
+    let read_only = if topic.may_write {
+        ""
+    } else {
+        " (not by this node)"
     };
-    let mut parts = vec![format!("node {id}, {place}"), topic::table(context, topics)];
-    parts.extend(topics.iter().filter_map(obstacles));
-    parts.extend(topics.iter().filter_map(caveats));
-    parts.join("\n\n")
+    let tone = topic.status.badge.kind.tone().into();
+    let mut facts = vec![
+        ("topic", one_line(&topic.name)),
+        ("id", topic.id.to_string()),
+        ("owner", format!("{}{own}", topic.owner)),
+        ("writing", format!("{}{read_only}", topic.writing)),
+        ("role", topic.role.to_string()),
+        ("rule", topic.rule.clone()),
+        ("phase", out.paint(tone, topic.phase)),
+        ("entries", topic.entries.to_string()),
+        ("authors", topic.authors.to_string()),
+        ("holes", topic.holes.to_string()),
+        ("held", topic.coverage.to_string()),
+        ("state", topic.state_hash.to_string()),
+    ];
+    facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
+    facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
+    facts.extend(caveats(topic));
+    let lines: Vec<String> = facts
+        .iter()
+        .map(|(label, value)| format!("{label:<8} {value}\n"))
+        .collect();
+    let text = lines.concat() + "\n" + &provider_table(out, topic);
+    out.print(topic, text.trim_end())
 }
 
-/// Why a topic is not complete, with the providers that it depends on; none when it is, or
-/// no node runs that could say.
-fn obstacles(topic: &Value) -> Option<String> {
-    if topic["phase"] == "offline" {
+/// Why a topic is incomplete, with the providers that it depends on.
+fn obstacles(out: Output, topic: &Topic) -> Option<String> {
+    if topic.phase == Phase::Offline {
         return None;
     }
-    let name = topic["name"].as_str().unwrap_or_default();
-    let why = format!("{name}: {}", topic["why"].as_str()?);
-    let providers = providers(topic);
-    if providers.is_empty() {
-        return Some(why);
-    }
-    Some(format!("{why}\n{}", providers.render()))
+    let why = one_line(&format!("{}: {}", topic.name, topic.why.as_ref()?));
+    let text = format!("{why}\n{}", provider_table(out, topic));
+    Some(text.trim_end().to_owned())
 }
 
-/// What a person should know of a topic that is complete as far as anybody here can know.
-fn caveats(topic: &Value) -> Option<String> {
-    let name = topic["name"].as_str().unwrap_or_default();
-    let away = text::away(&topic["synced"]).map(|away| format!("away: {away}"));
-    let forks = text::forks(topic).map(|forks| format!("forked: {forks}"));
-    let declared = declared(topic).map(|declared| format!("declared {declared}"));
-    let told: Vec<String> = away.into_iter().chain(declared).chain(forks).collect();
-    (!told.is_empty()).then(|| format!("{name}: {}", told.join("; ")))
-}
-
-fn declared(topic: &Value) -> Option<String> {
-    let at = &topic["declared_complete"];
-    at.is_u64()
-        .then(|| format!("complete by a person, at {}", text::time(at)))
-}
-
-/// One topic, a fact a line.
-pub(super) fn describe(context: &Context, topic: &Value) -> String {
-    let mut lines = vec![
-        (
-            "topic",
-            topic["name"].as_str().unwrap_or_default().to_owned(),
-        ),
-        ("id", topic["id"].as_str().unwrap_or_default().to_owned()),
-        ("owner", owner(topic)),
-        ("writing", writing(topic)),
-        (
-            "role",
-            topic["role"].as_str().unwrap_or_default().to_owned(),
-        ),
-        (
-            "rule",
-            topic["rule"].as_str().unwrap_or_default().to_owned(),
-        ),
-        ("phase", text::phase(context.out, &topic["phase"])),
-        ("entries", topic["entries"].to_string()),
-        ("authors", topic["authors"].to_string()),
-        ("holes", topic["holes"].to_string()),
-        ("held", text::coverage(&topic["coverage"])),
-        (
-            "state",
-            topic["state_hash"].as_str().unwrap_or_default().to_owned(),
-        ),
-    ];
-    if topic["synced"].is_object() {
-        lines.push(("synced", text::synced(&topic["synced"])));
-    }
-    if let Some(why) = topic["why"].as_str() {
-        lines.push(("why", why.to_owned()));
-    }
-    lines.extend(text::away(&topic["synced"]).map(|away| ("away", away)));
-    lines.extend(declared(topic).map(|declared| ("declared", declared)));
-    lines.extend(text::forks(topic).map(|forks| ("forks", forks)));
-    let lines: Vec<String> = lines
+/// Labelled facts that matter even when a topic is complete.
+fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
+    let away = text::list(topic.synced.iter().flat_map(|synced| &synced.away));
+    let declared = topic
+        .declared_complete
+        .map(|at| format!("complete by a person, at {}", osier_api::time(at)));
+    let forks = text::list(&topic.forks).map(|forks| match topic.more_forks {
+        0 => forks,
+        more => format!("{forks} and {more} more"),
+    });
+    [("away", away), ("declared", declared), ("forks", forks)]
         .into_iter()
-        .map(|(name, value)| format!("{name:<8} {value}"))
-        .collect();
-    let providers = providers(topic);
-    if providers.is_empty() {
-        return lines.join("\n");
+        .filter_map(|(label, text)| Some((label, text?)))
+}
+
+fn provider_table(out: Output, topic: &Topic) -> String {
+    if topic.providers.is_empty() {
+        return String::new();
     }
-    format!("{}\n\n{}", lines.join("\n"), providers.render())
-}
-
-fn writing(topic: &Value) -> String {
-    let writing = topic["writing"].as_str().unwrap_or_default();
-    let may = match topic["may_write"].as_bool() {
-        Some(false) => " (not by this node)",
-        _ => "",
-    };
-    format!("{writing}{may}")
-}
-
-fn owner(topic: &Value) -> String {
-    let owner = topic["owner"].as_str().unwrap_or_default();
-    let own = if topic["owned"].as_bool() == Some(true) {
-        " (this node)"
-    } else {
-        ""
-    };
-    format!("{owner}{own}")
-}
-
-fn providers(topic: &Value) -> Table {
     let headings = [
         "provider", "rank", "role", "link", "received", "deadline", "outcome",
     ];
-    let mut table = Table::new(&headings);
-    for provider in topic["providers"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default()
-    {
-        table.row(provider_row(provider));
-    }
-    table
+    table::render(out, headings, topic.providers.iter().map(provider_row))
 }
 
-fn provider_row(provider: &Value) -> Vec<String> {
-    let rank = match provider["rank"].as_u64() {
-        Some(rank) => rank.to_string(),
-        None => "not trusted".to_owned(),
-    };
-    let link = if provider["connected"].as_bool() == Some(true) {
-        "up"
-    } else {
-        "down"
-    };
-    let outcome = provider["outcome"].as_str().unwrap_or("-");
-    let outcome = match provider["why"].as_str() {
-        Some(why) => format!("{outcome}: {why}"),
-        None => outcome.to_owned(),
-    };
-    let received = match provider["expected"].as_u64() {
-        Some(expected) => format!("{}/{expected}", provider["received"]),
-        None => provider["received"].to_string(),
-    };
-    let deadline = provider["deadline_ms"].as_u64();
-    vec![
-        text::short(&provider["node"]),
-        rank,
-        provider["role"].as_str().unwrap_or("-").to_owned(),
-        link.to_owned(),
-        received,
-        deadline.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms")),
-        outcome,
-    ]
+fn provider_row(provider: &Provider) -> (Tone, [String; 7]) {
+    let rank = provider.rank.map(|rank| rank.to_string());
+    let expected = provider.expected.map(|total| format!("/{total}"));
+    let cells = [
+        provider.node.short().to_owned(),
+        rank.unwrap_or_else(|| "not trusted".to_owned()),
+        provider.role.to_string(),
+        if provider.connected { "up" } else { "down" }.to_owned(),
+        format!("{}{}", provider.received, expected.unwrap_or_default()),
+        or_dash(provider.deadline_ms.map(|ms| format!("{ms} ms"))),
+        format!("{}: {}", provider.outcome, provider.why),
+    ];
+    (Tone::Plain, cells)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::response;
 
     #[test]
     fn what_is_in_the_way_is_reported_and_nothing_else() {
@@ -202,13 +159,13 @@ mod tests {
             }],
         });
         assert_eq!(
-            obstacles(&topic).unwrap(),
+            obstacles(Output::default(), &response(&topic)).unwrap(),
             "photos: No trusted provider could complete it.\n\
              PROVIDER  RANK  ROLE     LINK  RECEIVED  DEADLINE  OUTCOME\n\
              aabbccdd  100   archive  down  0         -         silent: it said nothing for too \
              long after it was asked"
         );
-        topic["why"] = Value::Null;
-        assert_eq!(obstacles(&topic), None);
+        topic["why"] = json!(null);
+        assert_eq!(obstacles(Output::default(), &response(&topic)), None);
     }
 }

@@ -1,19 +1,19 @@
-//! `osier trust`: this node's own list of whose word counts.
+//! `osier trust` edits this node's trust list; `grant` and `revoke` edit that of every member.
 
-use serde_json::{Value, json};
+use osier_api::{Distrusted, SetTrust, Trust, Trusted};
 
 use super::Context;
 use crate::{
-    args::TrustCommand,
-    client::{segment, topic_path},
-    connection::{Missing, NodeConnection},
+    args::{GrantArgs, TrustCommand},
+    client::{escape, topic_path},
     failure::Result,
-    table::Table,
+    output::Tone,
+    table,
+    text::or_dash,
 };
 
 pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let path = |topic: &str, node: &str| format!("{}/trust/{}", topic_path(topic), segment(node));
+    let (client, out) = (context.connect()?, context.out);
     match command {
         TrustCommand::Add {
             topic,
@@ -21,45 +21,61 @@ pub(crate) fn run(context: &Context, command: TrustCommand) -> Result {
             rank,
             role,
         } => {
-            let standing = json!({ "rank": rank, "role": role });
-            let answer = connection.api.put(&path(&topic, &node), &standing)?;
+            let trusted: Trusted = client.put(&path(&topic, "trust", &node), &body(rank, &role))?;
             let text = format!("{node} is trusted as {role} with rank {rank} in {topic}");
-            context.out.print(&answer, &text)
+            out.print(&trusted, text)
         }
         TrustCommand::Rm { topic, node } => {
-            let answer = connection.api.delete(&path(&topic, &node))?;
-            context.out.print(
-                &answer,
-                &format!("{node} does not count in {topic} any more"),
-            )
+            let removed: Distrusted = client.delete(&path(&topic, "trust", &node))?;
+            out.print(&removed, format!("{node} is no longer trusted in {topic}"))
         }
         TrustCommand::Ls { topic } => {
-            let answer = connection
-                .api
-                .get(&format!("{}/trust", topic_path(&topic)))?;
-            context.out.print(&answer, &table(&answer))
+            let list: Trust = client.get(&format!("{}/trust", topic_path(&topic)))?;
+            let headings = ["node", "trusted", "rank", "role", "by"];
+            let rows = list.trust.iter().map(|it| (Tone::Plain, row(it)));
+            out.print(&list, table::render(out, headings, rows))
         }
     }
 }
 
-fn table(answer: &Value) -> String {
-    let mut table = Table::new(&["node", "trusted", "rank", "role", "by"]);
-    for row in answer["trust"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default()
-    {
-        let trusted = row["trusted"].as_bool() == Some(true);
-        let text = |key: &str| row[key].as_str().unwrap_or("-").to_owned();
-        table.row(vec![
-            text("node"),
-            if trusted { "yes" } else { "no" }.to_owned(),
-            row["rank"]
-                .as_u64()
-                .map_or_else(|| "-".to_owned(), |rank| rank.to_string()),
-            text("role"),
-            text("source"),
-        ]);
+pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
+    let GrantArgs {
+        topic,
+        node,
+        rank,
+        role,
+    } = args;
+    let path = path(topic, "grants", node);
+    let granted: Trusted = context.connect()?.put(&path, &body(*rank, role))?;
+    let text = format!("everybody in {topic} may count on {node} as {role} with rank {rank}");
+    context.out.print(&granted, text)
+}
+
+pub(crate) fn revoke(context: &Context, topic: &str, node: &str, after: Option<&str>) -> Result {
+    let query = after.map_or_else(String::new, |hash| format!("?after={}", escape(hash)));
+    let path = path(topic, "grants", node) + &query;
+    let revoked: Distrusted = context.connect()?.delete(&path)?;
+    let text = format!("revoked {node} in {topic}; members apply this as they sync");
+    context.out.print(&revoked, text)
+}
+
+fn path(topic: &str, list: &str, node: &str) -> String {
+    format!("{}/{list}/{}", topic_path(topic), escape(node))
+}
+
+fn body(rank: u16, role: &str) -> SetTrust {
+    SetTrust {
+        rank: Some(rank),
+        role: Some(role.to_owned()),
     }
-    table.render()
+}
+
+fn row(entry: &Trusted) -> [String; 5] {
+    [
+        entry.node.to_string(),
+        if entry.trusted { "yes" } else { "no" }.to_owned(),
+        or_dash(entry.rank),
+        or_dash(entry.role),
+        entry.source.clone(),
+    ]
 }

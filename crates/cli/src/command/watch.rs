@@ -1,15 +1,13 @@
-//! `osier watch`: the stream that an app would see.
-
-use std::io;
+//! `osier watch`: follows a topic's event stream.
 
 use indicatif::ProgressBar;
-use serde_json::Value;
+use osier_api::{Coverage, Event, Message, Phase, State, Synced};
+use serde::de::DeserializeOwned;
 
 use super::Context;
 use crate::{
     args::WatchArgs,
-    config::Config,
-    connection::NodeConnection,
+    client::{escape, topic_path},
     exit::Exit,
     failure::{Failure, Result},
     interrupt,
@@ -18,200 +16,151 @@ use crate::{
 };
 
 pub(crate) fn run(context: &Context, args: &WatchArgs) -> Result {
-    let connection = NodeConnection::running(&context.config)?;
+    let path = events_path(&args.topic, &args.from);
+    let resume = |message: &Message| Some(format!("--from {}", message.position));
+    let mut bar = None;
+    let mut until_synced = UntilSynced::default();
+    follow(context, &path, resume, |message| {
+        show(context.out, &mut bar, &message)?;
+        Ok(args.until_synced && until_synced.is_last(&message)?)
+    })
+}
+
+pub(super) fn events_path(topic: &str, from: &str) -> String {
+    format!("{}/events?from={}", topic_path(topic), escape(from))
+}
+
+/// Passes each message to `handle` until it returns `true`. If the stream ends first, the error
+/// names the arguments that `resume` returned for the last message.
+pub(super) fn follow<T: DeserializeOwned>(
+    context: &Context,
+    path: &str,
+    resume: impl Fn(&T) -> Option<String>,
+    mut handle: impl FnMut(T) -> Result<bool>,
+) -> Result {
     interrupt::exit_on_ctrl_c();
-    let mut screen = Screen::new(context.out);
-    let mut ending = UntilSynced::default();
-    for message in connection.api.events(&args.topic, &args.from)? {
-        let message = match message {
-            Ok(message) => message,
-            Err(error) => return Err(screen.over(&context.config, Some(&error))),
+    let mut messages = context.connect_running()?.stream(path)?;
+    let mut arguments = None;
+    let cause = loop {
+        let message = match messages.next() {
+            Some(Ok(message)) => message,
+            Some(Err(error)) => break error.to_string(),
+            None => break "the node left or rejoined the topic".to_owned(),
         };
-        let event: Value = serde_json::from_str(&message.data)
-            .map_err(|error| Failure::other("the node sent what is no event").because(error))?;
-        screen.show(&event)?;
-        if args.until_synced
-            && let Some(end) = ending.judge(&event)
-        {
-            screen.clear();
-            return end;
+        arguments = resume(&message);
+        if handle(message)? {
+            return Ok(());
         }
-    }
-    Err(screen.over(&context.config, None))
+    };
+    let with = arguments.map_or_else(String::new, |it| format!(" with {it}"));
+    let (start, repeat) = (context.run_command(), format!("repeat this command{with}"));
+    Err(match context.connect_running() {
+        Ok(_) => Failure::other("the event stream ended")
+            .because(cause)
+            .hint(repeat),
+        Err(failure) => Failure::new(failure.exit, "the node has stopped")
+            .hint(format!("Start it with {start}, then {repeat}")),
+    })
 }
 
-/// Why a stream of events ended that has no end; `from` are the arguments to go on with.
-pub(super) fn over(config: &Config, broke: Option<&io::Error>, from: Option<&str>) -> Failure {
-    let go_on = from.map_or_else(String::new, |from| format!(", and go on with {from}"));
-    if let Err(failure) = NodeConnection::running(config) {
-        let stopped = Failure::new(failure.exit, "the node has stopped");
-        return stopped.hint(format!("Start it with `osier run`{go_on}"));
+/// On a terminal, progress events drive `bar` instead of being printed.
+fn show(out: Output, bar: &mut Option<ProgressBar>, message: &Message) -> Result {
+    if out.json {
+        return out.json_line(message);
     }
-    let failure = Failure::other("the stream of events ended");
-    match broke {
-        Some(error) => failure.because(error).hint(format!("Call it again{go_on}")),
-        None => failure
-            .because("the node does not follow the topic any more, or follows it anew")
-            .hint(format!("See `osier topic ls`{go_on}")),
-    }
-}
-
-/// Prints events: JSON a line, or sentences with a bar while a session moves.
-struct Screen {
-    out: Output,
-    bar: Option<ProgressBar>,
-    /// Where a later watch goes on.
-    position: Option<String>,
-}
-
-impl Screen {
-    fn new(out: Output) -> Self {
-        Self {
-            out,
-            bar: None,
-            position: None,
-        }
-    }
-
-    fn show(&mut self, event: &Value) -> Result {
-        if let Some(at) = event["position"].as_str() {
-            self.position = Some(at.to_owned());
-        }
-        if self.out.json {
-            return self.out.json_line(event);
-        }
-        match event["type"].as_str() {
-            Some("progress") if self.out.shows_progress() => {
-                self.draw(event);
-                return Ok(());
+    match message.event {
+        Event::Progress {
+            received, expected, ..
+        } if out.shows_progress() => {
+            let bar = bar.get_or_insert_with(|| progress::spinner(out, "sync"));
+            match (expected, bar.length()) {
+                (Some(expected), None) => *bar = progress::count(out, "sync", expected),
+                (Some(expected), Some(_)) => bar.set_length(expected),
+                (None, _) => {}
             }
-            Some("entry" | "progress") => {}
-            _ => self.clear(),
+            bar.set_position(received);
+            return Ok(());
         }
-        let line = text::event(self.out, event);
-        match &self.bar {
-            Some(bar) => bar.suspend(|| self.out.line(&line)),
-            None => self.out.line(&line),
-        }
+        Event::Entry { .. } => {}
+        _ => *bar = None,
     }
-
-    fn draw(&mut self, event: &Value) {
-        let out = self.out;
-        let bar = self
-            .bar
-            .get_or_insert_with(|| progress::spinner(out, "sync"));
-        if let Some(expected) = event["expected"].as_u64() {
-            if bar.length().is_none() {
-                bar.finish_and_clear();
-                *bar = progress::count(out, "sync", expected);
-            }
-            bar.set_length(expected);
-        }
-        bar.set_position(event["received"].as_u64().unwrap_or(0));
-    }
-
-    /// Why the stream ended, and how to go on behind what was shown.
-    fn over(&mut self, config: &Config, broke: Option<&io::Error>) -> Failure {
-        self.clear();
-        let from = self.position.as_ref().map(|at| format!("--from {at}"));
-        over(config, broke, from.as_deref())
-    }
-
-    fn clear(&mut self) {
-        if let Some(bar) = self.bar.take() {
-            bar.finish_and_clear();
-        }
+    let line = text::event(out, &message.event);
+    match bar {
+        Some(bar) => bar.suspend(|| out.line(line)),
+        None => out.line(line),
     }
 }
 
-/// Decides when `--until-synced` ends, and how.
+/// Decides when `--until-synced` exits, and with which result.
 #[derive(Debug, Default)]
 struct UntilSynced {
-    /// A state said how it ends: once the entries up to this place have been shown.
-    settled: Option<(u64, Result)>,
+    /// A state precedes the entries that it counts, so its result waits for this log position.
+    pending: Option<(u64, Result)>,
 }
 
 impl UntilSynced {
-    fn judge(&mut self, event: &Value) -> Option<Result> {
-        match event["type"].as_str()? {
-            "state" => self.judge_state(event),
-            "entry" => self.judge_place(place(event)),
-            "history_synced" => {
-                self.settled = None;
-                // Those who are still asked may say more, or never a word.
-                Some(end(event["coverage"] == "complete"))
+    fn is_last(&mut self, message: &Message) -> Result<bool> {
+        match &message.event {
+            Event::State(state) => self.pending = settled(state).map(|result| (state.upto, result)),
+            Event::Entry { .. } => {}
+            // Providers that are still pending may never answer, so do not wait for them.
+            Event::HistorySynced(synced) => return require_complete(synced).map(|()| true),
+            Event::HistorySyncFailed { .. } | Event::Diverged { .. } => {
+                return Err(incomplete(&message.event.to_string()));
             }
-            "history_sync_failed" | "diverged" => {
-                let why = text::event(Output::detect(true), event);
-                Some(Err(incomplete().because(why.trim_start_matches("== "))))
-            }
-            "broken" => {
-                let why = event["error"].as_str().unwrap_or_default().to_owned();
-                Some(Err(
-                    Failure::new(Exit::Store, "the stream broke off").because(why)
-                ))
-            }
-            _ => None,
+            Event::Broken { error } => return Err(broken(error)),
+            _ => return Ok(false),
+        }
+        let position = message.position.parse().unwrap_or(0);
+        match self.pending.take_if(|(upto, _)| *upto <= position) {
+            Some((_, result)) => result.map(|()| true),
+            None => Ok(false),
         }
     }
+}
 
-    fn judge_state(&mut self, state: &Value) -> Option<Result> {
-        let outcome = match state["phase"].as_str()? {
-            "synced" => end(state["synced"]["coverage"] == "complete"),
-            "diverged" => Err(incomplete().because("trusted providers disagree")),
-            "failed" => Err(incomplete()
-                .because("no trusted provider could complete it")
-                .hint("`osier status` says why")),
-            _ => {
-                self.settled = None;
-                return None;
-            }
-        };
-        let upto = state["upto"].as_u64().unwrap_or(0);
-        self.settled = Some((upto, outcome));
-        self.judge_place(place(state))
-    }
-
-    fn judge_place(&self, place: u64) -> Option<Result> {
-        let (upto, outcome) = self.settled.as_ref()?;
-        (place >= *upto).then(|| outcome.clone())
+fn settled(state: &State) -> Option<Result> {
+    match state.phase {
+        Phase::Synced => state.synced.as_ref().map(require_complete),
+        Phase::Diverged => Some(Err(incomplete("trusted providers disagree"))),
+        Phase::Failed => Some(Err(incomplete("no trusted provider could complete it"))),
+        Phase::Syncing | Phase::Behind | Phase::Offline => None,
     }
 }
 
-fn place(event: &Value) -> u64 {
-    event["position"]
-        .as_str()
-        .and_then(|at| at.parse().ok())
-        .unwrap_or(0)
-}
-
-fn end(complete: bool) -> Result {
-    if complete {
-        return Ok(());
+fn require_complete(synced: &Synced) -> Result {
+    match synced.coverage {
+        Coverage::Complete => Ok(()),
+        Coverage::From { .. } => Err(incomplete("it reaches back to a floor only")
+            .hint("Wait for an archive of the topic, or trust one with `osier trust add`")),
     }
-    let next = "Ask a node that archives the topic: `osier trust add`, or wait for it to appear";
-    Err(incomplete()
-        .because("it reaches back to a floor only")
-        .hint(next))
 }
 
-fn incomplete() -> Failure {
+fn incomplete(cause: &str) -> Failure {
     Failure::new(Exit::Incomplete, "history is not complete")
+        .because(cause)
+        .hint("`osier status` says why")
+}
+
+pub(super) fn broken(cause: &str) -> Failure {
+    Failure::new(Exit::Store, "the stream broke off").because(cause)
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn exit(ending: &mut UntilSynced, event: &Value) -> Option<Exit> {
-        let outcome = ending.judge(event)?;
-        Some(outcome.err().map_or(Exit::Ok, |failure| failure.exit))
+        match ending.is_last(&crate::tests::response(event)) {
+            Ok(last) => last.then_some(Exit::Ok),
+            Err(failure) => Some(failure.exit),
+        }
     }
 
     #[test]
-    fn ends_with_the_word_on_history() {
+    fn a_verdict_ends_the_watch() {
         let floor = json!({ "from": { "floor": { "time": 1, "hash": "aa" } } });
         let synced = |coverage: &Value| {
             let kind = "history_synced";

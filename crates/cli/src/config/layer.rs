@@ -1,274 +1,230 @@
-//! Where a value comes from, and which one wins.
+//! Merges defaults, file, environment and flags, in rising precedence, and tracks each origin.
 
 use std::{
-    collections::BTreeMap,
-    fmt, fs,
+    fs,
     path::{Path, PathBuf},
-    str::FromStr,
 };
 
-use toml::{Table, Value};
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IntoDeserializer},
+};
+use toml::{Value, de::DeTable};
 
-use super::{default_data_dir, key, key::KEYS, nearest, usage};
 use crate::failure::{Failure, Result};
 
-/// The file that is read when none is named, if it is there.
-const FILE: &str = "osier.toml";
+/// Defines the keys, their order and their defaults, so the reference cannot go stale.
+pub(super) const REFERENCE: &str = include_str!("../../../../docs/reference/osier.toml");
 
-/// What the command line says of settings.
-#[derive(Debug, Clone, Default)]
+const DEFAULT_FILE: &str = "osier.toml";
+
+/// Settings from the command line.
+#[derive(Debug, Default)]
 pub(crate) struct Flags {
-    /// `--config`.
     pub(crate) file: Option<PathBuf>,
-    /// Key and value.
     pub(crate) values: Vec<(&'static str, String)>,
 }
 
-/// Where a value comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// The command line.
-    Flag,
-    /// This variable.
-    Environment(&'static str),
-    /// This file.
-    File(PathBuf),
-    /// Nobody chose it.
-    Default,
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Flag => f.write_str("flag"),
-            Self::Environment(name) => write!(f, "environment, {name}"),
-            Self::File(path) => write!(f, "file, {}", path.display()),
-            Self::Default => f.write_str("default"),
-        }
-    }
-}
-
-/// The winning value of every key.
-#[derive(Debug, Clone)]
+/// The effective value of every setting.
+#[derive(Debug)]
 pub(crate) struct Layers {
-    values: BTreeMap<&'static str, (Value, Origin)>,
+    pub(crate) settings: Vec<Setting>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Setting {
+    /// Dotted, as in `relay.topic`.
+    pub(crate) key: String,
+    pub(crate) value: Value,
+    pub(crate) origin: Origin,
+    default: Value,
+}
+
+#[derive(Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub(crate) enum Origin {
+    Default,
+    #[strum(to_string = "file, {path}")]
+    File {
+        path: String,
+        line: usize,
+    },
+    #[strum(to_string = "environment, {0}")]
+    Environment(String),
+    Flag,
 }
 
 impl Layers {
-    /// Reads the file and the environment of this process.
     pub(crate) fn load(flags: &Flags) -> Result<Self> {
         let var = |name: &str| std::env::var(name).ok();
-        let named = flags
-            .file
-            .clone()
-            .or_else(|| var("OSIER_CONFIG").map(PathBuf::from));
-        let file = match named {
-            Some(path) => Some((read(&path)?, path)),
-            None if Path::new(FILE).exists() => Some((read(Path::new(FILE))?, FILE.into())),
-            None => None,
-        };
-        Self::merge(flags, var, file)
+        let named = flags.file.clone().or(var("OSIER_CONFIG").map(Into::into));
+        let path = named.as_deref().unwrap_or(Path::new(DEFAULT_FILE));
+        if named.is_none() && !path.exists() {
+            return Self::merge(flags, var, None);
+        }
+        let name = path.display().to_string();
+        let text = fs::read_to_string(path).map_err(|error| {
+            Failure::usage(format!("cannot read the settings file {name}")).because(error)
+        })?;
+        Self::merge(flags, var, Some((&text, &name)))
     }
 
-    /// Merges from the lowest layer to the highest.
+    /// `file` is the text of the settings file and its path.
     pub(crate) fn merge(
         flags: &Flags,
         var: impl Fn(&str) -> Option<String>,
-        file: Option<(String, PathBuf)>,
+        file: Option<(&str, &str)>,
     ) -> Result<Self> {
-        let mut values = BTreeMap::new();
-        for key in KEYS {
-            let value = key
-                .default
-                .map_or_else(|| Value::String(default_data_dir(&var)), parse_default);
-            values.insert(key.name, (value, Origin::Default));
-        }
-        let mut layers = Self { values };
-        if let Some((text, path)) = file {
-            layers.add_file(&text, &path)?;
-        }
-        for key in KEYS {
-            if let Some(text) = var(key.env) {
-                layers.add_text(key.name, &text, Origin::Environment(key.env))?;
+        let mut settings = Vec::new();
+        for (key, mut default, _) in parse(REFERENCE).expect("the reference is valid TOML") {
+            if key == "data_dir" {
+                default = default_data_dir(&var).into();
             }
+            settings.push(Setting {
+                key,
+                value: default.clone(),
+                origin: Origin::Default,
+                default,
+            });
         }
-        for (name, text) in &flags.values {
-            layers.add_text(name, text, Origin::Flag)?;
+        let mut layers = Self { settings };
+        if let Some((text, path)) = file {
+            layers.add_file(text, path)?;
+        }
+        for setting in &mut layers.settings {
+            if let Some(text) = var(&setting.variable()) {
+                setting.set_text(&text, Origin::Environment(setting.variable()))?;
+            }
+            if let Some((_, text)) = flags.values.iter().find(|(key, _)| *key == setting.key) {
+                setting.set_text(text, Origin::Flag)?;
+            }
         }
         Ok(layers)
     }
 
-    fn add_file(&mut self, text: &str, path: &Path) -> Result {
-        let table: Table = text.parse().map_err(|error: toml::de::Error| {
-            let before = error.span().map_or(0, |span| span.start).min(text.len());
-            let line = text.as_bytes()[..before]
-                .split(|byte| *byte == b'\n')
-                .count();
-            let what = format!("line {line} of {} is not valid TOML", path.display());
-            usage(what).because(error.message())
+    fn add_file(&mut self, text: &str, path: &str) -> Result {
+        let line_at = |offset| 1 + text.bytes().take(offset).filter(|b| *b == b'\n').count();
+        let assignments = parse(text).map_err(|error| {
+            let line = line_at(error.span().map_or(0, |span| span.start));
+            Failure::usage(format!("line {line} of {path} is not valid TOML"))
+                .because(error.message())
         })?;
-        let mut found = Vec::new();
-        flatten("", &table, &mut found);
-        for (name, value) in found {
-            let Some(key) = key::find(&name) else {
-                return Err(unknown(&name, path));
+        for (key, value, offset) in assignments {
+            let (path, line) = (path.to_owned(), line_at(offset));
+            let Some(setting) = self.settings.iter_mut().find(|it| it.key == key) else {
+                return Err(Failure::usage(format!("line {line} of {path} sets {key}"))
+                    .because("there is no such key")
+                    .hint(suggest(&key, self.settings.iter().map(|it| it.key.clone()))));
             };
-            self.values
-                .insert(key.name, (value, Origin::File(path.to_owned())));
+            setting.value = value;
+            setting.origin = Origin::File { path, line };
         }
         Ok(())
     }
 
-    /// A value from a layer that has only text takes the type of the default.
-    fn add_text(&mut self, name: &'static str, text: &str, origin: Origin) -> Result {
-        let (value, _) = &self.values[name];
-        let parsed = match value {
-            Value::Boolean(_) => text.parse().ok().map(Value::Boolean),
-            Value::Integer(_) => text.parse().ok().map(Value::Integer),
-            Value::Array(_) if text.trim_start().starts_with('[') => parse_value(text),
-            Value::Array(_) => Some(Value::Array(
-                text.split(',')
-                    .map(str::trim)
-                    .filter(|part| !part.is_empty())
-                    .map(|part| Value::String(part.to_owned()))
-                    .collect(),
-            )),
-            _ => Some(Value::String(text.to_owned())),
-        };
-        let Some(parsed) = parsed else {
-            let expected = match value {
-                Value::Boolean(_) => "true or false",
-                Value::Array(_) => "texts separated by commas, or a list in TOML",
-                _ => "a whole number",
-            };
-            let what = format!("{name} ({origin}) is {text:?}");
-            return Err(usage(what).because(format!("expected {expected}")));
-        };
-        self.values.insert(name, (parsed, origin));
-        Ok(())
-    }
-
-    /// Every key with its value and origin, in the order of [`KEYS`].
-    pub(crate) fn all(&self) -> impl Iterator<Item = (&'static str, &Value, &Origin)> {
-        KEYS.iter().map(|key| {
-            let (value, origin) = &self.values[key.name];
-            (key.name, value, origin)
+    pub(super) fn extract<T: DeserializeOwned>(&self) -> Result<T> {
+        let mut tree = serde_json::Value::Null;
+        for Setting { key, value, .. } in &self.settings {
+            let leaf = key.split('.').fold(&mut tree, |node, name| &mut node[name]);
+            *leaf = serde_json::json!(value);
+        }
+        serde_path_to_error::deserialize(tree).map_err(|error| {
+            // An error inside a list has a path such as `relay.route[0].filter`.
+            let path = error.path().to_string();
+            let key = path.split('[').next().unwrap_or_default();
+            let Setting { value, default, .. } = self.get(key);
+            if value.same_type(default) {
+                return self.invalid(key, &error.inner().to_string());
+            }
+            let (expected, found) = (default.type_str(), value.type_str());
+            self.invalid(key, &format!("expected {expected}, found {found}"))
         })
     }
 
-    /// Who chose a value.
-    pub(crate) fn origin(&self, name: &'static str) -> &Origin {
-        &self.values[name].1
+    pub(super) fn get(&self, key: &str) -> &Setting {
+        let setting = self.settings.iter().find(|it| it.key == key);
+        setting.expect("every field of `Config` is in the reference")
     }
 
-    /// The failure that says what is wrong with a value, and where it comes from.
-    pub(crate) fn invalid(&self, name: &'static str, why: &str) -> Failure {
-        let (value, origin) = &self.values[name];
-        usage(format!("{name} ({origin}) is {value}")).because(why)
+    pub(super) fn is_default(&self, key: &str) -> bool {
+        self.get(key).origin == Origin::Default
     }
 
-    pub(super) fn text(&self, name: &'static str) -> Result<String> {
-        let text = self.values[name].0.as_str().map(str::to_owned);
-        text.ok_or_else(|| self.invalid(name, "expected text in quotes"))
+    pub(super) fn invalid(&self, key: &str, why: &str) -> Failure {
+        let setting = self.get(key);
+        let hint = format!("The default is {}", setting.default);
+        setting.invalid(why).hint(hint)
+    }
+}
+
+impl Setting {
+    pub(super) fn variable(&self) -> String {
+        format!("OSIER_{}", self.key.replace('.', "_").to_uppercase())
     }
 
-    pub(super) fn parsed<T: FromStr>(&self, name: &'static str, expected: &str) -> Result<T> {
-        let text = self.text(name)?;
-        text.parse()
-            .map_err(|_| self.invalid(name, &format!("expected {expected}")))
-    }
-
-    pub(super) fn one_of(&self, name: &'static str, allowed: &[&str]) -> Result<String> {
-        let text = self.text(name)?;
-        if allowed.contains(&text.as_str()) {
-            return Ok(text);
-        }
-        Err(self.invalid(name, &format!("expected one of {}", allowed.join(", "))))
-    }
-
-    pub(super) fn flag(&self, name: &'static str) -> Result<bool> {
-        let flag = self.values[name].0.as_bool();
-        flag.ok_or_else(|| self.invalid(name, "expected true or false"))
-    }
-
-    pub(super) fn number(&self, name: &'static str, least: u64) -> Result<u64> {
-        let number = self.values[name].0.as_integer();
-        let number = number.and_then(|number| u64::try_from(number).ok());
-        number
-            .filter(|number| *number >= least)
-            .ok_or_else(|| self.invalid(name, &format!("expected a whole number from {least}")))
-    }
-
-    pub(super) fn list(&self, name: &'static str) -> Result<Vec<String>> {
-        let items = self.values[name].0.as_array();
-        let texts = items.and_then(|items| {
-            items
-                .iter()
-                .map(|item| item.as_str().map(str::to_owned))
-                .collect()
-        });
-        texts.ok_or_else(|| self.invalid(name, "expected a list of texts"))
-    }
-
-    /// A list of tables, each with just these keys, whose values are texts in the same order.
-    pub(super) fn tables<const N: usize>(
-        &self,
-        name: &'static str,
-        keys: [&str; N],
-    ) -> Result<Vec<[String; N]>> {
-        let why = || {
-            format!(
-                "expected tables, each with the texts {}",
-                keys.join(" and ")
-            )
+    /// Flags and variables are untyped, so they are parsed as the type of the default.
+    fn set_text(&mut self, text: &str, origin: Origin) -> Result {
+        self.value = text.into();
+        self.origin = origin;
+        let (parsed, expected) = match self.default {
+            Value::Boolean(_) => (text.parse().ok().map(Value::Boolean), "true or false"),
+            Value::Integer(_) => (text.parse().ok().map(Value::Integer), "a whole number"),
+            Value::Array(_) => (parse_list(text.trim()), "a comma-separated or TOML list"),
+            _ => return Ok(()),
         };
-        let invalid = || self.invalid(name, &why());
-        let items = self.values[name].0.as_array().ok_or_else(invalid)?;
-        let read = |item: &Value| {
-            let table = item.as_table().filter(|table| table.len() == N)?;
-            let texts = keys.map(|key| table.get(key).and_then(Value::as_str).map(str::to_owned));
-            let texts: Option<Vec<String>> = texts.into_iter().collect();
-            texts?.try_into().ok()
+        self.value = parsed.ok_or_else(|| self.invalid(&format!("expected {expected}")))?;
+        Ok(())
+    }
+
+    fn invalid(&self, why: &str) -> Failure {
+        let origin = match &self.origin {
+            Origin::File { path, line } => format!("line {line} of {path}"),
+            other => other.to_string(),
         };
-        let tables = items.iter().map(read);
-        tables.collect::<Option<_>>().ok_or_else(invalid)
+        Failure::usage(format!("{} ({origin}) is {}", self.key, self.value)).because(why)
     }
 }
 
-fn read(path: &Path) -> Result<String> {
-    fs::read_to_string(path).map_err(|error| {
-        usage(format!("cannot read the settings file {}", path.display())).because(error)
-    })
-}
-
-fn parse_default(text: &str) -> Value {
-    parse_value(text).expect("defaults are valid TOML")
-}
-
-fn parse_value(text: &str) -> Option<Value> {
-    let table: Table = format!("v = {text}").parse().ok()?;
-    table.into_iter().next().map(|(_, value)| value)
-}
-
-/// Dotted names of everything in a table.
-fn flatten(prefix: &str, table: &Table, found: &mut Vec<(String, Value)>) {
-    for (name, value) in table {
-        let name = if prefix.is_empty() {
-            name.clone()
-        } else {
-            format!("{prefix}.{name}")
-        };
-        match value {
-            Value::Table(inner) => flatten(&name, inner, found),
-            _ => found.push((name, value.clone())),
+/// Returns the dotted key, value and byte offset of every assignment, in file order.
+fn parse(text: &str) -> Result<Vec<(String, Value, usize)>, toml::de::Error> {
+    let mut assignments = Vec::new();
+    let mut tables = vec![(String::new(), DeTable::parse(text)?.into_inner())];
+    while let Some((prefix, table)) = tables.pop() {
+        for (name, value) in table {
+            let key = format!("{prefix}{}", name.get_ref());
+            if let Some(inner) = value.get_ref().as_table() {
+                tables.push((key + ".", inner.clone()));
+            } else {
+                let value = Value::deserialize(value.into_deserializer())?;
+                assignments.push((key, value, name.span().start));
+            }
         }
     }
+    assignments.sort_by_key(|(.., offset)| *offset);
+    Ok(assignments)
 }
 
-fn unknown(name: &str, path: &Path) -> Failure {
-    let failure = usage(format!("{} sets {name}", path.display())).because("there is no such key");
-    match nearest(name, KEYS.iter().map(|key| key.name)) {
-        Some(near) => failure.hint(format!("Did you mean {near}?")),
-        None => failure.hint("`osier run --print-config` prints every key"),
+fn parse_list(text: &str) -> Option<Value> {
+    if text.starts_with('[') {
+        return text.parse().ok();
+    }
+    let items = text.split(',').map(str::trim).filter(|it| !it.is_empty());
+    Some(items.collect::<Vec<_>>().into())
+}
+
+pub(super) fn default_data_dir(var: impl Fn(&str) -> Option<String>) -> String {
+    let set = |name: &str| var(name).filter(|value| !value.is_empty());
+    match (set("XDG_DATA_HOME"), set("HOME")) {
+        (Some(data), _) => format!("{data}/osier"),
+        (None, Some(home)) => format!("{home}/.local/share/osier"),
+        (None, None) => "osier-data".to_owned(),
+    }
+}
+
+fn suggest(typed: &str, known: impl Iterator<Item = String>) -> String {
+    let scored = known.map(|name| (strsim::jaro_winkler(typed, &name), name));
+    match scored.max_by(|a, b| a.0.total_cmp(&b.0)) {
+        Some((score, name)) if score > 0.75 => format!("Did you mean {name}?"),
+        _ => "`osier run --print-config` prints every key".to_owned(),
     }
 }

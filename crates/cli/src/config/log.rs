@@ -1,19 +1,17 @@
-//! What is logged: levels, for all of the program or for parts of it.
+//! Parses the `log` setting.
 
 use tracing_subscriber::{EnvFilter, filter::LevelFilter};
 
-/// The filter of a setting such as `warn,iroh_gossip=error`; none if it is not one. What it does
-/// not speak of is logged from errors on.
-///
-/// The library takes an unknown level for the name of a part, and is silent about the rest.
+/// Parses directives such as `warn,iroh_gossip=error`. Other targets log errors only.
 pub(crate) fn filter(setting: &str) -> Option<EnvFilter> {
+    // `EnvFilter` reads a misspelt level as a target name, which would silence all logging.
     let is_level = |level: &str| level.trim().parse::<LevelFilter>().is_ok();
-    let is_read = |part: &str| {
-        // What stands in brackets names spans, and the library judges it.
+    let is_valid = |part: &str| {
+        // Span syntax is left to `EnvFilter`.
         part.contains(['[', ']', '{', '}']) || is_level(part.rsplit('=').next().unwrap_or(part))
     };
     let mut parts = setting.split(',').filter(|part| !part.trim().is_empty());
-    if !parts.all(is_read) {
+    if !parts.all(is_valid) {
         return None;
     }
     EnvFilter::try_new(format!("error,{setting}")).ok()

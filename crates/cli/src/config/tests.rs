@@ -1,6 +1,9 @@
 //! Precedence, origins and errors of settings.
 
-use super::{key::KEYS, *};
+use super::{
+    layer::{REFERENCE, default_data_dir},
+    *,
+};
 
 fn nothing(_: &str) -> Option<String> {
     None
@@ -16,8 +19,8 @@ fn flags(values: &[(&'static str, &str)]) -> Flags {
     }
 }
 
-fn file(text: &str) -> (String, PathBuf) {
-    (text.to_owned(), "osier.toml".into())
+fn file(text: &str) -> (&str, &str) {
+    (text, "osier.toml")
 }
 
 #[test]
@@ -36,9 +39,9 @@ fn flag_beats_environment_beats_file_beats_default() {
         (config.role.as_str(), config.log.as_str()),
         ("replay", "info")
     );
-    assert!(config.mdns.is_none() && !config.listen_api_is_default);
+    assert!(config.discovery.mdns == Mdns::Auto && !config.listen_api_is_default);
     let origins: Vec<String> = ["listen_api", "role", "log", "discovery.mdns"]
-        .map(|key| layers.origin(key).to_string())
+        .map(|key| layers.get(key).origin.to_string())
         .into();
     let expected = [
         "flag",
@@ -61,11 +64,17 @@ fn text_layers_take_the_type_of_the_default() {
     };
     let layers = Layers::merge(&Flags::default(), env, None).unwrap();
     let config = Config::from_layers(&layers).unwrap();
-    assert_eq!((config.mdns, config.dns), (Some(false), true));
+    assert_eq!(
+        (config.discovery.mdns, config.discovery.dns),
+        (Mdns::Off, true)
+    );
     let announced = ["203.0.113.5:7779", "[2001:db8::5]:7779"].map(|at| at.parse().unwrap());
     assert_eq!(config.announce_p2p, announced);
-    assert_eq!(config.relays, ["https://a.example", "https://b.example"]);
-    assert_eq!(config.replay_entries, 50);
+    assert_eq!(
+        config.discovery.relays,
+        ["https://a.example", "https://b.example"]
+    );
+    assert_eq!(config.limits.replay_entries.get(), 50);
 }
 
 fn error_of(text: &str) -> String {
@@ -96,7 +105,7 @@ fn errors_say_what_where_and_what_else() {
 }
 
 #[test]
-fn a_word_in_the_environment_that_is_no_number() {
+fn a_non_numeric_variable_is_named() {
     let env = |name: &str| (name == "OSIER_LIMITS_STREAMS_MAX").then(|| "many".to_owned());
     let failure = Layers::merge(&Flags::default(), env, None).unwrap_err();
     assert_eq!(
@@ -119,7 +128,7 @@ fn the_data_directory_follows_xdg() {
     assert_eq!(default_data_dir(nothing), "osier-data");
 }
 
-/// NOS-32: the example of routes is one, from a file and from the environment.
+/// NOS-32: routes are read from the example file and from the environment.
 #[test]
 fn routes_are_read_in_order() {
     let text = include_str!("../../../../docs/reference/osier-routes.toml");
@@ -151,23 +160,11 @@ fn proxies_are_addresses_or_networks() {
     assert!(wrong.contains("expected an address such as"), "{wrong}");
 }
 
-/// The example file names every key, and what it says is the default.
 #[test]
-fn the_reference_file_is_the_defaults() {
-    let text = include_str!("../../../../docs/reference/osier.toml");
-    let layers = Layers::merge(&Flags::default(), nothing, Some(file(text))).unwrap();
-    let defaults = Layers::merge(&Flags::default(), nothing, None).unwrap();
-    for ((key, shown, origin), (_, default, _)) in layers.all().zip(defaults.all()) {
-        assert!(matches!(origin, Origin::File(_)), "osier.toml lacks {key}");
-        if key != "data_dir" {
-            assert_eq!(shown, default, "{key}");
-        }
-    }
-    for key in KEYS {
-        assert!(
-            text.contains(key.env),
-            "osier.toml does not name {}",
-            key.env
-        );
+fn the_reference_names_every_variable() {
+    let layers = Layers::merge(&Flags::default(), nothing, Some(file(REFERENCE))).unwrap();
+    Config::from_layers(&layers).unwrap();
+    for setting in layers.settings {
+        assert!(REFERENCE.contains(&setting.variable()), "{}", setting.key);
     }
 }

@@ -1,16 +1,16 @@
-//! What people read.
+//! Snapshots of printed lines.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::*;
 
 const ID: &str = "aabbccddeeff00112233445566778899aabbccddeeff00112233445566778899";
 
 fn lines(events: &[Value]) -> String {
-    let out = Output::plain(false);
+    let out = Output::default();
     events
         .iter()
-        .map(|it| event(out, it))
+        .map(|it| event(out, &crate::tests::response(it)))
         .collect::<Vec<_>>()
         .join("\n")
 }

@@ -1,70 +1,53 @@
-//! The data directory: whether it can be written, its room, the rights on its secrets.
+//! Checks of the data directory: write access, free space and permissions.
 
-use std::{fs, io, path::Path};
+use std::{fs, path::Path};
 
 use osier::Home;
 
-use super::{Finding, Verdict};
+use super::{Check, Finding, Verdict};
 
-/// Bytes free below which a node should not be started: a store grows by doubling regions.
+/// The store grows by doubling, so it needs generous headroom.
 const FREE_BYTES_MIN: u64 = 1024 * 1024 * 1024;
 
-/// Whether files can be made in the directory, or in what it will be made in.
-pub(crate) fn directory(dir: &Path) -> Finding {
+pub(super) fn directory(dir: &Path) -> Finding {
+    let check = Check("data directory");
     let seen = dir.display().to_string();
-    match probe(existing_ancestor(dir)) {
-        Ok(()) if dir.exists() => Finding::ok("data directory", seen),
-        Ok(()) => Finding::ok("data directory", format!("{seen} (made at first start)")),
+    match tempfile::tempfile_in(existing_ancestor(dir)) {
+        Ok(_) if dir.exists() => check.ok(seen),
+        Ok(_) => check.ok(format!("{seen} (created on first start)")),
         Err(error) => {
-            let hint = "give this user the right to write there, or name another directory with \
-                        --data-dir";
-            Finding::new(
-                "data directory",
-                Verdict::Bad,
-                format!("{seen}: {error}"),
-                hint,
-            )
+            let hint = "make it writable for this user, or choose another with --data-dir";
+            check.report(Verdict::Bad, format!("{seen}: {error}"), hint)
         }
     }
 }
 
-/// The nearest directory on the way up that exists.
 fn existing_ancestor(dir: &Path) -> &Path {
-    let mut here = dir;
-    while !here.exists() {
-        match here.parent() {
-            Some(parent) if parent != Path::new("") => here = parent,
-            _ => return Path::new("."),
-        }
-    }
-    here
+    dir.ancestors()
+        .find(|it| it.exists())
+        .unwrap_or(Path::new("."))
 }
 
-fn probe(dir: &Path) -> io::Result<()> {
-    let file = dir.join(format!(".osier-doctor-{}", std::process::id()));
-    fs::write(&file, b"probe")?;
-    fs::remove_file(&file)
-}
-
-/// Room on the disk.
-pub(crate) fn space(dir: &Path) -> Finding {
+pub(super) fn space(dir: &Path) -> Finding {
+    let check = Check("disk");
     let Ok(found) = rustix::fs::statvfs(existing_ancestor(dir)) else {
-        return Finding::ok("disk", "this system does not tell its free space");
+        return check.ok("free space unknown");
     };
     let free = found.f_bavail.saturating_mul(found.f_frsize);
     let seen = format!("{} MiB free", free / (1024 * 1024));
     if free >= FREE_BYTES_MIN {
-        return Finding::ok("disk", seen);
+        return check.ok(seen);
     }
     let hint = "free some space: a store that cannot grow takes no more entries";
-    Finding::new("disk", Verdict::Warn, seen, hint)
+    check.report(Verdict::Warn, seen, hint)
 }
 
 /// Key and token must not be readable by others.
-pub(crate) fn secrets(dir: &Path) -> Finding {
+pub(super) fn secrets(dir: &Path) -> Finding {
+    let check = Check("secrets");
     let home = Home::at(dir);
     if !home.is_initialised() {
-        return Finding::ok("secrets", "none yet");
+        return check.ok("none yet");
     }
     let open: Vec<String> = [home.key_path(), home.token_path()]
         .iter()
@@ -72,16 +55,11 @@ pub(crate) fn secrets(dir: &Path) -> Finding {
         .map(|path| path.display().to_string())
         .collect();
     if open.is_empty() {
-        return Finding::ok("secrets", "readable by their owner only");
+        return check.ok("readable by their owner only");
     }
     let files = open.join(" ");
     let hint = format!("chmod 600 {files}; if others may have read the key, start a new node");
-    Finding::new(
-        "secrets",
-        Verdict::Bad,
-        format!("readable by others: {files}"),
-        hint,
-    )
+    check.report(Verdict::Bad, format!("readable by others: {files}"), &hint)
 }
 
 #[cfg(unix)]

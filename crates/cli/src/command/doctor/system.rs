@@ -1,24 +1,20 @@
-//! The program, the clock, the limits of the process.
+//! Checks of the clock and of process limits.
 
 use std::{
     fs,
     time::{Duration, SystemTime},
 };
 
-use super::{Finding, Verdict};
+use super::{Check, Finding, Verdict};
 
-/// No clock of a working machine is before this program was written: 2026-01-01.
+/// 2026-01-01. A clock that predates this program is wrong.
 const EARLIEST: Duration = Duration::from_hours(490_896);
 
-/// A hundred connections with their sockets, the store, and room.
+/// Enough for a hundred connections and the store, with headroom.
 const FILES_MIN: u64 = 1024;
 
-pub(crate) fn version() -> Finding {
-    Finding::ok("version", concat!("osier ", env!("CARGO_PKG_VERSION")))
-}
-
-/// Entries carry their author's clock as a hint; a wrong one puts them in the wrong place.
-pub(crate) fn clock() -> Finding {
+/// Entries carry their author's time, so a wrong clock misplaces them in time order.
+pub(super) fn clock() -> Finding {
     let since = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default();
@@ -26,31 +22,27 @@ pub(crate) fn clock() -> Finding {
 }
 
 fn check_clock(since_epoch: Duration) -> Finding {
+    let check = Check("clock");
     let ms = i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX);
     let time = chrono::DateTime::from_timestamp_millis(ms);
     let seen = time.map_or_else(|| "beyond all dates".to_owned(), |time| time.to_rfc3339());
     if since_epoch >= EARLIEST && time.is_some() {
-        return Finding::ok("clock", seen);
+        return check.ok(seen);
     }
     let hint = "the clock is wrong, so new entries would sort before all others; set it, or start \
                 a time service such as systemd-timesyncd or chrony";
-    Finding::new("clock", Verdict::Bad, seen, hint)
+    check.report(Verdict::Bad, seen, hint)
 }
 
-/// How many files and sockets this process may have open.
-pub(crate) fn file_limit() -> Finding {
+pub(super) fn file_limit() -> Finding {
+    let check = Check("open files");
     let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();
     match soft_file_limit(&limits) {
-        None => Finding::ok("open files", "this system does not tell its limit"),
-        Some(limit) if limit >= FILES_MIN => Finding::ok("open files", format!("up to {limit}")),
+        None => check.ok("limit unknown"),
+        Some(limit) if limit >= FILES_MIN => check.ok(format!("up to {limit}")),
         Some(limit) => {
             let hint = format!("raise it with `ulimit -n {FILES_MIN}`, or LimitNOFILE in systemd");
-            Finding::new(
-                "open files",
-                Verdict::Warn,
-                format!("only up to {limit}"),
-                hint,
-            )
+            check.report(Verdict::Warn, format!("only up to {limit}"), &hint)
         }
     }
 }

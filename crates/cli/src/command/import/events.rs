@@ -71,7 +71,7 @@ impl Sum {
         for reason in reasons.unwrap_or_default() {
             let line = self.lines + reason["line"].as_u64().unwrap_or(0) + 1;
             let why = reason["why"].as_str().unwrap_or_default();
-            out.note(&format!("line {line} is refused: {why}"));
+            out.note(format!("line {line} is refused: {why}"));
         }
     }
 

@@ -1,17 +1,17 @@
-//! While the node runs, a line on standard error for each word on a topic's history.
+//! Logs each topic's notable sync events to standard error while the node runs.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use osier::{Event, Osier, SyncEvent, Topic};
-use osier_console::json;
+use osier_api::Message;
 use tokio::{task::JoinSet, time::sleep};
 
 use crate::{output::Output, text};
 
-/// Topics are made and joined through the API too, so they are looked for this often.
+/// How often to look for topics that were created or joined through the API.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Follows every topic, present and later, until dropped.
+/// Follows all current and future topics until dropped.
 pub(super) async fn follow_all(out: Output, osier: Osier) {
     let mut followed = BTreeSet::new();
     let mut tasks = JoinSet::new();
@@ -27,7 +27,7 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
         }
         tokio::select! {
             () = sleep(POLL_INTERVAL) => {}
-            // A topic that was left, or joined anew in another role, is followed again.
+            // Rejoining in another role ends the watch, so the topic must be picked up again.
             Some(Ok(id)) = tasks.join_next() => {
                 followed.remove(&id);
                 sleep(POLL_INTERVAL).await;
@@ -42,13 +42,14 @@ async fn follow(out: Output, topic: Topic) {
     };
     while let Some(event) = watch.next().await {
         if is_reported(&event) {
-            let value = json::event(topic.id(), watch.position(), &event);
-            out.note(&format!("{}: {}", topic.name(), text::event(out, &value)));
+            let message = Message::new(topic.id(), watch.position(), &event);
+            let name = text::one_line(topic.name());
+            out.note(format!("{name}: {}", text::event(out, &message.event)));
         }
     }
 }
 
-/// What a person who looks after the node wants to see; progress and links are in `osier watch`.
+/// The events that concern an operator. `osier watch` shows the rest.
 fn is_reported(event: &Event) -> bool {
     let Event::Sync(event) = event else {
         return matches!(event, Event::Broken(_));

@@ -1,0 +1,108 @@
+//! The addresses and tickets that `osier run` prints at startup.
+
+use std::{fmt, net::SocketAddr};
+
+use osier::{Osier, RunFile};
+use serde::Serialize;
+
+use crate::{
+    failure::Result,
+    output::Output,
+    text::{one_line, or_dash},
+};
+
+pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String) -> Result {
+    let mut topics = Vec::new();
+    for topic in osier.topics()? {
+        topics.push(Topic {
+            id: topic.id().to_string(),
+            name: topic.name().to_owned(),
+            ticket: topic.ticket()?.to_string(),
+        });
+    }
+    let banner = Banner {
+        node: run.node.to_string(),
+        pid: run.pid,
+        addresses: run.addresses,
+        p2p: run.p2p,
+        api: run.api.map(|api| format!("http://{api}")),
+        dashboard,
+        relay: run.relay.map(|relay| format!("ws://{relay}")),
+        data_dir: osier.home().dir().display().to_string(),
+        topics,
+    };
+    out.print(&banner, &banner)
+}
+
+#[derive(Serialize)]
+struct Banner {
+    node: String,
+    pid: u32,
+    addresses: Vec<String>,
+    p2p: Option<SocketAddr>,
+    api: Option<String>,
+    dashboard: String,
+    relay: Option<String>,
+    data_dir: String,
+    topics: Vec<Topic>,
+}
+
+#[derive(Serialize)]
+struct Topic {
+    id: String,
+    name: String,
+    ticket: String,
+}
+
+impl fmt::Display for Banner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (api, page, data) = (or_dash(self.api.as_ref()), &self.dashboard, &self.data_dir);
+        writeln!(f, "node    {}", self.node)?;
+        writeln!(f, "peers   {}", self.addresses.join(" "))?;
+        writeln!(f, "API     {api} (token in {data}/api.token)")?;
+        writeln!(
+            f,
+            "page    {page} (opens once; `osier dashboard` prints another)"
+        )?;
+        writeln!(f, "relay   {}", or_dash(self.relay.as_ref()))?;
+        write!(f, "data    {data}")?;
+        for Topic { id, name, ticket } in &self.topics {
+            write!(f, "\ntopic   {} ({id})\nticket  {ticket}", one_line(name))?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_addresses_and_tickets() {
+        let banner = Banner {
+            node: "aa".into(),
+            pid: 1,
+            addresses: vec!["127.0.0.1:4".into(), "192.0.2.1:4".into()],
+            p2p: None,
+            api: Some("http://127.0.0.1:7780".into()),
+            dashboard: "http://127.0.0.1:7780/#c0de".into(),
+            relay: Some("ws://127.0.0.1:7777".into()),
+            data_dir: "d".into(),
+            topics: vec![Topic {
+                id: "bb".into(),
+                name: "lobby".into(),
+                ticket: "osier1x".into(),
+            }],
+        };
+        insta::assert_snapshot!(banner, @r"
+        node    aa
+        peers   127.0.0.1:4 192.0.2.1:4
+        API     http://127.0.0.1:7780 (token in d/api.token)
+        page    http://127.0.0.1:7780/#c0de (opens once; `osier dashboard` prints another)
+        relay   ws://127.0.0.1:7777
+        data    d
+        topic   lobby (bb)
+        ticket  osier1x
+        ");
+    }
+}

@@ -1,0 +1,81 @@
+//! Store maintenance: `osier check`, `backup`, `restore` and `compact`.
+
+use std::path::Path;
+
+use osier_api::{Backup, BackupMade, CheckReport};
+use serde_json::json;
+
+use super::Context;
+use crate::{
+    exit::Exit,
+    failure::{Failure, Result},
+    progress,
+};
+
+pub(crate) fn check(context: &Context) -> Result {
+    let (node, out) = (context.connect()?, context.out);
+    let report: CheckReport = progress::during(out, "check", || node.post_slow("/v1/check", &()))?;
+    let (entries, topics) = (report.entries, report.topics);
+    let checked = format!("checked {entries} entries in {topics} topics");
+    if report.faults.is_empty() {
+        return out.print(
+            &report,
+            checked + ": every signature holds, every table agrees",
+        );
+    }
+    let faults = report.faults.join("\nfault: ");
+    out.print(&report, format!("{checked}\nfault: {faults}"))?;
+    let what = format!("the store has {} faults", report.faults.len());
+    Err(Failure::new(Exit::Store, what).hint("Restore a backup, or see docs/operating.md"))
+}
+
+pub(crate) fn backup(context: &Context, file: &Path) -> Result {
+    let (name, out) = (file.display(), context.out);
+    if file.exists() {
+        return Err(Failure::usage(format!("{name} already exists")).hint("Choose another name"));
+    }
+    // The node may have a different working directory.
+    let path = std::path::absolute(file)
+        .map_err(|error| Failure::other(format!("cannot resolve {name}")).because(error))?;
+    let node = context.connect()?;
+    let made: BackupMade = progress::during(out, "backup", || {
+        node.post_slow("/v1/backup", &Backup { path })
+    })?;
+    out.note("the backup contains no key: copy DATA/key too, to keep this node's identity");
+    out.print(&made, format!("wrote {} bytes to {name}", made.bytes))
+}
+
+pub(crate) fn restore(context: &Context, file: &Path, replace: bool) -> Result {
+    let (home, out) = (context.home(), context.out);
+    let store = home.store_path();
+    if !file.exists() {
+        let what = format!("there is no file {}", file.display());
+        return Err(Failure::new(Exit::NotFound, what).hint("Check the path"));
+    }
+    if !replace && store.exists() {
+        let what = format!("{} already has a store", home.dir().display());
+        return Err(Failure::usage(what).hint("With --replace it is kept beside the new one"));
+    }
+    let restored = progress::during(out, "restore", || home.restore(file, replace))?;
+    if let Some(before) = &restored.before {
+        out.note(format!("the old store is kept as {}", before.display()));
+    }
+    if !home.is_initialised() {
+        out.note("there is no DATA/key: copy it back first, to keep the node's identity");
+    }
+    out.note("verify it with `osier check`; let it sync before publishing, or it forks its chain");
+    let json = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
+    let text = format!("restored {} bytes to {}", restored.bytes, store.display());
+    out.print(&json, text)
+}
+
+pub(crate) fn compact(context: &Context) -> Result {
+    let home = context.home();
+    if !home.store_path().exists() {
+        return Err(context.no_node("there is no node in"));
+    }
+    let size = progress::during(context.out, "compact", || home.compact())?;
+    let json = json!({ "bytes_before": size.bytes_before, "bytes": size.bytes });
+    let text = format!("{} bytes, {} before", size.bytes, size.bytes_before);
+    context.out.print(&json, text)
+}
