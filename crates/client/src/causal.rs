@@ -1,9 +1,8 @@
-//! Pages in causal order: an entry after everything of the topic that it names and this node holds.
+//! Pages in causal order: each entry follows the held entries that it references.
 //!
-//! Entries are walked in order of arrival. One that names an entry of a later place waits for it
-//! and follows it. A listing is of one moment: what arrives while it goes on comes after it, so no
-//! entry is left out or shown twice. A mark says how far the walk has come and where the first
-//! entry is that still waits; from there the walk is repeated for the next page.
+//! The log is walked in order of arrival, and an entry that references a later one waits for it. A
+//! listing has a fixed end, so concurrent arrivals are neither skipped nor repeated. The next page
+//! restarts the walk at the first entry that still waits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,30 +10,29 @@ use std::{
     str::FromStr,
 };
 
-use osier_core::{Entry, SignedEntry, Verified, WireEntry};
+use osier_core::{Entry, Verified, WireEntry};
 use osier_proto::{LogPage, Lsn, StorePoint, View};
 
 use crate::{
     error::{Error, Result},
-    page::{PAGE_BYTES_MAX, Page, within_log},
+    page::{PAGE_BYTES_MAX, Page, stored, within_log},
     position::Position,
 };
 
 /// Entries read from the log at once.
 const READ_ENTRIES: usize = 256;
 
-/// Entries that may wait for later ones: some 100 bytes each. Over it the listing is refused, and
-/// order of arrival is left.
+/// Entries that may wait for later ones, at about 100 bytes each. Beyond it the listing fails.
 const WAITING_MAX: usize = 500_000;
 
-/// A place in causal order.
+/// A cursor for [`Order::Causal`](crate::Order::Causal).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CausalMark {
-    /// Everything that was shown on arrival of this place or before has been shown.
+    /// All entries released by this position or earlier ones have been returned.
     shown: Lsn,
-    /// Of what is shown at the next place, so many have been.
+    /// How many of the entries released by the next position have been returned.
     skip: u64,
-    /// Nothing up to this place still waits.
+    /// No entry up to this position still waits.
     settled: Lsn,
     /// The end of the listing.
     end: Lsn,
@@ -42,7 +40,7 @@ pub struct CausalMark {
     pruned: u64,
 }
 
-/// A text that is not such a place.
+/// The text is not a [`CausalMark`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a place in causal order; use the one that the page before gave")]
 pub struct CausalMarkTextInvalid(String);
@@ -57,8 +55,8 @@ impl CausalMark {
         pruned: 0,
     };
 
-    /// The same, or the start of the next listing if this one is over.
-    fn going_on(self, now: StorePoint) -> Result<Self> {
+    /// Continues this listing, or starts the next one if it has ended.
+    fn resume(self, now: StorePoint) -> Result<Self> {
         if self.shown >= self.end {
             return Ok(Self {
                 skip: 0,
@@ -105,17 +103,16 @@ impl FromStr for CausalMark {
     }
 }
 
-/// Reads a page of at most `limit` entries behind `after`.
 pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<Page> {
     within_log(view, Position::new(after.end))?;
-    let mut mark = after.going_on(view.point())?;
+    let mut mark = after.resume(view.point())?;
     let mut walk = Walk::default();
-    let mut found = Found::new(limit);
+    let mut page = PageBuilder::new(limit);
     let mut at = mark.settled;
     while at < mark.end {
         let read: LogPage = view
             .log(at, READ_ENTRIES, PAGE_BYTES_MAX)
-            .map_err(|error| Error::Read(error.to_string()))?;
+            .map_err(Error::read)?;
         for (place, wire) in read.entries {
             if place > mark.end {
                 break;
@@ -125,37 +122,36 @@ pub(crate) fn page(view: &dyn View, after: CausalMark, limit: usize) -> Result<P
             if place <= mark.shown {
                 continue;
             }
-            let taken = found.take(view, &ready, mark.skip)?;
+            let taken = page.take(view, &ready, mark.skip)?;
             if taken < ready.len() {
-                // What waited for this place is found again from where nothing waited before it.
+                // `settled` stays, so the next page's walk finds the rest of `ready` again.
                 mark.skip = taken as u64;
-                return Ok(found.into_page(mark, false));
+                return Ok(page.into_page(mark, false));
             }
             (mark.shown, mark.skip) = (place, 0);
-            mark.settled = before(walk.first_waiting(Lsn::new(place.get() + 1)));
-            if found.is_full() {
+            mark.settled = walk.waiting.keys().next().copied().map_or(place, before);
+            if page.is_full() {
                 let done = mark.shown >= view.point().last;
-                return Ok(found.into_page(mark, done));
+                return Ok(page.into_page(mark, done));
             }
         }
         if read.done {
             break;
         }
     }
-    // The places up to the end that were not met have been pruned.
+    // Any positions that the walk did not meet have been pruned.
     (mark.shown, mark.settled) = (mark.end, mark.end);
     let done = mark.end >= view.point().last;
-    Ok(found.into_page(mark, done))
+    Ok(page.into_page(mark, done))
 }
 
-/// What a page holds so far.
-struct Found {
+struct PageBuilder {
     entries: Vec<Verified<Entry>>,
     bytes: usize,
     limit: usize,
 }
 
-impl Found {
+impl PageBuilder {
     fn new(limit: usize) -> Self {
         Self {
             entries: Vec::new(),
@@ -168,20 +164,17 @@ impl Found {
         self.entries.len() >= self.limit || self.bytes >= PAGE_BYTES_MAX
     }
 
-    /// Takes entries in order, those before `skip` left out, until the page is full; returns how
-    /// many of `ready` are dealt with.
+    /// Adds `ready[skip..]` until the page is full. Returns the index reached.
     fn take(&mut self, view: &dyn View, ready: &[Lsn], skip: u64) -> Result<usize> {
         let skip = usize::try_from(skip).unwrap_or(usize::MAX);
         for (index, place) in ready.iter().enumerate().skip(skip) {
             if self.is_full() {
                 return Ok(index);
             }
-            let read = view
-                .log(before(*place), 1, 1)
-                .map_err(|error| Error::Read(error.to_string()))?;
+            let read = view.log(before(*place), 1, 1).map_err(Error::read)?;
             for (_, wire) in read.entries {
                 self.bytes += wire.size();
-                self.entries.push(parse(wire)?.trust_stored());
+                self.entries.push(stored(wire)?);
             }
         }
         Ok(ready.len())
@@ -197,7 +190,7 @@ impl Found {
     }
 }
 
-/// Who waits for whom, by place in the log.
+/// The wait graph, by log position.
 #[derive(Debug, Default)]
 struct Walk {
     waiting: BTreeMap<Lsn, BTreeSet<Lsn>>,
@@ -205,7 +198,7 @@ struct Walk {
 }
 
 impl Walk {
-    /// Takes the entry at the next place; returns the places that can be shown now, in order.
+    /// Visits the next entry and returns the positions that it releases, in order.
     fn arrive(
         &mut self,
         view: &dyn View,
@@ -213,12 +206,10 @@ impl Walk {
         wire: &WireEntry,
         end: Lsn,
     ) -> Result<Vec<Lsn>> {
-        let entry = parse(wire.clone())?.trust_stored();
+        let entry = stored(wire.clone())?;
         let mut missing = BTreeSet::new();
         for link in entry.header().links() {
-            let held = view
-                .place(&link)
-                .map_err(|error| Error::Read(error.to_string()))?;
+            let held = view.place(&link).map_err(Error::read)?;
             let later = |held: &Lsn| *held <= end && (*held > place || self.waits(*held));
             missing.extend(held.filter(later));
         }
@@ -240,7 +231,7 @@ impl Walk {
         self.waiting.contains_key(&place)
     }
 
-    /// A place, and all that waited for it and for nothing else any more.
+    /// Releases a position and, transitively, the entries that waited only for it.
     fn release(&mut self, place: Lsn) -> Vec<Lsn> {
         let mut ready = vec![place];
         let mut next = 0;
@@ -259,19 +250,10 @@ impl Walk {
         }
         ready
     }
-
-    /// The first place that waits; `none` if there is none.
-    fn first_waiting(&self, none: Lsn) -> Lsn {
-        self.waiting.keys().next().map_or(none, |place| *place)
-    }
 }
 
 const fn before(place: Lsn) -> Lsn {
     Lsn::new(place.get().saturating_sub(1))
-}
-
-fn parse(wire: WireEntry) -> Result<SignedEntry> {
-    SignedEntry::parse(wire).map_err(|error| Error::Read(error.to_string()))
 }
 
 #[cfg(test)]
