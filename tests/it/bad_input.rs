@@ -1,4 +1,4 @@
-//! Bad input: a clear error that names who is at fault, nothing lost, the node goes on.
+//! Bad input gives a clear error, loses nothing and leaves the node running.
 
 use std::fs;
 

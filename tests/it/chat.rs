@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::support::{PATIENCE, binary};
 
-/// Lines that wait to be looked at.
+/// Capacity of the queue of unread lines.
 const LINES_WAITING_MAX: usize = 1024;
 
 struct Chat {
@@ -56,7 +56,7 @@ impl Chat {
         writeln!(input, "{line}").expect("the example reads");
     }
 
-    /// Reads on until a line of which this is the end.
+    /// Reads until a line ends with this text.
     fn until(&mut self, end: &str) -> String {
         loop {
             let line = self.lines.recv_timeout(PATIENCE);
@@ -77,7 +77,7 @@ impl Chat {
 
 impl Drop for Chat {
     fn drop(&mut self) {
-        // Already ended, or ours to end.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -1,5 +1,5 @@
-//! What users of the released version were promised: their nodes and ours work together, and what
-//! theirs stored, accepted and offered is there in ours. `cargo xtask test it` builds that version.
+//! Compatibility with the released version: protocol, stored data and interfaces. `cargo xtask test
+//! it` builds that version.
 
 mod data_directory;
 mod kept;
@@ -26,8 +26,7 @@ fn a_new_owner_and_a_released_joiner_share_history() {
     share(&Program::present(), &Program::released());
 }
 
-/// What either writes before and after they have met arrives at the other, and the joiner is told
-/// that it has everything.
+/// Entries written before and after the nodes meet reach both, and the joiner becomes complete.
 fn share(owner: &Program, joiner: &Program) {
     let owner = Node::start_of(owner, Folder::new());
     let ticket = owner.new_topic("notes");

@@ -1,5 +1,5 @@
-//! What apps, operators and Nostr clients are told when archives come and go (`POL-5`). The simulator
-//! has every case; these follow the word to where users read it.
+//! Completion as apps, operators and Nostr clients see it while archives come and go (`POL-5`). The
+//! simulator covers every case; these tests check that the result reaches users.
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,4 @@
-//! Kill -9 either node at any moment, or take its disk away, start it again, and it goes on where
-//! it stood.
+//! A node resumes after SIGKILL or a disk failure.
 
 use std::time::{Duration, Instant};
 
@@ -10,11 +9,10 @@ use crate::support::{
     ok, run,
 };
 
-/// Below the 10 s after which a silent connection is given up: a node that is refused until then
-/// takes longer. A round takes a fraction of a second on a machine that has nothing else to do.
+/// Below the 10 s idle timeout, so a node that is refused until then fails the test. A round takes
+/// a fraction of a second on an idle machine.
 const SOON: Duration = Duration::from_secs(8);
 
-/// A file with so many JSON lines.
 fn file_of(folder: &Folder, count: u32) -> String {
     let path = folder.path().with_extension("jsonl");
     let mut lines: Vec<_> = (0..count).map(|n| format!("{{\"n\":{n}}}")).collect();

@@ -1,4 +1,4 @@
-//! End-to-end tests: real `osier` processes, real sockets on loopback, one module a story.
+//! End-to-end tests with real `osier` processes and loopback sockets.
 
 mod bad_input;
 mod chat;

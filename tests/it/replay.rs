@@ -1,4 +1,4 @@
-//! A ring must never be taken for the whole.
+//! A replay node's partial history never counts as complete.
 
 use crate::support::node::{Folder, Node};
 

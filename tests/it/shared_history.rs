@@ -8,7 +8,7 @@ fn lines(range: std::ops::Range<u32>) -> Vec<String> {
     range.map(|n| format!("{{\"n\":{n}}}")).collect()
 }
 
-/// The issue's own story: join by ticket, progress, entries, `HistorySynced`, then live entries.
+/// The main path: join by ticket, progress, entries, `HistorySynced`, then live entries.
 #[test]
 fn a_joiner_sees_every_entry_before_synced_and_then_live_ones() {
     let writer = Node::start();

@@ -1,8 +1,8 @@
-//! What an owner says for everybody: spaces and grants.
+//! Spaces and grants.
 
 use crate::support::{fails, node::Node, ok};
 
-/// One word for all topics; a topic that the owner adds later is joined without being asked for.
+/// One `SpaceSynced` covers all topics, and a topic added later is joined automatically.
 #[test]
 fn a_space_is_joined_whole_and_follows_its_list() {
     let owner = Node::start();

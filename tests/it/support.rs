@@ -1,4 +1,4 @@
-//! What the stories need: a folder, a running node, a watcher with a time limit.
+//! Test fixtures: data folders, running nodes, and watchers with a timeout.
 
 pub(crate) mod client;
 pub(crate) mod compare;
@@ -17,7 +17,7 @@ pub(crate) use program::binary;
 use program::{Program, texts};
 use serde_json::Value;
 
-/// No story waits longer than this for one thing; all of them are on loopback.
+/// Timeout of any single wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A command of `osier` on a data folder, without colours or an environment of its own.
@@ -25,7 +25,6 @@ pub(crate) fn osier(data: &Path) -> Command {
     Program::present().command(data)
 }
 
-/// Runs a command to its end and returns what it printed.
 pub(crate) fn run(data: &Path, args: &[&str]) -> Output {
     Program::present().run(data, args)
 }

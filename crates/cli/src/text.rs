@@ -1,21 +1,29 @@
-//! Formats entries and events as terminal lines. The sentences come from `osier_api`.
+//! Formats entries and events as terminal lines. The sentences come from the node.
 
 use std::fmt::Display;
 
 use osier::Kind;
-use osier_api::{Entry, Event, Item};
+use osier_api::{Entry, Event, Item, Message};
 
 use crate::output::{Output, Tone};
 
 const PREVIEW_CHARS_MAX: usize = 100;
 
-pub(crate) fn event(out: Output, event: &Event) -> String {
-    let line = match event {
+pub(crate) fn event(out: Output, message: &Message) -> String {
+    let line = match &message.event {
         Event::Entry { entry: it, .. } => return entry(out, it),
-        Event::State(_) => format!("== now {event}"),
-        _ => format!("== {}: {event}", event.name()),
+        Event::State(_) => format!("== now {}", sentence(message)),
+        event => format!("== {}: {}", event.name(), sentence(message)),
     };
-    out.paint(event.tone().into(), one_line(&line))
+    out.paint(message.event.tone().into(), line)
+}
+
+pub(crate) fn sentence(message: &Message) -> String {
+    match message.text.as_str() {
+        // An older node sends no text.
+        "" => one_line(&message.event.to_string()),
+        text => one_line(text),
+    }
 }
 
 pub(crate) fn entry(out: Output, entry: &Entry) -> String {

@@ -75,7 +75,6 @@ fn events() -> Vec<Event> {
     events
 }
 
-/// What the relay of a node serves.
 fn answers(node: &Node) -> Value {
     let mut client = Client::connect(node);
     let stored = client.req("all", &[json!({ "limit": 500 })]);
@@ -86,7 +85,7 @@ fn answers(node: &Node) -> Value {
     json!({ "stored": stored.ids, "hints": stored.hints, "tagged": tagged.ids })
 }
 
-/// What a program says of a data directory that no node uses.
+/// Command output for the data directory of a stopped node.
 fn account(program: &Program, data: &Path) -> Value {
     let topics = program.json(data, &["topic", "ls"])["topics"].clone();
     let ids = topics.as_array().expect("a list").iter();

@@ -1,8 +1,8 @@
-//! What of one JSON document is not in a later one.
+//! Finds what a newer JSON document has lost.
 
 use serde_json::Value;
 
-/// Texts for people, and what is another in every version.
+/// Prose, and values that change with every version.
 const FREE: &[&str] = &[
     "description",
     "summary",
@@ -12,8 +12,7 @@ const FREE: &[&str] = &[
     "why",
 ];
 
-/// Says what a reader of `before` misses in `now`, which may hold more: a field, an item of a
-/// list, or the value that one had. Lists count as sets.
+/// Lists the fields, items and values of `before` that `now` lacks. Lists are compared as sets.
 pub(super) fn lost(before: &Value, now: &Value) -> Vec<String> {
     let mut found = Vec::new();
     compare(before, now, "", &mut found);

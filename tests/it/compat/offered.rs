@@ -1,4 +1,4 @@
-//! Commands, settings and paths of the local API that the released version had are there still.
+//! The released version's commands, settings and API routes still exist.
 
 use std::collections::BTreeSet;
 
@@ -27,8 +27,7 @@ fn every_command_has_the_flags_that_it_had() {
     }
 }
 
-/// Each command with its long flags, as a shell completes them: a case for each, and the words
-/// that may follow.
+/// Extracts each command and its long flags from a bash completion script.
 fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
     let mut found = Vec::new();
     let mut command = None;
@@ -66,7 +65,7 @@ fn without_source(line: &str) -> &str {
     line.split(" # ").next().unwrap_or_default()
 }
 
-/// Every path, parameter and field is there, and no request must say more than before.
+/// No path, parameter or field is gone, and none has become required.
 #[test]
 fn the_local_api_has_what_it_had() {
     let of = |program| {

@@ -1,4 +1,4 @@
-//! A Nostr client that says exactly what it is told, and reads with a time limit.
+//! A minimal Nostr client that sends raw messages and reads with a timeout.
 
 use std::{
     collections::VecDeque,
@@ -19,7 +19,7 @@ use super::{PATIENCE, node::Node};
 /// A connection to a relay.
 pub(crate) struct Client {
     socket: WebSocket<TcpStream>,
-    /// Messages that were read and are for somebody else.
+    /// Messages skipped while waiting for another.
     set_aside: VecDeque<Value>,
     /// The challenge that came as the connection opened.
     pub(crate) challenge: String,
@@ -136,7 +136,7 @@ impl Client {
         }
     }
 
-    /// Publishes an event, and says what came of it.
+    /// Publishes an event and returns the relay's `OK`.
     pub(crate) fn publish(&mut self, event: &Event) -> (bool, String) {
         self.publish_text(&event.id().to_string(), event.json())
     }
@@ -155,8 +155,8 @@ impl Client {
         }
     }
 
-    /// Asks for events; reads up to `EOSE`. A name that was used before may still get live events
-    /// of then.
+    /// Sends a `REQ` and reads up to `EOSE`. A reused subscription id may still get earlier live
+    /// events.
     pub(crate) fn req(&mut self, id: &str, filters: &[Value]) -> Stored {
         self.ask("REQ", id, filters);
         self.stored(id)
@@ -181,7 +181,6 @@ impl Client {
         }
     }
 
-    /// How many match.
     pub(crate) fn count(&mut self, filters: &[Value]) -> Value {
         self.ask("COUNT", "count", filters);
         self.expect("COUNT", "count")[2].clone()
@@ -220,8 +219,8 @@ impl Client {
         (ok[2] == true, reason)
     }
 
-    /// Everything that has come and was not asked after. Live events come in the order in which
-    /// they were stored, so what was to come before an event of our own has come.
+    /// Returns all unread messages. Live events arrive in storage order, so an event of our own
+    /// serves as a barrier.
     pub(crate) fn drain(&mut self) -> Vec<Value> {
         self.drained += 1;
         let last = testing::event(250, self.drained, LAST, &[], &self.challenge);

@@ -9,11 +9,10 @@ use std::{
 
 use super::program::Program;
 
-/// Turns the loopback device on, says so, and keeps the namespace for as long as the test runs:
-/// however that ends, this process's input ends with it.
+/// Brings loopback up and holds the namespace until its standard input closes with the test.
 const HOLD: &str = "ip link set lo up && nft add table inet cuts && echo up && exec cat";
 
-/// Drops what leaves for another side, as a broken cable does: nobody is told.
+/// Drops packets silently, like a broken cable.
 const CHAIN: &str = "add chain inet cuts output { type filter hook output priority 0; }";
 
 /// A network of its own, gone when dropped.
@@ -96,7 +95,7 @@ impl Network {
         assert!(done.status.success(), "{command:?}: {said}");
     }
 
-    /// What starts a program in this network, in its own place and with its own id.
+    /// The command prefix that runs a program in this namespace, without forking.
     fn enter(&self) -> Vec<String> {
         let namespace = format!("--net=/proc/{}/ns/net", self.holder.id());
         vec!["nsenter".to_owned(), namespace]
@@ -105,7 +104,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        // Already ended, or ours to end.
+        // The process may have exited already.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
     }

@@ -1,4 +1,4 @@
-//! A running node: `osier run` on ports of its own, ended when dropped.
+//! An `osier run` process on free ports, killed when dropped.
 
 use std::{
     fs,
@@ -15,7 +15,7 @@ use tempfile::TempDir;
 
 use super::{PATIENCE, program::Program, watcher::Watcher};
 
-/// What a node logs; shown only when its story fails.
+/// The log filter. The log is shown only if the test fails.
 const LOG: &str = "warn,osier=debug,iroh_gossip=debug";
 
 /// Lines of a node's log that are shown.
@@ -40,7 +40,7 @@ impl Folder {
         self.0.path().join("data")
     }
 
-    /// Where the node's log goes, one run of it after another.
+    /// The log file, appended to across restarts.
     fn log(&self) -> fs::File {
         let log = fs::OpenOptions::new()
             .create(true)
@@ -53,7 +53,6 @@ impl Folder {
         self.0.path().join("log.txt")
     }
 
-    /// The end of the log, for whoever reads why a story failed.
     #[expect(clippy::print_stderr, reason = "a failing test shows what it printed")]
     fn print_log(&self) {
         let log = fs::read_to_string(self.log_path()).unwrap_or_default();
@@ -97,7 +96,7 @@ impl Node {
         Self::spawn(folder, program.clone(), command, &[])
     }
 
-    /// The same, none of whose files can grow beyond so many KiB: a disk that fails.
+    /// Simulates a failing disk by limiting the file size.
     pub(crate) fn start_cramped(folder: Folder, file_kib: u32) -> Self {
         // The shell counts in half KiB. A process that does not ignore the signal dies of it.
         let limit = format!(
@@ -207,7 +206,7 @@ impl Node {
         self.status_by(Instant::now() + PATIENCE, topic, wanted);
     }
 
-    /// The same with a deadline of the story's own.
+    /// Like `until_status`, with an explicit deadline.
     pub(crate) fn status_by(&self, limit: Instant, topic: &str, wanted: impl Fn(&Value) -> bool) {
         loop {
             let status = self.status(topic);
@@ -224,17 +223,15 @@ impl Node {
         self.said("node")
     }
 
-    /// Where its relay listens.
     pub(crate) fn relay(&self) -> SocketAddr {
         self.said("relay").parse().expect("an address")
     }
 
-    /// Where its local API listens.
     pub(crate) fn api(&self) -> SocketAddr {
         self.said("api").parse().expect("an address")
     }
 
-    /// What its local API answers to a GET: the body.
+    /// Returns the body of a GET request to the local API.
     pub(crate) fn get(&self, path: &str) -> String {
         let token = fs::read_to_string(self.data().join("api.token"));
         let token = token.expect("a running node has one");
@@ -299,7 +296,7 @@ impl Node {
         fs::read_to_string(self.folder.log_path()).expect("a node has a log")
     }
 
-    /// Kills the process without a word, as a power cut would, and keeps its folder.
+    /// Kills the process with SIGKILL and keeps its folder.
     pub(crate) fn kill(mut self) -> Folder {
         self.child.kill().expect("our own child can be killed");
         self.child.wait().expect("a killed child ends");
@@ -309,7 +306,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        // Already ended, or ours to end: nothing to do about a failure here.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
         if thread::panicking() {
@@ -323,12 +320,10 @@ pub(crate) fn is_complete(status: &Value) -> bool {
     status["synced"]["coverage"] == "complete"
 }
 
-/// So many different lines.
 pub(crate) fn lines(of: &str, count: usize) -> Vec<String> {
     (0..count).map(|n| format!("{of} {n}")).collect()
 }
 
-/// The path as an argument.
 pub(crate) fn arg(path: &Path) -> String {
     path.to_string_lossy().into_owned()
 }

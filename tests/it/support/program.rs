@@ -33,7 +33,7 @@ fn beside_the_tests(name: &str) -> PathBuf {
 #[derive(Debug, Clone)]
 pub(crate) struct Program {
     binary: PathBuf,
-    /// What is started, and starts the binary in turn; empty where nothing need come first.
+    /// A command prefix such as `nsenter`; usually empty.
     wrapper: Vec<String>,
     /// Where a node of it listens for other nodes.
     pub(super) address: IpAddr,
@@ -79,7 +79,6 @@ impl Program {
         command
     }
 
-    /// Runs a command to its end and returns what it printed.
     pub(crate) fn run(&self, data: &Path, args: &[&str]) -> Output {
         let output = self.command(data).args(args).output();
         output.expect("osier starts")

@@ -13,10 +13,10 @@ use serde_json::Value;
 
 use super::{PATIENCE, program::Program};
 
-/// Lines that wait to be looked at; the child blocks beyond that, as on any full pipe.
+/// Capacity of the queue of unread lines. Beyond it the child blocks.
 const LINES_WAITING_MAX: usize = 1024;
 
-/// A running watcher. Everything that it said so far is kept for messages of failed tests.
+/// Keeps all lines read, for failure messages.
 pub(crate) struct Watcher {
     child: Child,
     lines: Receiver<Value>,
@@ -49,7 +49,6 @@ impl Watcher {
         }
     }
 
-    /// The next event.
     pub(crate) fn next(&mut self) -> Value {
         match self.lines.recv_timeout(PATIENCE) {
             Ok(value) => {
@@ -81,8 +80,7 @@ impl Watcher {
         }
     }
 
-    /// Reads on until history is synced, and says how: by an event, or by the state that a late
-    /// watcher begins with.
+    /// Waits for `HistorySynced`, or for an initial state that is already synced.
     pub(crate) fn until_synced(&mut self) -> Value {
         loop {
             let event = self.next();
@@ -106,7 +104,7 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
-        // Already ended, or ours to end.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

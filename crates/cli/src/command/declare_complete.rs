@@ -51,8 +51,9 @@ fn consequence(topic: &Topic) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use serde_json::json;
+
+    use super::*;
 
     #[test]
     fn the_consequence_names_how_much_is_held_and_who_is_away() {

@@ -132,7 +132,7 @@ async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) 
             Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}
             _ => {
                 let message = Message::new(topic.id(), watch.position(), &event);
-                let line = format!("  {node}: {}", text::event(out, &message.event));
+                let line = format!("  {node}: {}", text::event(out, &message));
                 let mut json = json!(message);
                 json["node"] = node.into();
                 bar.suspend(|| out.print(&json, line))?;

@@ -37,8 +37,8 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
             context,
             &(path(&space) + "/events"),
             |_| None,
-            |message| {
-                out.print(&message, describe(&message))?;
+            |message: SpaceMessage| {
+                out.print(&message, one_line(&message.to_string()))?;
                 is_last(&message, until_synced)
             },
         ),
@@ -140,29 +140,6 @@ fn is_last(message: &SpaceMessage, until_synced: bool) -> Result<bool> {
     Err(Failure::new(Exit::Incomplete, problem).hint("`osier status` says why"))
 }
 
-fn describe(message: &SpaceMessage) -> String {
-    match message {
-        SpaceMessage::State(state) => format!(
-            "space is {}: {}",
-            spaced(state.verdict),
-            one_line(&state.text)
-        ),
-        SpaceMessage::SpaceSynced {
-            version,
-            topics,
-            degraded,
-        } => {
-            let degraded = degraded.len();
-            format!("SpaceSynced: version {version}, {topics} topics, {degraded} degraded")
-        }
-        SpaceMessage::SpaceWithdrawn { reason, waiting } => {
-            let (reason, waiting) = (spaced(reason), waiting.len());
-            format!("SpaceWithdrawn: {reason}, waiting for {waiting} topics")
-        }
-        SpaceMessage::Broken { error } => error.clone(),
-    }
-}
-
 fn title(space: &Space) -> String {
     format!("{} ({})", one_line(&space.name), space.id.short())
 }
@@ -173,9 +150,10 @@ fn spaced(snake_case: impl Display) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
     use crate::tests::response;
-    use serde_json::{Value, json};
 
     #[test]
     fn the_last_message_decides_the_exit_code() {

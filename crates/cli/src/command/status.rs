@@ -149,7 +149,7 @@ mod tests {
     use crate::tests::response;
 
     #[test]
-    fn what_is_in_the_way_is_reported_and_nothing_else() {
+    fn only_an_incomplete_topic_lists_its_providers() {
         let mut topic = json!({
             "name": "photos", "why": "No trusted provider could complete it.",
             "providers": [{

@@ -84,7 +84,7 @@ fn show(out: Output, bar: &mut Option<ProgressBar>, message: &Message) -> Result
         Event::Entry { .. } => {}
         _ => *bar = None,
     }
-    let line = text::event(out, &message.event);
+    let line = text::event(out, message);
     match bar {
         Some(bar) => bar.suspend(|| out.line(line)),
         None => out.line(line),
@@ -106,7 +106,7 @@ impl UntilSynced {
             // Providers that are still pending may never answer, so do not wait for them.
             Event::HistorySynced(synced) => return require_complete(synced).map(|()| true),
             Event::HistorySyncFailed { .. } | Event::Diverged { .. } => {
-                return Err(incomplete(&message.event.to_string()));
+                return Err(incomplete(&text::sentence(message)));
             }
             Event::Broken { error } => return Err(broken(error)),
             _ => return Ok(false),

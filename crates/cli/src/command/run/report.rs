@@ -42,9 +42,9 @@ async fn follow(out: Output, topic: Topic) {
     };
     while let Some(event) = watch.next().await {
         if is_reported(&event) {
-            let message = Message::new(topic.id(), watch.position(), &event);
+            let message = Message::with_advice(&topic, watch.position(), &event).await;
             let name = text::one_line(topic.name());
-            out.note(format!("{name}: {}", text::event(out, &message.event)));
+            out.note(format!("{name}: {}", text::event(out, &message)));
         }
     }
 }
