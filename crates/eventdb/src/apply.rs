@@ -19,6 +19,7 @@ use crate::{
     db::EventDb,
     effect, facet,
     key::{self, Facet, FacetKey},
+    postdated,
     row::{EventRow, Expires, FACET_BYTES, damaged},
     schema::Tables,
     sets,
@@ -73,6 +74,7 @@ impl<'a> Writer<'a> {
     pub(crate) fn insert_batch(
         &mut self,
         batch: Vec<LoggedEvent>,
+        postdated: &[Event],
     ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let mut unknown = Vec::new();
         for (id, mut copies) in by_id(batch) {
@@ -85,8 +87,12 @@ impl<'a> Writer<'a> {
             }
         }
         let mut affected = BTreeSet::new();
-        for event in unknown.iter().filter_map(|copies| copies.first()) {
-            self.record(&event.event, &mut affected)?;
+        let settings = self.db.settings();
+        for logged in unknown.iter().filter_map(|copies| copies.first()) {
+            self.record(effects(&logged.event, &settings.urls), &mut affected)?;
+        }
+        for event in postdated {
+            self.record(postdated::effects(settings, event), &mut affected)?;
         }
         self.remove_hidden(&affected)?;
         self.insert_visible(unknown)
@@ -119,10 +125,10 @@ impl<'a> Writer<'a> {
     /// Stores an event's effects and collects the events they may hide.
     fn record(
         &mut self,
-        event: &Event,
+        effects: Vec<Effect>,
         affected: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
-        for effect in effects(event, &self.db.settings().urls) {
+        for effect in effects {
             if self.find_affected(&effect, affected)? {
                 effect::insert(&mut self.tables, &effect)?;
             }

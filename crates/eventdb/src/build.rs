@@ -11,7 +11,7 @@ use crate::{
     error::{Cause, Context, EventDbError},
     index::EventIndex,
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
-    meta,
+    meta, postdated,
     row::damaged,
     schema::{self, Tables},
 };
@@ -90,6 +90,10 @@ impl EventIndex {
                     pruned |= items.log_end(*number)?.pruned > 0;
                 }
                 clear(self, txn, pruned)?;
+                if pruned {
+                    let numbers = topics.iter().map(|(_, number)| *number);
+                    postdated::undo_effects(&self.db, &mut Tables::open(txn)?, items, numbers)?;
+                }
             }
             let mut tables = Tables::open(txn)?;
             let mut behind = false;
@@ -127,8 +131,8 @@ impl EventIndex {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
-            let batch = self.db.verified_events(number, &read_entries(&page)?);
-            self.db.index_batch(txn, items, (topic, number), batch)?;
+            let entries = read_entries(&page)?;
+            self.db.index_batch(txn, items, (topic, number), &entries)?;
             let last = match page.last() {
                 Some((last, _)) => *last,
                 None => items.log_end(number)?.last,

@@ -18,7 +18,7 @@ use crate::{
     error::{Context, EventDbError},
     facet,
     index::EventIndex,
-    key, limit, meta,
+    key, limit, meta, postdated,
     row::{EventRow, FacetRow},
     schema, sets,
     view::{EventView, Snapshot},
@@ -91,7 +91,7 @@ struct Checker<'a> {
     /// Entries to read in both passes together.
     total: u64,
     done: u64,
-    /// Items that are not valid events.
+    /// Items that are not valid events, or are postdated.
     invalid: BTreeSet<ItemPlace>,
     effects: Ledger,
     /// Whether entries or bodies have left the log.
@@ -183,12 +183,14 @@ impl<'a> Checker<'a> {
 
     /// First pass: finds the valid events and their effects.
     fn learn(&mut self, topic: TopicNo, entries: &Entries) {
+        let db = &self.snapshot.db;
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
-        let batch = self
-            .snapshot
-            .db
-            .verifier
-            .events(None, items(topic, entries));
+        let mut batch = db.verifier.events(None, items(topic, entries));
+        for event in db.take_postdated(&mut batch, entries) {
+            for effect in postdated::effects(db.settings(), &event) {
+                self.effects.record(effect);
+            }
+        }
         let mut valid = batch.iter().map(|logged| logged.position).peekable();
         for (position, _) in items(topic, entries) {
             if valid.next_if_eq(&position).is_none() {
@@ -200,7 +202,7 @@ impl<'a> Checker<'a> {
         self.pruned |= items.any(|item| item.bytes().is_none());
         for logged in &batch {
             self.effects
-                .record_event(&logged.event, &self.snapshot.db.settings().urls);
+                .record_event(&logged.event, &db.settings().urls);
         }
     }
 

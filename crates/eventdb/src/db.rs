@@ -24,6 +24,7 @@ use crate::{
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
     key, limit, meta,
+    postdated::is_postdated,
     row::EntryRow,
     schema,
     settings::Settings,
@@ -110,27 +111,43 @@ impl EventDb {
             .events(Some(&self.cache), items(topic, entries))
     }
 
+    /// Splits the postdated events off a batch read from `entries`, which are in log order.
+    pub(crate) fn take_postdated(
+        &self,
+        batch: &mut Vec<LoggedEvent>,
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
+    ) -> Vec<Event> {
+        let postdated = batch.extract_if(.., |LoggedEvent { event, position }| {
+            let at = entries.partition_point(|(lsn, _)| *lsn < position.lsn);
+            let entry = entries[at].1.borrow();
+            is_postdated(&self.settings, entry, event.kind(), event.created_at())
+        });
+        postdated.map(|logged| logged.event).collect()
+    }
+
     /// Indexes a batch and records which events each entry added.
     pub(crate) fn index_batch(
         &self,
         txn: &WriteTransaction,
         items: &LogItems<'_>,
         topic: (TopicId, TopicNo),
-        batch: Vec<LoggedEvent>,
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Result<(), redb::Error> {
+        let mut batch = self.verified_events(topic.1, entries);
         if batch.is_empty() {
             return Ok(());
         }
         let mut writer = Writer::new(self, txn, items, Some(topic.1))?;
-        let entries: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
-        let visible = writer.insert_batch(batch)?;
+        let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
+        let postdated = self.take_postdated(&mut batch, entries);
+        let visible = writer.insert_batch(batch, &postdated)?;
         let commit = meta::next_commit(&mut writer.tables.meta)?;
         self.pending.store(commit.0, Ordering::SeqCst);
         let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
         for logged in visible {
             first.entry(logged.position.lsn).or_default().push(logged);
         }
-        for lsn in entries {
+        for lsn in lsns {
             let mut fresh = first.remove(&lsn).unwrap_or_default();
             fresh.sort_unstable_by_key(|logged| logged.position.item);
             let key = key::entry(topic.1, lsn);
@@ -184,9 +201,8 @@ impl Projection for EventDb {
         if !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        let batch = self.verified_events(change.number(), entries);
         let topic = (change.topic(), change.number());
-        self.index_batch(change.txn(), change.items(), topic, batch)?;
+        self.index_batch(change.txn(), change.items(), topic, entries)?;
         let last = entries.last().map_or(*first, |last| last.0);
         advance(change.txn(), change.number(), *first, last)
     }

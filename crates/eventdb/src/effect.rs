@@ -60,6 +60,34 @@ pub(crate) fn insert(tables: &mut Tables<'_>, effect: &Effect) -> Result<(), Sto
     Ok(())
 }
 
+/// Removes exactly this version or cutoff, if it is the stored one.
+pub(crate) fn remove_timed(tables: &mut Tables<'_>, effect: &Effect) -> Result<(), StorageError> {
+    match effect {
+        Effect::Replaces { address, version } if tables.newest(address)? == Some(*version) => {
+            tables.newest.remove(&key::address(address))?;
+        }
+        Effect::DeletesAddress { address, until }
+            if tables.address_deleted_until(address)? == Some(*until) =>
+        {
+            tables.deleted_address.remove(&key::address(address))?;
+        }
+        Effect::Vanishes { pubkey, until } if tables.vanished_until(pubkey)? == Some(*until) => {
+            tables.vanished.remove(pubkey.as_bytes())?;
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Removes all versions and cutoffs later than `last`.
+pub(crate) fn remove_after(tables: &mut Tables<'_>, last: Seconds) -> Result<(), StorageError> {
+    let keep_version = |row: &[u8; 40]| row::decode_version(row).created_at <= last;
+    let keep_cutoff = |row: &[u8; 8]| row::decode_until(*row) <= last;
+    tables.newest.retain(|_, row| keep_version(row))?;
+    tables.deleted_address.retain(|_, row| keep_cutoff(row))?;
+    tables.vanished.retain(|_, row| keep_cutoff(row))
+}
+
 /// Copies all effects to another database and returns the number of rows.
 pub(crate) fn copy(from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
     Ok(copy_table(from, to, schema::newest)?

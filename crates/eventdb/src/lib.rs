@@ -29,6 +29,7 @@
 //! | `schema`, `key`, `row`, `meta` | tables and their encodings |
 //! | `verify`, `cache` | signature checks, the event cache |
 //! | `effect` | stored replacements, deletions and vanish requests |
+//! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
 //! | `apply`, `purge` | the write path, dropping hidden bodies |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
@@ -60,6 +61,7 @@ mod merge;
 mod meta;
 mod overlay;
 mod plan;
+mod postdated;
 mod purge;
 mod query_context;
 mod records;

@@ -10,7 +10,7 @@ type Bytes = &'static [u8];
 type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
 /// An index of another format is rebuilt (`NOS-101`).
-pub(crate) const FORMAT: u32 = 2;
+pub(crate) const FORMAT: u32 = 3;
 
 const STATE: &str = "state";
 const COMMIT: &str = "commit";
@@ -38,6 +38,7 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
         HllRule::Draft => "draft",
     };
     add("hll", rule);
+    add("postdated", &settings.postdated_after_s().to_string());
     for topic in settings.topics.iter().flatten() {
         add("topic", &topic.to_string());
     }

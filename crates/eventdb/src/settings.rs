@@ -19,6 +19,8 @@ pub struct Settings {
     /// Must equal the gate of every viewer passed to a query.
     pub gate: Gate,
     pub hll_rule: HllRule,
+    /// See [`osier_nostr::Settings::newest_s`].
+    pub newest_s: u64,
     /// The topics to index; `None` for all.
     pub topics: Option<BTreeSet<TopicId>>,
     /// Filters besides `{}` that get a NIP-77 order index, at one row per match.
@@ -31,12 +33,21 @@ pub struct Settings {
     pub read_events_max: u64,
 }
 
+impl Settings {
+    /// How many seconds an event may be ahead of its entry before it counts as postdated.
+    pub(crate) fn postdated_after_s(&self) -> u64 {
+        let accepted = self.newest_s.saturating_add(limit::CLOCK_STEP_S);
+        accepted.max(limit::POSTDATED_AFTER_S_MIN)
+    }
+}
+
 impl Default for Settings {
     fn default() -> Self {
         Self {
             urls: RelayUrls::default(),
             gate: Gate::default(),
             hll_rule: HllRule::default(),
+            newest_s: osier_nostr::Settings::default().newest_s,
             topics: None,
             compared: Vec::new(),
             cache_bytes: CACHE_BYTES_DEFAULT,
@@ -52,6 +63,7 @@ impl From<&osier_nostr::Settings> for Settings {
             urls: relay.urls.clone(),
             gate: relay.gate.clone(),
             hll_rule: relay.hll_rule,
+            newest_s: relay.newest_s,
             ..Self::default()
         }
     }

@@ -5,6 +5,7 @@ mod covered;
 mod crash;
 mod drop;
 mod generate;
+mod postdated;
 mod property;
 mod small;
 mod support;

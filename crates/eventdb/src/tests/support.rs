@@ -58,6 +58,7 @@ pub(super) fn event(n: u8, at: u64, kind: u16, tags: &[&[&str]], content: &str) 
 /// Writes entries of events, one author a topic.
 #[derive(Debug)]
 pub(super) struct EntryWriter {
+    pub(super) clock_ms: u64,
     secret: NodeSecret,
     last: BTreeMap<TopicId, (Seq, EntryHash)>,
 }
@@ -65,6 +66,7 @@ pub(super) struct EntryWriter {
 impl EntryWriter {
     pub(super) fn new(n: u64) -> Self {
         Self {
+            clock_ms: 1_700_000_000_000,
             secret: secret(n),
             last: BTreeMap::new(),
         }
@@ -78,7 +80,7 @@ impl EntryWriter {
             seq,
             prev: last.map(|(_, hash)| hash),
             deps: Vec::new(),
-            time: Timestamp::from_millis(1_700_000_000_000 + seq.get()),
+            time: Timestamp::from_millis(self.clock_ms + seq.get()),
             kind: ENTRY_KIND,
             items,
         };
