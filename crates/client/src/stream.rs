@@ -20,19 +20,17 @@ use crate::{
     error::{Error, Result},
     event::Event,
     node::Inner,
-    page::{self, Placed},
+    page::{self, LogEntry},
     position::Position,
 };
 
 /// Entries read from the log at once.
 const PAGE_ENTRIES: usize = 256;
 
-/// Stretches of the log whose phase is remembered. Over it the oldest is forgotten, and its entries
-/// count as backfill.
-const STRETCHES_MAX: usize = 1024;
+/// Log ranges whose phase is remembered. Entries of older ranges count as backfill.
+const RANGES_MAX: usize = 1024;
 
-/// What a watcher sees of a topic. The first event is the present state; then, before each event,
-/// every entry that precedes it and was not shown yet.
+/// A topic's stream: the current state, then entries and sync events in order.
 ///
 /// Ends when the topic is left or the node is shut down. Dropping it stops watching.
 pub struct Watch {
@@ -58,12 +56,12 @@ impl Watch {
             upto: from,
             page: VecDeque::new(),
             waiting: None,
-            stretches: VecDeque::new(),
+            ranges: VecDeque::new(),
             broken: false,
         };
         let events = futures_util::stream::unfold(reader, |mut reader| async move {
-            let told = reader.next().await?;
-            Some((told, reader))
+            let item = reader.next().await?;
+            Some((item, reader))
         });
         Self {
             events: Box::pin(events),
@@ -76,8 +74,7 @@ impl Watch {
         StreamExt::next(self).await
     }
 
-    /// Where to go on from after the last event that was returned: keep it, and a later watch from
-    /// it neither repeats nor misses an entry.
+    /// The resume point: a watch from here neither repeats nor misses an entry.
     pub fn position(&self) -> Position {
         self.position
     }
@@ -87,8 +84,8 @@ impl Stream for Watch {
     type Item = Event;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
-        let told = std::task::ready!(self.events.as_mut().poll_next(cx));
-        Poll::Ready(told.map(|(position, event)| {
+        let item = std::task::ready!(self.events.as_mut().poll_next(cx));
+        Poll::Ready(item.map(|(position, event)| {
             self.position = position;
             event
         }))
@@ -106,28 +103,26 @@ struct Reader {
     node: Weak<Inner>,
     topic: TopicId,
     events: EventStream,
-    /// Whether entries are shown.
     entries: bool,
-    /// The last place that was shown, or that there is nothing to show at.
+    /// The last position delivered or skipped.
     at: Position,
-    /// The last place that was read into `page`.
+    /// The last position read into `page`.
     read: Position,
-    /// The last place that may be shown before `waiting`.
+    /// The last position to deliver before `waiting`.
     upto: Position,
-    /// Entries read and not shown.
-    page: VecDeque<Placed>,
-    /// The event that is shown once everything up to `upto` was.
+    page: VecDeque<LogEntry>,
+    /// The next event, held back until its entries are delivered.
     waiting: Option<SyncEvent>,
-    /// Phases of stretches of the log, ascending: from, to.
-    stretches: VecDeque<(Position, Position, EntryPhase)>,
+    /// Inclusive log ranges with their phase, ascending.
+    ranges: VecDeque<(Position, Position, EntryPhase)>,
     broken: bool,
 }
 
 impl Reader {
     async fn next(&mut self) -> Option<(Position, Event)> {
         while !self.broken {
-            if let Some(placed) = self.page.pop_front() {
-                return Some(self.show(placed));
+            if let Some(entry) = self.page.pop_front() {
+                return Some(self.deliver(entry));
             }
             if !self.entries {
                 self.read = self.upto;
@@ -149,48 +144,48 @@ impl Reader {
                 if let Some(state) = self.take(upto, event) {
                     return Some((self.at, Event::Sync(state)));
                 }
-                self.take_what_waits();
+                self.drain_appended();
             }
         }
         None
     }
 
-    /// Notes an event to be shown in its place; gives back one that is shown at once.
+    /// Queues an event, or returns it if it is due immediately.
     fn take(&mut self, upto: Lsn, event: SyncEvent) -> Option<SyncEvent> {
         self.upto = self.upto.max(Position::new(upto));
         match event {
-            // A state sums up and is not about what was shown.
+            // A state is a summary, so it need not wait for entries.
             SyncEvent::State(_) => return Some(event),
-            SyncEvent::Appended { from, upto, phase } => self.stretch(from, upto, phase),
+            SyncEvent::Appended { from, upto, phase } => self.record_range(from, upto, phase),
             _ => self.waiting = Some(event),
         }
         None
     }
 
-    /// Empties the node's queue of what only says that entries have come: they are read together,
-    /// and a burst of small writes does not make this watcher too slow.
-    fn take_what_waits(&mut self) {
+    /// Drains queued `Appended` events, so that a burst of small writes does not make this watcher
+    /// lag.
+    fn drain_appended(&mut self) {
         while self.waiting.is_none() {
             let Some(Some((upto, event))) = self.events.next().now_or_never() else {
                 return;
             };
             if let Some(state) = self.take(upto, event) {
-                // It comes after what was noted above: in its place, like any other event.
+                // Entries are already queued ahead of this state.
                 self.waiting = Some(state);
             }
         }
     }
 
-    fn stretch(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
-        let stretch = (Position::new(from), Position::new(upto), phase);
-        self.stretches.push_back(stretch);
-        if self.stretches.len() > STRETCHES_MAX {
-            self.stretches.pop_front();
+    fn record_range(&mut self, from: Lsn, upto: Lsn, phase: EntryPhase) {
+        let range = (Position::new(from), Position::new(upto), phase);
+        self.ranges.push_back(range);
+        if self.ranges.len() > RANGES_MAX {
+            self.ranges.pop_front();
         }
         self.upto = self.upto.max(Position::new(upto));
     }
 
-    fn show(&mut self, (position, entry): Placed) -> (Position, Event) {
+    fn deliver(&mut self, (position, entry): LogEntry) -> (Position, Event) {
         self.at = position;
         let event = Event::Entry {
             entry,
@@ -200,38 +195,26 @@ impl Reader {
         (position, event)
     }
 
-    /// Reads what follows, up to `upto`.
     async fn read_page(&mut self) -> Result<()> {
         let store = self.node.upgrade().ok_or(Error::Stopped)?.store()?;
         let (topic, after) = (self.topic, self.read);
         let read = move || page::arrival(&*page::view(&store, topic)?, after, PAGE_ENTRIES);
-        let read = page::blocking(read).await?;
-        let before = read.entries.len();
-        let fits = read
-            .entries
-            .into_iter()
-            .filter(|(position, _)| *position <= self.upto);
-        self.page.extend(fits);
-        let reached_end = read.done || self.page.len() < before;
-        let last = self.page.back().map(|(position, _)| *position);
-        // At the end, what lies between the last entry and `upto` was pruned.
-        self.read = if reached_end {
-            self.upto
-        } else {
-            last.unwrap_or(self.upto)
+        let (mut entries, done) = page::blocking(read).await?;
+        self.read = match entries.last() {
+            Some((last, _)) if !done => self.upto.min(*last),
+            // Anything between the last entry and `upto` was pruned.
+            _ => self.upto,
         };
+        entries.retain(|(position, _)| *position <= self.upto);
+        self.page.extend(entries);
         Ok(())
     }
 
     fn phase(&mut self, position: Position) -> EntryPhase {
-        while self
-            .stretches
-            .front()
-            .is_some_and(|(_, to, _)| *to < position)
-        {
-            self.stretches.pop_front();
+        while self.ranges.front().is_some_and(|(_, to, _)| *to < position) {
+            self.ranges.pop_front();
         }
-        match self.stretches.front() {
+        match self.ranges.front() {
             Some((from, _, phase)) if *from <= position => *phase,
             _ => EntryPhase::Backfill,
         }

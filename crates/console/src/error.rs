@@ -1,14 +1,12 @@
-//! What a request is answered that is not carried out: a status, what failed, and what to do.
+//! Error responses: a status, what failed, and what to do.
 
 use axum::{
     Json,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
+use osier_api::ErrorBody;
 
-use crate::shape::Refusal;
-
-/// A refused or failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ApiError {
     status: StatusCode,
@@ -31,7 +29,6 @@ impl ApiError {
         }
     }
 
-    /// The request itself is wrong.
     pub(crate) fn bad(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, error, hint)
     }
@@ -39,6 +36,11 @@ impl ApiError {
     pub(crate) fn not_found(error: impl Into<String>, hint: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, error, hint)
     }
+}
+
+/// Maps a parse error to status 400.
+pub(crate) fn invalid<E: ToString>(hint: &'static str) -> impl Fn(E) -> ApiError {
+    move |error| ApiError::bad(error.to_string(), hint)
 }
 
 impl From<osier::Error> for ApiError {
@@ -56,6 +58,6 @@ impl From<osier::Error> for ApiError {
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
         let (error, hint) = (self.error, self.hint);
-        (self.status, Json(Refusal { error, hint })).into_response()
+        (self.status, Json(ErrorBody { error, hint })).into_response()
     }
 }

@@ -1,10 +1,7 @@
-//! The driver: one select, one engine, one closed enum of what can arrive.
+//! The event loop that feeds the engine and executes its outputs.
 //!
-//! It carries out what the engine asks and never waits for anything but arrivals: writes go to the
-//! disk thread, sessions and swarms have tasks of their own. Local work is answered before new
-//! work is taken from peers.
-
-mod command;
+//! It awaits only its queues: writes go to the disk thread, and sessions and gossip run in their
+//! own tasks.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -13,23 +10,20 @@ use std::{
 
 use osier_core::TopicId;
 use osier_engine::{
-    AskId, CommandId, Engine, GrantSession, Input, OpenSession, Output, Reply, SessionEvent,
-    SessionKey,
+    AskId, CommandError, CommandId, Engine, GrantSession, Input, OpenSession, Output, Reply,
+    SessionEvent, SessionKey, TopicState,
 };
 use osier_proto::{FailureReason, ProviderEnd};
-use tokio::{
-    sync::{Notify, mpsc, oneshot},
-    time::sleep_until,
-};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::{
-    clock::Clock,
+    clock::{Clock, until},
     disk::Disk,
-    driver_event::{Answer, Command, DiskAnswer, DriverEvent, SwarmNews},
+    driver_event::{Command, DriverEvent, Responder},
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
-    limit::SESSION_ORDERS_MAX,
+    limit::SESSION_COMMANDS_MAX,
     metric::SharedCounters,
     net::{
         Ask, Connections, Decision, SessionCommand, blocking, is_local, open_session,
@@ -38,22 +32,18 @@ use crate::{
     watch::Watchers,
 };
 
-/// What arrives, by where it comes from: so that the disk and the handle go before peers.
+/// One queue per source, so that local work takes priority over peers.
 #[derive(Debug)]
 pub(crate) struct DriverQueues {
-    /// From the disk thread.
-    pub(crate) disk: mpsc::Receiver<DriverEvent>,
-    /// From handles.
+    pub(crate) disk: mpsc::Receiver<Input>,
     pub(crate) commands: mpsc::Receiver<Command>,
     /// From sessions and connections.
     pub(crate) network: mpsc::Receiver<DriverEvent>,
-    /// From swarms.
-    pub(crate) gossip: mpsc::Receiver<DriverEvent>,
-    /// From watchers that were too slow.
+    pub(crate) gossip: mpsc::Receiver<Input>,
+    /// Signalled when a lagging watcher has room again.
     pub(crate) watchers: Arc<Notify>,
 }
 
-/// The engine and everything that it drives.
 #[derive(Debug)]
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
@@ -66,123 +56,127 @@ pub(crate) struct Driver {
     pub(crate) counters: SharedCounters,
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
-    pub(crate) replies: BTreeMap<CommandId, Answer<Reply>>,
-    pub(crate) last_command: u64,
-    /// Who waits for a topic to be closed, and the number of commits that it has to wait for.
-    pub(crate) closing: VecDeque<(u64, Answer<()>)>,
+    pub(crate) replies: BTreeMap<CommandId, Responder<Reply>>,
+    /// Pending `Close` commands, each with the number of commits that must finish first.
+    pub(crate) closing: VecDeque<(u64, Responder<()>)>,
 }
 
 impl Driver {
-    /// Runs until told to stop, or until nobody is left to work for or with; gives whom to tell.
-    pub(crate) async fn run(&mut self, arrivals: &mut DriverQueues) -> Option<oneshot::Sender<()>> {
+    /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
+    pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
         loop {
-            match self.next(arrivals).await {
-                DriverEvent::Command(Command::Stop { answer }) => return Some(answer),
-                DriverEvent::Abandoned => return None,
-                arrival if signs(&arrival) => blocking(|| self.take(arrival)),
-                arrival => self.take(arrival),
+            let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
+            let has_room = !self.disk.is_behind();
+            tokio::select! {
+                biased;
+                input = queues.disk.recv() => match input {
+                    Some(input) => self.on_disk(input),
+                    None => return,
+                },
+                () = until(wake) => self.input(Input::Tick),
+                command = queues.commands.recv() => match command {
+                    Some(Command::Stop) | None => return,
+                    Some(command) => self.on_command(command),
+                },
+                () = queues.watchers.notified() => {
+                    self.watchers.catch_up(|topic| self.engine.state(topic, self.clock.now()));
+                }
+                Some(event) = queues.network.recv(), if has_room => self.on_network(event),
+                Some(input) = queues.gossip.recv(), if has_room => self.input(input),
             }
         }
     }
 
-    /// What the disk and open sessions still say; commands are taken no more.
-    pub(crate) async fn next_of_peers(&self, arrivals: &mut DriverQueues) -> DriverEvent {
-        tokio::select! {
-            biased;
-            Some(arrival) = arrivals.disk.recv() => arrival,
-            Some(arrival) = arrivals.network.recv() => arrival,
-            else => DriverEvent::Abandoned,
+    pub(crate) fn on_disk(&mut self, input: Input) {
+        if matches!(input, Input::Durable { .. }) {
+            self.disk.on_finished();
         }
+        // The engine may now sign thousands of entries that were waiting for the disk.
+        blocking(|| self.input(input));
+        self.acknowledge_closes();
     }
 
-    async fn next(&self, arrivals: &mut DriverQueues) -> DriverEvent {
-        let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
-        let room = !self.disk.is_behind();
-        let due = wake.unwrap_or_else(tokio::time::Instant::now);
-        tokio::select! {
-            biased;
-            arrival = arrivals.disk.recv() => arrival.unwrap_or(DriverEvent::Abandoned),
-            () = sleep_until(due), if wake.is_some() => DriverEvent::Due,
-            command = arrivals.commands.recv() => {
-                command.map_or(DriverEvent::Abandoned, DriverEvent::Command)
-            }
-            () = arrivals.watchers.notified() => DriverEvent::WatcherReady,
-            Some(arrival) = arrivals.network.recv(), if room => arrival,
-            Some(arrival) = arrivals.gossip.recv(), if room => arrival,
-        }
-    }
-
-    /// Hands an arrival to the engine and carries out what it asks.
-    pub(crate) fn take(&mut self, arrival: DriverEvent) {
-        let now = self.clock.now();
-        match arrival {
-            DriverEvent::Disk(DiskAnswer { batch, result }) => {
-                self.disk.answered();
-                self.input(Input::Durable { batch, result });
-                self.answer_closed();
-            }
-            DriverEvent::Pruned(report) => self.input(Input::Pruned(report)),
-            DriverEvent::Forks { topic, forks } => self.input(Input::Forks { topic, forks }),
-            DriverEvent::Command(command) => self.command(command, now),
-            DriverEvent::Asked(ask) => self.asked(ask),
+    pub(crate) fn on_network(&mut self, event: DriverEvent) {
+        match event {
+            DriverEvent::Input(input) => self.input(input),
+            DriverEvent::Asked(ask) => self.on_ask(ask),
             DriverEvent::Session { key, event } => self.session(key, event),
-            DriverEvent::Reached {
-                topic,
-                peer,
-                address,
-            } => self.input(Input::Reached {
-                topic,
-                peer,
-                address,
-            }),
-            DriverEvent::PeerLost { peer } => self.input(Input::PeerLost { peer }),
-            DriverEvent::Swarm { topic, news } => self.input(swarm_input(topic, news)),
-            DriverEvent::WatcherReady => {
-                let engine = &self.engine;
-                self.watchers.catch_up(|topic| engine.state(topic, now));
-            }
-            DriverEvent::Due => self.input(Input::Tick),
-            DriverEvent::Abandoned => {}
         }
     }
 
-    /// A topic is closed when what it had on its way to disk is there: it may be opened again, or
-    /// removed, on what the disk says then.
-    pub(crate) fn answer_closed(&mut self) {
+    fn on_command(&mut self, command: Command) {
+        match command {
+            Command::Apply(input, reply) => {
+                self.input(input);
+                let _ = reply.send(Ok(()));
+            }
+            Command::Request(id, input, reply) => {
+                self.replies.insert(id, reply);
+                match input {
+                    // Signing a large batch must not stall other tasks.
+                    Input::Publish { .. } => blocking(|| self.input(input)),
+                    _ => self.input(input),
+                }
+            }
+            Command::Close(topic, reply) => {
+                self.input(Input::Close { topic });
+                self.watchers.remove(topic);
+                self.listeners.remove(topic);
+                self.closing.push_back((self.disk.pushed(), reply));
+                self.acknowledge_closes();
+            }
+            Command::State(topic, reply) => {
+                let _ = reply.send(self.state(topic));
+            }
+            Command::Topics(reply) => {
+                let _ = reply.send(Ok(self.engine.topics().collect()));
+            }
+            Command::Watch(topic, reply) => {
+                let state = self.state(topic);
+                let _ = reply.send(state.and_then(|state| self.watchers.add(topic, state)));
+            }
+            Command::Listen(topic, reply) => {
+                let _ = reply.send(self.state(topic).map(|_| self.listeners.add(topic)));
+            }
+            Command::Stop => unreachable!("`run` returns on `Stop`"),
+        }
+    }
+
+    fn state(&self, topic: TopicId) -> Result<TopicState, NodeError> {
+        let state = self.engine.state(topic, self.clock.now());
+        state.ok_or(CommandError::UnknownTopic(topic).into())
+    }
+
+    /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
+    /// topic, and relies on the store being current.
+    fn acknowledge_closes(&mut self) {
         let disk = &self.disk;
-        while let Some((_, answer)) = self
+        while let Some((_, reply)) = self
             .closing
-            .pop_front_if(|(commits, _)| disk.has_answered(*commits))
+            .pop_front_if(|(commits, _)| disk.has_finished(*commits))
         {
-            let _ = answer.send(Ok(()));
+            let _ = reply.send(Ok(()));
         }
     }
 
     pub(crate) fn input(&mut self, input: Input) {
         self.engine.handle(self.clock.now(), input);
         while let Some(output) = self.engine.poll() {
-            self.carry_out(output);
+            self.execute(output);
         }
     }
 
-    fn asked(&mut self, ask: Ask) {
-        let Ask {
-            id: ask,
-            peer,
-            binding,
-            hello,
-            decide,
-        } = ask;
-        self.asks.insert(ask, decide);
+    fn on_ask(&mut self, ask: Ask) {
+        self.asks.insert(ask.id, ask.decide);
         self.input(Input::SessionAsked {
-            ask,
-            peer,
-            binding,
-            hello,
+            ask: ask.id,
+            peer: ask.peer,
+            binding: ask.binding,
+            hello: ask.hello,
         });
         assert!(
-            !self.asks.contains_key(&ask),
-            "every ask is decided at once"
+            !self.asks.contains_key(&ask.id),
+            "the engine decides synchronously"
         );
     }
 
@@ -202,7 +196,7 @@ impl Driver {
         self.input(Input::Session { key, event });
     }
 
-    fn carry_out(&mut self, output: Output) {
+    fn execute(&mut self, output: Output) {
         match output {
             Output::Commit(commit) => self.disk.push(commit),
             Output::OpenSession(open) => self.open(Box::new(open)),
@@ -237,25 +231,25 @@ impl Driver {
             Output::JoinPeers { topic, peers } => self.swarms.join_peers(topic, peers),
             Output::LeaveGossip { topic } => self.swarms.leave(topic),
             Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
-            Output::Ephemeral { topic, kind, item } => self.listeners.tell(topic, kind, item),
-            Output::Emit { topic, upto, event } => self.watchers.tell(topic, upto, &event),
+            Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, item),
+            Output::Emit { topic, upto, event } => self.watchers.deliver(topic, upto, &event),
             Output::Reply { command, result } => {
-                if let Some(answer) = self.replies.remove(&command) {
-                    let _ = answer.send(result.map_err(NodeError::from));
+                if let Some(reply) = self.replies.remove(&command) {
+                    let _ = reply.send(result.map_err(NodeError::from));
                 }
             }
         }
     }
 
     fn open(&mut self, open: Box<OpenSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_ORDERS_MAX);
+        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
         self.sessions.insert(open.key, orders);
         let task = open_session(Arc::clone(&self.connections), open, taken);
         self.connections.net().sessions.spawn(task);
     }
 
     fn grant(&mut self, grant: Box<GrantSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_ORDERS_MAX);
+        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
         let (ask, key) = (grant.ask, grant.key);
         let decision = Decision::Grant {
             grant,
@@ -265,15 +259,15 @@ impl Driver {
         if decide.is_some_and(|decide| decide.send(decision).is_ok()) {
             self.sessions.insert(key, orders);
         } else {
-            // The stream's task is gone, which else would tell of the end.
+            // The stream's task has exited and cannot report the end itself.
             let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
             let now = self.clock.now();
             self.engine.handle(now, Input::Session { key, event });
         }
     }
 
-    /// Tells a session. One that does not take its orders is not what the engine thinks it is:
-    /// without orders to come it is cut off.
+    /// A full queue means the session is out of step with the engine. Dropping the sender cancels
+    /// it.
     fn order(&mut self, key: SessionKey, order: SessionCommand) {
         let Some(orders) = self.sessions.get(&key) else {
             return;
@@ -283,28 +277,10 @@ impl Driver {
         }
     }
 
-    /// Ends every session as restarting.
     pub(crate) fn cancel_sessions(&mut self) {
         let keys: Vec<SessionKey> = self.sessions.keys().copied().collect();
         for key in keys {
             self.order(key, SessionCommand::Cancel(FailureReason::Restarting));
         }
-    }
-}
-
-/// Whether the engine may sign thousands of entries for it: own writes that come, or that waited
-/// for the disk. Other tasks go on meanwhile.
-fn signs(arrival: &DriverEvent) -> bool {
-    matches!(
-        arrival,
-        DriverEvent::Disk(_) | DriverEvent::Command(Command::Publish { .. })
-    )
-}
-
-fn swarm_input(topic: TopicId, news: SwarmNews) -> Input {
-    match news {
-        SwarmNews::Neighbor { peer, up } => Input::Neighbor { topic, peer, up },
-        SwarmNews::Message(bytes) => Input::Gossip { topic, bytes },
-        SwarmNews::Lagged => Input::GossipLagged { topic },
     }
 }

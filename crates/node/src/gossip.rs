@@ -1,11 +1,10 @@
-//! Gossip: hints between the nodes of a topic.
+//! The network layer for iroh-gossip's sans-I/O protocol, which `overlay` wraps.
 //!
-//! The protocol is iroh-gossip's, which is a state machine without I/O (`overlay`). Its network layer
-//! is not used: one message of the largest size makes it mute towards a neighbour, one neighbour
-//! that does not read stops every topic, and it dials whatever address a member names.
+//! iroh-gossip's own network layer is unsuitable: a maximum-size message stops it from sending to a
+//! neighbour, one stalled neighbour blocks every topic, and it dials any address a member names.
 //!
-//! One lock guards all state, and nobody waits while holding it. Each connection has a task that
-//! reads and writes; a peer that does not read loses messages, and then its connection.
+//! One lock guards all state and is never held across an await. Each connection has its own task. A
+//! peer that stops reading loses messages, then its connection.
 
 mod links;
 mod location;
@@ -14,18 +13,17 @@ mod overlay;
 mod rejoin;
 mod wire;
 
-use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
 use osier_core::{NodeId, TopicId};
+use osier_engine::Input;
+use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, mpsc},
-    time::{Instant, sleep, sleep_until, timeout},
+    time::{Instant, sleep, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -35,17 +33,16 @@ use self::{
     wire::{Frame, Incoming, MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    driver_event::DriverEvent,
+    clock::until,
     limit::{
-        GOODBYE_WITHIN, GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_SPARE_AFTER,
-        GOSSIP_UNUSED_AFTER,
+        GOSSIP_FRAMES_WAITING_MAX, GOSSIP_HEADER_BYTES, GOSSIP_UNUSED_AFTER, SHUTDOWN_TIMEOUT,
     },
     log_throttle::LogThrottle,
     metric::SharedCounters,
-    net::{PeerBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
+    net::{AddressBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
 };
 
-/// All swarms of a node; clones are the same ones.
+/// A shared handle to the swarms of all topics.
 #[derive(Debug, Clone)]
 pub(crate) struct Swarms {
     inner: Arc<Inner>,
@@ -54,20 +51,19 @@ pub(crate) struct Swarms {
 #[derive(Debug)]
 struct Inner {
     endpoint: Endpoint,
-    book: PeerBook,
-    news: mpsc::Sender<DriverEvent>,
+    book: AddressBook,
+    inputs: mpsc::Sender<Input>,
     counters: SharedCounters,
     state: Mutex<State>,
-    /// The state has something for the driver, or another deadline.
-    has_news: Notify,
-    has_deadline: Notify,
-    /// Time without a message after which a connection that nothing needs is closed.
+    inputs_ready: Notify,
+    deadline_changed: Notify,
+    /// Idle time after which an unneeded connection is closed.
     spare_after: Duration,
     connections: TaskTracker,
     tasks: TaskTracker,
-    /// Nothing is begun any more.
+    /// Stops new dials and connections.
     closing: CancellationToken,
-    /// Nothing is waited for any more.
+    /// Aborts the connections that are still flushing.
     closed: CancellationToken,
 }
 
@@ -79,21 +75,10 @@ struct State {
 }
 
 impl Swarms {
-    /// No topics yet.
     pub(crate) fn start(
         endpoint: &Endpoint,
-        book: PeerBook,
-        news: mpsc::Sender<DriverEvent>,
-        counters: SharedCounters,
-        seed: [u8; 32],
-    ) -> Self {
-        Self::start_with(endpoint, book, news, counters, seed, GOSSIP_SPARE_AFTER)
-    }
-
-    fn start_with(
-        endpoint: &Endpoint,
-        book: PeerBook,
-        news: mpsc::Sender<DriverEvent>,
+        book: AddressBook,
+        inputs: mpsc::Sender<Input>,
         counters: SharedCounters,
         seed: [u8; 32],
         spare_after: Duration,
@@ -101,15 +86,15 @@ impl Swarms {
         let inner = Arc::new(Inner {
             endpoint: endpoint.clone(),
             book,
-            news,
+            inputs,
             state: Mutex::new(State {
                 overlay: Overlay::new(endpoint.id(), seed, Arc::clone(&counters)),
                 links: Links::default(),
                 dropped: LogThrottle::default(),
             }),
             counters,
-            has_news: Notify::new(),
-            has_deadline: Notify::new(),
+            inputs_ready: Notify::new(),
+            deadline_changed: Notify::new(),
             spare_after,
             connections: TaskTracker::new(),
             tasks: TaskTracker::new(),
@@ -117,15 +102,20 @@ impl Swarms {
             closed: CancellationToken::new(),
         });
         let closing = inner.closing.clone();
-        let upkeep = Arc::clone(&inner);
-        let upkeep = async move {
-            tokio::join!(upkeep.tell(), upkeep.keep_time(), upkeep.locate());
-        };
-        inner.tasks.spawn(closing.run_until_cancelled_owned(upkeep));
+        let this = Arc::clone(&inner);
+        inner
+            .tasks
+            .spawn(closing.run_until_cancelled_owned(async move {
+                tokio::join!(
+                    this.forward_inputs(),
+                    this.run_timers(),
+                    this.advertise_addresses()
+                );
+            }));
         Self { inner }
     }
 
-    /// Joins a topic's swarm, or joins it through more nodes.
+    /// Joins a topic's swarm. If already joined, adds the bootstrap peers.
     pub(crate) fn join(
         &self,
         topic: TopicId,
@@ -135,47 +125,45 @@ impl Swarms {
         let peers = self.endpoints(bootstrap);
         let swarm = SwarmId::from_bytes(swarm);
         self.inner
-            .act(|state, now| state.overlay.join(topic, swarm, peers, now));
+            .update(|state, now| state.overlay.join(topic, swarm, peers, now));
     }
 
-    /// Joins a topic's swarm through more nodes.
     pub(crate) fn join_peers(&self, topic: TopicId, peers: Vec<(NodeId, Vec<String>)>) {
         let peers = self.endpoints(peers);
         self.inner
-            .act(|state, now| state.overlay.join_peers(topic, peers, now));
+            .update(|state, now| state.overlay.join_peers(topic, peers, now));
     }
 
-    /// Leaves a topic's swarm.
     pub(crate) fn leave(&self, topic: TopicId) {
-        self.inner.act(|state, now| state.overlay.leave(topic, now));
+        self.inner
+            .update(|state, now| state.overlay.leave(topic, now));
     }
 
-    /// Sends to a topic's swarm. What is over the payload room could not be read by others
-    /// (`IR-01`).
+    /// Drops oversize payloads, which receivers would reject (`IR-01`).
     pub(crate) fn broadcast(&self, topic: TopicId, bytes: Bytes) {
         if bytes.len() > MESSAGE_BYTES_MAX - GOSSIP_HEADER_BYTES {
             self.inner.counters.gossip_oversize.one();
             tracing::error!(bytes = bytes.len(), "oversize broadcast: this is a bug");
             return;
         }
-        self.inner.act(|state, now| {
+        self.inner.update(|state, now| {
             if state.overlay.broadcast(topic, bytes, now) {
                 self.inner.counters.gossip_sent.one();
             }
         });
     }
 
-    /// Takes a connection that a peer has opened; `place` is held for as long as it is open.
-    pub(crate) fn accept(&self, connection: Connection, place: impl Send + 'static) {
+    /// Serves an inbound connection, holding `permit` until it closes.
+    pub(crate) fn accept(&self, connection: Connection, permit: impl Send + 'static) {
         let inner = Arc::clone(&self.inner);
         let probation = Probation::begin(&connection);
         self.inner.connections.spawn(async move {
             inner.run(connection, &probation, true).await;
-            drop(place);
+            drop(permit);
         });
     }
 
-    /// Nodes by iroh's ids, each once; where they are is noted.
+    /// Records the nodes' addresses and returns their distinct ids, without our own.
     fn endpoints(&self, nodes: Vec<(NodeId, Vec<String>)>) -> Vec<EndpointId> {
         let mut ids = Vec::new();
         for (node, addresses) in nodes {
@@ -189,12 +177,12 @@ impl Swarms {
     /// Leaves every swarm and closes its connections, within a time limit.
     pub(crate) async fn close(&self) {
         let inner = &self.inner;
-        inner.act(|state, now| state.overlay.leave_all(now));
+        inner.update(|state, now| state.overlay.leave_all(now));
         inner.closing.cancel();
-        inner.lock().links.clear();
+        inner.state.lock().links.clear();
         inner.connections.close();
         inner.tasks.close();
-        let _ = timeout(GOODBYE_WITHIN, inner.connections.wait()).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, inner.connections.wait()).await;
         inner.closed.cancel();
         inner.connections.wait().await;
         inner.tasks.wait().await;
@@ -202,13 +190,9 @@ impl Swarms {
 }
 
 impl Inner {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Changes the state, and does what follows from it.
-    fn act<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
-        let mut state = self.lock();
+    /// Applies a change and executes the overlay's resulting outputs.
+    fn update<T>(self: &Arc<Self>, change: impl FnOnce(&mut State, Instant) -> T) -> T {
+        let mut state = self.state.lock();
         let deadline = state.overlay.deadline();
         let result = change(&mut state, Instant::now());
         while let Some(output) = state.overlay.poll() {
@@ -227,17 +211,19 @@ impl Inner {
             }
         }
         if state.overlay.deadline() != deadline {
-            self.has_deadline.notify_one();
+            self.deadline_changed.notify_one();
         }
-        self.has_news.notify_one();
+        self.inputs_ready.notify_one();
         result
     }
 
     fn dropped(&self, state: &mut State) {
         self.counters.gossip_dropped.one();
-        if let Some(dropped) = state.dropped.one(std::time::Instant::now()) {
-            let why = "a neighbour cannot follow; it will ask for what it misses";
-            tracing::warn!(dropped, "{why}");
+        if let Some(dropped) = state.dropped.hit(std::time::Instant::now()) {
+            tracing::warn!(
+                dropped,
+                "a neighbour is too slow for gossip; it will resync"
+            );
         }
     }
 
@@ -245,45 +231,38 @@ impl Inner {
         let addresses = location::decode(at);
         let is_local = is_local(&self.endpoint.addr());
         let peer = crate::net::node_id(peer);
-        self.book.note_gossiped(peer, addresses, is_local);
+        self.book.add_gossiped(peer, addresses, is_local);
     }
 
-    /// Hands news to the driver, which may be slow.
-    async fn tell(&self) {
+    /// Pulls inputs only as fast as the driver takes them, so the overlay can coalesce the rest.
+    async fn forward_inputs(&self) {
         loop {
-            let news = self.lock().overlay.news();
-            match news {
-                Some((topic, news)) => {
-                    if self
-                        .news
-                        .send(DriverEvent::Swarm { topic, news })
-                        .await
-                        .is_err()
-                    {
-                        return;
-                    }
-                }
-                None => self.has_news.notified().await,
+            let Some(input) = self.state.lock().overlay.poll_input() else {
+                self.inputs_ready.notified().await;
+                continue;
+            };
+            if self.inputs.send(input).await.is_err() {
+                return;
             }
         }
     }
 
-    async fn keep_time(self: &Arc<Self>) {
+    async fn run_timers(self: &Arc<Self>) {
         loop {
-            let deadline = self.lock().overlay.deadline();
+            let deadline = self.state.lock().overlay.deadline();
             tokio::select! {
-                () = until(deadline) => self.act(|state, now| state.overlay.tick(now)),
-                () = self.has_deadline.notified() => {}
+                () = until(deadline) => self.update(|state, now| state.overlay.tick(now)),
+                () = self.deadline_changed.notified() => {}
             }
         }
     }
 
-    /// Tells members where this node is, whenever that changes.
-    async fn locate(self: &Arc<Self>) {
+    /// Advertises our addresses whenever they change.
+    async fn advertise_addresses(self: &Arc<Self>) {
         let mut own = self.endpoint.watch_addr();
         loop {
             let at = location::encode(&own.get());
-            self.act(|state, now| state.overlay.located(at, now));
+            self.update(|state, now| state.overlay.located(at, now));
             if own.updated().await.is_err() {
                 return;
             }
@@ -299,7 +278,7 @@ impl Inner {
                 Some(Ok(connection)) => this.run(connection, &Probation::none(), false).await,
                 Some(Err(error)) => {
                     tracing::debug!(%peer, %error, "gossip cannot reach a peer");
-                    this.act(|state, now| {
+                    this.update(|state, now| {
                         if state.links.dialed(peer) {
                             state.overlay.disconnected(peer, now);
                         }
@@ -310,14 +289,14 @@ impl Inner {
         });
     }
 
-    /// Reads from a connection and writes to it until it is closed, by either end.
+    /// Serves a connection until either side closes it.
     async fn run(self: &Arc<Self>, connection: Connection, probation: &Probation, incoming: bool) {
         let (peer, id) = (connection.remote_id(), connection.stable_id());
         let (queue, frames) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
         if self.closing.is_cancelled() {
             return connection.close(0_u32.into(), b"closing");
         }
-        self.act(|state, now| {
+        self.update(|state, now| {
             state.links.opened(peer, Link { id, queue });
             if incoming {
                 state.overlay.connected(peer, now);
@@ -325,23 +304,22 @@ impl Inner {
                 state.links.dialed(peer);
             }
         });
-        let why = tokio::select! {
-            why = wire::write(&connection, frames) => why,
+        let reason = tokio::select! {
+            reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };
-        connection.close(0_u32.into(), why.as_bytes());
-        tracing::debug!(%peer, why, "a gossip connection is closed");
-        self.act(|state, now| {
+        connection.close(0_u32.into(), reason.as_bytes());
+        tracing::debug!(%peer, reason, "a gossip connection is closed");
+        self.update(|state, now| {
             if state.links.closed(peer, id) {
                 state.overlay.disconnected(peer, now);
             }
         });
     }
 
-    /// Reads every stream until the connection is closed.
     async fn read(self: &Arc<Self>, connection: &Connection, probation: &Probation) {
         let mut streams = FuturesUnordered::new();
         loop {
@@ -365,26 +343,25 @@ impl Inner {
         mut incoming: Incoming,
         probation: &Probation,
     ) {
-        // A swarm's id follows from the secret of its topic: who names it has the ticket.
-        let topic = self.lock().overlay.topic(&incoming.swarm);
-        if let Some(news) = topic.and_then(|topic| reached(topic, connection)) {
-            // Reading must not wait for a busy driver; a session tells the address, too.
-            let _ = self.news.try_send(news);
+        // The swarm id derives from the topic's secret, so knowing it proves membership.
+        let topic = self.state.lock().overlay.topic(&incoming.swarm);
+        if let Some(input) = topic.and_then(|topic| reached(topic, connection)) {
+            // Don't block on a busy driver. Sessions report the address too.
+            let _ = self.inputs.try_send(input);
         }
-        while self.lock().overlay.topic(&incoming.swarm).is_some() {
+        while self.state.lock().overlay.topic(&incoming.swarm).is_some() {
             probation.pass(connection);
             let Some(message) = incoming.next().await else {
                 break;
             };
             let from = connection.remote_id();
-            self.act(|state, now| state.overlay.received(from, message, now));
+            self.update(|state, now| state.overlay.received(from, message, now));
         }
         incoming.stop();
     }
 
-    /// Done when nothing has passed over a connection for so long that it is of no use: swarms let
-    /// peers go all the time, and each open connection costs 110 KB. Of two with one peer, each end
-    /// may write to another; only one end closes one, or they might close both.
+    /// Resolves when the connection is idle and unneeded. Swarms drop peers constantly, and each
+    /// open connection costs 110 KB.
     async fn unused(&self, connection: &Connection) {
         let (peer, id) = (connection.remote_id(), connection.stable_id());
         let mut passed = 0;
@@ -398,22 +375,16 @@ impl Inner {
                 continue;
             }
             let is_spare = {
-                let state = self.lock();
+                let state = self.state.lock();
                 let is_replaced = !state.links.is_newest(&peer, id);
+                // With duplicate connections, the two sides may write to different ones. Only the
+                // lower id closes its spare, or both could be closed.
                 !state.overlay.is_neighbor(&peer) || is_replaced && self.endpoint.id() < peer
             };
             if is_spare || since.elapsed() >= GOSSIP_UNUSED_AFTER {
                 return;
             }
         }
-    }
-}
-
-/// Waits for a point in time, or for ever when there is none.
-async fn until(at: Option<Instant>) {
-    match at {
-        Some(at) => sleep_until(at).await,
-        None => std::future::pending().await,
     }
 }
 

@@ -1,4 +1,4 @@
-//! How many records comparisons hold in memory, all clients together and of each (`NOS-80`).
+//! Limits the records that negentropy sessions hold, in total and per client (`NOS-80`).
 
 use std::sync::{
     Arc,
@@ -7,55 +7,49 @@ use std::sync::{
 
 use crate::peer::Peer;
 
-/// Records that may be held.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
-    most: u64,
-    /// Of one client.
-    share_max: u64,
-    held: AtomicU64,
+    max: u64,
+    per_client_max: u64,
+    used: AtomicU64,
 }
 
-/// Records of one session; given back when it is dropped.
+/// One session's share, released on drop.
 #[derive(Debug)]
 pub(crate) struct Reservation {
-    of: Arc<MemoryBudget>,
-    /// What all sessions of the client hold. Not its peer: a session may lie in the mail of that
-    /// one, and would keep it, and itself, for ever.
-    own: Arc<AtomicU64>,
+    budget: Arc<MemoryBudget>,
+    /// The client's total. An `Arc<Peer>` would form a cycle while the session is in its inbox.
+    client_used: Arc<AtomicU64>,
     count: u64,
 }
 
 impl MemoryBudget {
-    /// Room for so many, and for so many of one client.
-    pub(crate) fn of(most: u64, share_max: u64) -> Arc<Self> {
+    pub(crate) fn new(max: u64, per_client_max: u64) -> Arc<Self> {
         Arc::new(Self {
-            most,
-            share_max,
-            held: AtomicU64::new(0),
+            max,
+            per_client_max,
+            used: AtomicU64::new(0),
         })
     }
 
-    /// A session of a client that holds nothing yet.
-    pub(crate) fn begin(gathered: &Arc<Self>, peer: &Peer) -> Reservation {
+    pub(crate) fn reserve(self: &Arc<Self>, peer: &Peer) -> Reservation {
         Reservation {
-            of: Arc::clone(gathered),
-            own: Arc::clone(&peer.comparing),
+            budget: Arc::clone(self),
+            client_used: Arc::clone(&peer.neg_records),
             count: 0,
         }
     }
 }
 
 impl Reservation {
-    /// From now on the session holds so many. False, and nothing has changed, if there is no room
-    /// for more than it had.
+    /// Resizes the reservation. Returns false and changes nothing if that would exceed a limit.
     pub(crate) fn set(&mut self, count: u64) -> bool {
-        let (own, all) = (&self.own, &self.of.held);
-        if !change(own, (self.count, count), self.of.share_max) {
+        let (client_used, all) = (&self.client_used, &self.budget.used);
+        if !change(client_used, (self.count, count), self.budget.per_client_max) {
             return false;
         }
-        if !change(all, (self.count, count), self.of.most) {
-            change(own, (count, self.count), u64::MAX);
+        if !change(all, (self.count, count), self.budget.max) {
+            change(client_used, (count, self.count), u64::MAX);
             return false;
         }
         self.count = count;
@@ -63,11 +57,11 @@ impl Reservation {
     }
 }
 
-/// Puts one number in the place of another in a sum, unless that makes it grow beyond the most.
-fn change(sum: &AtomicU64, (from, to): (u64, u64), most: u64) -> bool {
+/// Replaces the term `from` of a sum with `to`, unless that grows the sum beyond `max`.
+fn change(sum: &AtomicU64, (from, to): (u64, u64), max: u64) -> bool {
     let changed = |sum: u64| {
         let after = sum - from + to;
-        (after <= most || to <= from).then_some(after)
+        (after <= max || to <= from).then_some(after)
     };
     let outcome = sum.fetch_update(Ordering::SeqCst, Ordering::SeqCst, changed);
     outcome.is_ok()
@@ -92,28 +86,28 @@ mod tests {
     /// NOS-80.
     #[test]
     fn sessions_share_one_bound_and_give_back_what_they_held() {
-        let gathered = MemoryBudget::of(100, 100);
-        let mut all = [1, 2, 3].map(|id| MemoryBudget::begin(&gathered, &peer(id)));
+        let budget = MemoryBudget::new(100, 100);
+        let mut all = [1, 2, 3].map(|id| budget.reserve(&peer(id)));
         let [first, second, third] = &mut all;
         assert!(first.set(30) && first.set(60) && !second.set(41));
         assert!(second.set(40) && !second.set(41) && !first.set(61));
         assert!(third.set(0), "what costs nothing");
         assert!(first.set(50) && third.set(10) && !third.set(11));
         drop(all);
-        assert!(MemoryBudget::begin(&gathered, &peer(1)).set(100));
-        assert_eq!(gathered.held.load(Ordering::SeqCst), 0);
+        assert!(budget.reserve(&peer(1)).set(100));
+        assert_eq!(budget.used.load(Ordering::SeqCst), 0);
     }
 
-    /// NOS-80: one client leaves room to the others, in however many sessions it asks.
+    /// NOS-80: the per-client limit spans all its sessions.
     #[test]
     fn a_client_has_its_share() {
-        let gathered = MemoryBudget::of(100, 60);
+        let budget = MemoryBudget::new(100, 60);
         let (one, two) = (peer(1), peer(2));
-        let [mut first, mut second] = [(); 2].map(|()| MemoryBudget::begin(&gathered, &one));
-        let mut other = MemoryBudget::begin(&gathered, &two);
+        let [mut first, mut second] = [(); 2].map(|()| budget.reserve(&one));
+        let mut other = budget.reserve(&two);
         assert!(first.set(40) && second.set(20) && !second.set(21) && !first.set(41));
         assert!(other.set(40) && !other.set(41));
-        assert_eq!(two.comparing.load(Ordering::SeqCst), 40, "as before");
+        assert_eq!(two.neg_records.load(Ordering::SeqCst), 40, "as before");
         drop(first);
         assert!(second.set(60) && !second.set(61));
     }

@@ -1,4 +1,4 @@
-//! Checking id and signature, on worker threads.
+//! Verifies ids and signatures on worker threads.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -8,41 +8,36 @@ use std::{
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use super::room::IngestPermit;
+use super::budget::IngestPermit;
 use crate::{
     peer::{ConnectionEvent, Peer},
     workers::Job,
 };
 
-/// An event to be checked.
 #[derive(Debug)]
-pub(super) struct Check {
+pub(super) struct VerifyJob {
     pub(super) peer: Arc<Peer>,
     pub(super) purpose: Purpose,
     pub(super) event: UnverifiedEvent,
-    pub(super) _held: IngestPermit,
+    pub(super) _permit: IngestPermit,
 }
 
-impl Job for Check {
+impl Job for VerifyJob {
     fn owner(&self) -> u64 {
         self.peer.id.0
     }
 }
 
-/// Checks it and tells who sent it.
-pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: Check) {
+pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: VerifyJob) {
     let id = check.event.claimed_id();
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
-    // A panic is a bug, and no reason to leave a client without an answer.
+    // The client gets an answer even after a panic.
     let verified = catch_unwind(AssertUnwindSafe(|| event.verify(secp).map(Box::new)));
-    let told = verified.map(|outcome| ConnectionEvent::Verified {
-        purpose,
-        id,
-        outcome,
-    });
-    peer.post(told.unwrap_or_else(|_| {
-        let sentence = "the relay failed at this event; that is a bug";
-        let outcome = Published::Refused(Reason::new(Prefix::Error, sentence));
+    peer.post(if let Ok(outcome) = verified {
+        ConnectionEvent::Verified(purpose, id, outcome)
+    } else {
+        let reason = Reason::new(Prefix::Error, "internal error; this is a bug");
+        let outcome = Published::Refused(reason);
         ConnectionEvent::Published { id, outcome }
-    }));
+    });
 }

@@ -1,34 +1,31 @@
-//! Finding the difference by negentropy (NIP-77).
+//! Finds the difference to a relay by negentropy (NIP-77).
 
-use osier_nostr::{
-    Asking, ClientMessage, Ending, EventId, Filter, Step,
-    nip::{nip17::Viewer, nip77::NegAsking},
-};
+use osier_nostr::{Asking, ClientMessage, Ending, EventId, Step, nip::nip77::NegAsking};
 
-use super::{Direction, Link, Mirror, MirrorError, words};
+use super::{Direction, Result, Transfer, reason_text};
 use crate::limit;
 
-const DOING: &str = "to compare";
+const ACTION: &str = "to compare";
 
-/// What each end has and the other lacks.
+/// The ids that only we `have`, and those that we `need` from the relay.
 #[derive(Debug, Default)]
 pub(super) struct Difference {
     pub(super) have: Vec<EventId>,
     pub(super) need: Vec<EventId>,
-    /// Whether there is more of it, to be found when this has been evened out.
+    /// The comparison stopped early and must be repeated after the transfer.
     pub(super) more: bool,
 }
 
 impl Difference {
-    /// Adds what a frame has told; false when that is as much as is moved at once.
+    /// Adds one frame's ids. Returns false once the limit is reached.
     fn add(&mut self, have: Vec<EventId>, need: Vec<EventId>, direction: Direction) -> bool {
         if direction != Direction::Pull {
             self.have.extend(have);
         }
         let is_full = self.need.len() + need.len() > limit::MIRROR_NEED_MAX;
         match (is_full, direction) {
-            // Of events that are not fetched only the deletions matter that name them, and there
-            // will not be fewer: the rest is left out.
+            // A push fetches nothing, so another round would not shrink `need`. It only serves to
+            // find deletions, and is truncated.
             (true, Direction::Push) => {}
             (more, _) => {
                 self.more = more;
@@ -39,17 +36,13 @@ impl Difference {
     }
 }
 
-impl Mirror {
-    /// Compares what matches here and there, or says why it cannot be: then there are pages.
-    pub(super) async fn compare(
-        &self,
-        link: &mut Link,
-        (filter, direction): (&Filter, Direction),
-        viewer: &Viewer,
-    ) -> Result<Result<Difference, String>, MirrorError> {
-        let now = self.clock.now().wall;
-        let view = self.index.view()?;
-        let records = match view.records(filter, viewer, now, u64::MAX) {
+impl Transfer<'_> {
+    /// The inner error says why negentropy is unavailable. The caller then reads by pages.
+    pub(super) async fn compare(&mut self) -> Result<Result<Difference, String>> {
+        let now = self.now();
+        let (link, filter) = (&mut self.link, &self.order.filter);
+        let view = self.mirror.index.view()?;
+        let records = match view.records(filter, &self.viewer, now, u64::MAX) {
             Ok(records) => records,
             Err(error) if error.is_too_much() => return Ok(Err(error.to_string())),
             Err(error) => return Err(error.into()),
@@ -59,14 +52,14 @@ impl Mirror {
             Err(why) => return Ok(Err(why)),
         };
         let id = link.next_id();
-        let (now, patience) = (link.now(), link.for_asking());
+        let (now, patience) = (link.now(), link.request_timeout());
         let (mut asking, open) = Asking::compare(id.clone(), filter.clone(), frame, patience, now);
-        link.begin(DOING, &mut asking, &open).await?;
+        link.begin(ACTION, &mut asking, &open).await?;
         let mut difference = Difference::default();
         loop {
-            let frame = match link.step(DOING, &mut asking, &open).await? {
+            let frame = match link.step(ACTION, &mut asking, &open).await? {
                 Step::Frame(frame) => frame,
-                Step::Ended(Ending::Refused(reason)) => return Ok(Err(words(&reason))),
+                Step::Ended(Ending::Refused(reason)) => return Ok(Err(reason_text(&reason))),
                 Step::Ended(_) => {
                     let why = "it does not answer NEG-OPEN; it may not know NIP-77";
                     return Ok(Err(why.to_owned()));
@@ -77,16 +70,16 @@ impl Mirror {
             let found = match own.reply(&records, &frame) {
                 Ok(found) => found,
                 Err(why) => {
-                    link.send(DOING, &ClientMessage::NegClose { id }).await?;
+                    link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                     return Ok(Err(why));
                 }
             };
-            let goes_on = difference.add(found.have, found.need, direction);
-            let Some(frame) = found.next.filter(|_| goes_on) else {
-                link.send(DOING, &ClientMessage::NegClose { id }).await?;
+            let has_room = difference.add(found.have, found.need, self.order.direction);
+            let Some(frame) = found.next.filter(|_| has_room) else {
+                link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                 return Ok(Ok(difference));
             };
-            link.send(DOING, &ClientMessage::NegMsg { id, frame })
+            link.send(ACTION, &ClientMessage::NegMsg { id, frame })
                 .await?;
         }
     }
@@ -96,9 +89,9 @@ impl Mirror {
 mod tests {
     use super::*;
 
-    /// NOS-72: what a relay offers is taken in bounded parts, whatever it claims to have.
+    /// NOS-72: memory is bounded however much a relay offers.
     #[test]
-    fn what_is_offered_is_bounded() {
+    fn offered_ids_are_bounded() {
         let frame = || vec![EventId::from_bytes([7; 32]); limit::MIRROR_NEED_MAX / 10];
         for direction in [Direction::Pull, Direction::Sync, Direction::Push] {
             let mut found = Difference::default();

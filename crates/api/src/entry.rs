@@ -1,0 +1,121 @@
+//! Entries: as they are read, and as they are written.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{Hex, hex};
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Entry {
+    pub hash: Hex,
+    pub author: Hex,
+    /// The sequence number in the author's chain, from 1.
+    pub seq: u64,
+    /// The author's entry before it.
+    pub prev: Option<Hex>,
+    /// Referenced entries of other authors.
+    pub deps: Vec<Hex>,
+    /// The author's clock, in milliseconds since 1970.
+    pub time_ms: u64,
+    pub kind: u64,
+    pub items: Vec<Item>,
+    /// The log position. Present only in order of arrival.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub position: Option<String>,
+}
+
+/// A piece of an entry's body.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Item {
+    /// UTF-8.
+    Text(String),
+    /// Other bytes.
+    Base64(String),
+    /// The hash of an item that was dropped without a reason.
+    Dropped(Hex),
+    Gone(Gone),
+}
+
+/// An item that was dropped for a known reason.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Gone {
+    pub hash: Hex,
+    /// `deleted`, `vanished`, `replaced` or `expired`.
+    pub why: String,
+}
+
+impl Entry {
+    pub fn new(entry: &osier::Entry, at: Option<osier::Position>) -> Self {
+        let header = entry.header();
+        Self {
+            hash: hex(entry.hash()),
+            author: hex(header.author()),
+            seq: header.seq().get(),
+            prev: header.prev().map(hex),
+            deps: header.deps().iter().map(hex).collect(),
+            time_ms: header.time().as_millis(),
+            kind: header.kind().get().into(),
+            items: entry.items().iter().map(Item::new).collect(),
+            position: at.map(|at| at.to_string()),
+        }
+    }
+}
+
+impl Item {
+    fn new(item: &osier::Item) -> Self {
+        match (item.bytes(), item.reason()) {
+            (None, None) => Self::Dropped(hex(item.hash())),
+            (None, Some(reason)) => Self::Gone(Gone {
+                hash: hex(item.hash()),
+                why: reason.as_str().to_owned(),
+            }),
+            (Some(bytes), _) => match std::str::from_utf8(bytes) {
+                Ok(text) => Self::Text(text.to_owned()),
+                Err(_) => Self::Base64(data_encoding::BASE64.encode(bytes)),
+            },
+        }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct EntryPage {
+    pub entries: Vec<Entry>,
+    /// Pass this as `after` for the next page.
+    pub next: String,
+    /// Whether nothing follows now.
+    pub done: bool,
+}
+
+/// Entries to append, in order.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Publish {
+    pub entries: Vec<Draft>,
+}
+
+/// An entry of one item: text, or bytes in base64.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(untagged)]
+pub enum Draft {
+    Plain(String),
+    Text { text: String },
+    Base64 { base64: String },
+}
+
+/// The result of a durable write.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+#[serde(untagged)]
+pub enum Written {
+    /// For a JSON or binary body.
+    Hashes { hashes: Vec<Hex> },
+    /// For a body of lines.
+    Lines {
+        entries: u64,
+        /// Hash of the last; null if there was none.
+        last: Option<Hex>,
+        /// The end of the log now.
+        position: String,
+    },
+}

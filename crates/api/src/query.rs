@@ -1,0 +1,53 @@
+//! Query parameters.
+
+use serde::{Deserialize, Serialize};
+use utoipa::IntoParams;
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct PageQuery {
+    /// The previous page's `next`. Default: the beginning.
+    pub after: Option<String>,
+    /// 1 to 1000. Default: 100.
+    pub limit: Option<usize>,
+    /// `arrival` (default), `time` (by the authors' clocks) or `causal`.
+    pub order: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct PublishQuery {
+    /// Write only if this node has written exactly this many entries to the topic.
+    pub own_seq: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct StreamQuery {
+    /// `start` (default), `now`, or a message's `position`. `Last-Event-ID` overrides it.
+    pub from: Option<String>,
+    /// Instead of `from`: start with at most this many of the newest entries.
+    pub tail: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct LeaveQuery {
+    /// Required if this node archives the topic.
+    #[serde(default)]
+    #[param(required = false)]
+    pub delete_history: bool,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct RevokeQuery {
+    /// The hash of the node's last entry to keep, or `none`. Default: the last one held here.
+    #[param(required = false)]
+    pub after: Option<String>,
+}
