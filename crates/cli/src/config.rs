@@ -27,6 +27,7 @@ const REQUEST_BYTES_MIN: usize = 64 * 1024;
 pub(crate) struct Config {
     pub(crate) data_dir: PathBuf,
     pub(crate) listen_p2p: SocketAddr,
+    #[serde(deserialize_with = "dialable")]
     pub(crate) announce_p2p: Vec<SocketAddr>,
     pub(crate) listen_api: SocketAddr,
     pub(crate) api_origins: Vec<String>,
@@ -82,11 +83,6 @@ impl Config {
 
     /// Checks the constraints that the field types do not express.
     fn validate(&self, layers: &Layers) -> Result {
-        let can_dial = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified();
-        if !self.announce_p2p.iter().all(can_dial) {
-            let why = "expected addresses such as 203.0.113.5:7779, with the port that others dial";
-            return Err(layers.invalid("announce_p2p", why));
-        }
         if !self.listen_api.ip().is_loopback() {
             let why = "the local API is not encrypted, so it listens on loopback only";
             let hint = "Use 127.0.0.1 or [::1], and a reverse proxy for other machines";
@@ -104,6 +100,14 @@ impl Config {
             return Err(layers.invalid("relay.min_pow", "an id has 256 bits"));
         }
         Ok(())
+    }
+}
+
+fn dialable<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<SocketAddr>, D::Error> {
+    let can_dial = |at: &SocketAddr| at.port() != 0 && !at.ip().is_unspecified();
+    match Vec::deserialize(input) {
+        Ok(addresses) if addresses.iter().all(can_dial) => Ok(addresses),
+        _ => Err(Error::custom("expected addresses such as 203.0.113.5:7779")),
     }
 }
 
