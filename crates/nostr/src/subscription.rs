@@ -1,4 +1,4 @@
-//! Who asked for what: subscription ids, connections, generations.
+//! Identifiers of subscriptions, connections and requests.
 
 use std::fmt;
 
@@ -9,31 +9,23 @@ use crate::{escape, limit};
 pub struct SubscriptionId(Box<str>);
 
 impl SubscriptionId {
-    /// The id, if it has a legal length.
+    /// Returns `None` if the length is invalid.
     pub fn new(text: &str) -> Option<Self> {
-        let characters = text
-            .chars()
-            .take(limit::SUBSCRIPTION_ID_CHARS_MAX + 1)
-            .count();
-        let legal = (1..=limit::SUBSCRIPTION_ID_CHARS_MAX).contains(&characters);
-        legal.then(|| Self(text.into()))
+        let too_long = text.chars().nth(limit::SUBSCRIPTION_ID_CHARS_MAX).is_some();
+        (!text.is_empty() && !too_long).then(|| Self(text.into()))
     }
 
-    /// An id that only appears in a refusal: whatever the client wrote, cut to a legal length.
-    pub(crate) fn cut(text: &str) -> Self {
-        let cut: String = text
-            .chars()
-            .take(limit::SUBSCRIPTION_ID_CHARS_MAX)
-            .collect();
-        Self(cut.into())
+    /// Truncates an invalid id so that a refusal can echo it.
+    pub(crate) fn truncated(text: &str) -> Self {
+        let chars = text.chars().take(limit::SUBSCRIPTION_ID_CHARS_MAX);
+        Self(chars.collect())
     }
 
-    /// As the client wrote it.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Escaped and in quotes, as it is written back.
+    /// Quoted and escaped.
     pub fn to_json(&self) -> String {
         escape::string(&self.0)
     }
@@ -45,29 +37,18 @@ impl fmt::Display for SubscriptionId {
     }
 }
 
-/// Names a connection as long as the relay runs; never used twice.
+/// Never reused while the relay runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// Counts what a connection asked for. A later request with the same id has a higher one, so
-/// that what still comes for the earlier one is told apart (`NOS-40`).
+/// Numbers a connection's requests, to distinguish those that reuse a subscription id (`NOS-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub u64);
 
-impl Generation {
-    /// The one after.
-    #[must_use]
-    pub const fn next(self) -> Self {
-        Self(self.0 + 1)
-    }
-}
-
-/// Names one request of one connection for good: what drivers key their work by.
+/// Identifies a request across all connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestKey {
-    /// Who asked.
     pub connection: ConnectionId,
-    /// Which of its requests.
     pub generation: Generation,
 }
 
@@ -82,7 +63,9 @@ mod tests {
         assert!(id(0).is_none() && id(65).is_none() && id(1_000_000).is_none());
         assert!(id(1).is_some() && id(64).is_some());
         assert_eq!(
-            SubscriptionId::cut(&"x".repeat(1_000_000)).as_str().len(),
+            SubscriptionId::truncated(&"x".repeat(1_000_000))
+                .as_str()
+                .len(),
             64
         );
         assert_eq!(
