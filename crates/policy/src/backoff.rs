@@ -4,7 +4,7 @@ use osier_core::{Duration, Instant};
 
 use crate::limit;
 
-/// How often one provider has failed in a row, and since when its link has been up (`POL-17`).
+/// Exponential backoff for one provider (`POL-17`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Backoff {
     failures: u32,
@@ -12,30 +12,15 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Nothing has failed yet.
-    pub const fn new() -> Self {
-        Self {
-            failures: 0,
-            up_since: None,
-        }
-    }
-
-    /// Failures since the last stable link.
-    pub const fn failures(&self) -> u32 {
-        self.failures
-    }
-
-    /// The provider answered and its link is up. Said again while it is up, it changes nothing.
+    /// Records that the link is up. Repeated calls keep the first time.
     pub fn up(&mut self, now: Instant) {
         self.up_since.get_or_insert(now);
     }
 
-    /// The provider failed: refused, cut, silent or lost. Returns when to try again.
+    /// Records a failure and returns when to retry.
     ///
-    /// The wait doubles with each failure, from 500 ms up to a minute, and lies between half of
-    /// that and all of it by `random`, any number drawn afresh, so that those who failed together
-    /// do not come back together. It is never shorter than `retry_after`, which the provider asked
-    /// for and which is honoured up to ten minutes; the same jitter comes on top of it.
+    /// The delay doubles from 500 ms to a minute, jittered to 50-100% so that clients spread out.
+    /// The provider's `retry_after` is a lower bound, capped at ten minutes and also jittered.
     #[must_use]
     pub fn failed(&mut self, now: Instant, retry_after: Option<Duration>, random: u64) -> Instant {
         let up_for = self.up_since.take().map(|since| now.since(since));
@@ -55,12 +40,11 @@ impl Backoff {
     }
 }
 
-/// How long after a start to wait before the first session, by `random`: at most 250 ms.
+/// The delay before the first session after a restart.
 pub fn start_jitter(random: u64) -> Duration {
     up_to(limit::START_JITTER_MAX, random)
 }
 
-/// A span from nothing to `most`, by `random`.
 fn up_to(most: Duration, random: u64) -> Duration {
     Duration::from_nanos(random % most.as_nanos().saturating_add(1).max(1))
 }
@@ -82,7 +66,7 @@ mod tests {
     /// `POL-17`: doubles, and is capped.
     #[test]
     fn wait_doubles_up_to_a_minute() {
-        let mut backoff = Backoff::new();
+        let mut backoff = Backoff::default();
         let waits: Vec<_> = (0..9)
             .map(|_| wait_ms(&mut backoff, None, SHORTEST))
             .collect();
@@ -98,10 +82,10 @@ mod tests {
     fn jitter_spreads_over_the_upper_half() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
         for random in [0, 1, 77, whole_ns / 2, whole_ns, u64::MAX] {
-            let wait = wait_ms(&mut Backoff::new(), None, random);
+            let wait = wait_ms(&mut Backoff::default(), None, random);
             assert!((250..=500).contains(&wait));
         }
-        assert_eq!(wait_ms(&mut Backoff::new(), None, whole_ns / 2), 500);
+        assert_eq!(wait_ms(&mut Backoff::default(), None, whole_ns / 2), 500);
         assert!(start_jitter(u64::MAX) <= limit::START_JITTER_MAX);
         let most = limit::START_JITTER_MAX.as_nanos();
         assert_eq!(start_jitter(most), limit::START_JITTER_MAX);
@@ -111,14 +95,17 @@ mod tests {
     #[test]
     fn retry_after_is_honoured() {
         let whole_ns = limit::BACKOFF_FIRST.as_nanos();
-        assert_eq!(wait_ms(&mut Backoff::new(), Some(9_000), SHORTEST), 9_000);
         assert_eq!(
-            wait_ms(&mut Backoff::new(), Some(9_000), whole_ns / 2),
+            wait_ms(&mut Backoff::default(), Some(9_000), SHORTEST),
+            9_000
+        );
+        assert_eq!(
+            wait_ms(&mut Backoff::default(), Some(9_000), whole_ns / 2),
             9_250
         );
-        assert_eq!(wait_ms(&mut Backoff::new(), Some(1), SHORTEST), 250);
+        assert_eq!(wait_ms(&mut Backoff::default(), Some(1), SHORTEST), 250);
         assert_eq!(
-            wait_ms(&mut Backoff::new(), Some(u64::MAX), SHORTEST),
+            wait_ms(&mut Backoff::default(), Some(u64::MAX), SHORTEST),
             600_000
         );
     }
@@ -126,19 +113,19 @@ mod tests {
     /// `POL-17`: only a stable minute starts it afresh, however often the link was up before.
     #[test]
     fn only_a_stable_minute_resets() {
-        let mut backoff = Backoff::new();
+        let mut backoff = Backoff::default();
         let mut now = at_ms(0);
         for _ in 0..4 {
             backoff.up(now);
             now = now.after(Duration::from_millis(59_999));
             now = backoff.failed(now, None, SHORTEST);
         }
-        assert_eq!(backoff.failures(), 4);
+        assert_eq!(backoff.failures, 4);
         backoff.up(now);
         backoff.up(now.after(Duration::from_secs(30)));
         now = now.after(Duration::from_secs(60));
         let next = backoff.failed(now, None, SHORTEST);
-        assert_eq!(backoff.failures(), 1);
+        assert_eq!(backoff.failures, 1);
         assert_eq!(next.since(now).as_millis(), 250);
     }
 }

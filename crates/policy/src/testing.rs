@@ -1,13 +1,14 @@
-//! A proof without a session, and short ways to write facts down.
+//! A fake proof and shorthands for building facts.
 
 use osier_core::{
     Completeness, Coverage, EntryHash, Instant, NodeId, OrderKey, Role, SessionId, StateHash,
     Timestamp,
 };
 
-use crate::{Facts, Held, Me, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing};
+use crate::{
+    Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing,
+};
 
-/// What a test says that a provider has drained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Drain {
     pub(crate) coverage: Coverage,
@@ -50,7 +51,6 @@ pub(crate) const fn state(n: u8) -> StateHash {
     StateHash::from_bytes([n; 32])
 }
 
-/// The place in range order at this time.
 pub(crate) const fn place(ms: u64) -> OrderKey {
     OrderKey {
         time: Timestamp::from_millis(ms),
@@ -74,7 +74,7 @@ pub(crate) const fn drained(coverage: Coverage, state: u8) -> TestOutcome {
     })
 }
 
-/// Drained, and it lacks something itself, or may.
+/// Drained, with a partial history.
 pub(crate) const fn incomplete(state: u8) -> TestOutcome {
     Outcome::Drained(Drain {
         coverage: Coverage::Complete,
@@ -115,7 +115,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         outcome,
         ask_after: None,
         in_sync: false,
-        may_have_news: false,
+        may_be_ahead: false,
     }
 }
 
@@ -125,22 +125,22 @@ pub(crate) fn trusted(outcome: TestOutcome) -> TestProvider {
 }
 
 /// A connected node that nobody trusts.
-pub(crate) fn stranger(outcome: TestOutcome) -> TestProvider {
+pub(crate) fn untrusted(outcome: TestOutcome) -> TestProvider {
     ProviderFacts {
         trust: None,
         ..trusted(outcome)
     }
 }
 
-/// A client that held nothing and has looked long enough.
+/// An empty client whose search is over.
 pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>) -> TestFacts {
     Facts {
         providers: providers.into_iter().collect(),
-        me: Me {
+        me: LocalFacts {
             has_everything: false,
             is_behind: false,
             state: state(1),
-            held: Held::Nothing,
+            held: Contiguous::Nothing,
         },
         search: Search::Over,
     }

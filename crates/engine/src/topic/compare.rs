@@ -1,9 +1,7 @@
-//! The scheduler of comparisons: may this peer hold something else than this node, and when do the
-//! two compare?
+//! Decides when to compare histories with a peer again.
 //!
-//! Each peer has one next time, the earliest of the reasons that apply to it. A reason is derived
-//! from what is known of the peer, when it is scheduled and again when it is due: most settle by
-//! themselves in between.
+//! Each peer has one timer, set for the earliest [`ResyncReason`] that applies. The reason is
+//! checked again when the timer fires, because most resolve themselves.
 
 use osier_core::{Duration, Instant, NodeId, StateHash};
 use osier_proto::Summary;
@@ -11,54 +9,51 @@ use osier_proto::Summary;
 use super::{Topic, claim::Claim};
 use crate::{context::Context, limit, schedule::TopicTimer};
 
-/// Why to compare again with a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ResyncReason {
     /// It claims entries that this node may lack (`GOS-8`).
     ClaimsMore,
     /// It is an archive that was incomplete when it was drained (`POL-5`).
     Incomplete,
-    /// Trusted providers were drained in different states, and its state is not this node's. A write
-    /// between two sessions looks like that, too (`POL-6`).
+    /// Trusted providers disagree, perhaps only because of a write between sessions (`POL-6`).
     Differs,
     /// It holds less and does not catch up, so gossip may not reach it (`GOS-8`).
     Stale,
 }
 
-/// Every reason, with the time that it gets to settle by itself.
+/// Every reason, with its grace period.
 const REASONS: [(ResyncReason, Duration); 4] = [
     (ResyncReason::ClaimsMore, limit::BEHIND_SETTLE),
-    (ResyncReason::Incomplete, limit::INCOMPLETE_AGAIN),
+    (ResyncReason::Incomplete, limit::INCOMPLETE_RETRY),
     (ResyncReason::Differs, limit::DIVERGENCE_AFTER),
     (ResyncReason::Stale, limit::STALE_PEER_AFTER),
 ];
 
-/// The pace of a whole topic, so that its cost does not grow with the number of peers.
+/// Topic-wide pacing, which keeps the cost independent of the number of peers.
 #[derive(Debug)]
 pub(super) struct Comparisons {
     /// Between two periodic comparisons; doubles while they find nothing.
     interval: Duration,
-    /// When this node's history last changed: earlier agreement does not cover that.
+    /// The last local change, which invalidates earlier agreement.
     changed: Instant,
     /// When a stale peer was last asked.
     last_nudge: Instant,
 }
 
-/// What is known of a peer's history beside this node's.
-#[derive(Debug, Clone)]
+/// How a peer's history relates to ours.
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Comparison {
     /// When it was last asked; periodic comparisons take turns.
     pub(super) asked: Instant,
-    /// Its latest summary, until this node holds the same or has news that it is outdated.
-    pub(super) shown: Option<Summary>,
-    /// What it claims that this node may lack, until that is looked into.
+    /// Its latest summary, until we match it or it becomes outdated.
+    pub(super) summary: Option<Summary>,
+    /// Its unresolved claim.
     pub(super) claim: Option<Claim>,
-    /// Whether this node was shown to hold all that the peer holds, and has had no reason to doubt
-    /// that since. Only while the peer is reachable.
+    /// Whether we are known to have all its entries. Only set while it is reachable.
     pub(super) in_sync: bool,
-    /// When it was last known to hold what this node holds, by its watermark or by a session.
+    /// When a watermark or session last showed equal histories.
     pub(super) agreed: Option<Instant>,
-    /// Its state and this node's when its watermark last showed a difference.
+    /// Its state and ours when its watermark last differed.
     pub(super) differed: Option<(StateHash, StateHash)>,
     pub(super) stale: Option<StalePeer>,
     pub(super) probe: Option<DivergenceProbe>,
@@ -77,9 +72,9 @@ pub(super) struct DivergenceProbe {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct StalePeer {
     since: Instant,
-    /// What it held then.
+    /// Its state at `since`.
     state: StateHash,
-    /// How many entries this node held then.
+    /// Our entry count at `since`.
     entries: u64,
 }
 
@@ -97,19 +92,12 @@ impl Comparison {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             asked: now,
-            shown: None,
-            claim: None,
-            in_sync: false,
-            agreed: None,
-            differed: None,
-            stale: None,
-            probe: None,
-            next: None,
+            ..Self::default()
         }
     }
 
-    /// The backoff: from when the peer may be asked about these states, its own and this node's.
-    /// Never, if neither has changed since it was: two may differ for good.
+    /// The earliest time for a probe, given their state and ours. `None` if neither has changed
+    /// since the last probe: two nodes can differ permanently.
     fn may_probe_from(&self, states: (StateHash, StateHash), wait: Duration) -> Option<Instant> {
         let Some(last) = self.probe else {
             return Some(Instant::START);
@@ -127,7 +115,7 @@ impl Topic {
                 continue;
             };
             let next = &mut self.peer_mut(node, cx.now).comparison.next;
-            let at = cx.after_about(settle).max(from);
+            let at = cx.after_jittered(settle).max(from);
             if next.is_none_or(|(due, _)| at < due) {
                 *next = Some((at, reason));
                 cx.wake_at(TopicTimer::Compare(node), at);
@@ -135,14 +123,14 @@ impl Topic {
         }
     }
 
-    /// The same for every provider whose evidence stands.
+    /// Schedules a comparison with each drained trusted provider that needs one.
     pub(super) fn schedule_comparisons(&mut self, cx: &mut Context<'_>) {
         for node in self.peers_where(|id, peer| peer.proof().is_some() && self.trusts(id)) {
             self.schedule_comparison(node, cx);
         }
     }
 
-    /// If a reason applies to a peer: from when it may be asked, and about which state.
+    /// If `why` applies, returns the earliest time to ask and the state in question.
     fn applies(&self, why: ResyncReason, node: NodeId, me: NodeId) -> Option<(Instant, StateHash)> {
         let peer = self.peers.get(&node)?;
         let (known, ours) = (&peer.comparison, self.held.summary.state);
@@ -160,13 +148,13 @@ impl Topic {
             }
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
-                let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_AGAIN)?;
+                let from = known.may_probe_from((theirs, ours), limit::DIVERGENCE_GAP)?;
                 let differs = theirs != ours && self.completion.is_disputed();
                 (differs && self.trusts(node)).then_some((from, theirs))
             }
             ResyncReason::Stale => {
                 let stale = known.stale.filter(|_| !self.is_serving(node))?;
-                let from = known.may_probe_from((stale.state, ours), limit::STALE_PEER_AGAIN)?;
+                let from = known.may_probe_from((stale.state, ours), limit::STALE_PEER_GAP)?;
                 let since = stale.since.max(self.comparisons.last_nudge);
                 let from = from.max(since.after(limit::STALE_PEER_AFTER));
                 // Every member hears the watermark; only neighbours and archives act on it.
@@ -181,7 +169,7 @@ impl Topic {
             return;
         };
         if reason == ResyncReason::ClaimsMore {
-            self.look_into_claim(node, cx);
+            self.check_claim(node, cx);
         } else if let Some((from, theirs)) = self.applies(reason, node, cx.me)
             && from <= cx.now
             && self.has_room_to_ask(node, cx.now)
@@ -198,23 +186,22 @@ impl Topic {
         self.schedule_comparison(node, cx);
     }
 
-    /// This node's history has changed: others hear of it soon, and are compared with within a
-    /// minute.
-    pub(super) fn holdings_changed(&mut self, cx: &mut Context<'_>) {
+    /// Speeds up watermarks and periodic comparisons after a change to the local history.
+    pub(super) fn on_history_changed(&mut self, cx: &mut Context<'_>) {
         self.reset_trickle(cx);
         self.comparisons.changed = cx.now;
         if self.comparisons.interval > limit::PERIODIC_MIN {
             self.comparisons.interval = limit::PERIODIC_MIN;
             self.schedule_periodic(cx);
         }
-        // Elsewhere every write would lead to sessions that change nothing.
+        // Only when diverged; otherwise every write would trigger useless sessions.
         if self.completion.is_diverged() {
             self.schedule_comparisons(cx);
         }
     }
 
-    /// A peer's watermark shows exactly what this node holds.
-    pub(super) fn heard_to_agree(&mut self, node: NodeId, cx: &mut Context<'_>) {
+    /// Handles a watermark that matches the local state.
+    pub(super) fn on_matching_watermark(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let is_awaited = self.applies(ResyncReason::Incomplete, node, cx.me);
         let known = &mut self.peer_mut(node, cx.now).comparison;
         (known.agreed, known.stale) = (Some(cx.now), None);
@@ -223,16 +210,21 @@ impl Topic {
         self.schedule_comparisons(cx);
     }
 
-    /// A peer's watermark shows less than this node holds.
-    pub(super) fn heard_stale(&mut self, node: NodeId, said: &Summary, cx: &mut Context<'_>) {
+    /// Handles a watermark with fewer entries than we have.
+    pub(super) fn on_stale_watermark(
+        &mut self,
+        node: NodeId,
+        theirs: &Summary,
+        cx: &mut Context<'_>,
+    ) {
         let entries = self.held.summary.set.count();
         let stale = &mut self.peer_mut(node, cx.now).comparison.stale;
         // A ring's number of entries does not grow, so any change of its state is progress.
-        let is_ring = !said.coverage.is_complete();
-        stale.take_if(|it| said.set.count() >= it.entries || is_ring && said.state != it.state);
+        let is_ring = !theirs.coverage.is_complete();
+        stale.take_if(|it| theirs.set.count() >= it.entries || is_ring && theirs.state != it.state);
         stale.get_or_insert(StalePeer {
             since: cx.now,
-            state: said.state,
+            state: theirs.state,
             entries,
         });
         self.schedule_comparison(node, cx);
@@ -240,14 +232,13 @@ impl Topic {
 
     pub(super) fn schedule_periodic(&self, cx: &mut Context<'_>) {
         let half = Duration::from_nanos(self.comparisons.interval.as_nanos() / 2);
-        let at = cx.after_about(half);
+        let at = cx.after_jittered(half);
         cx.wake_at(TopicTimer::Periodic, at);
     }
 
-    /// Gossip can split into islands that each agree with themselves, and then no reason ever comes
-    /// up (`GOS-8`). So the drained provider that was asked longest ago is asked without one, unless
-    /// gossip shows that it agrees. Gossip is not enough for a ring with unreplicated entries
-    /// (`STO-12`).
+    /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-8`).
+    /// This catches gossip partitions, inside which everything looks consistent. A ring with
+    /// unreplicated entries always needs the session (`STO-12`).
     pub(super) fn periodic_due(&mut self, cx: &mut Context<'_>) {
         let (interval, changed) = (self.comparisons.interval, self.comparisons.changed);
         self.comparisons.interval = interval.times(2).min(limit::PERIODIC_MAX);
@@ -258,7 +249,7 @@ impl Topic {
         let is_recent = |at: Instant| at >= changed && cx.now.since(at) < interval;
         let uncertain = self.peers.iter().filter(|(node, peer)| {
             let is_certain = peer.comparison.agreed.is_some_and(is_recent)
-                && cx.now.since(peer.comparison.asked) < limit::PERIODIC_ANYWAY
+                && cx.now.since(peer.comparison.asked) < limit::PERIODIC_FORCED
                 && !self.is_unreplicated();
             let has_drained = peer.is_reached() && peer.proof().is_some();
             !is_certain && has_drained && peer.may_ask(cx.now) && self.trusts(**node)
