@@ -1,4 +1,4 @@
-//! Several cursors as one: in order, each event once.
+//! An ordered, deduplicating merge of cursors.
 
 use std::{
     cmp::Reverse,
@@ -10,17 +10,16 @@ use osier_nostr::nip::nip01::Version;
 
 use crate::{
     cursor::{Candidate, Cursor},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
-/// The streams of one filter, merged.
 #[derive(Debug)]
 pub(crate) struct Merge {
     cursors: Vec<Cursor>,
     heads: Vec<Option<Candidate>>,
     order: BinaryHeap<Reverse<(Version, usize)>>,
-    /// Cursors of which it is not known what comes next. Until it is, nobody knows what is first.
+    /// Cursors whose head must be read before the next candidate can be chosen.
     unknown: Vec<usize>,
     last: Option<Version>,
 }
@@ -36,18 +35,17 @@ impl Merge {
         }
     }
 
-    /// The next candidate; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         loop {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
             while let Some(at) = self.unknown.last().copied() {
-                let head = ready!(self.cursors[at].next(inner, turn))?;
+                let head = ready!(self.cursors[at].next(snapshot, budget))?;
                 self.unknown.pop();
                 if let Some(candidate) = &head {
                     self.order.push(Reverse((candidate.version, at)));

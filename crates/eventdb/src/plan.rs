@@ -1,55 +1,51 @@
-//! From a filter to the cursors that find what may match (`NOS-10`).
+//! The query planner: turns a filter into cursors over candidates (`NOS-10`).
 //!
-//! | asked for | read |
+//! | filter | access path |
 //! | --- | --- |
-//! | ids | their rows |
+//! | ids | their event rows |
 //! | authors and replaceable kinds | the newest version of each address |
-//! | several of authors, tags, kinds | the one with the fewest events, by a short look |
+//! | several of authors, tags, kinds | the most selective, found by probing |
 //! | one of them | its facet rows |
-//! | nothing but times | the set of everything |
-//! | gated kinds, some or no kinds | besides, what those involve who have authenticated |
+//! | only times | the set of all events |
+//! | may match gated kinds | also the facets of the viewer's keys |
 //!
-//! A condition that the rows do not show (one of two tags, say) is judged by the event itself, with
-//! the one predicate (`NOS-10`).
+//! Conditions that the rows cannot decide, such as a second tag, are checked on the loaded event.
 
 use std::sync::Arc;
 
 use osier_nostr::{
-    Address, Class, EventId, EventKind, Filter, Letter, PublicKey, Seconds, nip::nip17::Viewer,
+    Address, Class, Effects, EventId, EventKind, Filter, Letter, PublicKey, Seconds,
+    nip::nip17::Viewer,
 };
 
 use crate::{
     cursor::{Candidate, Cursor, FacetCursor, Kinds, SetCursor, Window, looked_up},
     facet,
-    key::{self, Facet, FacetKey},
-    limit,
-    row::decode_version,
-    sets, sketch,
-    view::Inner,
+    key::{self, Facet},
+    limit, sets, sketch,
+    view::Snapshot,
+    walk::Walk,
     work_budget::WorkBudget,
 };
 
-/// How a filter is answered.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
-    /// What is not gated.
+    /// Paths to ungated events.
     pub(crate) open: Vec<AccessPath>,
-    /// What is gated and involves the viewer; never certain.
+    /// Gated events that involve the viewer. These are always loaded and checked.
     pub(crate) gated: Vec<Cursor>,
 }
 
 /// One way to find candidates.
 #[derive(Debug)]
 pub(crate) enum AccessPath {
-    /// What has been looked up.
+    /// Results of point lookups.
     List(Vec<Candidate>),
-    /// Events with any of these facets.
     Facets(Facets),
-    /// A whole set.
     Set(u32, Window),
 }
 
-/// Events with any of some facets.
+/// The union of some facets.
 #[derive(Debug)]
 pub(crate) struct Facets {
     pub(crate) any: Vec<Facet>,
@@ -57,30 +53,24 @@ pub(crate) struct Facets {
     pub(crate) kinds: Kinds,
     /// Whether all conditions of the filter are known to hold.
     pub(crate) is_certain: bool,
-    /// Whether no event has two of them.
+    /// Whether no event has more than one of the facets.
     pub(crate) is_disjoint: bool,
-    /// Whether the rows hold the parts of the filter's sketch.
+    /// Whether the rows carry the contributions to this filter's sketch.
     pub(crate) has_sketch: bool,
 }
 
 impl Facets {
-    /// Whether all their rows together are the answer, each event once.
-    pub(crate) fn is_whole(&self) -> bool {
-        self.is_certain && self.is_disjoint
-    }
-
-    /// Whether rows of this kind are asked for.
-    pub(crate) fn lets(&self, kind: EventKind) -> bool {
+    pub(crate) fn accepts(&self, kind: EventKind) -> bool {
         let kinds = self.kinds.as_ref();
         kinds.is_none_or(|kinds| kinds.binary_search(&kind).is_ok())
     }
 }
 
-/// A condition that an index exists for.
+/// An indexed condition.
 struct Dimension {
     facets: Vec<Facet>,
     is_disjoint: bool,
-    what: ConditionKind,
+    kind: ConditionKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,7 +80,6 @@ enum ConditionKind {
     Kinds,
 }
 
-/// The seconds that a filter asks for.
 pub(crate) fn window(filter: &Filter) -> Window {
     Window {
         since: filter.since().unwrap_or(Seconds::ZERO),
@@ -99,33 +88,49 @@ pub(crate) fn window(filter: &Filter) -> Window {
 }
 
 impl Plan {
-    /// Works out how to answer a filter. Reads a few rows, or one for each id or address.
-    pub(crate) fn of(
-        inner: &Inner,
+    /// Plans a filter. Reads a few rows, or one per id or address.
+    pub(crate) fn new(
+        snapshot: &Snapshot,
         filter: &Filter,
         viewer: &Viewer,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Result<Self, redb::Error> {
         if filter.matches_nothing() {
             return Ok(Self::default());
         }
         if let Some(ids) = filter.ids() {
-            turn.rows(ids.len());
-            return by_id(inner, filter, ids, viewer);
+            budget.charge_rows(ids.len());
+            return by_id(snapshot, filter, ids, viewer);
         }
         Ok(Self {
-            open: open(inner, filter, turn)?,
-            gated: gated(inner, filter, viewer),
+            open: open(snapshot, filter, budget)?,
+            gated: gated(snapshot, filter, viewer),
         })
     }
 
-    pub(crate) fn cursors(self, inner: &Inner) -> Result<Vec<Cursor>, redb::Error> {
+    /// Splits off the facet path for an unordered read, if its rows are exactly its matches and the
+    /// caller `accepts` it. A plan has at most one such path, which comes last.
+    pub(crate) fn take_walk(&mut self, accepts: impl FnOnce(&Facets) -> bool) -> Walk {
+        match self.open.pop() {
+            Some(AccessPath::Facets(facets))
+                if facets.is_certain && facets.is_disjoint && accepts(&facets) =>
+            {
+                Walk::new(facets)
+            }
+            other => {
+                self.open.extend(other);
+                Walk::default()
+            }
+        }
+    }
+
+    pub(crate) fn cursors(self, snapshot: &Snapshot) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
-        for way in self.open {
-            match way {
+        for path in self.open {
+            match path {
                 AccessPath::List(list) => cursors.push(Cursor::list(list)),
                 AccessPath::Set(set, window) => {
-                    let cursor = SetCursor::new(inner.set(set)?, window, true);
+                    let cursor = SetCursor::new(snapshot.set(set)?, window, true);
                     cursors.push(Cursor::Set(Box::new(cursor)));
                 }
                 AccessPath::Facets(own) => cursors.extend(own.any.iter().map(|facet| {
@@ -138,9 +143,9 @@ impl Plan {
     }
 }
 
-/// Cursors over what is gated and involves who asks.
-fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
-    let gate = &inner.db.settings().gate;
+/// Cursors over the gated events that involve the viewer.
+fn gated(snapshot: &Snapshot, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
+    let gate = &snapshot.db.settings().gate;
     let kinds: Arc<[EventKind]> = gate.kinds().filter(|kind| filter.reaches(*kind)).collect();
     if kinds.is_empty() {
         return Vec::new();
@@ -154,53 +159,48 @@ fn gated(inner: &Inner, filter: &Filter, viewer: &Viewer) -> Vec<Cursor> {
 }
 
 fn open(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<Vec<AccessPath>, redb::Error> {
-    let gate = &inner.db.settings().gate;
-    let kinds: Option<Vec<EventKind>> = filter.kinds().map(|kinds| {
-        kinds
-            .iter()
-            .copied()
-            .filter(|kind| !gate.covers(*kind))
-            .collect()
-    });
-    let mut ways = Vec::new();
-    let rest = match (filter.authors(), kinds) {
-        (Some(authors), Some(kinds)) => {
-            let (single, rest): (Vec<_>, Vec<_>) = kinds
-                .iter()
-                .partition(|kind| kind.class() == Class::Replaceable);
-            if single.len().saturating_mul(authors.len()) > limit::ADDRESSES_MAX {
-                Some(kinds)
-            } else {
-                turn.rows(2 * single.len() * authors.len());
-                ways.push(by_address(inner, filter, authors, &single)?);
-                Some(rest)
-            }
-        }
-        (_, kinds) => kinds,
+    let gate = &snapshot.db.settings().gate;
+    let Some(kinds) = filter.kinds() else {
+        return Ok(vec![by_facet(snapshot, filter, None, budget)?]);
     };
-    if rest.as_ref().is_none_or(|kinds| !kinds.is_empty()) {
-        ways.push(by_facet(inner, filter, rest, turn)?);
+    let mut kinds = kinds.to_vec();
+    kinds.retain(|kind| !gate.covers(*kind));
+    let mut paths = Vec::new();
+    if let Some(authors) = filter.authors() {
+        let (replaceable, rest): (Vec<_>, Vec<_>) = kinds
+            .iter()
+            .partition(|kind| kind.class() == Class::Replaceable);
+        let addresses = replaceable.len().saturating_mul(authors.len());
+        if addresses <= limit::ADDRESSES_MAX {
+            budget.charge_rows(2 * addresses);
+            paths.push(by_address(snapshot, filter, authors, &replaceable)?);
+            kinds = rest;
+        }
     }
-    Ok(ways)
+    if !kinds.is_empty() {
+        paths.push(by_facet(snapshot, filter, Some(kinds), budget)?);
+    }
+    Ok(paths)
 }
 
-/// The events with some ids: what is gated is looked at one by one.
 fn by_id(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     ids: &[EventId],
     viewer: &Viewer,
 ) -> Result<Plan, redb::Error> {
-    let gate = &inner.db.settings().gate;
+    let gate = &snapshot.db.settings().gate;
     let is_certain = filter.authors().is_none() && filter.tags().is_empty();
     let (mut open, mut gated) = (Vec::new(), Vec::new());
     for id in ids {
-        let Some(row) = inner.row(id)? else { continue };
-        if !window(filter).holds(row.time) || !filter.reaches(row.kind) {
+        let Some(row) = snapshot.row(id)? else {
+            continue;
+        };
+        if !window(filter).contains(row.time) || !filter.reaches(row.kind) {
             continue;
         }
         if !gate.covers(row.kind) {
@@ -215,9 +215,9 @@ fn by_id(
     })
 }
 
-/// The newest versions of replaceable events. Where one is hidden there is none (`NOS-27`).
+/// Looks up the newest version of each address (`NOS-27`). If that is hidden, none is served.
 fn by_address(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     authors: &[PublicKey],
     kinds: &[EventKind],
@@ -231,12 +231,9 @@ fn by_address(
                 pubkey: *pubkey,
                 d: "".into(),
             };
-            let Some(newest) = inner.tables.newest.get(&key::address(&address))? else {
-                continue;
-            };
-            let version = decode_version(newest.value());
-            if let Some(row) = inner.row(&version.id)?
-                && window(filter).holds(row.time)
+            if let Some(version) = snapshot.tables.newest(&address)?
+                && let Some(row) = snapshot.row(&version.id)?
+                && window(filter).contains(row.time)
             {
                 found.push(looked_up(version.id, &row, is_certain));
             }
@@ -246,10 +243,10 @@ fn by_address(
 }
 
 fn by_facet(
-    inner: &Inner,
+    snapshot: &Snapshot,
     filter: &Filter,
     kinds: Option<Vec<EventKind>>,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<AccessPath, redb::Error> {
     let window = window(filter);
     let mut dimensions = dimensions(filter);
@@ -259,23 +256,23 @@ fn by_facet(
         dimensions.push(Dimension {
             facets,
             is_disjoint: true,
-            what: ConditionKind::Kinds,
+            kind: ConditionKind::Kinds,
         });
     }
-    let Some(chosen) = choose(inner, dimensions, window, turn)? else {
+    let Some(chosen) = choose(snapshot, dimensions, window, budget)? else {
         return Ok(AccessPath::Set(sets::ALL, window));
     };
-    let open_conditions = conditions - usize::from(chosen.what != ConditionKind::Kinds);
+    let open_conditions = conditions - usize::from(chosen.kind != ConditionKind::Kinds);
     let first = filter.tags().first().filter(|tag| tag.values().len() == 1);
     Ok(AccessPath::Facets(Facets {
         any: chosen.facets,
         window,
         kinds: kinds
-            .filter(|_| chosen.what != ConditionKind::Kinds)
+            .filter(|_| chosen.kind != ConditionKind::Kinds)
             .map(Into::into),
         is_certain: open_conditions == 0,
         is_disjoint: chosen.is_disjoint,
-        has_sketch: first.is_some_and(|tag| chosen.what == ConditionKind::Tag(tag.letter())),
+        has_sketch: first.is_some_and(|tag| chosen.kind == ConditionKind::Tag(tag.letter())),
     }))
 }
 
@@ -284,43 +281,43 @@ fn dimensions(filter: &Filter) -> Vec<Dimension> {
     let authors = filter.authors().map(|authors| Dimension {
         facets: authors.iter().map(key::author).collect(),
         is_disjoint: true,
-        what: ConditionKind::Authors,
+        kind: ConditionKind::Authors,
     });
     let tags = filter.tags().iter().map(|condition| {
         let letter = condition.letter();
         let values = condition
             .values()
             .iter()
-            .filter(|value| facet::can_be_asked(letter, value));
+            .filter(|value| facet::is_queryable(letter, value));
         Dimension {
             facets: values.map(|value| key::tag(letter, value)).collect(),
             is_disjoint: condition.values().len() == 1,
-            what: ConditionKind::Tag(letter),
+            kind: ConditionKind::Tag(letter),
         }
     });
     authors.into_iter().chain(tags).collect()
 }
 
-/// The condition that the fewest events meet, as far as a short look tells.
+/// Picks the condition with the lowest estimated cost.
 fn choose(
-    inner: &Inner,
+    snapshot: &Snapshot,
     mut dimensions: Vec<Dimension>,
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<Option<Dimension>, redb::Error> {
     if dimensions.len() < 2 {
         return Ok(dimensions.pop());
     }
     let mut best: Option<(u64, Dimension)> = None;
     for dimension in dimensions {
-        // Rows of authors and tags show the kind; rows of a kind show nothing else, so that each
-        // of its events has to be read.
-        let weight = if dimension.what == ConditionKind::Kinds {
+        // Author and tag rows include the kind. Kind rows decide no other condition, so each of
+        // their events has to be loaded.
+        let weight = if dimension.kind == ConditionKind::Kinds {
             16
         } else {
             1
         };
-        let events = probe(inner, &dimension.facets, window, turn)?.saturating_mul(weight);
+        let events = probe(snapshot, &dimension.facets, window, budget)?.saturating_mul(weight);
         if best.as_ref().is_none_or(|(fewest, _)| events < *fewest) {
             best = Some((events, dimension));
         }
@@ -328,47 +325,39 @@ fn choose(
     Ok(best.map(|(_, dimension)| dimension))
 }
 
-/// About how many events have one of these facets.
+/// Estimates the number of events with any of these facets.
 fn probe(
-    inner: &Inner,
+    snapshot: &Snapshot,
     facets: &[Facet],
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
-    let looked_at = facets.len().min(limit::PROBE_VALUES_MAX);
+    let sampled = facets.len().min(limit::PROBE_VALUES_MAX);
     let mut events = 0;
-    for facet in facets.iter().take(looked_at) {
-        events += probe_one(inner, facet, window, turn)?;
+    for facet in facets.iter().take(sampled) {
+        events += probe_one(snapshot, facet, window, budget)?;
     }
-    let values = facets.len().div_ceil(looked_at.max(1));
+    let values = facets.len().div_ceil(sampled.max(1));
     Ok(events.saturating_mul(values as u64))
 }
 
-/// About how many events have a facet: what is few is counted, of what is many the count is kept.
+/// Counts a small facet's rows, or uses a large facet's cached count.
 fn probe_one(
-    inner: &Inner,
+    snapshot: &Snapshot,
     facet: &Facet,
     window: Window,
-    turn: &mut WorkBudget,
+    budget: &mut WorkBudget,
 ) -> Result<u64, redb::Error> {
-    let (from, to) = window.keys(facet);
-    if from > to {
-        return Ok(0);
-    }
+    let range = snapshot.tables.facet_rows(window.keys(facet))?;
     let mut rows = 0;
-    for row in inner
-        .tables
-        .facet
-        .range::<&FacetKey>(&from..=&to)?
-        .take(limit::PROBE_ROWS_MAX)
-    {
+    for row in range.take(limit::PROBE_ROWS_MAX) {
         row?;
         rows += 1;
     }
-    turn.rows(rows + 1);
+    budget.charge_rows(rows + 1);
     if rows < limit::PROBE_ROWS_MAX {
         return Ok(rows as u64);
     }
-    let kept = sketch::kept(&inner.tables.sketch, None, facet)?;
-    Ok(kept.map_or(limit::KEPT_EVENTS_MIN / 2, |row| row.count))
+    let cached = sketch::cached(&snapshot.tables.sketch, None, facet)?;
+    Ok(cached.map_or(limit::CACHED_COUNT_MIN / 2, |row| row.count))
 }

@@ -1,4 +1,4 @@
-//! What may match a filter, in order.
+//! A filter's candidates, in result order.
 
 use std::task::Poll;
 
@@ -9,32 +9,30 @@ use crate::{
     work_budget::WorkBudget,
 };
 
-/// A search, always for the same filter and asker. How it is done is worked out when its turn has
-/// come.
+/// Planned on the first call. Every call must pass the same filter and context.
 #[derive(Debug, Default)]
 pub(crate) struct Search {
     merge: Option<Merge>,
 }
 
 impl Search {
-    /// The next candidate; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
-        asker: &QueryContext,
+        context: &QueryContext,
         filter: &Filter,
-        turn: &mut WorkBudget,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
-        if turn.is_over() {
+        if budget.is_exhausted() {
             return Poll::Pending;
         }
-        let inner = asker.inner();
+        let snapshot = context.snapshot();
         let merge = match &mut self.merge {
             Some(merge) => merge,
             none => {
-                let plan = Plan::of(inner, filter, &asker.viewer, turn)?;
-                none.insert(Merge::new(plan.cursors(inner)?))
+                let plan = Plan::new(snapshot, filter, &context.viewer, budget)?;
+                none.insert(Merge::new(plan.cursors(snapshot)?))
             }
         };
-        merge.next(inner, turn)
+        merge.next(snapshot, budget)
     }
 }

@@ -1,21 +1,20 @@
 //! Drives the engine over iroh, iroh-gossip and the disk.
 //!
-//! Nothing is decided here: the engine says what to do, and this crate does it and reports what
-//! came of it. It holds the only clock and the only randomness of the operating system.
+//! The engine makes the decisions. This crate executes them, reports the results, and supplies time
+//! and randomness.
 //!
 //! | module | what it holds |
 //! | --- | --- |
-//! | `handle` | [`Node`]: what callers hold |
-//! | `config`, `start`, `topic` | how a node begins, and how a topic does |
-//! | `driver`, `driver_event` | one select, one engine, one closed enum of what can arrive |
-//! | `disk`, `rows` | the thread that owns every write and merges what waits; the store's side |
+//! | `handle` | [`Node`], the entry point |
+//! | `config`, `start`, `shutdown` | the node's lifecycle |
+//! | `topic` | stored topic records |
+//! | `driver`, `driver_event` | the event loop around the engine, and its messages |
+//! | `disk`, `store_writer` | the thread that batches commits into the store |
 //! | `net` | connections, streams, sessions |
-//! | `gossip` | swarms, and the watchdog of the gossip actor |
-//! | `watch` | those who follow a topic |
-//! | `ephemeral` | those who listen for what is of the moment |
-//! | `shutdown` | how a node ends |
+//! | `gossip` | one swarm per topic |
+//! | `watch`, `ephemeral` | delivery to local subscribers |
 //! | `clock`, `entropy` | time and randomness |
-//! | `limit`, `metric`, `log_throttle`, `error` | bounds, counters, log lines, what can go wrong |
+//! | `limit`, `metric`, `log_throttle`, `error` | limits and diagnostics |
 
 mod clock;
 mod config;
@@ -31,10 +30,10 @@ mod limit;
 mod log_throttle;
 mod metric;
 mod net;
-mod rows;
 mod shared;
 mod shutdown;
 mod start;
+mod store_writer;
 mod topic;
 mod watch;
 

@@ -1,90 +1,83 @@
-//! Which stretches of time of another relay have been read to their end (`NOS-72`).
-//!
-//! Times only; whose events they are of is for whoever keeps them.
+//! The time spans of a remote relay that have been read completely (`NOS-72`).
 
 use crate::time::Seconds;
 
-/// A stretch of time, both ends in it.
+/// An inclusive time span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span {
-    /// The first second.
     pub since: Seconds,
-    /// The last second.
     pub until: Seconds,
 }
 
 impl Span {
-    /// All of time.
     pub const ALL: Self = Self {
         since: Seconds::ZERO,
         until: Seconds::MAX,
     };
 
-    /// The stretch between two seconds; none if the first is later.
+    /// Returns `None` if `since` is after `until`.
     pub fn between(since: Seconds, until: Seconds) -> Option<Self> {
         (since <= until).then_some(Self { since, until })
     }
 }
 
-/// Stretches that do not touch, in order.
+/// Sorted spans that neither overlap nor touch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Coverage(Vec<Span>);
 
 impl Coverage {
-    /// Nothing is covered.
     pub fn none() -> Self {
         Self::default()
     }
 
-    /// The stretches, the earliest first.
     pub fn spans(&self) -> &[Span] {
         &self.0
     }
 
-    /// Adds a stretch; what it touches becomes one with it.
+    /// Adds a span, merging it with those it touches.
     pub fn add(&mut self, span: Span) {
-        let mut whole = span;
-        self.0.retain(|held| {
-            let apart = is_before(held, &span) || is_before(&span, held);
+        let mut merged = span;
+        self.0.retain(|covered| {
+            let apart = is_before(covered, &span) || is_before(&span, covered);
             if !apart {
-                whole.since = whole.since.min(held.since);
-                whole.until = whole.until.max(held.until);
+                merged.since = merged.since.min(covered.since);
+                merged.until = merged.until.max(covered.until);
             }
             apart
         });
-        let at = self.0.partition_point(|held| *held < whole);
-        self.0.insert(at, whole);
+        let at = self.0.partition_point(|covered| *covered < merged);
+        self.0.insert(at, merged);
     }
 
-    /// What of a stretch is not covered, the latest first: in the order in which it is read.
+    /// The uncovered parts of `within`, in reading order: latest first.
     pub fn gaps(&self, within: Span) -> Vec<Span> {
         let mut gaps = Vec::new();
         let mut since = Some(within.since);
-        for held in &self.0 {
+        for covered in &self.0 {
             let Some(from) = since else { break };
-            if held.until < from {
+            if covered.until < from {
                 continue;
             }
-            if held.since > within.until {
+            if covered.since > within.until {
                 break;
             }
-            if held.since > from {
-                gaps.extend(Span::between(from, held.since.before(1)));
+            if covered.since > from {
+                gaps.extend(Span::between(from, covered.since.before(1)));
             }
-            since = after(held.until);
+            since = after(covered.until);
         }
         gaps.extend(since.and_then(|since| Span::between(since, within.until)));
         gaps.reverse();
         gaps
     }
 
-    /// What both cover.
+    /// The intersection.
     #[must_use]
     pub fn both(&self, other: &Self) -> Self {
         let mut both = Self::none();
-        for own in &self.0 {
-            for its in &other.0 {
-                let (since, until) = (own.since.max(its.since), own.until.min(its.until));
+        for ours in &self.0 {
+            for theirs in &other.0 {
+                let (since, until) = (ours.since.max(theirs.since), ours.until.min(theirs.until));
                 if let Some(span) = Span::between(since, until) {
                     both.add(span);
                 }
@@ -93,7 +86,7 @@ impl Coverage {
         both
     }
 
-    /// What either covers.
+    /// The union.
     #[must_use]
     pub fn either(&self, other: &Self) -> Self {
         let mut either = self.clone();
@@ -101,7 +94,7 @@ impl Coverage {
         either
     }
 
-    /// Keeps so many stretches, the longest: what is forgotten is read again.
+    /// Keeps the `spans_max` longest spans. The rest will be read again.
     pub fn keep(&mut self, spans_max: usize) {
         while self.0.len() > spans_max {
             let spans = self.0.iter().enumerate();
@@ -112,12 +105,11 @@ impl Coverage {
     }
 }
 
-/// Whether there is a second between the end of one and the start of the other.
+/// Whether `one` precedes `other` with a gap between them.
 fn is_before(one: &Span, other: &Span) -> bool {
     after(one.until).is_some_and(|next| next < other.since)
 }
 
-/// The next second; none after the last.
 fn after(second: Seconds) -> Option<Seconds> {
     (second < Seconds::MAX).then(|| second.after(1))
 }
@@ -139,27 +131,27 @@ mod tests {
     /// NOS-72.
     #[test]
     fn stretches_that_touch_become_one() {
-        let mut held = Coverage::none();
-        assert_eq!(held.gaps(Span::ALL), [Span::ALL]);
-        held.add(span(10, 19));
-        held.add(span(30, 39));
-        held.add(span(20, 25));
-        assert_eq!(held.spans(), [span(10, 25), span(30, 39)]);
-        assert_eq!(held.gaps(span(12, 35)), [span(26, 29)]);
-        assert_eq!(held.gaps(span(5, 31)), [span(26, 29), span(5, 9)]);
-        held.add(Span::ALL);
-        assert_eq!(held.spans(), [Span::ALL]);
-        assert_eq!(held.gaps(Span::ALL), []);
-        assert_eq!(held.both(&Coverage::none()), Coverage::none());
+        let mut covered = Coverage::none();
+        assert_eq!(covered.gaps(Span::ALL), [Span::ALL]);
+        covered.add(span(10, 19));
+        covered.add(span(30, 39));
+        covered.add(span(20, 25));
+        assert_eq!(covered.spans(), [span(10, 25), span(30, 39)]);
+        assert_eq!(covered.gaps(span(12, 35)), [span(26, 29)]);
+        assert_eq!(covered.gaps(span(5, 31)), [span(26, 29), span(5, 9)]);
+        covered.add(Span::ALL);
+        assert_eq!(covered.spans(), [Span::ALL]);
+        assert_eq!(covered.gaps(Span::ALL), []);
+        assert_eq!(covered.both(&Coverage::none()), Coverage::none());
     }
 
     #[test]
     fn the_shortest_are_forgotten_first() {
-        let mut held = Coverage::none();
-        (0..10).for_each(|n| held.add(span(n * 100, n * 100 + n)));
-        held.keep(3);
+        let mut covered = Coverage::none();
+        (0..10).for_each(|n| covered.add(span(n * 100, n * 100 + n)));
+        covered.keep(3);
         assert_eq!(
-            held.spans(),
+            covered.spans(),
             [span(700, 707), span(800, 808), span(900, 909)]
         );
     }
@@ -170,9 +162,10 @@ mod tests {
         usize::try_from(second).expect("less than TOP")
     }
 
-    fn seconds(held: &Coverage) -> Vec<bool> {
+    fn seconds(covered: &Coverage) -> Vec<bool> {
         let holds = |s| {
-            held.spans()
+            covered
+                .spans()
                 .iter()
                 .any(|it| (it.since..=it.until).contains(&second(s)))
         };
@@ -181,14 +174,14 @@ mod tests {
 
     fn any_coverage() -> impl Strategy<Value = (Coverage, Vec<bool>)> {
         prop::collection::vec((0..TOP, 0..TOP), 0..12).prop_map(|pairs| {
-            let (mut held, mut model) = (Coverage::none(), vec![false; 40]);
+            let (mut covered, mut model) = (Coverage::none(), vec![false; 40]);
             for (a, b) in pairs {
-                held.add(span(a.min(b), a.max(b)));
+                covered.add(span(a.min(b), a.max(b)));
                 for it in a.min(b)..=a.max(b) {
                     model[index(it)] = true;
                 }
             }
-            (held, model)
+            (covered, model)
         })
     }
 

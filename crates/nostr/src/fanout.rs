@@ -1,21 +1,16 @@
-//! Which subscriptions a new event concerns, without asking all of them.
+//! An index from new events to the subscriptions they match.
 //!
 //! Each filter is registered under **one** dimension: its ids, its authors, one of its tags, its
-//! kinds, or none. A new event then looks up its own id, author, tag values and kind, and only the
-//! filters found there are asked, with the predicate that serves stored events (`NOS-40`). So the
-//! cost of an event does not grow with subscriptions that it does not concern (row B3).
-//!
-//! An index is owned by whoever reads it: readers wait for nobody because nobody shares it. A
-//! relay keeps one for each worker, with the connections that the worker serves, and offers every
-//! event to each; where a copy must be read elsewhere, cloning makes an immutable one.
+//! kinds, or none. An event looks up its own id, author, tag values and kind, and only the filters
+//! found there are evaluated (`NOS-40`). Unrelated subscriptions therefore cost nothing.
 
 mod bucket;
-mod moving;
+mod update;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use self::bucket::{Bucket, Slot, cost, values_of};
-pub use self::moving::Moving;
+pub use self::update::Moving;
 use crate::{
     event::Event,
     filter::Filter,
@@ -24,9 +19,8 @@ use crate::{
     tag::{IndexedTags, Letter},
 };
 
-/// How much more often events come with one kind than with one author, one tag value, one id: a
-/// guess, from a text note being one event in two while an author writes one in some thousands.
-/// It only moves where filters are registered, never what matches.
+/// Guessed relative frequencies of events per kind, author, tag value and id. They only affect
+/// where a filter is registered, never what matches.
 const KIND_WEIGHT: usize = 16_384;
 const AUTHOR_WEIGHT: usize = 64;
 const TAG_WEIGHT: usize = 64;
@@ -78,46 +72,42 @@ impl<K> Default for Fanout<K> {
 }
 
 impl<K: Ord + Copy> Fanout<K> {
-    /// An index of no subscriptions.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How many subscriptions are registered.
     pub fn len(&self) -> usize {
         self.by_key.len()
     }
 
-    /// Whether none is registered.
     pub fn is_empty(&self) -> bool {
         self.by_key.is_empty()
     }
 
-    /// Registers a subscription; one of the same name is replaced. Filters that match nothing
-    /// take no room.
+    /// Registers a subscription, replacing one with the same key.
     pub fn insert(&mut self, key: K, filters: impl IntoIterator<Item = Filter>) {
         self.remove(&key);
         self.by_key.insert(key, Vec::new());
         for filter in filters {
-            if let Some(mut entering) = self.enter(key, filter) {
-                self.go_on(&mut entering, usize::MAX);
+            if let Some(mut insertion) = self.enter(key, filter) {
+                self.go_on(&mut insertion, usize::MAX);
             }
         }
     }
 
-    /// Forgets a subscription; true if it was there.
+    /// Removes a subscription. Returns whether it existed.
     pub fn remove(&mut self, key: &K) -> bool {
-        let Some(leaving) = self.leave(key) else {
+        let Some(removals) = self.leave(key) else {
             return false;
         };
-        for mut filter in leaving {
+        for mut filter in removals {
             self.go_on(&mut filter, usize::MAX);
         }
         true
     }
 
-    /// Begins to register one more filter of a subscription; none if it matches nothing. Events may
-    /// be missed until [`Self::go_on`] has come to its end.
+    /// Starts registering a filter, unless it matches nothing. It may miss events until
+    /// [`Self::go_on`] has finished.
     pub fn enter(&mut self, key: K, filter: Filter) -> Option<Moving> {
         let slots = self.by_key.entry(key).or_default();
         if filter.matches_nothing() {
@@ -138,16 +128,15 @@ impl<K: Ord + Copy> Fanout<K> {
             slot,
             filter,
             dimension,
-            leaves: false,
+            is_removal: false,
             done: 0,
         })
     }
 
-    /// Ends a subscription; none if there is none. No event matches it from here on, and its room
-    /// is given back by [`Self::go_on`].
+    /// Ends a subscription at once. Pass the results to [`Self::go_on`] to free its memory.
     pub fn leave(&mut self, key: &K) -> Option<Vec<Moving>> {
         let slots = self.by_key.remove(key)?;
-        let leaving = slots.into_iter().filter_map(|slot| {
+        let removals = slots.into_iter().filter_map(|slot| {
             let Registered {
                 filter, dimension, ..
             } = self.slots.remove(&slot)?;
@@ -155,43 +144,43 @@ impl<K: Ord + Copy> Fanout<K> {
                 slot,
                 filter,
                 dimension,
-                leaves: true,
+                is_removal: true,
                 done: 0,
             })
         });
-        Some(leaving.collect())
+        Some(removals.collect())
     }
 
-    /// Goes on with a filter by so many values; whether some are left. One that enters has to be
-    /// through before its subscription ends.
-    pub fn go_on(&mut self, moving: &mut Moving, values_max: usize) -> bool {
-        let filter = Arc::clone(&moving.filter);
-        match moving.dimension {
+    /// Processes up to `values_max` values and returns whether any remain. A registration must
+    /// finish before its subscription ends.
+    pub fn go_on(&mut self, update: &mut Moving, values_max: usize) -> bool {
+        let filter = Arc::clone(&update.filter);
+        match update.dimension {
             Dimension::Ids => {
                 let ids = filter.ids().unwrap_or_default();
-                moving.step(&mut self.ids, ids, values_max)
+                update.step(&mut self.ids, ids, values_max)
             }
             Dimension::Authors => {
                 let authors = filter.authors().unwrap_or_default();
-                moving.step(&mut self.authors, authors, values_max)
+                update.step(&mut self.authors, authors, values_max)
             }
             Dimension::Tag(letter) => {
-                let own = self.tags.entry(letter).or_default();
-                let is_left = moving.step(own, values_of(&filter, letter), values_max);
-                if own.is_empty() {
+                let buckets = self.tags.entry(letter).or_default();
+                let has_more = update.step(buckets, values_of(&filter, letter), values_max);
+                if buckets.is_empty() {
                     self.tags.remove(&letter);
                 }
-                is_left
+                has_more
             }
             Dimension::Kinds => {
                 let kinds = filter.kinds().unwrap_or_default();
-                moving.step(&mut self.kinds, kinds, values_max)
+                update.step(&mut self.kinds, kinds, values_max)
             }
             Dimension::Unindexed => {
-                if moving.leaves {
-                    self.unindexed.remove(&moving.slot);
+                if update.is_removal {
+                    self.unindexed.remove(&update.slot);
                 } else {
-                    self.unindexed.insert(moving.slot);
+                    self.unindexed.insert(update.slot);
                 }
                 false
             }
@@ -202,8 +191,8 @@ impl<K: Ord + Copy> Fanout<K> {
     pub fn matching(&self, event: &Event) -> Vec<K> {
         let tags = IndexedTags::of(event.tags());
         let slots = self.slots_for(event, &tags);
-        let asked = slots.iter().filter_map(|slot| self.slots.get(slot));
-        let matching = asked.filter(|it| it.filter.matches_tagged(event, &tags));
+        let candidates = slots.iter().filter_map(|slot| self.slots.get(slot));
+        let matching = candidates.filter(|it| it.filter.matches_tagged(event, &tags));
         let mut keys: Vec<K> = matching.map(|it| it.key).collect();
         // Several filters of one subscription may match.
         keys.sort_unstable();
@@ -211,13 +200,12 @@ impl<K: Ord + Copy> Fanout<K> {
         keys
     }
 
-    /// How many filters are asked about the event: what it costs.
+    /// The number of filters evaluated for this event.
     pub fn candidates_count(&self, event: &Event) -> usize {
         self.slots_for(event, &IndexedTags::of(event.tags())).len()
     }
 
-    /// The filters that may match the event, once each: a superset of those that do. An event that
-    /// repeats a tag, or has many that one filter asks for, costs no more.
+    /// The candidate filters, deduplicated so that repeated tags add no work.
     fn slots_for(&self, event: &Event, tags: &IndexedTags<'_>) -> Vec<Slot> {
         let of_id = self.ids.get(&event.id());
         let of_author = self.authors.get(&event.pubkey());
@@ -237,8 +225,8 @@ impl<K: Ord + Copy> Fanout<K> {
         slots
     }
 
-    /// The dimension under which the filter will be asked least, judged by the buckets that it
-    /// would join: a crowded value is a busy one. Ties go to ids, then authors, tags, kinds.
+    /// Picks the dimension with the fewest expected evaluations, assuming that popular values get
+    /// more events. Ties go to ids, then authors, tags, kinds.
     fn most_selective(&self, filter: &Filter) -> Dimension {
         let mut best = (usize::MAX, Dimension::Unindexed);
         let mut offer = |cost: usize, dimension| {
@@ -256,8 +244,8 @@ impl<K: Ord + Copy> Fanout<K> {
         }
         for condition in filter.tags() {
             let letter = condition.letter();
-            let own = self.tags.get(&letter);
-            let cost = cost(TAG_WEIGHT, condition.values(), |value| own?.get(value));
+            let buckets = self.tags.get(&letter);
+            let cost = cost(TAG_WEIGHT, condition.values(), |value| buckets?.get(value));
             offer(cost, Dimension::Tag(letter));
         }
         if let Some(kinds) = filter.kinds() {

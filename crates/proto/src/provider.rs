@@ -1,12 +1,11 @@
-//! The provider's session machine: serves one snapshot and signs for it.
+//! The provider side of a session: serves one snapshot and signs a marker for it.
 //!
 //! ```text
 //! accept -> Finding (Heads -> Ranges | Ranges | done at once) -> flow drained -> marker
 //!        -> at most one repair -> the client's Received, and its uploads durable -> Served
 //! ```
 //!
-//! Everything that the marker speaks for comes from the one view taken at `accept`. Uploads go to
-//! the disk beside it and never into what the marker says.
+//! The marker describes only the snapshot taken in `accept`, never the client's uploads.
 
 mod finding;
 mod plan;
@@ -24,47 +23,43 @@ use stream::{Flow, Holes, Repair};
 use upload::Uploads;
 
 use crate::{
+    channel::Channel,
     fault::{Fault, Rule},
     limit::VERSIONS_MAX,
+    liveness::Moved,
     marker::{FailureReason, HistorySyncFailed},
     message::{
         Alive, Entries, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, RefuseReason,
         Summary, Window,
     },
-    output::{Outbox, ProviderEnd, SessionOutput, Started},
-    peer_address::{self, PeerAddress},
+    output::{ProviderEnd, SessionOutput, Started},
+    peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::{Moved, Watch},
     token::TokenSeal,
     transfer::Tally,
-    version::{self, WIRE_VERSION_1},
+    version,
     view::{Source, View, ViewError},
 };
 
-/// What a provider session is made of.
 pub struct ProviderConfig {
-    /// This node; it signs the marker.
+    /// Signs the marker.
     pub me: NodeSecret,
-    /// The node that asks: the connection's authenticated peer.
+    /// The connection's authenticated peer.
     pub client: NodeId,
-    /// Which topic: found by [`crate::find_topic`].
+    /// As found by [`crate::find_topic`].
     pub topic: TopicId,
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],
-    /// A name for the session: random, never used before.
+    /// Random and never reused.
     pub session: SessionId,
-    /// In which capacity this node serves.
     pub role: Role,
-    /// Where snapshots come from.
     pub source: Arc<dyn Source>,
-    /// Makes and opens resume tokens.
     pub seal: TokenSeal,
-    /// How complete this node's history is: as of before the snapshot is taken, or the marker would
-    /// speak of entries that the snapshot has not.
+    /// Must predate the snapshot, or the marker could vouch for entries that the snapshot lacks.
     pub completeness: Completeness,
-    /// Other nodes of the topic to tell the client of.
+    /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
 }
 
@@ -78,7 +73,7 @@ impl std::fmt::Debug for ProviderConfig {
     }
 }
 
-/// One session, served.
+/// The provider's state machine, driven through [`Session`].
 pub struct ProviderSession {
     config: ProviderConfig,
     request: RequestId,
@@ -94,12 +89,10 @@ pub struct ProviderSession {
     sent: Tally,
     uploads: Uploads,
     holes: Option<Holes>,
-    marked: bool,
+    marker_sent: bool,
     repair: Repair,
     received: Option<Received>,
-    heard_peers: bool,
-    outbox: Outbox,
-    watch: Watch,
+    channel: Channel,
     over: bool,
 }
 
@@ -109,17 +102,14 @@ impl std::fmt::Debug for ProviderSession {
             f,
             "ProviderSession({:?}, {}, {} sent)",
             self.config,
-            self.at(),
+            self.state_name(),
             self.sent.count()
         )
     }
 }
 
 impl ProviderSession {
-    /// Grants a request (`SES-5`): takes the snapshot, chooses the mode and says so.
-    ///
-    /// # Errors
-    /// The refusal to send instead.
+    /// Takes a snapshot and queues `HelloAck`, or returns the refusal to send (`SES-5`).
     #[expect(
         clippy::needless_pass_by_value,
         reason = "a request is answered once, so it is given away"
@@ -177,45 +167,39 @@ impl ProviderSession {
             sent: Tally::default(),
             uploads: Uploads::new(config.topic),
             holes: None,
-            marked: false,
+            marker_sent: false,
             repair: Repair::Unused,
             received: None,
-            heard_peers: false,
-            outbox: Outbox::default(),
-            watch: Watch::new(now),
+            channel: Channel::new(now),
             over: false,
             view,
             config,
         };
-        session.greet(hello, chosen.token_unserviceable, now);
+        session.send_ack(hello, chosen.token_unserviceable, now);
         session.begin(chosen.plan, now)?;
         Ok(session)
     }
 
-    fn greet(&mut self, hello: &Hello, token_unserviceable: bool, now: Instant) {
+    fn send_ack(&mut self, hello: &Hello, token_unserviceable: bool, now: Instant) {
         let me = self.config.me.node_id();
         let proof =
             self.config
                 .keys
                 .proof(me, self.config.client, &self.config.binding, self.request);
-        self.send(
-            Message::HelloAck(HelloAck {
-                version: self.version,
-                session: self.config.session,
-                proof,
-                role: self.config.role,
-                summary: self.ours,
-                mode: self.mode,
-                token_unserviceable,
-                window: self.window,
-            }),
-            now,
-        );
+        let ack = HelloAck {
+            version: self.version,
+            session: self.config.session,
+            proof,
+            role: self.config.role,
+            summary: self.ours,
+            mode: self.mode,
+            token_unserviceable,
+            window: self.window,
+        };
+        self.channel.send(Message::HelloAck(ack), now);
         let peers = std::mem::take(&mut self.config.peers);
-        if self.version > WIRE_VERSION_1 && !peers.is_empty() {
-            self.send(Message::Peers(peers), now);
-        }
-        self.outbox.push(SessionOutput::Started(Started {
+        self.channel.send_peers(peers, self.version, now);
+        self.channel.push(SessionOutput::Started(Started {
             session: self.config.session,
             mode: self.mode,
             role: hello.role,
@@ -224,39 +208,20 @@ impl ProviderSession {
         }));
     }
 
-    pub fn session(&self) -> SessionId {
-        self.config.session
-    }
-
-    /// How the difference is found: as begun, or `Ranges` once heads were not enough.
-    pub fn mode(&self) -> Mode {
-        self.mode
-    }
-
-    /// Entries sent so far.
-    pub fn sent(&self) -> u64 {
-        self.sent.count()
-    }
-
-    /// Whether either side keeps a ring, or is becoming one while the session lasts.
-    fn is_with_ring(&self) -> bool {
+    /// Whether either side has pruned, or may prune during the session.
+    fn involves_ring(&self) -> bool {
         let ring = Role::Replay;
         self.window.is_some() || self.config.role == ring || self.client_role == ring
-    }
-
-    fn send(&mut self, message: Message, now: Instant) {
-        self.watch.spoke(now);
-        self.outbox.push(SessionOutput::Send(message));
     }
 
     fn end(&mut self, end: ProviderEnd) {
         assert!(!self.over, "a session ends once");
         self.over = true;
-        self.outbox.push(SessionOutput::ProviderEnded(end));
+        self.channel.push(SessionOutput::ProviderEnded(end));
     }
 
-    /// Ends on a fault; the client is told that it failed, and why as far as it needs to know.
-    fn end_by(&mut self, fault: Fault, now: Instant) {
+    /// Ends the session. The client learns only which side was at fault.
+    fn fail(&mut self, fault: Fault, now: Instant) {
         let reason = match &fault {
             Fault::Local(_) => FailureReason::StoreError,
             _ => FailureReason::ClientFault,
@@ -265,17 +230,17 @@ impl ProviderSession {
         self.end(ProviderEnd::Fault(fault));
     }
 
-    fn say_alive(&mut self, now: Instant) {
+    fn send_alive(&mut self, now: Instant) {
         let alive = Alive {
             phase: self.phase(),
             sent: self.sent.count(),
         };
-        self.send(Message::Alive(alive), now);
+        self.channel.send(Message::Alive(alive), now);
     }
 
-    /// A marker that was sent stands: nothing is said after it.
+    /// Sends a failure marker, unless the completion marker is already out.
     fn send_failed(&mut self, reason: FailureReason, now: Instant) {
-        if self.marked {
+        if self.marker_sent {
             return;
         }
         let failed = HistorySyncFailed {
@@ -285,12 +250,13 @@ impl ProviderSession {
             request: self.request,
             reason,
         };
-        self.send(Message::Failed(Signed::sign(&self.config.me, &failed)), now);
+        self.channel
+            .send(Message::Failed(Signed::sign(&self.config.me, &failed)), now);
     }
 
     /// What the session is doing, for faults.
-    fn at(&self) -> &'static str {
-        match (&self.finding, self.marked) {
+    fn state_name(&self) -> &'static str {
+        match (&self.finding, self.marker_sent) {
             _ if self.over => "over",
             (Finding::Heads(_), _) => "heads are awaited",
             (Finding::Comparing(..), _) => "heads are compared",
@@ -302,7 +268,7 @@ impl ProviderSession {
 
     fn phase(&self) -> Phase {
         match &self.finding {
-            Finding::Done if self.marked => Phase::Storing,
+            Finding::Done if self.marker_sent => Phase::Storing,
             Finding::Done => Phase::Sending,
             _ => Phase::Finding,
         }
@@ -318,7 +284,7 @@ impl ProviderSession {
             Message::UploadEnd => self.on_upload_end(),
             Message::Want(want) => self.on_want(&want),
             Message::Received(received) => self.on_received(received),
-            Message::Peers(peers) => self.on_peers(peers),
+            Message::Peers(peers) => Ok(self.channel.on_peers(peers)?),
             Message::Hello(_)
             | Message::HelloAck(_)
             | Message::Refuse(_)
@@ -331,11 +297,7 @@ impl ProviderSession {
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Rule::Unexpected {
-            message,
-            at: self.at(),
-        }
-        .into()
+        Fault::unexpected(message, self.state_name())
     }
 
     fn on_entries(&mut self, entries: Entries, now: Instant) -> Result<(), Fault> {
@@ -344,26 +306,17 @@ impl ProviderSession {
         }
         let source = &*self.config.source;
         if let Some(ingest) = self.uploads.take(entries, source, &*self.view, now)? {
-            self.outbox.push(SessionOutput::Ingest(ingest));
+            self.channel.push(SessionOutput::Ingest(ingest));
         }
-        self.outbox.push(SessionOutput::Progress {
+        self.channel.push(SessionOutput::Progress {
             received: self.uploads.received(),
             expected: Some(self.uploads.wanted()),
         });
         Ok(())
     }
 
-    fn on_peers(&mut self, peers: Vec<PeerAddress>) -> Result<(), Fault> {
-        if std::mem::replace(&mut self.heard_peers, true) {
-            return Err(Rule::PeersForm.into());
-        }
-        peer_address::check(&peers)?;
-        self.outbox.push(SessionOutput::Peers(peers));
-        Ok(())
-    }
-
     fn on_upload_end(&mut self) -> Result<(), Fault> {
-        // Before the last `Want` nobody knows what all would be.
+        // Uploads cannot be complete before our final `Want`.
         if !matches!(self.finding, Finding::Done) || !self.uploads.is_open() {
             return Err(self.unexpected("UploadEnd"));
         }
@@ -371,7 +324,7 @@ impl ProviderSession {
     }
 
     fn on_received(&mut self, received: Received) -> Result<(), Fault> {
-        if !self.marked || self.received.is_some() {
+        if !self.marker_sent || self.received.is_some() {
             return Err(self.unexpected("Received"));
         }
         if received.session != self.config.session {
@@ -381,14 +334,13 @@ impl ProviderSession {
         Ok(())
     }
 
-    /// Goes on as far as the last input allows, and ends when everything is done.
-    fn settle(&mut self, now: Instant) {
+    fn advance(&mut self, now: Instant) {
         if self.over {
             return;
         }
         self.release_range(now);
-        if let Err(fault) = self.uploads.check(self.is_with_ring()) {
-            return self.end_by(fault, now);
+        if let Err(fault) = self.uploads.check(self.involves_ring()) {
+            return self.fail(fault, now);
         }
         let Some(received) = self.received else {
             return;
@@ -409,17 +361,17 @@ impl Session for ProviderSession {
         if self.over {
             return;
         }
-        let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.watch.heard_message(is_sign_of_life, now);
+        let is_keep_alive = matches!(message, Message::Alive(_));
+        self.channel.liveness.on_message(is_keep_alive, now);
         if let Err(fault) = self.on_message(message, now) {
-            return self.end_by(fault, now);
+            return self.fail(fault, now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
         if !self.over {
-            self.watch.moved_bytes(bytes, now);
+            self.channel.liveness.on_bytes(bytes, now);
         }
     }
 
@@ -429,11 +381,11 @@ impl Session for ProviderSession {
         }
         match self.compare(now) {
             Ok(worked) => {
-                self.settle(now);
+                self.advance(now);
                 worked
             }
             Err(fault) => {
-                self.end_by(fault, now);
+                self.fail(fault, now);
                 true
             }
         }
@@ -454,30 +406,27 @@ impl Session for ProviderSession {
             return;
         }
         let was_blocked = !self.wants_input();
-        self.watch.moved(now);
+        self.channel.liveness.on_progress(now);
         let outcome = if ok {
             let source = &*self.config.source;
             self.uploads.durable(batch, source, &*self.view)
         } else {
-            Err(ViewError {
-                doing: "storing a batch",
-                cause: "the batch was not stored".to_owned(),
-            })
+            Err(ViewError::not_stored())
         };
         match outcome {
             Ok(ingest) => {
-                self.outbox.extend(ingest.map(SessionOutput::Ingest));
+                self.channel.extend(ingest.map(SessionOutput::Ingest));
                 if was_blocked && self.wants_input() {
-                    self.watch.heard(now);
+                    self.channel.liveness.on_received(now);
                 }
-                self.settle(now);
+                self.advance(now);
             }
-            Err(error) => self.end_by(error.into(), now),
+            Err(error) => self.fail(error.into(), now),
         }
     }
 
     fn stream_closed(&mut self, now: Instant) {
-        self.watch.heard(now);
+        self.channel.liveness.on_received(now);
         if !self.over && self.received.is_none_or(|_| self.uploads.is_open()) {
             self.end(ProviderEnd::Lost);
         }
@@ -485,7 +434,7 @@ impl Session for ProviderSession {
 
     fn fault(&mut self, fault: Fault, now: Instant) {
         if !self.over {
-            self.end_by(fault, now);
+            self.fail(fault, now);
         }
     }
 
@@ -500,41 +449,41 @@ impl Session for ProviderSession {
         if self.over {
             return;
         }
-        if now >= self.watch.gone_at(self.wants_input()) {
+        if now >= self.channel.liveness.timeout_at(self.wants_input()) {
             return self.end(ProviderEnd::Silent);
         }
-        if now >= self.watch.alive_at() && !self.outbox.has_sends() {
-            self.say_alive(now);
+        if self.channel.needs_keep_alive(now) {
+            self.send_alive(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        (!self.over).then(|| self.watch.deadline(self.wants_input()))
+        (!self.over).then(|| self.channel.liveness.deadline(self.wants_input()))
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
-        self.outbox.pop()
+        self.channel.pop()
     }
 
     fn has_output(&self) -> bool {
-        !self.outbox.is_empty()
+        !self.channel.is_empty()
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        if self.over || self.outbox.has_sends() {
+        if self.over || self.channel.has_sends() {
             return None;
         }
         match self.next_bulk() {
             Ok(message) => {
                 if message.is_some() {
-                    self.watch.spoke(now);
-                    self.watch.moved(now);
+                    self.channel.liveness.on_sent(now);
+                    self.channel.liveness.on_progress(now);
                 }
-                self.settle(now);
+                self.advance(now);
                 message
             }
             Err(fault) => {
-                self.end_by(fault, now);
+                self.fail(fault, now);
                 None
             }
         }

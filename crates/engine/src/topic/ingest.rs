@@ -1,7 +1,7 @@
-//! Writes on their way to disk, and what follows when they are there.
+//! The commit path for entries and all other writes.
 //!
-//! Nothing is acknowledged before it is durable: a batch leaves as `Commit`, comes back as
-//! `Durable`, and only then is anyone told.
+//! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
+//! gossiped or shown to watchers before that.
 
 use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Seq, Verified};
 use osier_proto::{Summary, Token};
@@ -14,37 +14,36 @@ use crate::{
     output::{CommandError, Commit, ControlRecord, Output, Reply},
 };
 
-/// Where a batch came from, and so who is told when it is durable.
+/// The source of a batch, which is notified of the result.
 #[derive(Debug)]
 pub(super) enum Origin {
-    /// The node's own writes.
     Own,
     Gossip,
-    /// A session with a peer, and the session's own number for the batch.
+    /// A session, its own batch number, and the resume token.
     Session((NodeId, SessionKey), u64, Option<Token>),
-    /// The last token of a session that has drained.
+    /// The final resume token of a drained session.
     Token(NodeId, Token),
     Trust(CommandId, TrustChange),
-    /// A person has declared that history is complete.
+    /// An operator's declaration that history is complete.
     Declared(CommandId, CompletenessRecord),
-    /// Completeness and known peers by themselves.
+    /// Only the completeness record and known peers.
     Notes,
 }
 
-/// A batch on its way to disk.
+/// A commit in flight.
 #[derive(Debug)]
 pub(super) struct Batch {
     origin: Origin,
-    /// Author, hash and place of each entry: what own entries will depend on.
+    /// Author, hash and seq of each entry, for the dependencies of later local entries.
     authors: Vec<(NodeId, EntryHash, Seq)>,
-    /// The greatest place in range order among them.
+    /// The greatest order key among the entries.
     newest: Option<OrderKey>,
-    /// What the topic's owner says in them.
+    /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
 }
 
 impl Topic {
-    /// Hands entries to the disk, with whatever else belongs to their origin.
+    /// Emits [`Output::Commit`]. Unsaved peer records ride along, which saves a disk sync.
     pub(super) fn commit(
         &mut self,
         entries: Vec<Verified<Entry>>,
@@ -66,7 +65,7 @@ impl Topic {
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
         let control = self.control_records(&entries);
-        let waiting = Batch {
+        let pending = Batch {
             origin,
             authors: entries
                 .iter()
@@ -75,8 +74,8 @@ impl Topic {
             newest: places().max(),
             control: control.clone(),
         };
-        self.batches.insert(batch, waiting);
-        cx.put(Output::Commit(Commit {
+        self.batches.insert(batch, pending);
+        cx.push(Output::Commit(Commit {
             batch,
             topic: self.id(),
             entries,
@@ -92,58 +91,56 @@ impl Topic {
         self.commit(Vec::new(), Origin::Notes, cx);
     }
 
-    /// The batch of own writes that is on its way to disk; there is at most one.
+    /// The commit of local entries in flight; there is at most one.
     pub(crate) fn own_batch(&self) -> Option<BatchId> {
         let mut batches = self.batches.iter();
         batches.find_map(|(id, batch)| matches!(batch.origin, Origin::Own).then_some(*id))
     }
 
-    /// Batches with entries that have not been reported, oldest first.
-    pub(super) fn entries_waiting(&self) -> impl DoubleEndedIterator<Item = BatchId> {
+    /// The commits in flight that contain entries, oldest first.
+    pub(super) fn batches_with_entries(&self) -> impl DoubleEndedIterator<Item = BatchId> {
         let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.authors.is_empty();
-        let waiting = self.batches.iter().filter(with_entries);
-        waiting.map(|(batch, _)| *batch)
+        let pending = self.batches.iter().filter(with_entries);
+        pending.map(|(batch, _)| *batch)
     }
 
-    /// A batch is on disk, or is not.
+    /// Handles the result of a commit.
     pub(super) fn durable(
         &mut self,
         batch: BatchId,
         result: Result<Vec<TopicReport>, DiskError>,
         cx: &mut Context<'_>,
     ) {
-        let Some(waiting) = self.batches.remove(&batch) else {
+        let Some(pending) = self.batches.remove(&batch) else {
             return;
         };
         match result {
             Ok(reports) => {
                 let report = reports.into_iter().find(|report| report.topic == self.id());
-                self.stored(waiting, report, cx);
+                self.on_committed(pending, report, cx);
             }
-            Err(error) => self.not_stored(&waiting.origin, &error, cx),
+            Err(error) => self.on_commit_failed(&pending.origin, &error, cx),
         }
         self.end_settled_sessions(cx);
     }
 
-    fn stored(&mut self, waiting: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
-        let is_live = matches!(waiting.origin, Origin::Own | Origin::Gossip);
-        let opened_holes = report
-            .as_ref()
-            .is_some_and(|report| report.holes_opened > 0);
-        let missed = report.as_ref().is_some_and(|report| report.missed);
+    fn on_committed(&mut self, pending: Batch, report: Option<TopicReport>, cx: &mut Context<'_>) {
+        let is_live = matches!(pending.origin, Origin::Own | Origin::Gossip);
+        let (mut opened_holes, mut missed) = (false, false);
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
         if let Some(mut report) = report {
+            (opened_holes, missed) = (report.holes_opened > 0, report.missed);
             withheld = std::mem::take(&mut report.withheld);
-            if matches!(waiting.origin, Origin::Own) {
-                dropped = not_appended(&waiting, &report, &withheld);
+            if matches!(pending.origin, Origin::Own) {
+                dropped = not_appended(&pending, &report, &withheld);
             }
-            self.take_report(report, is_live, &waiting, &withheld, cx);
+            self.apply_report(report, is_live, &pending, &withheld, cx);
         }
-        self.apply_control(waiting.control, cx);
-        match waiting.origin {
-            Origin::Own => self.own_stored(&withheld, &dropped, cx),
-            Origin::Gossip if opened_holes => self.look_into_holes(cx),
+        self.apply_control(pending.control, cx);
+        match pending.origin {
+            Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
+            Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
             Origin::Gossip | Origin::Notes => {}
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
             Origin::Session(session, batch, token) => {
@@ -157,52 +154,51 @@ impl Topic {
             }
         }
         if missed {
-            // What may be written now was dropped when it came: whoever has it must be asked.
+            // A new grant admits entries that were dropped earlier, so fetch them again.
             self.fall_behind(BehindCause::Gap, cx);
         }
     }
 
-    /// A ring holds less than it did. A report of a topic that was left and taken up again meanwhile
-    /// speaks of another log.
+    /// Applies a pruning report, unless it dates from before the topic was reopened.
     pub(super) fn pruned(&mut self, report: &RingReport, cx: &mut Context<'_>) {
         if self.held.last == report.last {
-            self.holds(report.summary, report.holes, cx);
+            self.set_store_state(report.summary, report.holes, cx);
         }
     }
 
-    /// Takes in what the store says it holds now, and tells watchers what is new.
-    fn take_report(
+    /// Updates the cached store state and announces new entries to watchers.
+    fn apply_report(
         &mut self,
         report: TopicReport,
         is_live: bool,
-        waiting: &Batch,
+        pending: &Batch,
         withheld: &[EntryHash],
         cx: &mut Context<'_>,
     ) {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
-        self.holds(report.summary, report.holes, cx);
-        self.newest = self.newest.max(waiting.newest);
+        self.set_store_state(report.summary, report.holes, cx);
+        self.newest = self.newest.max(pending.newest);
         let has_removed = !report.removed.is_empty();
         if has_removed {
             self.own.forget_deps();
         }
-        for (author, hash, seq) in &waiting.authors {
+        for (author, hash, seq) in &pending.authors {
             if withheld.contains(hash) {
                 continue;
             }
             if *author == cx.me {
-                self.own.saw_own(*seq, *hash);
+                self.own.advance_tip(*seq, *hash);
             } else {
-                self.own.saw(*author, *hash);
+                self.own.add_dependency(*author, *hash);
             }
         }
         if has_removed || !report.appended.is_empty() {
-            self.holdings_changed(cx);
+            self.on_history_changed(cx);
         }
         if has_removed {
             let entries = report.removed.len() as u64;
-            self.tell(SyncEvent::Withdrawn { entries }, cx);
+            self.emit(SyncEvent::Withdrawn { entries }, cx);
         }
         let (Some((from, _)), Some((upto, _))) = (report.appended.first(), report.appended.last())
         else {
@@ -214,18 +210,18 @@ impl Topic {
             EntryPhase::Backfill
         };
         let (from, upto) = (*from, *upto);
-        self.tell(SyncEvent::Appended { from, upto, phase }, cx);
+        self.emit(SyncEvent::Appended { from, upto, phase }, cx);
         for fork in report.forked {
             let event = SyncEvent::AuthorForked {
                 author: fork.author,
                 one: fork.first,
                 other: fork.second,
             };
-            self.tell(event, cx);
+            self.emit(event, cx);
         }
     }
 
-    fn not_stored(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
+    fn on_commit_failed(&mut self, origin: &Origin, error: &DiskError, cx: &mut Context<'_>) {
         let failed = || Err(CommandError::Disk(error.to_string()));
         match *origin {
             Origin::Own => {
@@ -237,25 +233,23 @@ impl Topic {
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
-            // A token or a note that is not kept costs a later start some time.
+            // Losing a token or a note only slows down a later start.
             Origin::Token(..) | Origin::Notes => {}
         }
     }
 
-    /// What the store says that it holds now.
-    fn holds(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
+    fn set_store_state(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
         self.held.summary = summary;
         self.held.holes = holes;
-        // Of holes that have closed nothing is left for those that open later.
+        // A closed hole must not leave an allowance for a new one.
         self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
         self.settle_claims(cx);
     }
 }
 
-/// Entries of a batch that the store has not taken: a ring takes none that is older than what it
-/// keeps (`STO-12`).
-fn not_appended(waiting: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
-    let hashes = waiting.authors.iter().map(|(_, hash, _)| hash);
+/// The entries that a ring rejected as older than its floor (`STO-12`).
+fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
+    let hashes = pending.authors.iter().map(|(_, hash, _)| hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);
     let missing = hashes.filter(|hash| !is_taken(hash) && !withheld.contains(hash));
     missing.copied().collect()

@@ -6,7 +6,7 @@ use osier_nostr::{CountAnswer, Filter, nip::nip01::Version};
 
 use crate::{error::Cause, query_context::QueryContext, search::Search, work_budget::WorkBudget};
 
-/// The filters in step: what several match comes from all of them at once.
+/// Merges the filters in order, so that an event matching several counts once.
 #[derive(Debug)]
 pub(super) struct Union {
     streams: Vec<Stream>,
@@ -19,25 +19,16 @@ struct Stream {
     filter: Filter,
     search: Search,
     left: u64,
-    head: Head,
-}
-
-/// What comes next of a filter.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Head {
-    /// It is not known yet.
-    Unknown,
-    Version(Version),
-    /// Nothing.
-    End,
+    /// The next match, once it has been read.
+    head: Option<Version>,
 }
 
 impl Union {
-    pub(super) fn of(filters: Vec<Filter>) -> Self {
+    pub(super) fn new(filters: Vec<Filter>) -> Self {
         let stream = |filter: Filter| Stream {
             search: Search::default(),
             left: filter.limit().unwrap_or(u64::MAX),
-            head: Head::Unknown,
+            head: None,
             filter,
         };
         Self {
@@ -48,48 +39,42 @@ impl Union {
 
     pub(super) fn count(
         &mut self,
-        asker: &mut QueryContext,
-        turn: &mut WorkBudget,
+        context: &mut QueryContext,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<CountAnswer, Cause>> {
         loop {
             for stream in &mut self.streams {
-                ready!(stream.look(asker, turn))?;
+                ready!(stream.fill_head(context, budget))?;
             }
-            let heads = self.streams.iter().filter_map(|stream| match stream.head {
-                Head::Version(version) => Some(version),
-                Head::Unknown | Head::End => None,
-            });
+            let heads = self.streams.iter().filter_map(|stream| stream.head);
             let Some(first) = heads.min() else {
                 return Poll::Ready(Ok(CountAnswer::exact(self.count)));
             };
             self.count += 1;
             for stream in &mut self.streams {
-                if stream.head == Head::Version(first) {
-                    stream.head = Head::Unknown;
-                }
+                stream.head.take_if(|head| *head == first);
             }
         }
     }
 }
 
 impl Stream {
-    /// Finds out what comes next.
-    fn look(&mut self, asker: &mut QueryContext, turn: &mut WorkBudget) -> Poll<Result<(), Cause>> {
-        if self.head != Head::Unknown {
-            return Poll::Ready(Ok(()));
-        }
-        if self.left == 0 {
-            self.head = Head::End;
-            return Poll::Ready(Ok(()));
-        }
-        while let Some(candidate) = ready!(self.search.next(asker, &self.filter, turn))? {
-            if asker.gets(&self.filter, &candidate, turn)? {
-                self.left -= 1;
-                self.head = Head::Version(candidate.version);
-                return Poll::Ready(Ok(()));
+    /// Fills `head` unless the stream is exhausted.
+    fn fill_head(
+        &mut self,
+        context: &mut QueryContext,
+        budget: &mut WorkBudget,
+    ) -> Poll<Result<(), Cause>> {
+        while self.head.is_none() && self.left > 0 {
+            match ready!(self.search.next(context, &self.filter, budget))? {
+                Some(candidate) if context.matches(&self.filter, &candidate, budget)? => {
+                    self.left -= 1;
+                    self.head = Some(candidate.version);
+                }
+                Some(_) => {}
+                None => self.left = 0,
             }
         }
-        self.head = Head::End;
         Poll::Ready(Ok(()))
     }
 }

@@ -1,54 +1,49 @@
-//! Connections by peer: one is reused for every session, and a newer live one always wins.
+//! The pool of sync connections. Sessions with a peer share its newest live connection.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use iroh::{Endpoint, endpoint::Connection};
 use osier_core::NodeId;
+use osier_engine::Input;
 use osier_proto::CloseCode;
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    PeerBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
+    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
     transport::connect,
 };
 use crate::{
     driver_event::DriverEvent,
-    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_WITHIN},
+    limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
     shared::Shared,
 };
 
-/// How often a probe looks for a sign of life.
 const PROBE_STEP: Duration = Duration::from_millis(50);
 
-/// All session connections of a node.
 #[derive(Debug)]
 pub(crate) struct Connections {
     endpoint: Endpoint,
-    book: PeerBook,
+    book: AddressBook,
     net: Arc<Shared>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// Oldest first. More than one when both sides dialed at once, or the peer came back.
+    /// Oldest first. Simultaneous dials and peer restarts leave more than one.
     links: Vec<Link>,
-    /// The dial under way: sessions opened together share it, and what comes of it.
+    /// The dial in progress, shared by concurrent sessions.
     dial: Option<watch::Receiver<Option<Dialed>>>,
 }
 
-/// What came of a dial. An error is for people.
+/// The error is a message for the user.
 type Dialed = Result<Connection, String>;
 
 #[derive(Debug, Clone)]
 struct Link {
     connection: Connection,
-    /// Whether the peer opened it.
     incoming: bool,
     probation: Probation,
 }
@@ -65,8 +60,7 @@ impl Link {
 }
 
 impl Connections {
-    /// None yet.
-    pub(crate) fn new(endpoint: Endpoint, book: PeerBook, net: Arc<Shared>) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<Shared>) -> Self {
         Self {
             endpoint,
             book,
@@ -79,7 +73,7 @@ impl Connections {
         &self.endpoint
     }
 
-    pub(crate) fn book(&self) -> &PeerBook {
+    pub(crate) fn book(&self) -> &AddressBook {
         &self.book
     }
 
@@ -87,19 +81,18 @@ impl Connections {
         &self.net
     }
 
-    /// The newest live connection to a peer, dialed if there is none. An error is for people.
+    /// Returns the newest live connection to `peer`, dialling if there is none.
     pub(crate) async fn to(self: &Arc<Self>, peer: NodeId) -> Dialed {
         let mut dial = {
-            let mut peers = self.lock();
+            let mut peers = self.peers.lock();
             let entry = peers.entry(peer).or_default();
             if let Some(link) = entry.links.iter().rev().find(|link| link.is_live()) {
-                // This node has chosen to ask the peer, whoever opened the connection.
+                // We chose this peer, so it needs no proof even if it opened the connection.
                 link.probation.pass(&link.connection);
                 return Ok(link.connection.clone());
             }
-            // One whose task has failed has no outcome.
-            let under_way = entry.dial.clone();
-            let under_way = under_way.filter(|dial| dial.has_changed().is_ok());
+            // A closed channel means that the dial task died without a result.
+            let under_way = entry.dial.clone().filter(|dial| dial.has_changed().is_ok());
             under_way.unwrap_or_else(|| {
                 let (outcome, dial) = watch::channel(None);
                 entry.dial = Some(dial.clone());
@@ -125,19 +118,22 @@ impl Connections {
             }
             Err(_) => self.net.counters.dials_failed.one(),
         }
-        if let Some(entry) = self.lock().get_mut(&peer) {
+        if let Some(entry) = self.peers.lock().get_mut(&peer) {
             entry.dial = None;
         }
         self.forget_closed(peer);
         outcome.send_replace(Some(dialed));
     }
 
-    /// Serves a new connection and makes it the one to use; one that the peer has opened has a
-    /// place. `IR-03`: an older one never stands in its way, and is closed as soon as it is known to
-    /// be dead.
-    pub(crate) fn adopt(self: &Arc<Self>, connection: Connection, place: Option<ConnectionPermit>) {
+    /// Serves a new connection and prefers it from now on. Older ones are closed once known to be
+    /// dead (`IR-03`). Only inbound connections have a `permit`.
+    pub(crate) fn adopt(
+        self: &Arc<Self>,
+        connection: Connection,
+        permit: Option<ConnectionPermit>,
+    ) {
         let peer = node_id(connection.remote_id());
-        let incoming = place.is_some();
+        let incoming = permit.is_some();
         let probation = if incoming {
             Probation::begin(&connection)
         } else {
@@ -148,8 +144,8 @@ impl Connections {
             incoming,
             probation: probation.clone(),
         };
-        for older in self.enter(peer, link) {
-            // A peer dials only when it holds no live connection: its older dial is gone.
+        for older in self.insert(peer, link) {
+            // A peer dials only when it has no live connection, so its previous one is dead.
             if incoming && older.incoming {
                 self.replace(&older);
             } else {
@@ -160,21 +156,20 @@ impl Connections {
         let this = Arc::clone(self);
         self.net.tasks.spawn(async move {
             this.serve(connection, probation).await;
-            this.left(peer).await;
-            drop(place);
+            this.on_closed(peer).await;
+            drop(permit);
         });
     }
 
-    /// Closes every connection.
     pub(crate) fn close_all(&self, code: CloseCode) {
-        for link in self.lock().values().flat_map(|peer| &peer.links) {
+        for link in self.peers.lock().values().flat_map(|peer| &peer.links) {
             link.connection.close(code.get().into(), b"shutting down");
         }
     }
 
-    /// Puts a link in and gives the older live ones.
-    fn enter(&self, peer: NodeId, link: Link) -> Vec<Link> {
-        let mut peers = self.lock();
+    /// Adds a link and returns the older live ones.
+    fn insert(&self, peer: NodeId, link: Link) -> Vec<Link> {
+        let mut peers = self.peers.lock();
         let links = &mut peers.entry(peer).or_default().links;
         links.retain(Link::is_live);
         let older = links.clone();
@@ -185,14 +180,14 @@ impl Connections {
         older
     }
 
-    /// Closes a replaced connection unless its other end shows that it lives. One that lives is
-    /// kept: its sessions go on, and the peer may hold it for the newer one.
+    /// Closes a superseded connection unless the peer responds on it. A live one may still carry
+    /// sessions, and the peer may consider it the newest.
     async fn probe(&self, older: Link) {
         let before = older.connection.stats().udp_rx.datagrams;
         if older.connection.send_datagram(Bytes::new()).is_err() {
             return;
         }
-        for _ in 0..PROBE_WITHIN.as_millis() / PROBE_STEP.as_millis() {
+        for _ in 0..PROBE_TIMEOUT.as_millis() / PROBE_STEP.as_millis() {
             sleep(PROBE_STEP).await;
             if older.connection.stats().udp_rx.datagrams > before || !older.is_live() {
                 return;
@@ -206,7 +201,7 @@ impl Connections {
         older.close("replaced by a newer connection");
     }
 
-    /// Takes the streams that the peer opens, until the connection closes.
+    /// Accepts streams until the connection closes.
     async fn serve(&self, connection: Connection, probation: Probation) {
         let streams = async {
             while let Ok(stream) = connection.accept_bi().await {
@@ -227,16 +222,17 @@ impl Connections {
         }
     }
 
-    /// Tells the driver when the last connection to a peer is gone.
-    async fn left(&self, peer: NodeId) {
+    /// Notifies the driver if that was the last connection to `peer`.
+    async fn on_closed(&self, peer: NodeId) {
         if self.forget_closed(peer) {
-            let _ = self.net.arrivals.send(DriverEvent::PeerLost { peer }).await;
+            let lost = DriverEvent::Input(Input::PeerLost { peer });
+            let _ = self.net.arrivals.send(lost).await;
         }
     }
 
-    /// Whether no live connection to the peer is left.
+    /// Returns whether no live connection remains.
     fn forget_closed(&self, peer: NodeId) -> bool {
-        let mut peers = self.lock();
+        let mut peers = self.peers.lock();
         let Some(entry) = peers.get_mut(&peer) else {
             return true;
         };
@@ -246,10 +242,6 @@ impl Connections {
             peers.remove(&peer);
         }
         gone
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -289,10 +281,10 @@ mod tests {
         );
         connections
             .book
-            .note_seen(peer, silent.local_addr().unwrap());
+            .add_seen(peer, silent.local_addr().unwrap());
         let dials = futures_util::future::join_all((0..10).map(|_| connections.to(peer))).await;
         assert!(dials.iter().all(Result::is_err));
         assert_eq!(connections.net.counters.read().dials_failed, 1);
-        assert!(connections.lock().is_empty());
+        assert!(connections.peers.lock().is_empty());
     }
 }

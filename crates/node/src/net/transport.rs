@@ -1,7 +1,7 @@
-//! Connections by protocol: what QUIC lets the other end do, and how one is opened.
+//! Dialling, and QUIC limits per protocol.
 //!
-//! QUIC credit can be raised and never taken back, so an accepted connection starts with little, and
-//! gets the rest when its other end has proven that it shares a topic with this node.
+//! QUIC credit cannot be revoked, so an inbound connection starts with little and gets the rest
+//! once the peer proves that it shares a topic.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -19,32 +19,28 @@ use iroh::{
     },
 };
 use osier_core::TopicId;
+use osier_engine::Input;
 use tokio::time::{sleep, timeout};
 
 use super::SYNC_ALPN;
-use crate::{
-    driver_event::DriverEvent,
-    limit::{
-        CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
-        KEEP_ALIVE, PROOF_WITHIN, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
-        UNPROVEN_WINDOW_BYTES,
-    },
+use crate::limit::{
+    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
+    KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
+    UNPROVEN_WINDOW_BYTES,
 };
 
-/// The protocol of gossip; the number is iroh-gossip's.
+/// Matches iroh-gossip.
 pub(crate) const GOSSIP_ALPN: &[u8] = b"/iroh-gossip/1";
 
-/// What a connection is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protocol {
-    /// Sessions: a stream in both directions for each.
+    /// One bidirectional stream per session.
     Sync,
-    /// Gossip: a stream in one direction for each topic.
+    /// One unidirectional stream per topic.
     Gossip,
 }
 
 impl Protocol {
-    /// The protocol that a connection was made for.
     pub(crate) fn of(connection: &Connection) -> Self {
         if connection.alpn() == SYNC_ALPN {
             Self::Sync
@@ -60,7 +56,7 @@ impl Protocol {
         }
     }
 
-    /// Streams in both directions and in one that the other end may have open.
+    /// The peer's limits for (bidirectional, unidirectional) streams.
     fn streams(self) -> (u32, u32) {
         match self {
             Self::Sync => (STREAMS_PER_CONNECTION_MAX, 0),
@@ -68,18 +64,17 @@ impl Protocol {
         }
     }
 
-    /// For a connection that this node opens.
     fn dialed(self) -> QuicTransportConfig {
-        let (both, one) = self.streams();
+        let (bidi, uni) = self.streams();
         let config = base().receive_window(CONNECTION_WINDOW_BYTES.into());
         config
-            .max_concurrent_bidi_streams(both.into())
-            .max_concurrent_uni_streams(one.into())
+            .max_concurrent_bidi_streams(bidi.into())
+            .max_concurrent_uni_streams(uni.into())
             .build()
     }
 }
 
-/// For a connection that others open. Its protocol is known only after the handshake.
+/// Limits for inbound connections, whose protocol is unknown until after the handshake.
 pub(super) fn accepted() -> QuicTransportConfig {
     base()
         .receive_window(UNPROVEN_WINDOW_BYTES.into())
@@ -96,7 +91,7 @@ fn base() -> QuicTransportConfigBuilder {
         .max_idle_timeout(Some(idle))
 }
 
-/// Opens a connection. An error is for people.
+/// The error is a message for the user.
 pub(crate) async fn connect(
     endpoint: &Endpoint,
     peer: EndpointId,
@@ -108,7 +103,7 @@ pub(crate) async fn connect(
         let connecting = connecting.await.map_err(|error| format!("{error:#}"))?;
         connecting.await.map_err(|error| format!("{error:#}"))
     };
-    // Whoever waits for a dial would wait for ever if it ended without an outcome.
+    // A panic in iroh must still produce a result for those waiting on the dial.
     let connect = AssertUnwindSafe(connect).catch_unwind();
     match timeout(DIAL_WITHIN, connect).await {
         Ok(Ok(Ok(connection))) => Ok(connection),
@@ -118,8 +113,8 @@ pub(crate) async fn connect(
     }
 }
 
-/// News for the driver of where a connection reaches a member of a topic.
-pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverEvent> {
+/// Builds the event that reports a topic member's working address.
+pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<Input> {
     let paths = connection.paths();
     let in_use = paths.iter().find(iroh::endpoint::Path::is_selected);
     let address = match in_use.or_else(|| paths.iter().next())?.remote_addr() {
@@ -128,22 +123,21 @@ pub(crate) fn reached(topic: TopicId, connection: &Connection) -> Option<DriverE
         _ => return None,
     };
     let peer = super::node_id(connection.remote_id());
-    Some(DriverEvent::Reached {
+    Some(Input::Reached {
         topic,
         peer,
         address,
     })
 }
 
-/// Whether the other end of a connection has proven that it shares a topic with this node. Clones
-/// share the answer.
+/// Shared flag: whether a connection's peer has proven that it shares a topic.
 #[derive(Debug, Clone)]
 pub(crate) struct Probation {
     passed: Arc<AtomicBool>,
 }
 
 impl Probation {
-    /// For a connection that a peer has opened: it has [`PROOF_WITHIN`] to prove it.
+    /// For inbound connections. The peer has [`PROOF_TIMEOUT`].
     pub(crate) fn begin(connection: &Connection) -> Self {
         if Protocol::of(connection) == Protocol::Gossip {
             connection.set_max_concurrent_uni_streams(UNPROVEN_STREAMS_MAX.into());
@@ -153,32 +147,32 @@ impl Probation {
         }
     }
 
-    /// For a connection that this node has opened: it has chosen whom to reach.
+    /// For outbound connections, which need no proof.
     pub(crate) fn none() -> Self {
         Self {
             passed: Arc::new(AtomicBool::new(true)),
         }
     }
 
-    /// It has: the connection gets the credit of its protocol.
+    /// Records the proof and grants the protocol's full credit.
     pub(crate) fn pass(&self, connection: &Connection) {
         if self.passed.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (both, one) = Protocol::of(connection).streams();
+        let (bidi, uni) = Protocol::of(connection).streams();
         connection.set_receive_window(CONNECTION_WINDOW_BYTES.into());
-        if both > 0 {
-            connection.set_max_concurrent_bi_streams(both.into());
+        if bidi > 0 {
+            connection.set_max_concurrent_bi_streams(bidi.into());
         }
-        if one > 0 {
-            connection.set_max_concurrent_uni_streams(one.into());
+        if uni > 0 {
+            connection.set_max_concurrent_uni_streams(uni.into());
         }
     }
 
-    /// Done when the time is over without a proof; never with one.
+    /// Resolves only if the time limit passes without a proof.
     pub(crate) async fn failed(&self) {
         if !self.passed.load(Ordering::Relaxed) {
-            sleep(PROOF_WITHIN).await;
+            sleep(PROOF_TIMEOUT).await;
         }
         if self.passed.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;

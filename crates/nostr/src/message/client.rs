@@ -1,11 +1,11 @@
-//! Reading and writing what clients send.
+//! Parsing and serializing client messages.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 
-use super::{ClientMessage, RelayMessage, Writer};
+use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
-    event::{EventMalformed, UnverifiedEvent, rescue_id},
-    filter::{Filter, FilterInvalid},
+    event::{EventMalformed, UnverifiedEvent, recover_id},
+    filter::Filter,
     json::{Malformed, Reader},
     key::EventId,
     limit,
@@ -13,42 +13,42 @@ use crate::{
     subscription::SubscriptionId,
 };
 
-/// What a refusal is about: it carries the id that it refuses (`NOS-40`).
+/// The subject of a refusal, with the id to echo (`NOS-40`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// A published event, or an authentication.
     Event(EventId),
     /// A subscription or a count.
     Request(SubscriptionId),
-    /// A negentropy session.
     Negentropy(SubscriptionId),
     /// A frame without a usable id.
     Frame,
 }
 
-/// What was refused, and why.
+impl Target {
+    pub(crate) fn refuse(self, reason: Reason) -> Refusal {
+        Refusal {
+            target: self,
+            reason,
+        }
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// What it is about.
     pub target: Target,
-    /// What the client is told.
     pub reason: Reason,
 }
 
 impl Refusal {
-    /// A refusal.
     pub fn new(target: Target, prefix: Prefix, sentence: &str) -> Self {
-        Self {
-            target,
-            reason: Reason::new(prefix, sentence),
-        }
+        target.refuse(Reason::new(prefix, sentence))
     }
 
     fn invalid(target: Target, why: &impl ToString) -> Self {
         Self::new(target, Prefix::Invalid, &why.to_string())
     }
 
-    /// The message that says so.
     pub fn into_message(self) -> RelayMessage {
         let reason = self.reason;
         match self.target {
@@ -69,8 +69,8 @@ impl Refusal {
 }
 
 impl ClientMessage {
-    /// What it asks for that costs reading stored events; none if nothing.
-    pub fn asks(&self) -> Option<Target> {
+    /// Identifies the request, if this message starts a read of stored events.
+    pub fn read_request(&self) -> Option<Target> {
         match self {
             Self::Req { id, .. } | Self::Count { id, .. } => Some(Target::Request(id.clone())),
             Self::NegOpen { id, .. } => Some(Target::Negentropy(id.clone())),
@@ -78,10 +78,7 @@ impl ClientMessage {
         }
     }
 
-    /// Reads a text frame.
-    ///
-    /// # Errors
-    /// The refusal to send back, with the id it is about wherever one can be made out.
+    /// Parses a text frame. A refusal carries the message's id if that can be recovered.
     pub fn parse(text: &str) -> Result<Self, Refusal> {
         let mut reader = Reader::new(text);
         let verb = verb(&mut reader).map_err(|why| Refusal::invalid(Target::Frame, &why))?;
@@ -120,31 +117,23 @@ impl ClientMessage {
         }
     }
 
-    /// As it is sent.
     pub fn to_json(&self) -> String {
-        let request = |verb: &str, id: &SubscriptionId, filters: &[Filter]| {
-            let start = Writer::new(verb).string(id.as_str());
-            let all = filters
-                .iter()
-                .fold(start, |out, filter| out.json(&filter.to_json()));
-            all.finish()
+        let request = |verb, id, filters: &[Filter]| {
+            Writer::with_id(verb, id).extend(filters.iter().map(Filter::to_json))
         };
-        match self {
-            Self::Event(event) => Writer::new("EVENT").json(event.json()).finish(),
-            Self::Auth(event) => Writer::new("AUTH").json(event.json()).finish(),
+        let writer = match self {
+            Self::Event(event) => Writer::new("EVENT").json(event.json()),
+            Self::Auth(event) => Writer::new("AUTH").json(event.json()),
             Self::Req { id, filters } => request("REQ", id, filters),
             Self::Count { id, filters } => request("COUNT", id, filters),
-            Self::Close { id } => Writer::new("CLOSE").string(id.as_str()).finish(),
-            Self::NegClose { id } => Writer::new("NEG-CLOSE").string(id.as_str()).finish(),
-            Self::NegMsg { id, frame } => Writer::new("NEG-MSG")
-                .string(id.as_str())
-                .hex(frame)
-                .finish(),
-            Self::NegOpen { id, filter, frame } => {
-                let start = Writer::new("NEG-OPEN").string(id.as_str());
-                start.json(&filter.to_json()).hex(frame).finish()
-            }
-        }
+            Self::Close { id } => Writer::with_id("CLOSE", id),
+            Self::NegClose { id } => Writer::with_id("NEG-CLOSE", id),
+            Self::NegMsg { id, frame } => Writer::with_id("NEG-MSG", id).hex(frame),
+            Self::NegOpen { id, filter, frame } => Writer::with_id("NEG-OPEN", id)
+                .json(&filter.to_json())
+                .hex(frame),
+        };
+        writer.finish()
     }
 }
 
@@ -160,14 +149,14 @@ fn event(reader: &mut Reader<'_>) -> Result<UnverifiedEvent, Refusal> {
     let event = read
         .and_then(|()| UnverifiedEvent::read(reader))
         .map_err(|why| {
-            let target = rescue_id(rest).map_or(Target::Frame, Target::Event);
+            let target = recover_id(rest).map_or(Target::Frame, Target::Event);
             Refusal::invalid(target, &why)
         })?;
     let id = event.claimed_id();
     end(reader, Target::Event(id)).map(|()| event)
 }
 
-/// The next element, an id; one that is too long is refused with what is left of it.
+/// Parses the next element as an id. An overlong id is truncated in the refusal.
 fn subscription_id(
     reader: &mut Reader<'_>,
     target: impl Fn(SubscriptionId) -> Target,
@@ -175,9 +164,9 @@ fn subscription_id(
     let text = next(reader).and_then(|()| reader.string());
     let text = text.map_err(|why| Refusal::invalid(Target::Frame, &why))?;
     SubscriptionId::new(&text).ok_or_else(|| {
-        let most = limit::SUBSCRIPTION_ID_CHARS_MAX;
-        let why = format!("a subscription id has 1 to {most} characters");
-        Refusal::invalid(target(SubscriptionId::cut(&text)), &why)
+        let max = limit::SUBSCRIPTION_ID_CHARS_MAX;
+        let why = format!("a subscription id has 1 to {max} characters");
+        Refusal::invalid(target(SubscriptionId::truncated(&text)), &why)
     })
 }
 
@@ -190,7 +179,7 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
             let why = format!("more than {} filters", limit::FILTERS_MAX);
             return Err(Refusal::invalid(target(), &why));
         }
-        filters.push(filter(reader, target())?);
+        filters.push(Filter::read(reader).map_err(|why| target().refuse(why.reason()))?);
     }
     end(reader, target())?;
     if filters.is_empty() {
@@ -199,22 +188,13 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, 
     Ok(filters)
 }
 
-fn filter(reader: &mut Reader<'_>, target: Target) -> Result<Filter, Refusal> {
-    let read = Filter::read(reader);
-    read.map_err(|why: FilterInvalid| Refusal {
-        target,
-        reason: why.reason(),
-    })
-}
-
-/// The rest of `["NEG-OPEN", id, filter, frame]`; the filter may be the only one of a list
-/// (`NOS-80`).
+/// The rest of `["NEG-OPEN", id, filter, frame]` (`NOS-80`). NDK wraps the filter in a list.
 fn neg_open(reader: &mut Reader<'_>) -> Result<ClientMessage, Refusal> {
     let id = subscription_id(reader, Target::Negentropy)?;
     let target = || Target::Negentropy(id.clone());
     next(reader).map_err(|why| Refusal::invalid(target(), &why))?;
     let is_listed = reader.take(b'[');
-    let filter = filter(reader, target())?;
+    let filter = Filter::read(reader).map_err(|why| target().refuse(why.reason()))?;
     if is_listed {
         let listed = reader.expect(b']', "the end of a list of one filter");
         listed.map_err(|why| Refusal::invalid(target(), &why))?;
@@ -231,10 +211,6 @@ fn frame(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<u8>, Refusa
     end(reader, target())?;
     let bytes = HEXLOWER_PERMISSIVE.decode(hex.as_bytes());
     bytes.map_err(|_| Refusal::invalid(target(), &"the frame is not hex"))
-}
-
-fn next(reader: &mut Reader<'_>) -> Result<(), Malformed> {
-    reader.expect(b',', "a comma and another element")
 }
 
 fn end(reader: &mut Reader<'_>, target: Target) -> Result<(), Refusal> {

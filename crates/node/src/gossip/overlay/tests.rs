@@ -1,4 +1,4 @@
-//! Swarms without sockets: what comes is handed in, what goes out is looked at.
+//! The overlay without sockets.
 
 use iroh_gossip::proto::Message;
 
@@ -15,7 +15,7 @@ fn overlay(now: Instant) -> Overlay {
     overlay
 }
 
-/// A broadcast as its bytes are, with the hops that it claims.
+/// Builds a broadcast from raw bytes, with the given hop count.
 fn broadcast(content: &[u8], hops: u16) -> Message<EndpointId> {
     let id = blake3(content);
     // A broadcast, whole, and sent to the whole swarm.
@@ -23,7 +23,7 @@ fn broadcast(content: &[u8], hops: u16) -> Message<EndpointId> {
     postcard::from_bytes(&bytes.unwrap()).unwrap()
 }
 
-/// The id of a broadcast, as the protocol gives it to its own.
+/// The message id that the protocol assigns to `content`.
 fn blake3(content: &[u8]) -> [u8; 32] {
     let sent = message(content);
     let bytes = postcard::to_stdvec(&sent).unwrap();
@@ -38,32 +38,35 @@ fn a_driver_that_is_slow_costs_no_memory_and_hears_of_the_loss() {
         overlay.received(peer(1), broadcast(&n.to_be_bytes(), 0), now);
     }
     assert_eq!(overlay.messages.len(), GOSSIP_WAITING_MAX);
-    assert!(matches!(overlay.news(), Some((_, SwarmNews::Lagged))));
-    assert!(matches!(overlay.news(), Some((_, SwarmNews::Message(_)))));
+    assert!(matches!(
+        overlay.poll_input(),
+        Some(Input::GossipLagged { .. })
+    ));
+    assert!(matches!(overlay.poll_input(), Some(Input::Gossip { .. })));
 }
 
-/// The protocol counts hops in 16 bits, and fails at the last one where that is checked.
+/// The protocol's 16-bit hop count panics on overflow when overflow checks are on.
 #[test]
-fn a_message_that_the_protocol_fails_at_does_not_end_it() {
+fn the_overlay_survives_a_protocol_panic() {
     let now = Instant::now();
     let mut overlay = overlay(now);
     overlay.received(peer(1), broadcast(b"far", u16::MAX), now);
     overlay.received(peer(1), broadcast(b"near", 0), now);
-    let news = std::iter::from_fn(|| overlay.news());
-    let heard = news.filter_map(|(_, news)| match news {
-        SwarmNews::Message(bytes) => Some(bytes),
+    let news = std::iter::from_fn(|| overlay.poll_input());
+    let heard = news.filter_map(|news| match news {
+        Input::Gossip { bytes, .. } => Some(bytes),
         _ => None,
     });
     assert_eq!(heard.last().unwrap(), b"near"[..]);
 }
 
 #[test]
-fn what_is_left_is_said_goodbye_to_and_known_no_more() {
+fn leaving_disconnects_and_forgets_the_swarm() {
     let now = Instant::now();
     let mut overlay = overlay(now);
     assert!(overlay.topic(&SWARM).is_some());
     overlay.leave_all(now);
-    assert!(overlay.topic(&SWARM).is_none() && overlay.news().is_none());
+    assert!(overlay.topic(&SWARM).is_none() && overlay.poll_input().is_none());
     let topic = osier_core::testing::topic();
     assert!(!overlay.broadcast(topic, b"nobody"[..].into(), now));
 }
