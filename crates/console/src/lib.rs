@@ -7,7 +7,6 @@ mod api;
 mod auth;
 mod error;
 mod in_process;
-pub mod json;
 pub mod limit;
 mod login_link;
 mod metric;
@@ -15,5 +14,4 @@ mod openapi;
 mod server;
 
 pub use in_process::InProcess;
-pub use osier_api::{Refused, RelayNumbers};
 pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};
