@@ -24,12 +24,10 @@ use super::{
     publish::{Lines, open_file, trimmed},
 };
 use crate::{
-    api::{Api, topic_path},
     args::ImportArgs,
-    connection::{Missing, NodeConnection},
-    failure::{Failure, Outcome},
+    client::{Client, topic_path},
+    failure::{Failure, Result},
     output::Output,
-    page::Pages,
     progress,
 };
 
@@ -40,18 +38,18 @@ const BATCH_BYTES: usize = 512 * 1024;
 /// Lines in one request.
 const BATCH_LINES: u64 = 2048;
 
-pub(crate) fn run(context: &Context, args: &ImportArgs) -> Outcome {
+pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let mut file = open_file(&args.file)?;
-    let connection = NodeConnection::any(&context.config, Missing::Refuse)?;
-    let topic = connection.api.get(&topic_path(&args.topic))?;
-    let id = topic["id"].as_str().unwrap_or_default().to_owned();
+    let node = context.connect()?;
+    let topic = node.topic(&args.topic)?;
+    let id = topic.id.to_string();
     if !args.plain && events::begins_with_one(&mut file)? {
-        return events::run(context.out, &connection.api, &id, file);
+        return events::run(context.out, &node, &id, file);
     }
     let path = std::path::absolute(&args.file).unwrap_or_else(|_| args.file.clone());
     let mark = Mark::at(&context.config.data_dir, &id, &path);
     let mut import = Import {
-        api: &connection.api,
+        api: &node,
         topic: id,
         input: Lines::of(BufReader::with_capacity(BATCH_BYTES, file)),
         mark,
@@ -68,20 +66,20 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Outcome {
     report(context.out, &import)
 }
 
-fn report(out: Output, import: &Import<'_>) -> Outcome {
+fn report(out: Output, import: &Import<'_>) -> Result {
     let (written, before) = (import.written, import.skipped);
     let text = match before {
         0 => format!("imported {written} lines"),
         _ => format!("imported {written} lines; {before} were there from an earlier import"),
     };
-    out.either(
+    out.print(
         &json!({ "entries": written, "lines_before": before }),
         &text,
     )
 }
 
 struct Import<'a> {
-    api: &'a Api,
+    api: &'a Client,
     topic: String,
     input: Lines<BufReader<File>>,
     mark: Mark,
@@ -92,7 +90,7 @@ struct Import<'a> {
 
 impl Import<'_> {
     /// Goes to where the last import of this file into this topic stopped, and says so.
-    fn resume(&mut self, out: Output) -> Outcome<ProgressBar> {
+    fn resume(&mut self, out: Output) -> Result<ProgressBar> {
         let bytes = self
             .input
             .file()
@@ -103,7 +101,7 @@ impl Import<'_> {
         if self.mark.load(bytes) {
             self.account()?;
             self.skipped = self.mark.lines;
-            out.note(&format!(
+            out.note(format!(
                 "an earlier import of this file was stopped after line {}; going on there \
                  (--restart begins at line 1)",
                 self.mark.lines,
@@ -116,7 +114,7 @@ impl Import<'_> {
     }
 
     /// Sends the rest of the file.
-    fn copy(&mut self, bar: &ProgressBar) -> Outcome {
+    fn copy(&mut self, bar: &ProgressBar) -> Result {
         loop {
             let (batch, lines) = self.read_batch()?;
             if lines == 0 {
@@ -125,9 +123,11 @@ impl Import<'_> {
             self.mark.save()?;
             let own_seq = self.mark.anchor.own_seq;
             let path = format!("{}/entries?own_seq={own_seq}", topic_path(&self.topic));
-            let Some(answer) = self
-                .api
-                .post_bytes_if(&path, "application/x-ndjson", &batch)?
+            let Some(answer) = self.api.post_bytes_if::<serde_json::Value>(
+                &path,
+                "application/x-ndjson",
+                &batch,
+            )?
             else {
                 self.find_out()?;
                 continue;
@@ -144,7 +144,7 @@ impl Import<'_> {
         }
     }
 
-    fn read_batch(&mut self) -> Outcome<(Vec<u8>, u64)> {
+    fn read_batch(&mut self) -> Result<(Vec<u8>, u64)> {
         let (mut batch, mut lines) = (Vec::new(), 0);
         while lines < BATCH_LINES && batch.len() < BATCH_BYTES && self.input.add_to(&mut batch)? {
             lines += 1;
@@ -154,7 +154,7 @@ impl Import<'_> {
 
     /// This node has written what is not accounted for: by an import that was stopped, or by
     /// somebody else.
-    fn find_out(&mut self) -> Outcome {
+    fn find_out(&mut self) -> Result {
         let (before, lines) = (self.mark.anchor.clone(), self.mark.lines);
         self.account()?;
         self.skipped += self.mark.lines - lines;
@@ -167,25 +167,25 @@ impl Import<'_> {
 
     /// Passes over the lines that this node has written behind the anchor, and moves it there. In
     /// another log than the one that was noted there is no such place, and nothing to pass over.
-    fn account(&mut self) -> Outcome {
+    fn account(&mut self) -> Result {
         self.seek()?;
         if place(&self.mark.anchor) > place(&self.present_end()?) {
             return Ok(());
         }
-        let me = self.api.get("/v1/node")?["node"].clone();
+        let me = self.api.info()?.node;
         let after = self.mark.anchor.position.clone();
-        let mut pages = Pages::new(self.api, &self.topic, "arrival", Some(&after));
+        let mut pages = self.api.pages(&self.topic, "arrival", Some(&after));
         let mut next = self.next_line()?;
-        while let Some(entries) = pages.next()? {
-            for entry in entries.iter().filter(|entry| entry["author"] == me) {
-                let seq = entry["seq"].as_u64().unwrap_or(0);
+        while let Some(entries) = pages.next().transpose()? {
+            for entry in entries.iter().filter(|entry| entry.author == me) {
+                let seq = entry.seq;
                 if seq <= self.mark.anchor.own_seq {
                     continue;
                 }
                 self.mark.anchor.own_seq = seq;
-                let at = entry["position"].as_str().unwrap_or_default();
+                let at = entry.position.as_deref().unwrap_or_default();
                 at.clone_into(&mut self.mark.anchor.position);
-                let item = super::export::item_bytes(&entry["items"][0]);
+                let item = entry.items.first().and_then(super::export::item_bytes);
                 if let Some(line) = next
                     .as_ref()
                     .filter(|line| item.as_deref() == Some(line.text()))
@@ -199,19 +199,19 @@ impl Import<'_> {
         self.seek()
     }
 
-    fn next_line(&mut self) -> Outcome<Option<Line>> {
+    fn next_line(&mut self) -> Result<Option<Line>> {
         Line::read(&mut self.input)
     }
 
-    fn seek(&mut self) -> Outcome {
+    fn seek(&mut self) -> Result {
         self.input.go_to(self.mark.bytes, self.mark.lines)
     }
 
-    fn present_end(&self) -> Outcome<Anchor> {
-        let topic = self.api.get(&topic_path(&self.topic))?;
+    fn present_end(&self) -> Result<Anchor> {
+        let topic = self.api.topic(&self.topic)?;
         Ok(Anchor {
-            position: topic["position"].as_str().unwrap_or("0").to_owned(),
-            own_seq: topic["own_seq"].as_u64().unwrap_or(0),
+            position: topic.position,
+            own_seq: topic.own_seq,
         })
     }
 }
@@ -229,7 +229,7 @@ struct Line {
 }
 
 impl Line {
-    fn read(input: &mut Lines<impl BufRead>) -> Outcome<Option<Self>> {
+    fn read(input: &mut Lines<impl BufRead>) -> Result<Option<Self>> {
         let (mut bytes, mut lines) = (Vec::new(), 0);
         loop {
             let start = bytes.len();
