@@ -20,6 +20,7 @@ mod relay_quota;
 mod relay_route;
 mod relay_swarm;
 mod relay_tester;
+mod relay_transfer;
 mod replay;
 mod shared_history;
 mod space;

@@ -79,7 +79,7 @@ fn an_entry_reaches_the_archives_after_the_owner_has_left() {
 }
 
 #[test]
-fn an_owner_on_another_port_finds_its_member_again() {
+fn case_n2_34_an_owner_on_another_port_finds_its_member_again() {
     let (owner, [member]) = topic_of(["peer"], |_| Program::present());
     let folder = owner.stop();
     let port = fs::read_to_string(folder.path().join("p2p.port")).unwrap();

@@ -92,7 +92,7 @@ fn page<'a>(events: &'a [Event], filter: &Value) -> Vec<&'a Event> {
 /// kinds, and `--again` requests everything.
 #[test]
 fn a_pull_goes_on_and_asks_for_nothing_twice() {
-    let start = now() - 10_000;
+    let start = now() - 3 * 86_400;
     let of = |n: u64| {
         let kind = if n.is_multiple_of(2) { 1 } else { 7 };
         testing::event(1, start + n, kind, &[], &n.to_string())
@@ -200,6 +200,7 @@ fn a_push_waits_and_a_sync_tells_of_deletions_by_address() {
     let seen = Arc::clone(&times);
     let slow = fake(move |socket, message| match message[0].as_str() {
         Some("NEG-OPEN") => say(socket, &json!(["NEG-ERR", message[1], "blocked: no"])),
+        Some("REQ") => say(socket, &json!(["EOSE", message[1]])),
         Some("EVENT") => {
             let id = &message[1]["id"];
             let first = seen.fetch_add(1, Ordering::SeqCst) < 5;

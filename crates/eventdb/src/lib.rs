@@ -72,6 +72,7 @@ mod search;
 mod sets;
 mod settings;
 mod sketch;
+mod topic_view;
 mod verify;
 mod view;
 mod walk;
@@ -88,6 +89,7 @@ pub use index::{EventIndex, Fresh};
 pub use records::Records;
 pub use scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome};
 pub use settings::{CACHE_BYTES_DEFAULT, Settings};
+pub use topic_view::TopicView;
 pub use view::{Admission, EventView};
 
 #[cfg(test)]

@@ -19,6 +19,8 @@ use crate::{
 pub struct Importer {
     index: EventIndex,
     clock: Clock,
+    /// How far ahead an event may be dated: the same limit as for clients.
+    newest_s: u64,
     secp: Secp256k1<VerifyOnly>,
 }
 
@@ -61,10 +63,11 @@ pub fn is_event(line: &str) -> bool {
 type Numbered<T> = (u64, T);
 
 impl Importer {
-    pub(crate) fn new(index: EventIndex, clock: Clock) -> Self {
+    pub(crate) fn new(index: EventIndex, clock: Clock, newest_s: u64) -> Self {
         Self {
             index,
             clock,
+            newest_s,
             secp: Secp256k1::verification_only(),
         }
     }
@@ -105,6 +108,8 @@ impl Importer {
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
+        let filled = target.filled_view(&self.index)?;
+        let mut seen = BTreeSet::new();
         let mut fresh = Vec::new();
         for (at, outcome) in self.verify(batch) {
             let event = match outcome {
@@ -119,9 +124,13 @@ impl Importer {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }
+            let is_first = seen.insert(event.id());
             match admission.admit(&event)? {
                 Admission::New => fresh.push(event),
-                Admission::Held => imported.held += 1,
+                Admission::Held => match &filled {
+                    Some(topic) if is_first && !topic.contains(&event.id())? => fresh.push(event),
+                    _ => imported.held += 1,
+                },
                 Admission::Hidden(hidden) => {
                     if hidden == Hidden::Deleted {
                         imported.deleted.push(at);
@@ -160,6 +169,14 @@ impl Importer {
         let kind = event.claimed_kind();
         if kind == EventKind::AUTH || kind.is_ephemeral() {
             return Err(format!("events of kind {} are never stored", kind.get()));
+        }
+        // Such a date, often milliseconds by mistake, would outrank every later version.
+        if event.claimed_time() > self.clock.now().wall.after(self.newest_s) {
+            return Err(format!(
+                "the event is dated too far in the future: created_at {} is more than {} s ahead",
+                event.claimed_time().get(),
+                self.newest_s
+            ));
         }
         event.verify(&self.secp).map_err(|error| error.to_string())
     }

@@ -174,6 +174,9 @@ pub const MIRROR_UNREADABLE_MAX: usize = 1_000;
 /// Recent history that the next pull reads again: clocks drift and phones send late.
 pub const MIRROR_OVERLAP_S: u64 = 3_600;
 
+/// Further overlap for filters that can match gift wraps, which NIP-59 backdates up to two days.
+pub const GIFT_WRAP_BACKDATING_S: u64 = 2 * 24 * 3_600;
+
 /// Coverage is stored per kind for filters with up to this many kinds, else per filter.
 pub const MIRROR_KINDS_MAX: usize = 64;
 

@@ -73,13 +73,15 @@ pub struct Mirrored {
     pub stored: u64,
     /// Received duplicates.
     pub held: u64,
-    /// Received but forged, expired or deleted here.
+    /// Received but invalid, outside the filter, expired or deleted here.
     pub refused: u64,
     pub sent: u64,
     /// Sent and new to the relay.
     pub taken: u64,
     /// Sent and refused by the relay.
     pub rejected: u64,
+    /// Not sent, because only their author may publish them (NIP-70).
+    pub protected: u64,
     /// The first reasons for refusals on either side.
     pub reasons: Vec<String>,
     /// Addresses of received events that are deleted here.
@@ -115,10 +117,10 @@ pub struct Mirror {
 }
 
 impl Mirror {
-    pub(crate) fn new(index: EventIndex, clock: Clock) -> Self {
+    pub(crate) fn new(index: EventIndex, importer: Importer, clock: Clock) -> Self {
         Self {
-            importer: Importer::new(index.clone(), clock),
             index,
+            importer,
             clock,
         }
     }
@@ -200,14 +202,15 @@ impl<'a> Transfer<'a> {
     }
 
     async fn transfer_by_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
+        // Listed first, to leave out what the pull is about to bring.
+        let outgoing = match self.order.direction {
+            Direction::Pull => Vec::new(),
+            Direction::Push | Direction::Sync => self.local_ids(self.order.filter.clone())?,
+        };
         if self.order.direction != Direction::Push {
             self.pull_pages(checkpoint).await?;
         }
-        if self.order.direction != Direction::Pull {
-            let ids = self.local_ids(self.order.filter.clone())?;
-            self.push(&ids).await?;
-        }
-        Ok(())
+        self.push_missing(&outgoing).await
     }
 
     fn now(&self) -> Seconds {

@@ -150,11 +150,11 @@ impl Attached {
     }
 
     pub fn importer(&self) -> Importer {
-        Importer::new(self.index.clone(), self.clock)
+        Importer::new(self.index.clone(), self.clock, self.settings.nostr.newest_s)
     }
 
     pub fn mirror(&self) -> Mirror {
-        Mirror::new(self.index.clone(), self.clock)
+        Mirror::new(self.index.clone(), self.importer(), self.clock)
     }
 
     /// Starts the server. Clients publish to `target` and read from all served topics. Needs a

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier::{Topic, TopicId};
+use osier_eventdb::{EventDbError, EventIndex, TopicView};
 use osier_nostr::{Event, Filter, Routes};
 
 /// The default has no topic and refuses all events.
@@ -10,6 +11,8 @@ use osier_nostr::{Event, Filter, Routes};
 pub struct Target {
     routes: Routes,
     topics: BTreeMap<TopicId, Topic>,
+    /// The topic given to [`Target::fill`].
+    pub(crate) filled: Option<TopicId>,
 }
 
 impl From<Topic> for Target {
@@ -23,7 +26,24 @@ impl Target {
         Self {
             routes: Routes::to(topic.id()),
             topics: [(topic.id(), topic)].into(),
+            filled: None,
         }
+    }
+
+    /// For a topic that the user named. Unlike [`Target::to`], imports and pulls also write the
+    /// events that another topic already holds.
+    pub fn fill(topic: Topic) -> Self {
+        Self {
+            filled: Some(topic.id()),
+            ..Self::to(topic)
+        }
+    }
+
+    pub(crate) fn filled_view(
+        &self,
+        index: &EventIndex,
+    ) -> Result<Option<TopicView>, EventDbError> {
+        self.filled.map(|id| index.topic_view(id)).transpose()
     }
 
     /// Adds a route. The first match wins.

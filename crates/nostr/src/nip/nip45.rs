@@ -121,13 +121,17 @@ pub fn total(answers: &[RelayCount]) -> Option<Total> {
     });
     let largest = answered.clone().map(|answer| answer.count).max()?;
     let (mut approximate, mut sketch) = (false, None);
-    for answer in answered {
+    for answer in answered.clone() {
         approximate |= answer.approximate || answer.count != largest;
         if let Some(other) = &answer.sketch {
             sketch.get_or_insert_with(Sketch::empty).merge(other);
         }
     }
-    let estimate = sketch.as_ref().map_or(0, Sketch::estimate);
+    // Sketches estimate a union. A single relay's own count is better than that.
+    let estimate = match &sketch {
+        Some(sketch) if answered.count() > 1 => sketch.estimate(),
+        _ => 0,
+    };
     Some(Total {
         count: largest.max(estimate),
         approximate: approximate || estimate > largest,

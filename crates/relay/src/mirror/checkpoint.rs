@@ -1,10 +1,14 @@
 //! Remembers which time ranges of a relay have been read (`NOS-72`).
 
 use osier_eventdb::{CoveredKey, EventDbError, EventIndex};
-use osier_nostr::{Coverage, Filter, Seconds, Span, nip::nip42::RelayUrl};
+use osier_nostr::{Coverage, EventKind, Filter, Seconds, Span, nip::nip42::RelayUrl};
 
 use super::{Order, Target};
 use crate::limit;
+
+/// Part of every key. Coverage saved without it is ignored, because it may include unread events:
+/// backdated gift wraps, or the history of a relay that ignores `until`.
+const VERSION: u32 = 2;
 
 /// Coverage for one relay, filter and target. It includes only complete, durable ranges.
 #[derive(Debug)]
@@ -16,6 +20,8 @@ pub(super) struct Checkpoint {
     within: Span,
     /// Events dated after this may still reach the relay.
     settled: Seconds,
+    /// How much earlier than that a new matching event may be dated on purpose.
+    backdating_s: u64,
 }
 
 impl Checkpoint {
@@ -30,7 +36,9 @@ impl Checkpoint {
         let url = url.as_ref().map_or(&*order.url, RelayUrl::as_str);
         let topics: Vec<_> = target.topics().map(osier::Topic::id).collect();
         let logs = index.logs(&topics)?;
-        let key = |filter: &Filter| CoveredKey::new(url, &logs, filter, who);
+        // A run that skipped events held in other topics has not filled this one.
+        let source = format!("{VERSION} {} {url}", target.filled.is_some());
+        let key = |filter: &Filter| CoveredKey::new(&source, &logs, filter, who);
         let keys: Vec<CoveredKey> = each_kind(&order.filter).iter().map(key).collect();
         let mut covered = Coverage::none();
         if !order.again && order.filter.limit().is_none() {
@@ -61,6 +69,11 @@ impl Checkpoint {
                 until: since,
             }),
             settled: now.before(limit::MIRROR_OVERLAP_S),
+            backdating_s: if order.filter.reaches(EventKind::GIFT_WRAP) {
+                limit::GIFT_WRAP_BACKDATING_S
+            } else {
+                0
+            },
         })
     }
 
@@ -78,8 +91,9 @@ impl Checkpoint {
     }
 
     /// Records that all matching events in `span` are durable here. Blocks on the disk.
-    pub(super) fn cover(&self, span: Span) -> Result<(), EventDbError> {
-        match Span::between(span.since, span.until.min(self.settled)) {
+    pub(super) fn cover(&self, span: Option<Span>) -> Result<(), EventDbError> {
+        let latest = self.settled.before(self.backdating_s);
+        match span.and_then(|span| Span::between(span.since, span.until.min(latest))) {
             Some(span) if !self.keys.is_empty() => {
                 tokio::task::block_in_place(|| self.index.cover(&self.keys, span))
             }
@@ -88,14 +102,14 @@ impl Checkpoint {
     }
 
     pub(super) fn cover_all(&self) -> Result<(), EventDbError> {
-        self.cover(self.within)
+        self.cover(Some(self.within))
     }
 }
 
 fn each_kind(filter: &Filter) -> Vec<Filter> {
     match filter.kinds() {
         Some(kinds) if kinds.len() <= limit::MIRROR_KINDS_MAX => {
-            let one = |kind: &osier_nostr::EventKind| filter.clone().with_kinds([*kind]);
+            let one = |kind: &EventKind| filter.clone().with_kinds([*kind]);
             kinds.iter().map(one).collect()
         }
         _ => vec![filter.clone()],

@@ -1,8 +1,10 @@
 //! Finds the difference to a relay by negentropy (NIP-77).
 
+use std::collections::BTreeSet;
+
 use osier_nostr::{Asking, ClientMessage, Ending, EventId, Step, nip::nip77::NegAsking};
 
-use super::{Direction, Result, Transfer, reason_text};
+use super::{Direction, MirrorError, Result, Transfer, reason_text};
 use crate::limit;
 
 const ACTION: &str = "to compare";
@@ -51,13 +53,25 @@ impl Transfer<'_> {
             Ok(opened) => opened,
             Err(why) => return Ok(Err(why)),
         };
+        // The comparison spans all our topics, so it cannot show which of the events that both
+        // sides have are missing from the topic being filled.
+        let mut in_other_topics = match self.target.filled_view(&self.mirror.index)? {
+            Some(topic) if self.order.direction != Direction::Push => {
+                tokio::task::block_in_place(|| topic.missing(&records))?
+            }
+            _ => BTreeSet::new(),
+        };
         let id = link.next_id();
         let (now, patience) = (link.now(), link.request_timeout());
         let (mut asking, open) = Asking::compare(id.clone(), filter.clone(), frame, patience, now);
         link.begin(ACTION, &mut asking, &open).await?;
         let mut difference = Difference::default();
         loop {
-            let frame = match link.step(ACTION, &mut asking, &open).await? {
+            let step = match link.step(ACTION, &mut asking, &open).await {
+                Err(error @ MirrorError::Unreadable { .. }) => return Ok(Err(error.to_string())),
+                step => step?,
+            };
+            let frame = match step {
                 Step::Frame(frame) => frame,
                 Step::Ended(Ending::Refused(reason)) => return Ok(Err(reason_text(&reason))),
                 Step::Ended(_) => {
@@ -74,9 +88,15 @@ impl Transfer<'_> {
                     return Ok(Err(why));
                 }
             };
+            for id in &found.have {
+                in_other_topics.remove(id);
+            }
             let has_room = difference.add(found.have, found.need, self.order.direction);
             let Some(frame) = found.next.filter(|_| has_room) else {
                 link.send(ACTION, &ClientMessage::NegClose { id }).await?;
+                if !difference.more {
+                    difference.need.extend(in_other_topics);
+                }
                 return Ok(Ok(difference));
             };
             link.send(ACTION, &ClientMessage::NegMsg { id, frame })

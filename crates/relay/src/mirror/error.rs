@@ -26,6 +26,12 @@ pub enum MirrorError {
         action: &'static str,
         reason: String,
     },
+    #[error("{url} sent an unreadable answer when asked {action}: {cause}")]
+    Unreadable {
+        url: String,
+        action: &'static str,
+        cause: String,
+    },
     #[error("{url} said nothing for {seconds} s when asked {action}{notice}")]
     Silent {
         url: String,

@@ -22,9 +22,9 @@ impl Transfer<'_> {
                 let filter = Filter::default().with_ids(wanted.iter().copied());
                 let mut page = Page::default();
                 let end = self.link.read(ACTION, &filter, &mut page).await;
-                let came = |event: &&UnverifiedEvent| wanted.remove(&event.claimed_id());
-                let events: Vec<_> = page.events.iter().filter(came).collect();
-                self.store(&events).await?;
+                page.events
+                    .retain(|event| wanted.remove(&event.claimed_id()));
+                self.store(&page.events).await?;
                 page.unreadable
                     .retain(|(id, _)| id.as_ref().is_none_or(|id| wanted.remove(id)));
                 self.report.refuse(&page.unreadable);
@@ -45,7 +45,22 @@ impl Transfer<'_> {
         })
     }
 
-    pub(super) async fn store(&mut self, events: &[&UnverifiedEvent]) -> Result<()> {
+    pub(super) async fn store(
+        &mut self,
+        received: impl IntoIterator<Item = &UnverifiedEvent>,
+    ) -> Result<()> {
+        let mut events = Vec::new();
+        for event in received {
+            self.report.received += 1;
+            // A request by id does not carry the filter, and a relay may offer any id.
+            if event.claims_to_match(&self.order.filter) {
+                events.push(event);
+            } else {
+                self.report.refused += 1;
+                self.report
+                    .reason(event.claimed_id(), "does not match the filter");
+            }
+        }
         if events.is_empty() {
             return Ok(());
         }
@@ -56,7 +71,6 @@ impl Transfer<'_> {
             .importer
             .import(self.target, &lines, self.link.giver())
             .await?;
-        self.report.received += events.len() as u64;
         self.report.stored += imported.stored;
         self.report.held += imported.held;
         self.report.refused += imported.refused;

@@ -41,7 +41,7 @@ impl Transfer<'_> {
         loop {
             let mut events = Vec::new();
             let result = self.next_batch(id, &mut events).await;
-            self.store(&events.iter().collect::<Vec<_>>()).await?;
+            self.store(&events).await?;
             result?;
         }
     }

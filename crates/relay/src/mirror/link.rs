@@ -10,6 +10,7 @@ use osier_nostr::{
     ClientMessage, EventDraft, EventId, EventKey, EventKind, PublicKey, RelayMessage,
     RelayMessageInvalid, SubscriptionId, Tag, limit as nostr_limit, nip::nip42::RelayUrl,
 };
+use serde_json::Value;
 use tokio::{
     net::TcpStream,
     time::{Instant, timeout, timeout_at},
@@ -21,6 +22,9 @@ use tokio_tungstenite::{
 
 use super::{MirrorError, Result, reason_text};
 use crate::{clock::Clock, import::Giver, limit};
+
+/// How much of an unreadable answer its error quotes.
+const EXCERPT_CHARS: usize = 80;
 
 const AUTH_ACTION: &str = "to accept our key";
 
@@ -41,6 +45,7 @@ pub(super) struct Link {
     pub(super) patience: Duration,
     clock: Clock,
     requests: u64,
+    open_request: Option<SubscriptionId>,
 }
 
 impl Link {
@@ -83,6 +88,7 @@ impl Link {
             patience: patience.clamp(limit::MIRROR_TICK, limit::MIRROR_TIMEOUT_MAX),
             clock,
             requests: 0,
+            open_request: None,
         };
         link.authenticate_early().await?;
         Ok(link)
@@ -116,7 +122,8 @@ impl Link {
 
     pub(super) fn next_id(&mut self) -> SubscriptionId {
         self.requests += 1;
-        SubscriptionId::new(&format!("osier-{}", self.requests)).expect("short, and not empty")
+        self.open_request = SubscriptionId::new(&format!("osier-{}", self.requests));
+        self.open_request.clone().expect("short, and not empty")
     }
 
     pub(super) async fn send(
@@ -124,6 +131,9 @@ impl Link {
         action: &'static str,
         message: &ClientMessage,
     ) -> Result<()> {
+        if let ClientMessage::Close { .. } | ClientMessage::NegClose { .. } = message {
+            self.open_request = None;
+        }
         self.write(action, Message::text(message.to_json())).await
     }
 
@@ -165,10 +175,11 @@ impl Link {
             self.pings = 0;
             match message {
                 Message::Text(text) => {
-                    if let Some(message) = self.parse(&text) {
+                    if let Some(message) = self.parse(action, &text)? {
                         return Ok(Some(message));
                     }
                 }
+                Message::Binary(_) => return Err(self.bad_answer(action, "a binary frame")),
                 Message::Close(frame) => {
                     let cause = frame.map_or_else(String::new, |frame| frame.to_string());
                     return Err(self.lost(action, &cause));
@@ -179,8 +190,8 @@ impl Link {
         Ok(None)
     }
 
-    fn parse(&mut self, text: &str) -> Option<RelayMessage> {
-        match RelayMessage::parse(text) {
+    fn parse(&mut self, action: &'static str, text: &str) -> Result<Option<RelayMessage>> {
+        Ok(match RelayMessage::parse(text) {
             Ok(message) => {
                 if let RelayMessage::Auth { challenge } = &message {
                     self.challenge = Some(challenge.clone());
@@ -194,10 +205,24 @@ impl Link {
                 }
                 None
             }
-            Err(error) => {
-                tracing::debug!(url = %self.url, %error, "a message is passed over");
+            Err(error) if error == RelayMessageInvalid::UnknownVerb || self.is_unrelated(text) => {
+                tracing::debug!(url = %self.url, %error, "ignoring a message");
                 None
             }
+            Err(error) => {
+                let excerpt: String = text.chars().take(EXCERPT_CHARS).collect();
+                return Err(self.bad_answer(action, &format!("{error}, in {excerpt:?}")));
+            }
+        })
+    }
+
+    /// Whether a malformed message is evidently not an answer that we are waiting for.
+    fn is_unrelated(&self, text: &str) -> bool {
+        let message: Value = serde_json::from_str(text).unwrap_or_default();
+        match (message[0].as_str(), message[1].as_str()) {
+            (Some("NOTICE" | "AUTH"), _) => true,
+            (Some("OK") | None, _) | (_, None) => false,
+            (_, id) => id != self.open_request.as_ref().map(SubscriptionId::as_str),
         }
     }
 
@@ -301,6 +326,14 @@ impl Link {
             action,
             seconds: time.as_secs(),
             notice,
+        }
+    }
+
+    fn bad_answer(&self, action: &'static str, cause: &str) -> MirrorError {
+        MirrorError::Unreadable {
+            url: self.url.clone(),
+            action,
+            cause: cause.to_owned(),
         }
     }
 

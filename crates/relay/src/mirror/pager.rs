@@ -13,6 +13,7 @@ use crate::limit;
 /// Reasons for an incomplete result. "It" is the relay.
 const DENSE: &str = "some second may hold more events than it gives at once";
 const UNSORTED: &str = "it does not send the newest events first";
+const IGNORES_UNTIL: &str = "it ignores `until`, so it cannot be read by pages";
 const WITHHELD: &str = "it says that it has more, and sends nothing";
 const UNREADABLE: &str = "it sends a page of events of which none can be read here";
 
@@ -30,6 +31,8 @@ pub(super) struct Pager {
     incomplete: Option<&'static str>,
     within: Span,
     until: Seconds,
+    /// The relay treats `until: 0` as no bound, so `until: 1` is the last page.
+    ignores_zero: bool,
     edge: Option<Edge>,
     /// The latest second not yet reported as drained.
     top: Option<Seconds>,
@@ -67,18 +70,19 @@ impl Pager {
             incomplete: None,
             within: Span::ALL,
             until: Seconds::MAX,
+            ignores_zero: false,
             edge: None,
             top: None,
         }
     }
 
-    /// Starts the next time range. Returns false if the filter's limit is reached.
+    /// Starts the next time range. Returns false if paging is over.
     pub(super) fn begin(&mut self, within: Span) -> bool {
         self.within = within;
         self.until = within.until;
         self.edge = None;
         self.top = Some(within.until);
-        self.wanted != Some(0)
+        self.wanted != Some(0) && self.incomplete != Some(IGNORES_UNTIL)
     }
 
     /// Why events may be missing from any range so far.
@@ -129,6 +133,17 @@ impl Pager {
         }
     }
 
+    /// Replaces [`Pager::read`] for a page with events newer than the requested `until`.
+    pub(super) fn until_ignored(&mut self) -> Next {
+        if self.until == Seconds::ZERO && !self.ignores_zero {
+            self.ignores_zero = true;
+            self.until = Seconds::ZERO.after(1);
+            return Next::Page;
+        }
+        self.incomplete = Some(IGNORES_UNTIL);
+        Next::End
+    }
+
     pub(super) fn stop_at_unreadable(&mut self) {
         self.incomplete = Some(UNREADABLE);
     }
@@ -150,12 +165,16 @@ impl Pager {
     }
 
     fn advance(&mut self, page: &[UnverifiedEvent], oldest: Seconds, more: bool) -> Step {
-        let drained = self.drained_from(oldest.after(1));
         let mut edge = Edge {
             second: oldest,
             ids: BTreeSet::new(),
             page: if more { u64::MAX } else { page.len() as u64 },
         };
+        if self.ignores_zero {
+            self.edge = Some(edge);
+            return self.end();
+        }
+        let drained = self.drained_from(oldest.after(1));
         if oldest < self.until {
             let of_edge = page.iter().filter(|it| it.claimed_time() == oldest);
             edge.ids = of_edge.map(UnverifiedEvent::claimed_id).collect();
@@ -213,7 +232,8 @@ impl Pager {
     /// Leaves a possibly truncated second uncovered.
     fn skip_second(&mut self, second: Seconds) {
         self.incomplete = Some(DENSE);
-        self.top = self.below(second);
+        // Second 0 cannot be read past a truncated second 1 without `until: 0`.
+        self.top = self.below(second).filter(|_| !self.ignores_zero);
     }
 
     fn below(&self, second: Seconds) -> Option<Seconds> {

@@ -1,12 +1,12 @@
 //! Reads a relay by pages, newest first. [`Pager`] makes the decisions.
 
-use osier_nostr::{Filter, UnverifiedEvent};
+use osier_nostr::Filter;
 
 use super::{
     Extent, Link, MirrorError, Result, Transfer,
     checkpoint::Checkpoint,
     pager::{Next, Pager},
-    request::Page,
+    request::{Page, PageEnd},
 };
 
 const ACTION: &str = "to send stored events";
@@ -27,13 +27,25 @@ impl Transfer<'_> {
     }
 
     async fn pull_range(&mut self, pager: &mut Pager, checkpoint: &Checkpoint) -> Result<()> {
+        // A range is saved one page late, in case the next shows that the relay cannot be paged.
+        let mut unsaved = None;
         loop {
             let mut page = Page::default();
             let end = self.link.read(ACTION, &pager.filter(), &mut page).await;
-            let fresh = |event: &&UnverifiedEvent| !pager.is_repeat(event);
-            let fresh: Vec<_> = page.events.iter().filter(fresh).collect();
-            self.store(&fresh).await?;
+            let fresh: Vec<_> = page
+                .events
+                .iter()
+                .filter(|it| !pager.is_repeat(it))
+                .collect();
+            self.store(fresh).await?;
             self.report.refuse(&page.unreadable);
+            if page.exceeds_until && matches!(end, Ok(PageEnd::Cut { .. })) {
+                if pager.until_ignored() == Next::End {
+                    return Ok(());
+                }
+                continue;
+            }
+            checkpoint.cover(unsaved)?;
             let end = end?;
             if page.events.is_empty() && !page.unreadable.is_empty() {
                 // Without a timestamp there is no `until` for the next page.
@@ -44,12 +56,10 @@ impl Transfer<'_> {
             if let Next::Probe(events) = next {
                 (next, drained) = pager.probed(probe(&mut self.link, events).await?);
             }
-            if let Some(span) = drained {
-                checkpoint.cover(span)?;
-            }
             if next == Next::End {
-                return Ok(());
+                return Ok(checkpoint.cover(drained)?);
             }
+            unsaved = drained;
         }
     }
 }

@@ -8,9 +8,10 @@ use std::{
 use osier_eventdb::{Budget, Hit};
 use osier_nostr::{
     ClientMessage, Event, EventId, EventKind, Filter, Letter, Page, Prefix, Reason, RelayMessage,
+    UnverifiedEvent, nip::nip70,
 };
 
-use super::{Mirrored, Result, Transfer, reason_text};
+use super::{MirrorError, Mirrored, Result, Transfer, reason_text, request};
 use crate::limit;
 
 const ACTION: &str = "to take events";
@@ -18,10 +19,55 @@ const ACTION: &str = "to take events";
 impl Transfer<'_> {
     pub(super) async fn push(&mut self, ids: &[EventId]) -> Result<()> {
         for ids in ids.chunks(limit::MIRROR_IN_FLIGHT_MAX) {
-            let events = self.events(ids)?;
+            let mut events = self.events(ids)?;
+            let loaded = events.len();
+            events.retain(|event| nip70::check(event, self.viewer.keys()).is_ok());
+            self.report.protected += (loaded - events.len()) as u64;
             self.send(events).await?;
         }
         Ok(())
+    }
+
+    /// Without negentropy: looks each batch up before sending it, so that an interrupted push
+    /// resumes. Unlike paging, the cost does not grow with the size of the relay.
+    pub(super) async fn push_missing(&mut self, mut ids: &[EventId]) -> Result<()> {
+        while !ids.is_empty() {
+            let (batch, rest) = ids.split_at(ids.len().min(limit::MIRROR_IDS));
+            match self.not_served(batch).await {
+                Ok(missing) => self.push(&missing).await?,
+                // A relay may accept events that it does not let us read.
+                Err(error @ (MirrorError::Refused { .. } | MirrorError::Silent { .. })) => {
+                    self.report
+                        .reason("sending without a check for duplicates", &error.to_string());
+                    return self.push(ids).await;
+                }
+                Err(error) => return Err(error),
+            }
+            ids = rest;
+        }
+        Ok(())
+    }
+
+    async fn not_served(&mut self, ids: &[EventId]) -> Result<Vec<EventId>> {
+        let mut missing = ids.to_vec();
+        // A relay may cap its answer, so ask again for the rest.
+        while !missing.is_empty() {
+            let filter = Filter::default().with_ids(missing.iter().copied());
+            let mut page = request::Page::default();
+            self.link
+                .read("to look up events", &filter, &mut page)
+                .await?;
+            if page.events.is_empty() {
+                break;
+            }
+            let served: BTreeSet<_> = page
+                .events
+                .iter()
+                .map(UnverifiedEvent::claimed_id)
+                .collect();
+            missing.retain(|id| !served.contains(id));
+        }
+        Ok(missing)
     }
 
     /// Loads the events that are still visible, releasing the snapshot before any network wait.

@@ -11,6 +11,8 @@ use crate::limit;
 pub(super) struct Page {
     /// Matching events in order of arrival.
     pub(super) events: Vec<UnverifiedEvent>,
+    /// Whether the relay also sent events newer than the requested `until`.
+    pub(super) exceeds_until: bool,
     /// Malformed events, with their parse errors.
     pub(super) unreadable: Vec<(Option<EventId>, String)>,
 }
@@ -45,8 +47,17 @@ impl Link {
     ) -> Result<(SubscriptionId, PageEnd)> {
         let id = self.next_id();
         let (now, patience) = (self.now(), self.request_timeout());
-        let (mut asking, request) = Asking::read(id.clone(), filter.clone(), patience, now);
+        // Let events beyond `until` through for now: they show that the relay ignores it.
+        let (mut asking, _) =
+            Asking::read(id.clone(), filter.clone().with_until(None), patience, now);
+        let request = ClientMessage::Req {
+            id: id.clone(),
+            filters: vec![filter.clone()],
+        };
         let end = self.page(action, (&mut asking, &request), page).await;
+        let received = page.events.len();
+        page.events.retain(|event| event.claims_to_match(filter));
+        page.exceeds_until = page.events.len() < received;
         page.unreadable.extend(self.unreadable());
         Ok((id, end?))
     }
