@@ -9,6 +9,7 @@
 mod entry;
 mod event;
 mod link;
+mod mirror;
 mod node;
 mod provider;
 mod query;
@@ -28,8 +29,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, link::*, node::*, provider::*, query::*, relay::*, space::*, status::*,
-    topic::*, trust::*, wording::time,
+    entry::*, event::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*, space::*,
+    status::*, topic::*, trust::*, wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

@@ -1,5 +1,7 @@
 //! Sets up the node's Nostr relay from the settings.
 
+pub(crate) mod mirror;
+
 use std::{
     net::SocketAddr,
     sync::Arc,
@@ -11,12 +13,11 @@ use futures_util::{FutureExt, future::BoxFuture};
 use osier::{Osier, Topic};
 use osier_console::Nostr;
 use osier_relay::{
-    Attached, Bridge, Direction, EventKey, Extent, Filter, Gate, Giver, Identity, Importer, Mirror,
-    Mirrored, Order, RelayError, Server, Settings, Target, limit,
+    Attached, Bridge, Gate, Giver, Identity, Importer, Mirror, RelayError, Server, Settings, Target,
 };
 use serde_json::{Value, json};
-use tokio::task::JoinSet;
 
+pub(crate) use self::mirror::mirrors;
 use crate::{
     config::{Config, RelayConfig},
     destination::{self, FIRST_TOPIC},
@@ -119,48 +120,6 @@ pub(crate) async fn serve(
     }
 }
 
-/// First wait before a relay is connected to again; doubles up to [`AGAIN_AFTER_MAX`].
-const AGAIN_AFTER: Duration = Duration::from_secs(1);
-
-/// Longest wait.
-const AGAIN_AFTER_MAX: Duration = Duration::from_mins(1);
-
-/// Takes in the events of the relays that are to be mirrored, until dropped; none of them if no
-/// topic takes any.
-pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> JoinSet<()> {
-    let mut tasks = JoinSet::new();
-    if target.topics().next().is_none() {
-        return tasks;
-    }
-    for url in &config.relay.mirrors {
-        let order = Order {
-            url: url.as_str().to_owned(),
-            filter: Filter::default(),
-            direction: Direction::Pull,
-            key: None,
-            again: false,
-            patience: limit::MIRROR_PATIENCE,
-        };
-        tasks.spawn(keep_mirroring(attached.mirror(), target.clone(), order));
-    }
-    tasks
-}
-
-async fn keep_mirroring(mirror: Mirror, target: Target, order: Order) {
-    let mut wait = AGAIN_AFTER;
-    loop {
-        let begun = Instant::now();
-        let log = |done: &Mirrored| tracing::info!(url = %order.url, ?done, "mirrored");
-        let Err(error) = mirror.follow(&target, &order, log).await;
-        tracing::warn!(%error, wait_s = wait.as_secs(), "a mirror is connected to again");
-        if begun.elapsed() > AGAIN_AFTER_MAX {
-            wait = AGAIN_AFTER;
-        }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(AGAIN_AFTER_MAX);
-    }
-}
-
 fn route_topic(osier: &Osier, relay: &RelayConfig, wanted: &str) -> Result<Topic> {
     let topics = destination::candidates(osier)?;
     let id = destination::named(&topics, &relay.topics, wanted);
@@ -255,7 +214,7 @@ fn no_relay(error: &RelayError) -> Failure {
     }
 }
 
-/// The bridge as the local API has it.
+/// Serves the local API's Nostr routes.
 #[derive(Debug)]
 pub(crate) struct Intake {
     importer: Importer,
@@ -274,10 +233,10 @@ impl Intake {
         })
     }
 
-    /// Where the events of a mirrored relay go: into the topic, or also by the routes.
+    /// A routed transfer uses `topic` only as the default.
     fn target(&self, topic: Topic, is_routed: bool) -> Result<Target, String> {
         if !is_routed {
-            return Ok(Target::to(topic));
+            return Ok(Target::fill(topic));
         }
         routed(&self.osier, &self.relay, Some(topic)).map_err(|failure| failure.to_string())
     }
@@ -288,7 +247,7 @@ impl Nostr for Intake {
         let importer = self.importer.clone();
         async move {
             let imported = importer
-                .import(&Target::to(topic), &lines, Giver::Operator)
+                .import(&Target::fill(topic), &lines, Giver::Operator)
                 .await;
             let done = imported.map_err(|error| error.to_string())?;
             let reasons = done.reasons.iter();
@@ -303,71 +262,13 @@ impl Nostr for Intake {
         .boxed()
     }
 
-    fn mirror(&self, topic: Topic, order: Value) -> BoxFuture<'static, Result<Value, String>> {
+    fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>> {
         let mirror = self.mirror.clone();
-        let target = self.target(topic, order["routed"] == true);
+        let target = self.target(topic, request["routed"] == true);
         async move {
-            let target = target?;
-            let (order, follow) = mirror_order(&order)?;
-            if follow {
-                let log = |done: &Mirrored| tracing::info!(url = %order.url, ?done, "mirrored");
-                let Err(error) = mirror.follow(&target, &order, log).await;
-                return Err(error.to_string());
-            }
-            let done = mirror.run(&target, &order).await;
-            done.map(|done| mirrored(&done))
-                .map_err(|error| error.to_string())
+            let request = serde_json::from_value(request).map_err(|error| error.to_string())?;
+            Ok(json!(mirror::run(&mirror, &target?, request).await?))
         }
         .boxed()
     }
-}
-
-fn mirror_order(order: &Value) -> Result<(Order, bool), String> {
-    let text = |key: &str| order[key].as_str().map(str::to_owned);
-    let filter = match text("filter") {
-        Some(text) => Filter::parse(&text).map_err(|error| format!("in the filter, {error}"))?,
-        None => Filter::default(),
-    };
-    let key = match text("key") {
-        Some(hex) => Some(event_key(&hex).ok_or("the key is not one of 64 hex digits")?),
-        None => None,
-    };
-    let patience = order["patience_s"].as_u64().map(Duration::from_secs);
-    let patience = patience.unwrap_or(limit::MIRROR_PATIENCE);
-    let order_of = |direction| Order {
-        url: text("url").unwrap_or_default(),
-        filter: filter.clone(),
-        direction,
-        key: key.clone(),
-        again: order["again"] == true,
-        patience,
-    };
-    let follow = order["follow"] == true;
-    match order["direction"].as_str() {
-        Some("pull") => Ok((order_of(Direction::Pull), follow)),
-        Some("push") => Ok((order_of(Direction::Push), follow)),
-        Some("sync") => Ok((order_of(Direction::Sync), follow)),
-        _ => Err("the direction is pull, push or sync".to_owned()),
-    }
-}
-
-/// A key from its 64 hex digits.
-pub(crate) fn event_key(hex: &str) -> Option<EventKey> {
-    let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(hex.trim().as_bytes());
-    let bytes: [u8; 32] = bytes.ok()?.try_into().ok()?;
-    EventKey::from_bytes(&bytes)
-}
-
-fn mirrored(done: &Mirrored) -> Value {
-    let incomplete_because = match done.extent {
-        Extent::Part(why) => Some(why),
-        Extent::Nothing | Extent::Everything => None,
-    };
-    json!({
-        "paged_because": done.paged_because, "complete": done.extent == Extent::Everything,
-        "incomplete_because": incomplete_because, "resumed": done.resumed,
-        "received": done.received, "stored": done.stored, "held": done.held,
-        "refused": done.refused, "sent": done.sent, "taken": done.taken,
-        "rejected": done.rejected, "reasons": done.reasons,
-    })
 }

@@ -64,7 +64,9 @@ mod write_coalescer;
 pub use error::RelayError;
 pub use import::{Giver, Imported, Importer, is_event};
 pub use metric::{Figures, Refusals};
-pub use mirror::{Answer, Counted, Direction, Extent, Mirror, MirrorError, Mirrored, Order, count};
+pub use mirror::{
+    Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
+};
 pub use osier_nostr::{
     EventKey, Filter, PublicKey, Quotas, Settings as NostrSettings,
     nip::{

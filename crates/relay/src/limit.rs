@@ -144,7 +144,7 @@ pub const MIRROR_CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 pub const MIRROR_CHALLENGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Default time for a relay to answer before the request fails. A followed relay is pinged.
-pub const MIRROR_PATIENCE: Duration = Duration::from_secs(30);
+pub const MIRROR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Larger timeouts are clamped to this.
 pub const MIRROR_TIMEOUT_MAX: Duration = Duration::from_hours(24);

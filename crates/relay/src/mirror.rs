@@ -36,7 +36,7 @@ pub enum Direction {
 }
 
 #[derive(Debug, Clone)]
-pub struct Order {
+pub struct TransferOptions {
     pub url: String,
     pub filter: Filter,
     pub direction: Direction,
@@ -44,7 +44,7 @@ pub struct Order {
     pub key: Option<EventKey>,
     /// Ignore the coverage saved by earlier runs (`NOS-72`).
     pub again: bool,
-    /// How long the relay may stay silent, normally [`crate::limit::MIRROR_PATIENCE`].
+    /// How long the relay may stay silent, normally [`crate::limit::MIRROR_TIMEOUT`].
     pub patience: Duration,
 }
 
@@ -62,7 +62,7 @@ pub enum Extent {
 
 /// The report of a finished run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Mirrored {
+pub struct TransferReport {
     /// Why negentropy was not used.
     pub paged_because: Option<String>,
     pub extent: Extent,
@@ -90,7 +90,7 @@ pub struct Mirrored {
 
 const REASONS_MAX: usize = 20;
 
-impl Mirrored {
+impl TransferReport {
     fn reason(&mut self, id: impl Display, why: &str) {
         if self.reasons.len() < REASONS_MAX {
             self.reasons.push(format!("{id}: {why}"));
@@ -126,8 +126,8 @@ impl Mirror {
     }
 
     /// Transfers events once. After an error, what was already transferred stays.
-    pub async fn run(&self, target: &Target, order: &Order) -> Result<Mirrored> {
-        let transfer = Transfer::connect(self, target, order).await?;
+    pub async fn run(&self, target: &Target, options: &TransferOptions) -> Result<TransferReport> {
+        let transfer = Transfer::connect(self, target, options).await?;
         Box::pin(transfer.run()).await
     }
 }
@@ -136,32 +136,43 @@ impl Mirror {
 struct Transfer<'a> {
     mirror: &'a Mirror,
     target: &'a Target,
-    order: &'a Order,
+    options: &'a TransferOptions,
     link: Link,
     /// Hides private messages that do not belong to our key.
     viewer: Viewer,
-    report: Mirrored,
+    report: TransferReport,
 }
 
 impl<'a> Transfer<'a> {
-    async fn connect(mirror: &'a Mirror, target: &'a Target, order: &'a Order) -> Result<Self> {
-        let link = Link::open(&order.url, order.key.clone(), order.patience, mirror.clock).await?;
+    async fn connect(
+        mirror: &'a Mirror,
+        target: &'a Target,
+        options: &'a TransferOptions,
+    ) -> Result<Self> {
+        let link = Link::open(
+            &options.url,
+            options.key.clone(),
+            options.patience,
+            mirror.clock,
+        )
+        .await?;
         let mut viewer = Viewer::new(mirror.index.db().settings().gate.clone());
-        if let Some(key) = &order.key {
+        if let Some(key) = &options.key {
             viewer.authenticate(key.pubkey());
         }
         Ok(Self {
             mirror,
             target,
-            order,
+            options,
             link,
             viewer,
-            report: Mirrored::default(),
+            report: TransferReport::default(),
         })
     }
 
-    async fn run(mut self) -> Result<Mirrored> {
-        let checkpoint = Checkpoint::open(&self.mirror.index, self.target, self.order, self.now())?;
+    async fn run(mut self) -> Result<TransferReport> {
+        let checkpoint =
+            Checkpoint::open(&self.mirror.index, self.target, self.options, self.now())?;
         loop {
             let difference = match self.compare().await? {
                 Ok(difference) => difference,
@@ -174,7 +185,7 @@ impl<'a> Transfer<'a> {
             let stored = self.report.stored;
             self.transfer_difference(&difference).await?;
             if !difference.more {
-                if self.order.direction != Direction::Push {
+                if self.options.direction != Direction::Push {
                     checkpoint.cover_all()?;
                     self.report.extent = Extent::Everything;
                 }
@@ -191,10 +202,10 @@ impl<'a> Transfer<'a> {
     }
 
     async fn transfer_difference(&mut self, difference: &Difference) -> Result<()> {
-        if self.order.direction != Direction::Push {
+        if self.options.direction != Direction::Push {
             self.fetch(&difference.need).await?;
         }
-        if self.order.direction != Direction::Pull {
+        if self.options.direction != Direction::Pull {
             self.push_deletions(&difference.need).await?;
             self.push(&difference.have).await?;
         }
@@ -203,11 +214,11 @@ impl<'a> Transfer<'a> {
 
     async fn transfer_by_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
         // Listed first, to leave out what the pull is about to bring.
-        let outgoing = match self.order.direction {
+        let outgoing = match self.options.direction {
             Direction::Pull => Vec::new(),
-            Direction::Push | Direction::Sync => self.local_ids(self.order.filter.clone())?,
+            Direction::Push | Direction::Sync => self.local_ids(self.options.filter.clone())?,
         };
-        if self.order.direction != Direction::Push {
+        if self.options.direction != Direction::Push {
             self.pull_pages(checkpoint).await?;
         }
         self.push_missing(&outgoing).await

@@ -2,48 +2,47 @@
 
 use clap::{Args, Subcommand};
 
-/// What to do with other relays.
 #[derive(Debug, Subcommand)]
 pub(crate) enum NostrCommand {
-    /// Fetch the events that a relay has and this node has not
+    /// Fetch the events that a relay has and this node lacks
     Pull(MirrorArgs),
-    /// Send the events that this node has and a relay has not
+    /// Send the events that this node has and a relay lacks
     Push(MirrorArgs),
-    /// Both
+    /// Pull and push
     Sync(MirrorArgs),
-    /// Pull, then take in what the relay gets, until Ctrl-C; connects again when it must
+    /// Pull, then follow new events until Ctrl-C, reconnecting as needed
     Mirror(MirrorArgs),
-    /// Ask relays how many events match, and add the answers up
+    /// Ask relays how many events match, and merge the answers
     Count(CountArgs),
 }
 
-/// Arguments of `pull`, `push`, `sync` and `mirror`. A relay that asks who we are is answered with
-/// the key in `OSIER_NOSTR_KEY`, 64 hex digits.
+/// Arguments of `pull`, `push`, `sync` and `mirror`. Authentication uses the key in
+/// `OSIER_NOSTR_KEY`, 64 hex digits.
 #[derive(Debug, Args)]
 pub(crate) struct MirrorArgs {
     /// The relay's URL, which begins with ws: or wss:
     pub(crate) url: String,
-    /// Topic: name, id, or the start of an id [default: where published events go, by the settings]
+    /// The topic to fill: name, id or id prefix [default: relay.topic and the routes]
     #[arg(long)]
     pub(crate) topic: Option<String>,
-    /// Only events that match this filter of NIP-01, in JSON
+    /// Only events that match this NIP-01 filter
     #[arg(long, value_name = "JSON")]
     pub(crate) filter: Option<String>,
-    /// Ask also for what was read to its end before, where a relay is read by pages
+    /// Reread the time spans that earlier pulls covered
     #[arg(long)]
     pub(crate) again: bool,
-    /// How long the relay may say nothing
+    /// How long the relay may stay silent
     #[arg(long, value_name = "SECONDS", default_value_t = 30)]
     pub(crate) patience: u64,
 }
 
-/// Arguments of `count`. The key in `OSIER_NOSTR_KEY` is used as by the others.
+/// Arguments of `count`. Authentication uses the key in `OSIER_NOSTR_KEY`.
 #[derive(Debug, Args)]
 pub(crate) struct CountArgs {
     /// The relays' URLs
     #[arg(required = true)]
     pub(crate) urls: Vec<String>,
-    /// What is counted: a filter of NIP-01, in JSON
+    /// Count events that match this NIP-01 filter
     #[arg(long, value_name = "JSON", default_value = "{}")]
     pub(crate) filter: String,
 }

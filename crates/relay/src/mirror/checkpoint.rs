@@ -3,7 +3,7 @@
 use osier_eventdb::{CoveredKey, EventDbError, EventIndex};
 use osier_nostr::{Coverage, EventKind, Filter, Seconds, Span, nip::nip42::RelayUrl};
 
-use super::{Order, Target};
+use super::{Target, TransferOptions};
 use crate::limit;
 
 /// Part of every key. Coverage saved without it is ignored, because it may include unread events:
@@ -28,36 +28,36 @@ impl Checkpoint {
     pub(super) fn open(
         index: &EventIndex,
         target: &Target,
-        order: &Order,
+        options: &TransferOptions,
         now: Seconds,
     ) -> Result<Self, EventDbError> {
-        let who = order.key.as_ref().map(osier_nostr::EventKey::pubkey);
-        let url = RelayUrl::parse(&order.url);
-        let url = url.as_ref().map_or(&*order.url, RelayUrl::as_str);
+        let who = options.key.as_ref().map(osier_nostr::EventKey::pubkey);
+        let url = RelayUrl::parse(&options.url);
+        let url = url.as_ref().map_or(&*options.url, RelayUrl::as_str);
         let topics: Vec<_> = target.topics().map(osier::Topic::id).collect();
         let logs = index.logs(&topics)?;
         // A run that skipped events held in other topics has not filled this one.
         let source = format!("{VERSION} {} {url}", target.filled.is_some());
         let key = |filter: &Filter| CoveredKey::new(&source, &logs, filter, who);
-        let keys: Vec<CoveredKey> = each_kind(&order.filter).iter().map(key).collect();
+        let keys: Vec<CoveredKey> = each_kind(&options.filter).iter().map(key).collect();
         let mut covered = Coverage::none();
-        if !order.again && order.filter.limit().is_none() {
+        if !options.again && options.filter.limit().is_none() {
             let mut of_kinds = Coverage::none();
             of_kinds.add(Span::ALL);
             for key in &keys {
                 of_kinds = of_kinds.both(&index.coverage(*key)?);
             }
-            let of_all = key(&order.filter.clone().of_any_kind());
+            let of_all = key(&options.filter.clone().of_any_kind());
             covered = index.coverage(of_all)?.either(&of_kinds);
         }
-        let (since, until) = (order.filter.since(), order.filter.until());
+        let (since, until) = (options.filter.since(), options.filter.until());
         let (since, until) = (
             since.unwrap_or(Seconds::ZERO),
             until.unwrap_or(Seconds::MAX),
         );
         Ok(Self {
             index: index.clone(),
-            keys: match order.filter.limit() {
+            keys: match options.filter.limit() {
                 // A limited read covers nothing.
                 Some(_) => Vec::new(),
                 None => keys,
@@ -69,7 +69,7 @@ impl Checkpoint {
                 until: since,
             }),
             settled: now.before(limit::MIRROR_OVERLAP_S),
-            backdating_s: if order.filter.reaches(EventKind::GIFT_WRAP) {
+            backdating_s: if options.filter.reaches(EventKind::GIFT_WRAP) {
                 limit::GIFT_WRAP_BACKDATING_S
             } else {
                 0

@@ -42,7 +42,7 @@ impl Transfer<'_> {
     /// The inner error says why negentropy is unavailable. The caller then reads by pages.
     pub(super) async fn compare(&mut self) -> Result<Result<Difference, String>> {
         let now = self.now();
-        let (link, filter) = (&mut self.link, &self.order.filter);
+        let (link, filter) = (&mut self.link, &self.options.filter);
         let view = self.mirror.index.view()?;
         let records = match view.records(filter, &self.viewer, now, u64::MAX) {
             Ok(records) => records,
@@ -56,7 +56,7 @@ impl Transfer<'_> {
         // The comparison spans all our topics, so it cannot show which of the events that both
         // sides have are missing from the topic being filled.
         let mut in_other_topics = match self.target.filled_view(&self.mirror.index)? {
-            Some(topic) if self.order.direction != Direction::Push => {
+            Some(topic) if self.options.direction != Direction::Push => {
                 tokio::task::block_in_place(|| topic.missing(&records))?
             }
             _ => BTreeSet::new(),
@@ -91,7 +91,7 @@ impl Transfer<'_> {
             for id in &found.have {
                 in_other_topics.remove(id);
             }
-            let has_room = difference.add(found.have, found.need, self.order.direction);
+            let has_room = difference.add(found.have, found.need, self.options.direction);
             let Some(frame) = found.next.filter(|_| has_room) else {
                 link.send(ACTION, &ClientMessage::NegClose { id }).await?;
                 if !difference.more {

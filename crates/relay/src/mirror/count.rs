@@ -49,7 +49,7 @@ async fn ask(
     key: Option<EventKey>,
     clock: Clock,
 ) -> Result<CountAnswer> {
-    let mut link = Link::open(url, key, limit::MIRROR_PATIENCE, clock).await?;
+    let mut link = Link::open(url, key, limit::MIRROR_TIMEOUT, clock).await?;
     let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
     let (mut asking, request) = Asking::count(id, filter, patience, now);
     link.begin(ACTION, &mut asking, &request).await?;

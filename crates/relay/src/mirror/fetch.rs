@@ -53,7 +53,7 @@ impl Transfer<'_> {
         for event in received {
             self.report.received += 1;
             // A request by id does not carry the filter, and a relay may offer any id.
-            if event.claims_to_match(&self.order.filter) {
+            if event.claims_to_match(&self.options.filter) {
                 events.push(event);
             } else {
                 self.report.refused += 1;

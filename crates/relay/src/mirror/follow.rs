@@ -5,24 +5,22 @@ use std::convert::Infallible;
 use osier_nostr::{RelayMessage, SubscriptionId, UnverifiedEvent};
 use tokio::time::Instant;
 
-use super::{Mirror, Mirrored, Order, Result, Target, Transfer, reason_text, request::Page};
+use super::{
+    Extent, Mirror, Result, Target, Transfer, TransferOptions, TransferReport, reason_text,
+    request::Page,
+};
 use crate::limit;
 
 const ACTION: &str = "to send live events";
 
 impl Mirror {
-    /// Like [`Mirror::run`], but also stores live events until the connection fails. `on_synced`
-    /// receives the run's report. The caller reconnects.
-    pub async fn follow(
-        &self,
-        target: &Target,
-        order: &Order,
-        on_synced: impl FnOnce(&Mirrored) + Send,
-    ) -> Result<Infallible> {
-        let mut transfer = Transfer::connect(self, target, order).await?;
+    /// Like [`Mirror::run`], but logs the report and stores live events until the connection
+    /// fails. The caller reconnects.
+    pub async fn follow(&self, target: &Target, options: &TransferOptions) -> Result<Infallible> {
+        let mut transfer = Transfer::connect(self, target, options).await?;
         // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
         // one stored event and discard it.
-        let filter = order.filter.clone().with_limit(Some(1));
+        let filter = options.filter.clone().with_limit(Some(1));
         let (id, _) = transfer
             .link
             .subscribe(ACTION, &filter, &mut Page::default())
@@ -30,7 +28,7 @@ impl Mirror {
         let mut live = Box::pin(transfer.store_live(&id));
         tokio::select! {
             ended = &mut live => return ended,
-            report = Box::pin(self.run(target, order)) => on_synced(&report?),
+            report = Box::pin(self.run(target, options)) => log_report(&options.url, &report?),
         }
         live.await
     }
@@ -61,7 +59,7 @@ impl Transfer<'_> {
             };
             match link.next(ACTION, patience).await? {
                 Some(RelayMessage::Event { id, event }) if id == *own => {
-                    if event.claims_to_match(&self.order.filter) {
+                    if event.claims_to_match(&self.options.filter) {
                         events.push(event);
                         until.get_or_insert_with(|| Instant::now() + limit::MIRROR_BATCH_DELAY);
                     }
@@ -76,4 +74,11 @@ impl Transfer<'_> {
         }
         Ok(())
     }
+}
+
+fn log_report(url: &str, report: &TransferReport) {
+    if let Extent::Part(why) = report.extent {
+        tracing::warn!(url, "the mirror of this relay is incomplete: {why}");
+    }
+    tracing::info!(url, ?report, "mirrored");
 }

@@ -15,7 +15,7 @@ impl Transfer<'_> {
     /// Reads the time ranges not yet covered, saving progress after each page.
     pub(super) async fn pull_pages(&mut self, checkpoint: &Checkpoint) -> Result<()> {
         self.report.resumed = checkpoint.is_resumed();
-        let mut pager = Pager::new(&self.order.filter, checkpoint.settled());
+        let mut pager = Pager::new(&self.options.filter, checkpoint.settled());
         for gap in checkpoint.gaps() {
             if !pager.begin(gap) {
                 break;

@@ -11,7 +11,7 @@ use osier_nostr::{
     UnverifiedEvent, nip::nip70,
 };
 
-use super::{MirrorError, Mirrored, Result, Transfer, reason_text, request};
+use super::{MirrorError, Result, Transfer, TransferReport, reason_text, request};
 use crate::limit;
 
 const ACTION: &str = "to take events";
@@ -193,7 +193,7 @@ impl Transfer<'_> {
     }
 }
 
-fn record_answer(id: EventId, accepted: bool, reason: &Reason, report: &mut Mirrored) {
+fn record_answer(id: EventId, accepted: bool, reason: &Reason, report: &mut TransferReport) {
     match (accepted, reason.prefix()) {
         (true, Some(Prefix::Duplicate)) => {}
         (true, _) => report.taken += 1,

@@ -1,0 +1,116 @@
+//! Runs transfers with other relays, for the local API and for `relay.mirrors`.
+
+use std::time::{Duration, Instant};
+
+use osier_api::{MirrorDirection, MirrorReport, MirrorRequest};
+use osier_relay::{
+    Attached, Direction, EventKey, Extent, Filter, Mirror, Target, TransferOptions, TransferReport,
+    limit,
+};
+use tokio::task::JoinSet;
+
+use crate::config::Config;
+
+pub(super) async fn run(
+    mirror: &Mirror,
+    target: &Target,
+    request: MirrorRequest,
+) -> Result<MirrorReport, String> {
+    let follow = request.follow == Some(true);
+    let options = options(request)?;
+    if follow {
+        let Err(error) = mirror.follow(target, &options).await;
+        return Err(error.to_string());
+    }
+    let result = mirror.run(target, &options).await;
+    result.map(api_report).map_err(|error| error.to_string())
+}
+
+/// Follows the relays in `relay.mirrors` until dropped, provided that some topic takes events.
+pub(crate) fn mirrors(config: &Config, attached: &Attached, target: &Target) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    if target.topics().next().is_none() {
+        return tasks;
+    }
+    for url in &config.relay.mirrors {
+        let options = TransferOptions {
+            url: url.as_str().to_owned(),
+            filter: Filter::default(),
+            direction: Direction::Pull,
+            key: None,
+            again: false,
+            patience: limit::MIRROR_TIMEOUT,
+        };
+        tasks.spawn(keep_following(attached.mirror(), target.clone(), options));
+    }
+    tasks
+}
+
+async fn keep_following(mirror: Mirror, target: Target, options: TransferOptions) {
+    let mut delay = Duration::ZERO;
+    loop {
+        let started = Instant::now();
+        let Err(error) = mirror.follow(&target, &options).await;
+        delay = reconnect_delay(delay, started.elapsed());
+        tracing::warn!(%error, wait_s = delay.as_secs(), "reconnecting to a mirrored relay");
+        tokio::time::sleep(delay).await;
+    }
+}
+
+/// Exponential backoff, which a long-lived connection resets.
+pub(crate) fn reconnect_delay(previous: Duration, uptime: Duration) -> Duration {
+    const MIN: Duration = Duration::from_secs(1);
+    const MAX: Duration = Duration::from_mins(1);
+    if uptime > MAX {
+        MIN
+    } else {
+        (previous * 2).clamp(MIN, MAX)
+    }
+}
+
+pub(crate) fn parse_key(hex: &str) -> Option<EventKey> {
+    let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(hex.trim().as_bytes());
+    EventKey::from_bytes(&bytes.ok()?.try_into().ok()?)
+}
+
+fn options(request: MirrorRequest) -> Result<TransferOptions, String> {
+    let filter = Filter::parse(request.filter.as_deref().unwrap_or("{}"));
+    let key = request
+        .key
+        .map(|hex| parse_key(&hex).ok_or("the key is not 64 hex digits"));
+    Ok(TransferOptions {
+        url: request.url,
+        filter: filter.map_err(|error| format!("in the filter, {error}"))?,
+        direction: match request.direction {
+            MirrorDirection::Pull => Direction::Pull,
+            MirrorDirection::Push => Direction::Push,
+            MirrorDirection::Sync => Direction::Sync,
+        },
+        key: key.transpose()?,
+        again: request.again == Some(true),
+        patience: request
+            .patience_s
+            .map_or(limit::MIRROR_TIMEOUT, Duration::from_secs),
+    })
+}
+
+fn api_report(report: TransferReport) -> MirrorReport {
+    MirrorReport {
+        paged_because: report.paged_because,
+        complete: report.extent == Extent::Everything,
+        incomplete_because: match report.extent {
+            Extent::Part(why) => Some(why.to_owned()),
+            Extent::Nothing | Extent::Everything => None,
+        },
+        resumed: report.resumed,
+        received: report.received,
+        stored: report.stored,
+        held: report.held,
+        refused: report.refused,
+        sent: report.sent,
+        taken: report.taken,
+        rejected: report.rejected,
+        protected: report.protected,
+        reasons: report.reasons,
+    }
+}
