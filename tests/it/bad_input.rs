@@ -53,7 +53,7 @@ fn an_import_takes_any_line_as_it_is() {
     ok(&folder.path(), &["topic", "new", "lines"]);
     let file = folder.path().with_extension("txt");
     fs::write(&file, "{\"a\":1}\nnot json\n\n{\"b\":2}\n").expect("our own folder");
-    ok(&folder.path(), &["import", "lines", &arg(&file)]);
+    ok(&folder.path(), &["import", "--plain", "lines", &arg(&file)]);
     let out = ok(&folder.path(), &["export", "lines"]);
     assert!(out.contains("not json"), "{out}");
 }

@@ -83,29 +83,6 @@ fn a_topic_that_is_joined_again_keeps_its_role() {
     assert_eq!(json(&Folder::new().path(), &join)["role"], "replay");
 }
 
-/// Where an import was stopped is a place in a log; when that log is gone, the import goes on.
-#[test]
-fn an_import_goes_on_in_another_log() {
-    let folder = Folder::new();
-    let data = folder.path();
-    let ticket = ok(&data, &["topic", "new", "news"]);
-    let file = data.with_extension("txt");
-    // The first request is durable, and noted before the second is sent; the third fails.
-    let import = |last: &str| {
-        let text = format!("{}{last}", "a line\n".repeat(2 * 2048));
-        std::fs::write(&file, text).expect("a file is written");
-        ["import".to_owned(), "news".to_owned(), arg(&file)]
-    };
-    let too_large = import(&"x".repeat(1024 * 1024 + 1));
-    fails(&data, &too_large.each_ref().map(String::as_str));
-    ok(&data, &["topic", "leave", "news", "--delete-history"]);
-    ok(&data, &["topic", "join", ticket.trim()]);
-    ok(&data, &import("last").each_ref().map(String::as_str));
-    let lines = ok(&data, &["export", "news"]);
-    let lines: Vec<&str> = lines.lines().collect();
-    assert_eq!((lines.len(), lines.last()), (2049, Some(&"last")));
-}
-
 #[test]
 fn an_unknown_topic_names_the_nearest() {
     let folder = Folder::new();

@@ -35,7 +35,7 @@ fn a_killed_client_resumes_by_token_and_says_so() {
     let ticket = writer.new_topic("kill");
     let folder = Folder::new();
     let file = file_of(&folder, 40_000);
-    ok(&writer.data(), &["import", "kill", &file]);
+    ok(&writer.data(), &["import", "--plain", "kill", &file]);
 
     let client = Node::start();
     client.join(&ticket);

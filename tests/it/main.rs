@@ -5,6 +5,7 @@ mod chat;
 mod command_line;
 mod compat;
 mod complete;
+mod import;
 mod kill;
 mod local_network;
 mod members;

@@ -65,16 +65,30 @@ impl Entry {
 
 impl Item {
     fn new(item: &osier::Item) -> Self {
-        match (item.bytes(), item.reason()) {
-            (None, None) => Self::Dropped(hex(item.hash())),
-            (None, Some(reason)) => Self::Gone(Gone {
-                hash: hex(item.hash()),
-                why: reason.as_str().to_owned(),
-            }),
-            (Some(bytes), _) => match std::str::from_utf8(bytes) {
-                Ok(text) => Self::Text(text.to_owned()),
-                Err(_) => Self::Base64(data_encoding::BASE64.encode(bytes)),
-            },
+        let Some(bytes) = item.bytes() else {
+            return Self::dropped(item, item.reason());
+        };
+        match str::from_utf8(bytes) {
+            Ok(text) => Self::Text(text.to_owned()),
+            Err(_) => Self::Base64(data_encoding::BASE64.encode(bytes)),
+        }
+    }
+
+    /// The item without its content.
+    pub fn dropped(item: &osier::Item, reason: Option<osier::DropReason>) -> Self {
+        let hash = hex(item.hash());
+        match reason.map(|reason| reason.as_str().to_owned()) {
+            Some(why) => Self::Gone(Gone { hash, why }),
+            None => Self::Dropped(hash),
+        }
+    }
+
+    /// None if the item was dropped.
+    pub fn bytes(&self) -> Option<Vec<u8>> {
+        match self {
+            Self::Text(text) => Some(text.as_bytes().to_vec()),
+            Self::Base64(text) => data_encoding::BASE64.decode(text.as_bytes()).ok(),
+            Self::Dropped(_) | Self::Gone(_) => None,
         }
     }
 }

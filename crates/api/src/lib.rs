@@ -8,6 +8,7 @@
 
 mod entry;
 mod event;
+mod import;
 mod link;
 mod mirror;
 mod node;
@@ -29,8 +30,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*, space::*,
-    status::*, topic::*, trust::*, wording::time,
+    entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
+    space::*, status::*, topic::*, trust::*, wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

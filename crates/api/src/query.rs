@@ -13,6 +13,8 @@ pub struct PageQuery {
     pub limit: Option<usize>,
     /// `arrival` (default), `time` (by the authors' clocks) or `causal`.
     pub order: Option<String>,
+    /// Present the Nostr events that the relay hides as dropped, even if the log still has them.
+    pub visible: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]

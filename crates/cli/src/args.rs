@@ -101,10 +101,12 @@ pub(crate) enum Command {
     Topic(TopicCommand),
     /// Append entries to a topic
     Publish(PublishArgs),
-    /// Append every line of a file; goes on where it was stopped. Nostr events are verified, other
-    /// lines become entries as they are
+    /// Store the Nostr events of a file, or its lines of text
+    ///
+    /// Finds and verifies events in JSON lines, arrays, relay logs and backups, in UTF-8 or UTF-16,
+    /// optionally compressed with gzip or zstd. Other text needs --keep-text or --plain.
     Import(ImportArgs),
-    /// Write a topic's items to standard output, one a line
+    /// Write a topic's items to standard output, one per line, without deleted events
     Export {
         /// Topic: name, id or id prefix
         topic: String,
@@ -178,11 +180,14 @@ pub(crate) struct PublishArgs {
 pub(crate) struct ImportArgs {
     /// Topic: name, id or id prefix
     pub(crate) topic: String,
-    /// A file of lines: Nostr events in JSON, or anything else, byte for byte
+    /// The file to read, or - for standard input
     pub(crate) file: PathBuf,
-    /// Do not look for Nostr events: each line is an entry as it is
+    /// Store every line as a text entry, without looking for Nostr events
     #[arg(long)]
     pub(crate) plain: bool,
+    /// Store events as events, and every other line as a text entry
+    #[arg(long, conflicts_with = "plain")]
+    pub(crate) keep_text: bool,
     /// Begin at the first line even if an earlier import of this file was stopped
     #[arg(long)]
     pub(crate) restart: bool,

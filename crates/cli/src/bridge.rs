@@ -11,9 +11,11 @@ use std::{
 use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use osier::{Osier, Topic};
+use osier_api::{Entry, Imported, Item, RefusedLine};
 use osier_console::Nostr;
 use osier_relay::{
-    Attached, Bridge, Gate, Giver, Identity, Importer, Mirror, RelayError, Server, Settings, Target,
+    Attached, Bridge, Exporter, Gate, Giver, Identity, Importer, Mirror, RelayError, Server,
+    Settings, Target,
 };
 use serde_json::{Value, json};
 
@@ -218,6 +220,7 @@ fn no_relay(error: &RelayError) -> Failure {
 #[derive(Debug)]
 pub(crate) struct Intake {
     importer: Importer,
+    exporter: Exporter,
     mirror: Mirror,
     osier: Osier,
     relay: RelayConfig,
@@ -227,6 +230,7 @@ impl Intake {
     pub(crate) fn of(attached: &Attached, osier: &Osier, config: &Config) -> Arc<Self> {
         Arc::new(Self {
             importer: attached.importer(),
+            exporter: attached.exporter(),
             mirror: attached.mirror(),
             osier: osier.clone(),
             relay: config.relay.clone(),
@@ -243,23 +247,35 @@ impl Intake {
 }
 
 impl Nostr for Intake {
-    fn import(&self, topic: Topic, lines: Bytes) -> BoxFuture<'static, Result<Value, String>> {
+    fn import(&self, topic: Topic, lines: Bytes) -> BoxFuture<'static, Result<Imported, String>> {
         let importer = self.importer.clone();
         async move {
             let imported = importer
                 .import(&Target::fill(topic), &lines, Giver::Operator)
                 .await;
             let done = imported.map_err(|error| error.to_string())?;
-            let reasons = done.reasons.iter();
-            let reasons: Vec<Value> = reasons
-                .map(|(line, why)| json!({ "line": line, "why": why }))
-                .collect();
-            Ok(json!({
-                "stored": done.stored, "held": done.held,
-                "refused": done.refused, "reasons": reasons,
-            }))
+            let reasons = done.reasons.into_iter();
+            Ok(Imported {
+                stored: done.stored,
+                held: done.held,
+                refused: done.refused,
+                reasons: reasons
+                    .map(|(line, why)| RefusedLine { line, why })
+                    .collect(),
+            })
         }
         .boxed()
+    }
+
+    fn redact(&self, entry: &osier::Entry, shown: &mut Entry) -> Result<(), String> {
+        for (index, reason) in self
+            .exporter
+            .hidden_items(entry)
+            .map_err(|error| error.to_string())?
+        {
+            shown.items[index] = Item::dropped(&entry.items()[index], reason);
+        }
+        Ok(())
     }
 
     fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>> {

@@ -61,8 +61,21 @@ impl Client {
         order: &str,
         after: Option<&str>,
     ) -> impl Iterator<Item = Result<Vec<Entry>>> + use<'a> {
-        let topic = topic_path(topic);
-        let path = format!("{topic}/entries?order={order}&limit={PAGE_ENTRIES}");
+        self.query_pages(topic, &format!("order={order}"), after)
+    }
+
+    /// All entries in arrival order, without the events that the relay hides.
+    pub(crate) fn visible_pages(&self, topic: &str) -> impl Iterator<Item = Result<Vec<Entry>>> {
+        self.query_pages(topic, "visible=true", None)
+    }
+
+    fn query_pages<'a>(
+        &'a self,
+        topic: &str,
+        query: &str,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = Result<Vec<Entry>>> + use<'a> {
+        let path = format!("{}/entries?{query}&limit={PAGE_ENTRIES}", topic_path(topic));
         let query = |after: &str| format!("&after={}", escape(after));
         let mut next = Some(after.map(query).unwrap_or_default());
         iter::from_fn(move || {

@@ -72,7 +72,14 @@ impl std::fmt::Debug for RelayFigures {
 /// The Nostr operations, supplied by the binary. Errors are shown to the user.
 pub trait Nostr: Send + Sync {
     /// Verifies one event per line and durably stores the new ones.
-    fn import(&self, topic: Topic, lines: Bytes) -> BoxFuture<'static, Result<Value, String>>;
+    fn import(
+        &self,
+        topic: Topic,
+        lines: Bytes,
+    ) -> BoxFuture<'static, Result<osier_api::Imported, String>>;
+
+    /// Drops from `shown` the items of `entry` that the relay hides. Blocks on the disk.
+    fn redact(&self, entry: &osier::Entry, shown: &mut osier_api::Entry) -> Result<(), String>;
 
     /// Exchanges events with another relay.
     fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>>;

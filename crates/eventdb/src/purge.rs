@@ -18,17 +18,6 @@ use crate::{
     schema,
 };
 
-fn reason(hidden: Hidden) -> Option<DropReason> {
-    match hidden {
-        Hidden::Vanished => Some(DropReason::Vanished),
-        Hidden::Deleted => Some(DropReason::Deleted),
-        Hidden::Replaced => Some(DropReason::Replaced),
-        Hidden::Expired => Some(DropReason::Expired),
-        // Still visible to the keys involved.
-        Hidden::Gated => None,
-    }
-}
-
 /// Whether a peer that never sees this event still reaches the same state, because a newer version,
 /// an address deletion or a vanish request implies its effects.
 fn effects_are_implied<F: Effects>(event: &Event, effects: &F) -> Result<bool, F::Error> {
@@ -65,7 +54,7 @@ impl Writer<'_> {
         positions: &[ItemPlace],
     ) -> Result<(), redb::Error> {
         let implied = effects_are_implied(event, &self.tables)?;
-        let Some(reason) = reason(hidden).filter(|_| implied) else {
+        let Some(reason) = hidden.drop_reason().filter(|_| implied) else {
             return Ok(());
         };
         for position in positions {

@@ -1,5 +1,7 @@
 //! The visibility rule shared by `REQ`, live events, `COUNT` and negentropy (`NOS-27`).
 
+use osier_core::DropReason;
+
 use crate::{
     effect::Effects,
     event::Event,
@@ -26,6 +28,17 @@ impl Hidden {
     /// Whether the event can never become visible, so that only its effects need to be kept.
     pub const fn is_permanent(self) -> bool {
         !matches!(self, Self::Gated)
+    }
+
+    /// What the log records in place of the event. None while some keys may still see it.
+    pub const fn drop_reason(self) -> Option<DropReason> {
+        match self {
+            Self::Vanished => Some(DropReason::Vanished),
+            Self::Deleted => Some(DropReason::Deleted),
+            Self::Replaced => Some(DropReason::Replaced),
+            Self::Expired => Some(DropReason::Expired),
+            Self::Gated => None,
+        }
     }
 
     /// The refusal for a client that publishes the event (`NOS-32`).

@@ -54,9 +54,10 @@ pub struct Imported {
     pub deleted: Vec<u64>,
 }
 
-/// Whether a line parses as a Nostr event. The signature is not checked.
-pub fn is_event(line: &str) -> bool {
-    UnverifiedEvent::parse(line).is_ok()
+/// Whether `json` is a Nostr event with a valid id and signature.
+pub fn is_authentic(json: &str) -> bool {
+    UnverifiedEvent::parse(json)
+        .is_ok_and(|event| event.verify(&Secp256k1::verification_only()).is_ok())
 }
 
 /// A value with its zero-based line number.

@@ -34,6 +34,7 @@ mod connection;
 mod connection_limiter;
 mod ephemeral;
 mod error;
+mod export;
 mod fair_queue;
 mod feed;
 mod http;
@@ -62,7 +63,8 @@ mod workers;
 mod write_coalescer;
 
 pub use error::RelayError;
-pub use import::{Giver, Imported, Importer, is_event};
+pub use export::Exporter;
+pub use import::{Giver, Imported, Importer, is_authentic};
 pub use metric::{Figures, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,

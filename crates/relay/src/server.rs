@@ -14,6 +14,7 @@ use crate::{
     connection_limiter::ConnectionLimiter,
     ephemeral::Ephemeral,
     error::RelayError,
+    export::Exporter,
     feed::{Feeder, LogRange},
     hub::Hub,
     import::Importer,
@@ -151,6 +152,13 @@ impl Attached {
 
     pub fn importer(&self) -> Importer {
         Importer::new(self.index.clone(), self.clock, self.settings.nostr.newest_s)
+    }
+
+    pub fn exporter(&self) -> Exporter {
+        Exporter {
+            index: self.index.clone(),
+            clock: self.clock,
+        }
     }
 
     pub fn mirror(&self) -> Mirror {

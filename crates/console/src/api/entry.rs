@@ -10,7 +10,10 @@ use axum::{
 use bytes::Bytes;
 use osier::{CausalMark, Order, Position, TimeMark, Topic};
 use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
-use tokio::sync::{RwLock, RwLockReadGuard};
+use tokio::{
+    sync::{RwLock, RwLockReadGuard},
+    task::block_in_place,
+};
 
 use super::{Body, Params, TopicParam};
 use crate::{
@@ -36,6 +39,7 @@ fn decode(draft: Draft) -> ApiResult<Bytes> {
     params(PageQuery),
     responses((status = 200, body = EntryPage)))]
 pub(crate) async fn page(
+    State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     Params(page): Params<PageQuery>,
 ) -> ApiResult<Json<EntryPage>> {
@@ -43,14 +47,27 @@ pub(crate) async fn page(
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
     let found = topic.page(order, limit).await?;
-    let entries = found.entries.iter();
+    let mut entries = Vec::with_capacity(found.entries.len());
+    for (at, entry) in &found.entries {
+        let mut shown = Entry::new(entry, *at);
+        if let (Some(true), Some(nostr)) = (page.visible, &shared.nostr) {
+            block_in_place(|| nostr.redact(entry, &mut shown)).map_err(|error| {
+                ApiError::new(
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    error,
+                    "run `osier check`",
+                )
+            })?;
+        }
+        entries.push(shown);
+    }
     let next = match found.next {
         Order::Arrival { after } => after.to_string(),
         Order::Time { after } => after.to_string(),
         Order::Causal { after } => after.to_string(),
     };
     Ok(Json(EntryPage {
-        entries: entries.map(|(at, entry)| Entry::new(entry, *at)).collect(),
+        entries,
         next,
         done: found.done,
     }))

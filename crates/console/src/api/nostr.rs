@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use bytes::Bytes;
+use osier_api::Imported;
 use serde_json::Value;
 
 use super::{Body, TopicParam};
@@ -15,12 +16,12 @@ use crate::{
 /// Verifies Nostr events, one per line, and appends the new ones.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr", tag = "entries",
     request_body(content = String, content_type = "application/x-ndjson"),
-    responses((status = 200, body = Value)))]
+    responses((status = 200, body = Imported)))]
 pub(crate) async fn import(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
     lines: Bytes,
-) -> ApiResult<Json<Value>> {
+) -> ApiResult<Json<Imported>> {
     let bridge = bridge(&shared)?;
     let _writing = shared.writes.read().await;
     let imported = bridge.import(topic, lines).await;

@@ -1,104 +1,59 @@
-//! Nostr events, a line each: verified and judged before they are written, so that sending them
-//! twice writes nothing twice, and an import that was stopped is simply begun again.
+//! Sends events to the node in batches. It skips those it has, so there is nothing to resume.
 
-use std::{
-    fs::File,
-    io::{BufReader, Seek},
-};
+use osier_api::{Imported, Topic};
 
-use serde_json::{Value, json};
-
-use super::{BATCH_BYTES, Line, unreadable};
+use super::{BATCH_BYTES, report::Report};
 use crate::{
     client::{Client, topic_path},
-    command::publish::Lines,
-    failure::{Failure, Result},
-    output::Output,
-    progress,
+    failure::Result,
 };
 
-/// Whether the first line of a file that is not empty is a Nostr event. The file is read from its
-/// start afterwards.
-pub(super) fn begins_with_one(file: &mut File) -> Result<bool> {
-    let first = Line::read(&mut Lines::of(BufReader::new(&*file)))?;
-    file.rewind().map_err(|error| unreadable(&error))?;
-    let text = first
-        .as_ref()
-        .and_then(|line| std::str::from_utf8(line.text()).ok());
-    Ok(text.is_some_and(|text| osier_relay::is_event(text.trim())))
+pub(super) struct EventWriter<'a> {
+    node: &'a Client,
+    path: String,
+    batch: Vec<u8>,
+    /// The input line of each event in the batch.
+    lines: Vec<u64>,
 }
 
-/// Sends every line.
-pub(super) fn run(out: Output, api: &Client, topic: &str, file: File) -> Result {
-    let bytes = file.metadata().map_err(|error| unreadable(&error))?.len();
-    let bar = progress::bytes(out, "import", bytes);
-    let mut input = Lines::of(BufReader::with_capacity(BATCH_BYTES, file));
-    let mut sum = Sum::default();
-    let path = format!("{}/nostr", topic_path(topic));
-    loop {
-        let (mut batch, mut lines) = (Vec::new(), 0);
-        while batch.len() < BATCH_BYTES && input.add_to(&mut batch)? {
-            lines += 1;
-        }
-        if lines == 0 {
-            break;
-        }
-        let answer = api.post_bytes(&path, "application/x-ndjson", &batch)?;
-        bar.suspend(|| sum.add(out, &answer));
-        sum.lines += lines;
-        bar.inc(batch.len() as u64);
-    }
-    bar.finish_and_clear();
-    sum.report(out)
-}
-
-/// What became of all lines so far.
-#[derive(Debug, Default)]
-struct Sum {
-    lines: u64,
-    stored: u64,
-    held: u64,
-    refused: u64,
-}
-
-impl Sum {
-    fn add(&mut self, out: Output, answer: &Value) {
-        let number = |key: &str| answer[key].as_u64().unwrap_or(0);
-        self.stored += number("stored");
-        self.held += number("held");
-        self.refused += number("refused");
-        let reasons = answer["reasons"].as_array().map(Vec::as_slice);
-        for reason in reasons.unwrap_or_default() {
-            let line = self.lines + reason["line"].as_u64().unwrap_or(0) + 1;
-            let why = reason["why"].as_str().unwrap_or_default();
-            out.note(format!("line {line} is refused: {why}"));
+impl<'a> EventWriter<'a> {
+    pub(super) fn new(node: &'a Client, topic: &Topic) -> Self {
+        Self {
+            node,
+            path: format!("{}/nostr", topic_path(topic.id.as_str())),
+            batch: Vec::new(),
+            lines: Vec::new(),
         }
     }
 
-    fn report(&self, out: Output) -> Result {
-        let Self {
-            stored,
-            held,
-            refused,
-            ..
-        } = self;
-        let held_too = match held {
-            0 => String::new(),
-            _ => format!("; {held} were held already"),
-        };
-        let refused_too = match refused {
-            0 => String::new(),
-            _ => format!("; {refused} lines were refused"),
-        };
-        let text = format!("imported {stored} Nostr events{held_too}{refused_too}");
-        out.print(
-            &json!({ "stored": stored, "held": held, "refused": refused }),
-            &text,
-        )?;
-        if stored + held == 0 && *refused > 0 {
-            return Err(Failure::other("no line was taken")
-                .hint("The reasons are above; --plain appends lines as they are"));
+    pub(super) fn push(&mut self, line: u64, json: &[u8], report: &mut Report) -> Result {
+        self.batch.extend_from_slice(json);
+        self.batch.push(b'\n');
+        self.lines.push(line);
+        if self.batch.len() >= BATCH_BYTES {
+            self.flush(report)?;
         }
+        Ok(())
+    }
+
+    pub(super) fn flush(&mut self, report: &mut Report) -> Result {
+        if self.batch.is_empty() {
+            return Ok(());
+        }
+        let imported: Imported =
+            self.node
+                .post_bytes(&self.path, "application/x-ndjson", &self.batch)?;
+        report.stored += imported.stored;
+        report.held += imported.held;
+        // The node explains only the first refusals of a batch.
+        let refused = report.refused + imported.refused;
+        for (index, line) in (0..).zip(self.lines.drain(..)) {
+            if let Some(refusal) = imported.reasons.iter().find(|it| it.line == index) {
+                report.refuse(line, &refusal.why);
+            }
+        }
+        report.refused = refused;
+        self.batch.clear();
         Ok(())
     }
 }

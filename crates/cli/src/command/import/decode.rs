@@ -1,0 +1,139 @@
+//! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
+
+use std::io::{self, BufReader, Cursor, Read};
+
+use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
+use encoding_rs_io::DecodeReaderBytesBuilder;
+use flate2::read::MultiGzDecoder;
+use infer::archive;
+
+use super::zstd::MultiFrameDecoder;
+
+/// Enough for every signature below; tar's is at offset 257.
+const HEAD_BYTES: u64 = 512;
+
+/// Returns the input decompressed, as UTF-8 if it was UTF-16, and without a byte order mark. All
+/// other bytes pass unchanged.
+pub(super) fn decode(input: impl Read + 'static) -> io::Result<impl Read> {
+    let (head, input) = peek(input)?;
+    let input: Box<dyn Read> = if archive::is_gz(&head) {
+        Box::new(MultiGzDecoder::new(input))
+    } else if archive::is_zst(&head) {
+        Box::new(MultiFrameDecoder::new(BufReader::new(input)))
+    } else {
+        Box::new(input)
+    };
+    let (head, input) = peek(input)?;
+    if let Some((format, unpack)) = unsupported_archive(&head) {
+        return Err(io::Error::other(format!(
+            "it is a {format} file; unpack it with `{unpack} FILE | osier import TOPIC -`"
+        )));
+    }
+    Ok(DecodeReaderBytesBuilder::new()
+        .encoding(unmarked_utf16(&head))
+        .utf8_passthru(true)
+        .strip_bom(true)
+        .build(input))
+}
+
+fn peek(mut input: impl Read) -> io::Result<(Vec<u8>, impl Read)> {
+    let mut head = Vec::new();
+    (&mut input).take(HEAD_BYTES).read_to_end(&mut head)?;
+    Ok((head.clone(), Cursor::new(head).chain(input)))
+}
+
+/// The format's name, and a command that unpacks it to standard output.
+fn unsupported_archive(head: &[u8]) -> Option<(&'static str, &'static str)> {
+    match infer::get(head)?.extension() {
+        "zip" => Some(("zip", "unzip -p")),
+        "tar" => Some(("tar", "tar -xOf")),
+        "xz" => Some(("compressed xz", "xzcat")),
+        "bz2" => Some(("bzip2", "bzcat")),
+        "7z" => Some(("7-Zip", "7z x -so")),
+        _ => None,
+    }
+}
+
+/// Without a byte order mark, the zero bytes of the first two characters give UTF-16 away
+/// (RFC 4627, section 3).
+fn unmarked_utf16(head: &[u8]) -> Option<&'static Encoding> {
+    match head {
+        [1..=127, 0, 1..=127, 0, ..] => Some(UTF_16LE),
+        [0, 1..=127, 0, 1..=127, ..] => Some(UTF_16BE),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use flate2::{Compression, write::GzEncoder};
+    use ruzstd::encoding::{CompressionLevel, compress_to_vec};
+
+    use super::*;
+
+    const TEXT: &str = "caf\u{e9} \u{1f33f}\n";
+
+    fn read(bytes: &[u8]) -> io::Result<Vec<u8>> {
+        let mut text = Vec::new();
+        decode(Cursor::new(bytes.to_vec()))?.read_to_end(&mut text)?;
+        Ok(text)
+    }
+
+    fn gzip(bytes: &[u8]) -> Vec<u8> {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::none());
+        encoder.write_all(bytes).unwrap();
+        encoder.finish().unwrap()
+    }
+
+    fn zstd(bytes: &[u8]) -> Vec<u8> {
+        compress_to_vec(bytes, CompressionLevel::Uncompressed)
+    }
+
+    #[test]
+    fn every_encoding_in_every_compression() {
+        for text in [TEXT.to_owned(), format!("\u{feff}{TEXT}")] {
+            for bytes in [
+                text.as_bytes().to_vec(),
+                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+                text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            ] {
+                for file in [gzip(&bytes), zstd(&bytes), bytes] {
+                    assert_eq!(read(&file).unwrap(), TEXT.as_bytes(), "{file:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn concatenated_streams_are_read_to_the_end() {
+        assert_eq!(read(&[gzip(b"a"), gzip(b"b")].concat()).unwrap(), b"ab");
+        // pzstd writes a skippable frame before each real one.
+        let skip = b"\x50\x2a\x4d\x18\x04\0\0\0size".to_vec();
+        let frames = [skip.clone(), zstd(b"a"), skip, zstd(b"b")];
+        assert_eq!(read(&frames.concat()).unwrap(), b"ab");
+    }
+
+    #[test]
+    fn truncation_and_corruption_are_errors() {
+        for mut file in [gzip(&[b'x'; 2000]), zstd(&[b'x'; 2000])] {
+            assert!(read(&file[..1500]).is_err());
+            file[1500] = b'y';
+            assert!(read(&file).is_err());
+        }
+    }
+
+    #[test]
+    fn other_bytes_pass_unchanged() {
+        for bytes in [&b""[..], b"a", b"caf\xe9\n"] {
+            assert_eq!(read(bytes).unwrap(), bytes);
+        }
+    }
+
+    #[test]
+    fn an_archive_is_refused_with_the_command_that_unpacks_it() {
+        let error = read(b"PK\x03\x04 and so on").unwrap_err();
+        assert!(error.to_string().contains("unzip -p"), "{error}");
+    }
+}

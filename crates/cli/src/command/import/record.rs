@@ -1,0 +1,151 @@
+//! Decides what a piece of the input is. The node has the last word on whether an event is valid.
+
+use osier::Kind;
+use osier_api::Entry;
+use serde_json::{Deserializer, Value};
+
+/// The most that an entry holds. A longer line or event is reported and skipped.
+pub(super) const ITEM_BYTES_MAX: usize = 1024 * 1024;
+
+const EVENT_FIELDS: [&str; 7] = [
+    "id",
+    "pubkey",
+    "created_at",
+    "kind",
+    "tags",
+    "content",
+    "sig",
+];
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Record {
+    /// Where it starts, from 1.
+    pub(super) line: u64,
+    pub(super) content: Content,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    /// JSON without line breaks.
+    Event(Vec<u8>),
+    /// A line without an event, or an application's item from `osier export --json`.
+    Text(Vec<u8>),
+    /// Why this part cannot be imported.
+    Invalid(String),
+}
+
+impl Content {
+    fn event(json: &[u8]) -> Self {
+        // Valid JSON has line breaks only between tokens.
+        Self::Event(json.iter().copied().filter(|byte| *byte != b'\n').collect()).bounded()
+    }
+
+    pub(super) fn bounded(self) -> Self {
+        match self {
+            Self::Event(bytes) | Self::Text(bytes) if bytes.len() > ITEM_BYTES_MAX => too_long(),
+            content => content,
+        }
+    }
+}
+
+fn too_long() -> Content {
+    Content::Invalid("it is larger than an entry can be, 1 MiB".to_owned())
+}
+
+/// Reads the object that `input` starts with, and returns its contents and the bytes to skip.
+/// None if it is neither an event nor an exported entry; it may still contain some.
+pub(super) fn recognise(input: &[u8]) -> Option<(Vec<Content>, usize)> {
+    let mut values = Deserializer::from_slice(input).into_iter::<Value>();
+    let value = values.next()?;
+    let length = values.byte_offset();
+    let (content, length) = match value {
+        Ok(value) if resembles_event(&value) => {
+            let json = &input[..length];
+            let unescaped = json.contains(&b'\\').then(|| copy_escaped(json)).flatten();
+            unescaped.unwrap_or_else(|| (Content::event(json), length))
+        }
+        Ok(value) => return Some((items(&serde_json::from_value(value).ok()?), length)),
+        // Its end is unknown, and the next event may start anywhere: skip only the brace.
+        Err(error) if starts_like_event(input) => {
+            copy_escaped(input).unwrap_or_else(|| (malformed(&error, input.len()), 1))
+        }
+        Err(_) => return None,
+    };
+    Some((vec![content], length))
+}
+
+/// Generous, so that an event that lacks a field is refused for that reason.
+fn resembles_event(value: &Value) -> bool {
+    let has = |field: &&str| value.get(field).is_some();
+    // A database row may repeat some fields beside the event itself.
+    let is_wrapper = !has(&"sig") && has(&"event");
+    !is_wrapper && EVENT_FIELDS.into_iter().filter(has).count() >= 6
+}
+
+fn starts_like_event(input: &[u8]) -> bool {
+    let key = Deserializer::from_slice(&input[1..]).into_iter().next();
+    key.is_some_and(|key| key.is_ok_and(|key: &str| EVENT_FIELDS.contains(&key)))
+}
+
+fn malformed(error: &serde_json::Error, available: usize) -> Content {
+    if error.is_eof() && available > ITEM_BYTES_MAX {
+        return too_long();
+    }
+    // The position counts from the start of the object, which would mislead.
+    let error = error.to_string();
+    let cause = error.split(" at line ").next().unwrap_or_default();
+    Content::Invalid(format!("the JSON is damaged or cut off ({cause})"))
+}
+
+/// Reads an event whose backslashes were doubled by SQL's `COPY ... TO`. Only a valid signature
+/// can tell this from an event that has two backslashes in its text.
+fn copy_escaped(input: &[u8]) -> Option<(Content, usize)> {
+    let mut reader = Unescape(input);
+    let value: Value = Deserializer::from_reader(&mut reader)
+        .into_iter()
+        .next()?
+        .ok()?;
+    let length = input.len() - reader.0.len();
+    let json = value.to_string();
+    osier_relay::is_authentic(&json).then(|| (Content::event(json.as_bytes()), length))
+}
+
+/// Halves pairs of backslashes, and ends at a single one. Yields one byte per read, so that the
+/// rest of the slice starts exactly where the parser stopped.
+struct Unescape<'a>(&'a [u8]);
+
+impl std::io::Read for Unescape<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        let (byte, rest) = match self.0 {
+            [b'\\', b'\\', rest @ ..] => (b'\\', rest),
+            [] | [b'\\', ..] => return Ok(0),
+            [byte, rest @ ..] => (*byte, rest),
+        };
+        let Some(first) = buffer.first_mut() else {
+            return Ok(0);
+        };
+        (*first, self.0) = (byte, rest);
+        Ok(1)
+    }
+}
+
+/// Control records belong to their topic's owner and mean nothing in another topic.
+fn items(entry: &Entry) -> Vec<Content> {
+    let items = entry.items.iter().filter_map(osier_api::Item::bytes);
+    match entry.kind {
+        kind if kind == u64::from(Kind::CONTROL.get()) => Vec::new(),
+        kind if kind == u64::from(Kind::NOSTR.get()) => {
+            items.map(|it| Content::event(&it)).collect()
+        }
+        _ => items.map(|item| Content::Text(item).bounded()).collect(),
+    }
+}
+
+/// Whether a line only frames events, such as `const data = [` or `["EOSE","s"]`. Leaving it out
+/// loses nothing, so it is not reported.
+pub(super) fn is_framing(line: &[u8]) -> bool {
+    let line = line.trim_ascii();
+    line.iter().all(|byte| b"[]{},; ".contains(byte))
+        || line.ends_with(b"[")
+        || line.starts_with(br#"["EOSE""#)
+}
