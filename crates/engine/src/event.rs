@@ -338,7 +338,7 @@ pub struct ProviderState {
     pub session_age_ms: Option<u64>,
     /// Time in milliseconds until silence counts as a timeout; none when nothing is awaited.
     pub deadline_ms: Option<u64>,
-    /// Time in milliseconds until it is asked again, when that is known.
+    /// Time in milliseconds until it is asked again, if known; 0 while a retry is unanswered.
     pub retry_ms: Option<u64>,
     /// Known addresses, most recently working first.
     pub addresses: Vec<String>,

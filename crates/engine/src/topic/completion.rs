@@ -74,6 +74,10 @@ impl Completion {
         self.synced().is_some_and(|it| it.coverage.is_complete())
     }
 
+    pub(super) fn is_failed(&self) -> bool {
+        self.reported == Report::Failed
+    }
+
     pub(super) fn is_behind(&self) -> bool {
         self.behind.is_some()
     }
@@ -228,7 +232,7 @@ impl Topic {
                 self.accept_shared_holes(&synced);
                 report_synced(&self.completion, self.held.summary.coverage, synced)
             }
-            Verdict::Pending { .. } => (self.while_pending(), Vec::new()),
+            Verdict::Pending { waiting, .. } => (self.while_pending(&waiting), Vec::new()),
             Verdict::Diverged { camps, .. } => report_diverged(&before, camps),
             Verdict::Failed { reasons, .. } => self.report_failed(&reasons),
         };
@@ -327,7 +331,7 @@ impl Topic {
     }
 
     /// What to keep reporting while the verdict is pending.
-    fn while_pending(&self) -> Report {
+    fn while_pending(&self, waiting: &[NodeId]) -> Report {
         match &self.completion.reported {
             // Kept during a resync, for comparison with its result.
             reported @ (Report::Synced(_) | Report::Diverged(_)) if self.completion.is_behind() => {
@@ -337,8 +341,18 @@ impl Topic {
             reported @ Report::Synced(synced) if self.is_still_vouched_for(synced) => {
                 reported.clone()
             }
+            // Neither a retry nor a new search ends a failure (`POL-17`).
+            Report::Failed if !self.has_active_provider(waiting) => Report::Failed,
             _ => Report::Syncing,
         }
+    }
+
+    /// Whether a trusted or awaited provider is answering, or has yet to be tried.
+    fn has_active_provider(&self, waiting: &[NodeId]) -> bool {
+        self.peers.iter().any(|(node, peer)| {
+            let counts = self.trusts(*node) || waiting.contains(node);
+            counts && peer.is_connected() && peer.reported_outcome().is_open()
+        })
     }
 
     /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
@@ -357,7 +371,7 @@ impl Topic {
     }
 
     fn report_failed(&self, reasons: &[(NodeId, Reason)]) -> (Report, Vec<SyncEvent>) {
-        if self.completion.reported == Report::Failed {
+        if self.completion.is_failed() {
             return (Report::Failed, Vec::new());
         }
         let reasons = reasons

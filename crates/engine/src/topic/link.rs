@@ -44,6 +44,7 @@ impl Topic {
         } else {
             // It may have written anything while it was away.
             peer.comparison.summary = None;
+            peer.retrying = None;
             (SyncEvent::ProviderUp { provider: node }, false)
         };
         self.set_in_sync(node, in_sync, cx);
@@ -176,7 +177,7 @@ impl Topic {
         peer.retry_at = None;
         self.facts_changed = true;
         if peer.session.is_none() && peer.proof().is_none() {
-            peer.outcome = Outcome::Unasked;
+            peer.begin_attempt(Outcome::Unasked);
             let is_wanted = peer.neighbor || self.wanted_peers(cx.me).contains(&node);
             if is_wanted && !self.is_serving_untrusted(node) {
                 self.open_session(node, false, cx);

@@ -88,11 +88,11 @@ impl Topic {
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
         if !verifies {
-            peer.outcome = Outcome::Streaming {
+            peer.begin_attempt(Outcome::Streaming {
                 since,
                 last_progress: since,
                 phase: Phase::Hello,
-            };
+            });
         }
         peer.session = Some(OutboundSession {
             key,
@@ -228,9 +228,13 @@ impl Topic {
         peer.unanswered = None;
         peer.claimed_role = role;
         peer.progress.session = Some(session);
+        peer.retrying = None;
+        let is_neighbor = peer.neighbor;
+        // This answer may end the topic's failure.
+        self.facts_changed |= self.completion.is_failed();
         if verifies && mode != Mode::Equal {
             // Gossip failed to keep us in sync, so link up directly.
-            if !peer.neighbor {
+            if !is_neighbor {
                 self.join_through(&[provider], cx);
             }
             self.on_history_changed(cx);

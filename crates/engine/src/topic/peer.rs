@@ -1,7 +1,7 @@
 //! Per-peer state: reachability, the outbound session and its outcome.
 
 use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
-use osier_policy::{Backoff, Outcome, UNTRUSTED_MARKER_TTL};
+use osier_policy::{Backoff, Outcome, Phase, UNTRUSTED_MARKER_TTL};
 use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
 use super::{compare::Comparison, outbound::OutboundSession};
@@ -65,6 +65,8 @@ pub(crate) struct Peer {
     pub(crate) neighbor: bool,
     pub(crate) link: Link,
     pub(crate) outcome: Outcome<Drained>,
+    /// The failure being retried, until the peer answers or the retry fails too.
+    pub(crate) retrying: Option<Outcome<Drained>>,
     /// The first unanswered request (`POL-17`). Superseded sessions do not extend the deadline.
     pub(crate) unanswered: Option<Instant>,
     pub(crate) session: Option<OutboundSession>,
@@ -94,6 +96,7 @@ impl Peer {
             neighbor: false,
             link: Link::Untried,
             outcome: Outcome::Unasked,
+            retrying: None,
             unanswered: None,
             session: None,
             progress: SessionProgress::default(),
@@ -104,6 +107,30 @@ impl Peer {
             comparison: Comparison::new(now),
             ephemeral: Bucket::default(),
             heard: now,
+        }
+    }
+
+    /// Replaces the outcome for a new attempt, remembering it if it was a failure.
+    pub(crate) fn begin_attempt(&mut self, outcome: Outcome<Drained>) {
+        let has_failed = !self.outcome.is_open() && self.proof().is_none();
+        let previous = std::mem::replace(&mut self.outcome, outcome);
+        if has_failed {
+            self.retrying = Some(previous);
+        }
+    }
+
+    /// The outcome to show. Asking again reveals nothing new about a peer (`POL-17`).
+    pub(crate) fn reported_outcome(&self) -> &Outcome<Drained> {
+        match (&self.retrying, &self.outcome) {
+            (Some(failure), outcome) if outcome.is_open() => failure,
+            // A dial can take longer to fail than the silence deadline.
+            (
+                Some(lost @ Outcome::Lost),
+                Outcome::Silent {
+                    phase: Phase::Hello,
+                },
+            ) => lost,
+            (_, outcome) => outcome,
         }
     }
 
@@ -178,6 +205,7 @@ impl Peer {
 
     /// Forgets how the last session ended and any backoff, unless a session is open.
     pub(crate) fn reset_outcome(&mut self) {
+        self.retrying = None;
         if self.session.is_none() {
             self.outcome = Outcome::Unasked;
             self.retry_at = None;

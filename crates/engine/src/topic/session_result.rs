@@ -48,6 +48,13 @@ impl Topic {
         if !matches!(result, SessionResult::Superseded(_)) {
             (peer.unanswered, peer.may_be_ahead) = (None, false);
         }
+        // A cancelled attempt says nothing about the provider, so its last failure stands.
+        if !matches!(
+            result,
+            SessionResult::Superseded(_) | SessionResult::Redundant
+        ) {
+            peer.retrying = None;
+        }
         let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));
         let degraded = self.conclude(provider, &session, result, cx);
@@ -100,7 +107,8 @@ impl Topic {
                 (Outcome::Cut(reason), Some(degraded), backoff(None))
             }
             SessionResult::Silent => {
-                let (phase, degraded) = (Phase::Sending, DegradedReason::Timeout);
+                let phase = session.granted().map_or(Phase::Hello, |_| Phase::Sending);
+                let degraded = DegradedReason::Timeout;
                 (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
             SessionResult::Refused(reason, wait_ms, degraded) => {

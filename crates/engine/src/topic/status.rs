@@ -72,8 +72,9 @@ fn waited_for(
     verdict: Verdict<Drained>,
     now: Instant,
 ) -> (Vec<NodeId>, Option<u64>) {
-    let Verdict::Pending { waiting, .. } = verdict else {
-        return (Vec::new(), None);
+    let waiting = match verdict {
+        Verdict::Pending { waiting, .. } if !topic.completion.is_failed() => waiting,
+        _ => return (Vec::new(), None),
     };
     let ends = no_provider_at(topic.completion.search_since);
     let searches = waiting.is_empty() && now < ends;
@@ -82,7 +83,13 @@ fn waited_for(
 
 fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderState {
     let standing = topic.trust.trusted(node);
-    let session = peer.session.as_ref().filter(|_| peer.is_answering());
+    // Nothing waits for a background retry, so its age and deadline would mislead.
+    let in_background =
+        peer.retrying.is_some() && (topic.completion.is_failed() || !peer.is_connected());
+    let session = peer
+        .session
+        .as_ref()
+        .filter(|_| peer.is_answering() && !in_background);
     let deadline = session.map(|it| silent_at(it.opened, it.last_progress));
     ProviderState {
         node,
@@ -91,7 +98,7 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         role: standing.map_or(peer.claimed_role, |standing| standing.role),
         connected: peer.is_reached(),
         outcome_kind: outcome_kind(peer),
-        session_phase: match peer.outcome {
+        session_phase: match *peer.reported_outcome() {
             Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => Some(phase),
             _ => None,
         },
@@ -103,15 +110,17 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         expected: peer.progress.expected,
         session_age_ms: session.map(|it| now.since(it.opened).as_millis()),
         deadline_ms: deadline.map(|at| at.since(now).as_millis()),
-        retry_ms: retry_at(peer).map(|at| at.since(now).as_millis()),
+        retry_ms: retry_at(peer, now).map(|at| at.since(now).as_millis()),
         addresses: peer.addresses.clone(),
     }
 }
 
-/// When an idle peer will be asked again.
-fn retry_at(peer: &Peer) -> Option<Instant> {
-    let is_asked = peer.session.is_some() || peer.proof().is_some();
-    peer.retry_at.filter(|_| !is_asked)
+/// When a peer will be asked again, or `now` while a retry is unanswered.
+fn retry_at(peer: &Peer, now: Instant) -> Option<Instant> {
+    match peer.session {
+        Some(_) => peer.retrying.is_some().then_some(now),
+        None => peer.retry_at.filter(|_| peer.proof().is_none()),
+    }
 }
 
 /// A node that vouches for itself vouches for what it holds now.
@@ -126,7 +135,7 @@ fn as_of_now(topic: &Topic, synced: &Synced) -> Synced {
 }
 
 pub(super) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
-    match &peer.outcome {
+    match peer.reported_outcome() {
         Outcome::Unasked => ProviderOutcome::Unasked,
         Outcome::Streaming { .. } => ProviderOutcome::Streaming,
         Outcome::Drained(_) => ProviderOutcome::Drained,
@@ -138,7 +147,7 @@ pub(super) fn outcome_kind(peer: &Peer) -> ProviderOutcome {
 }
 
 fn detail(peer: &Peer) -> String {
-    match &peer.outcome {
+    match peer.reported_outcome() {
         Outcome::Unasked | Outcome::Lost => String::new(),
         Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
         Outcome::Drained(proof) => format!("{} entries", proof.evidence.entries()),

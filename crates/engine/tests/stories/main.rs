@@ -12,6 +12,7 @@ mod hole;
 mod inbound;
 mod periodic;
 mod replay;
+mod retry;
 mod ring;
 
 use std::collections::VecDeque;
