@@ -203,8 +203,9 @@ pub enum PassedOn {
 /// A node lacks write access to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "node {node} may not write in topic {topic}: {why} its owner, {owner}; ask the owner to run \
-     `osier grant {topic} {node}`"
+    "this node may not write in the topic: {why}; ask the owner to run \
+     `osier grant {} {node} --role peer`",
+    topic.short()
 )]
 pub struct NotGranted {
     pub topic: TopicId,
@@ -226,11 +227,9 @@ pub enum NotGrantedBecause {
 impl std::fmt::Display for NotGrantedBecause {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::NeverGranted => "it is granted, and no grant for this node is known here from",
-            Self::Revoked => "it has been revoked by",
-            Self::RevokedMeanwhile => {
-                "it was revoked while the entry was written (which is kept aside) by"
-            }
+            Self::NeverGranted => "it has not received a grant",
+            Self::Revoked => "its grant was revoked",
+            Self::RevokedMeanwhile => "its grant was revoked during the write, which is kept aside",
         })
     }
 }
