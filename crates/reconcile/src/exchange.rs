@@ -8,9 +8,9 @@ use std::ops::{self, ControlFlow};
 use crate::{
     BUCKETS, BUCKETS_MAX, Frame, FrameLimit, Id, Malformed, Misbehaved, Payload, Progress,
     ROUNDS_MAX, Range, ReconcileError, Split, Storage, VERSION,
+    builder::ReplyBuilder,
     limit::RANGE_HEAD_BYTES_MAX,
-    pass::Pass,
-    progress::{Reported, Tally, Watch},
+    progress::{Reported, RoundDiff, StallGuard},
 };
 
 /// How an exchange begins.
@@ -41,11 +41,11 @@ impl Opening {
 
     /// The number of parts that suits a set of `count` items.
     fn buckets_for(&self, count: u64) -> u32 {
-        let room = (self.limit.cut_bytes() - 1) / RANGE_HEAD_BYTES_MAX;
-        let room = u32::try_from(room).unwrap_or(BUCKETS_MAX);
+        let capacity = (self.limit.truncate_at() - 1) / RANGE_HEAD_BYTES_MAX;
+        let capacity = u32::try_from(capacity).unwrap_or(BUCKETS_MAX);
         let items = u32::try_from(count / 16).unwrap_or(BUCKETS_MAX);
-        let most = BUCKETS_MAX.min(room).min(items).max(BUCKETS);
-        self.buckets.clamp(BUCKETS, most)
+        let max = BUCKETS_MAX.min(capacity).min(items).max(BUCKETS);
+        self.buckets.clamp(BUCKETS, max)
     }
 }
 
@@ -64,7 +64,7 @@ impl Default for Opening {
 pub struct Initiator {
     limit: FrameLimit,
     split: Split,
-    watch: Watch,
+    guard: StallGuard,
     reported: Reported,
     ended: bool,
 }
@@ -109,13 +109,13 @@ impl Initiator {
         opening: &Opening,
     ) -> Result<(Self, Vec<u8>), ReconcileError<S::Error>> {
         let count = storage.len().map_err(ReconcileError::Storage)?;
-        let frame = Pass::new(storage, opening.limit, opening.split)
-            .and_then(|pass| pass.open(opening.buckets_for(count)))
+        let frame = ReplyBuilder::new(storage, opening.limit, opening.split)
+            .and_then(|builder| builder.open(opening.buckets_for(count)))
             .map_err(ReconcileError::Storage)?;
         let initiator = Self {
             limit: opening.limit,
             split: opening.split,
-            watch: Watch::new(opening.rounds_max),
+            guard: StallGuard::new(opening.rounds_max),
             reported: Reported::default(),
             ended: false,
         };
@@ -144,7 +144,7 @@ impl Initiator {
 
     /// How many replies have been read.
     pub const fn rounds(&self) -> u32 {
-        self.watch.rounds()
+        self.guard.rounds()
     }
 
     fn read<S: Storage + ?Sized>(
@@ -153,45 +153,45 @@ impl Initiator {
         reply: &[u8],
     ) -> Result<Progress, ReconcileError<S::Error>> {
         let frame = decode_reply(reply)?;
-        self.watch.received(&frame)?;
-        let mut pass =
-            Pass::new(storage, self.limit, self.split).map_err(ReconcileError::Storage)?;
-        let mut tally = Tally::default();
+        self.guard.received(&frame)?;
+        let mut builder =
+            ReplyBuilder::new(storage, self.limit, self.split).map_err(ReconcileError::Storage)?;
+        let mut diff = RoundDiff::default();
         let mut ranges = frame.ranges();
         while let Some(range) = ranges.next_range()? {
-            let step = self.range(storage, &mut pass, &mut tally, &range);
+            let step = self.range(storage, &mut builder, &mut diff, &range);
             if step.map_err(ReconcileError::Storage)?.is_break() {
                 break;
             }
         }
-        let (next, edge) = pass.finish();
+        let (next, edge) = builder.finish();
         let Some(edge) = edge else {
-            return Ok(tally.finish(None));
+            return Ok(diff.finish(None));
         };
-        self.watch.sending(edge)?;
-        self.reported.settle(&tally, &edge);
-        Ok(tally.finish(Some(next)))
+        self.guard.sending(edge)?;
+        self.reported.settle(&diff, &edge);
+        Ok(diff.finish(Some(next)))
     }
 
     fn range<S: Storage + ?Sized>(
         &mut self,
         storage: &S,
-        pass: &mut Pass<'_, S>,
-        tally: &mut Tally,
+        builder: &mut ReplyBuilder<'_, S>,
+        diff: &mut RoundDiff,
         Range { upper, payload }: &Range<'_>,
     ) -> Result<ControlFlow<()>, S::Error> {
-        let ranks = pass.ranks(upper)?;
+        let ranks = builder.ranks(upper)?;
         let end = ranks.end;
         match payload {
-            Payload::Skip => pass.skip(),
-            Payload::Fingerprint(theirs) => pass.compare(upper, ranks, theirs)?,
+            Payload::Skip => builder.skip(),
+            Payload::Fingerprint(theirs) => builder.compare(upper, ranks, theirs)?,
             Payload::Ids(theirs) => {
                 let (have, need) = difference(storage, ranks, theirs)?;
-                self.reported.add_new(tally, *upper, have, need);
-                pass.skip();
+                self.reported.add_new(diff, *upper, have, need);
+                builder.skip();
             }
         }
-        pass.close(upper, end)
+        builder.close(upper, end)
     }
 }
 
@@ -252,31 +252,31 @@ impl Responder {
             Err(Malformed::OtherVersion { .. }) => return Ok(vec![VERSION]),
             decoded => decoded?,
         };
-        let mut pass =
-            Pass::new(storage, self.limit, self.split).map_err(ReconcileError::Storage)?;
+        let mut builder =
+            ReplyBuilder::new(storage, self.limit, self.split).map_err(ReconcileError::Storage)?;
         let mut ranges = frame.ranges();
         while let Some(range) = ranges.next_range()? {
-            let step = answer_range(&mut pass, &range);
+            let step = answer_range(&mut builder, &range);
             if step.map_err(ReconcileError::Storage)?.is_break() {
                 break;
             }
         }
-        Ok(pass.finish().0)
+        Ok(builder.finish().0)
     }
 }
 
 fn answer_range<S: Storage + ?Sized>(
-    pass: &mut Pass<'_, S>,
+    builder: &mut ReplyBuilder<'_, S>,
     Range { upper, payload }: &Range<'_>,
 ) -> Result<ControlFlow<()>, S::Error> {
-    let ranks = pass.ranks(upper)?;
+    let ranks = builder.ranks(upper)?;
     let mut end = ranks.end;
     match payload {
-        Payload::Skip => pass.skip(),
-        Payload::Fingerprint(theirs) => pass.compare(upper, ranks, theirs)?,
-        Payload::Ids(_) => end = pass.list(upper, ranks)?,
+        Payload::Skip => builder.skip(),
+        Payload::Fingerprint(theirs) => builder.compare(upper, ranks, theirs)?,
+        Payload::Ids(_) => end = builder.list(upper, ranks)?,
     }
-    pass.close(upper, end)
+    builder.close(upper, end)
 }
 
 /// A reply in another version ends an initiator's exchange with an error of its own.

@@ -184,9 +184,9 @@ impl<'a> Ranges<'a> {
     fn varint(&mut self, part: Part) -> Result<u64, Malformed> {
         let at = self.at;
         let (value, length) = varint::read(self.rest()).map_err(|fault| match fault {
-            varint::Fault::Truncated => Malformed::Truncated { part, at },
-            varint::Fault::Overflow => Malformed::VarintOverflow { part, at },
-            varint::Fault::Padded => Malformed::VarintPadded { part, at },
+            varint::VarintError::Truncated => Malformed::Truncated { part, at },
+            varint::VarintError::Overflow => Malformed::VarintOverflow { part, at },
+            varint::VarintError::Padded => Malformed::VarintPadded { part, at },
         })?;
         self.at += length;
         Ok(value)

@@ -40,13 +40,13 @@
 //!
 //! Rules are numbered in `specs/08-reconcile.md`; the vectors are `specs/vectors/reconcile.json`.
 
+mod builder;
 mod error;
 mod exchange;
 mod frame;
 mod item;
 mod limit;
 mod memory;
-mod pass;
 mod progress;
 mod split;
 mod storage;

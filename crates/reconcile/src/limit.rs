@@ -19,11 +19,11 @@ pub const LIST_BELOW: u64 = 32;
 
 /// Items of a part that a quick responder ([`crate::Split::QuickResponder`]) aims at: an initiator
 /// splits it by 16, and what differs then is listed.
-pub(crate) const QUICK_PART: u64 = 1024;
+pub(crate) const QUICK_BUCKET_ITEMS: u64 = 1024;
 
 /// The most parts that it splits a range into: as many as the smallest frame holds, whatever their
 /// bounds.
-pub(crate) const QUICK_PARTS_MAX: u64 = 60;
+pub(crate) const QUICK_BUCKETS_MAX: u64 = 60;
 
 /// A range with fewer items is listed by it: 3 KiB of ids cost less than another round.
 pub(crate) const QUICK_LIST_BELOW: u64 = 96;
@@ -59,8 +59,8 @@ pub const ROUNDS_MAX: u32 = 1 << 20;
 const _: () = {
     let cut = FRAME_LIMIT_BYTES_MIN as u64 - FRAME_RESERVE_BYTES as u64;
     let head = RANGE_HEAD_BYTES_MAX as u64;
-    assert!(BUCKETS as u64 <= QUICK_PARTS_MAX && LIST_BELOW <= QUICK_LIST_BELOW);
-    assert!((QUICK_PARTS_MAX + 1) * head < cut);
+    assert!(BUCKETS as u64 <= QUICK_BUCKETS_MAX && LIST_BELOW <= QUICK_LIST_BELOW);
+    assert!((QUICK_BUCKETS_MAX + 1) * head < cut);
     assert!(2 * head + QUICK_LIST_BELOW * 32 < cut);
 };
 
@@ -123,7 +123,7 @@ impl FrameLimit {
     }
 
     /// The length up to which a frame is written before it is cut.
-    pub(crate) const fn cut_bytes(self) -> usize {
+    pub(crate) const fn truncate_at(self) -> usize {
         match self.0 {
             None => usize::MAX,
             Some(bytes) => bytes - FRAME_RESERVE_BYTES,

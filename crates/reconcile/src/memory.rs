@@ -13,7 +13,7 @@ use crate::{
     Frame, FrameLimit, Id, Item, Malformed, Misbehaved, Progress, ROUNDS_MAX, ReconcileError,
     VERSION,
     exchange::decode_reply,
-    progress::{Watch, first_open},
+    progress::{StallGuard, first_open},
 };
 
 type Engine = Negentropy<'static, NegentropyStorageVector>;
@@ -22,7 +22,7 @@ type Engine = Negentropy<'static, NegentropyStorageVector>;
 #[derive(Debug)]
 pub struct MemoryInitiator {
     engine: Engine,
-    watch: Watch,
+    guard: StallGuard,
     // All of it: the set is small.
     have: BTreeSet<Id>,
     need: BTreeSet<Id>,
@@ -43,7 +43,7 @@ impl MemoryInitiator {
         let frame = engine.initiate().map_err(ReconcileError::Storage)?;
         let initiator = Self {
             engine,
-            watch: Watch::new(ROUNDS_MAX),
+            guard: StallGuard::new(ROUNDS_MAX),
             have: BTreeSet::new(),
             need: BTreeSet::new(),
             ended: false,
@@ -67,12 +67,12 @@ impl MemoryInitiator {
 
     /// How many replies have been read.
     pub const fn rounds(&self) -> u32 {
-        self.watch.rounds()
+        self.guard.rounds()
     }
 
     fn read(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
         let frame = decode_reply(reply)?;
-        self.watch.received(&frame)?;
+        self.guard.received(&frame)?;
         let (mut have, mut need) = (Vec::new(), Vec::new());
         let next = self
             .engine
@@ -81,7 +81,7 @@ impl MemoryInitiator {
         if let Some(next) = &next
             && let Some(edge) = first_open(&Frame::decode(next)?)?
         {
-            self.watch.sending(edge)?;
+            self.guard.sending(edge)?;
         }
         let mut progress = Progress {
             next,

@@ -29,14 +29,14 @@ pub struct Progress {
 /// [`STALL_ROUNDS_MAX`] rounds, since the leftmost open range is never cut from a frame and is
 /// divided by both ends in each round.
 #[derive(Debug, Clone)]
-pub(crate) struct Watch {
+pub(crate) struct StallGuard {
     edge: Bound,
     rounds: u32,
     rounds_max: u32,
     rounds_stalled: u32,
 }
 
-impl Watch {
+impl StallGuard {
     pub(crate) const fn new(rounds_max: u32) -> Self {
         Self {
             edge: Bound::ZERO,
@@ -122,7 +122,7 @@ pub(crate) fn first_open(frame: &Frame<'_>) -> Result<Option<Bound>, Malformed> 
 
 /// What one reply told so far, range by range.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct RoundDiff {
     pub(crate) have: Vec<Id>,
     pub(crate) need: Vec<Id>,
     spans: Vec<Span>,
@@ -136,7 +136,7 @@ struct Span {
     need_end: usize,
 }
 
-impl Tally {
+impl RoundDiff {
     /// Adds what a range that ends at `upper` differs in.
     fn add(&mut self, upper: Bound, mut have: Vec<Id>, mut need: Vec<Id>) {
         if have.is_empty() && need.is_empty() {
@@ -179,26 +179,26 @@ impl Reported {
     /// Adds to the tally what has not been reported in an earlier round.
     pub(crate) fn add_new(
         &mut self,
-        tally: &mut Tally,
+        diff: &mut RoundDiff,
         upper: Bound,
         have: Vec<Id>,
         need: Vec<Id>,
     ) {
-        let have = without_known(&mut self.have, have, upper);
-        let need = without_known(&mut self.need, need, upper);
-        tally.add(upper, have, need);
+        let have = drop_reported(&mut self.have, have, upper);
+        let need = drop_reported(&mut self.need, need, upper);
+        diff.add(upper, have, need);
     }
 
     /// Ends a round after which the open part begins at `edge`: notes what may come up again,
     /// forgets what cannot.
-    pub(crate) fn settle(&mut self, tally: &Tally, edge: &Bound) {
+    pub(crate) fn settle(&mut self, diff: &RoundDiff, edge: &Bound) {
         self.have.retain(|_, upper| *upper > *edge);
         self.need.retain(|_, upper| *upper > *edge);
         let (mut have_from, mut need_from) = (0, 0);
-        for span in &tally.spans {
+        for span in &diff.spans {
             if span.upper > *edge {
-                let have = tally.have.get(have_from..span.have_end);
-                let need = tally.need.get(need_from..span.need_end);
+                let have = diff.have.get(have_from..span.have_end);
+                let need = diff.need.get(need_from..span.need_end);
                 let noted = |id: &Id| (*id, span.upper);
                 self.have.extend(have.into_iter().flatten().map(noted));
                 self.need.extend(need.into_iter().flatten().map(noted));
@@ -208,7 +208,7 @@ impl Reported {
     }
 }
 
-fn without_known(known: &mut BTreeMap<Id, Bound>, mut found: Vec<Id>, upper: Bound) -> Vec<Id> {
+fn drop_reported(known: &mut BTreeMap<Id, Bound>, mut found: Vec<Id>, upper: Bound) -> Vec<Id> {
     found.retain(|id| match known.get_mut(id) {
         Some(last) => {
             *last = upper.max(*last);

@@ -2,7 +2,7 @@
 
 use crate::{
     BUCKETS, LIST_BELOW,
-    limit::{QUICK_LIST_BELOW, QUICK_PART, QUICK_PARTS_MAX},
+    limit::{QUICK_BUCKET_ITEMS, QUICK_BUCKETS_MAX, QUICK_LIST_BELOW},
 };
 
 /// How a range whose fingerprints differ goes on. Both ends may choose for themselves: the wire is
@@ -23,7 +23,7 @@ pub enum Split {
 
 impl Split {
     /// Whether a range of so many items is listed.
-    pub(crate) fn lists(self, count: u64) -> bool {
+    pub(crate) fn sends_ids(self, count: u64) -> bool {
         count
             < match self {
                 Self::Reference => LIST_BELOW,
@@ -34,7 +34,7 @@ impl Split {
     }
 
     /// The parts of a range of so many items, which is not to be listed.
-    pub(crate) fn parts_of(self, count: u64) -> u64 {
+    pub(crate) fn buckets_for(self, count: u64) -> u64 {
         match self {
             Self::Reference => u64::from(BUCKETS),
             // A part costs 22 bytes and an id 32, so a range that will be listed next goes into
@@ -43,7 +43,9 @@ impl Split {
                 let last = (count.saturating_mul(3) / 2).isqrt() + 1;
                 last.min(8).min(count)
             }
-            Self::QuickResponder => (count / QUICK_PART).clamp(u64::from(BUCKETS), QUICK_PARTS_MAX),
+            Self::QuickResponder => {
+                (count / QUICK_BUCKET_ITEMS).clamp(u64::from(BUCKETS), QUICK_BUCKETS_MAX)
+            }
         }
     }
 }
@@ -62,9 +64,9 @@ mod tests {
         ];
         for split in all {
             for count in (0..10_000).chain([u64::MAX]) {
-                let parts = split.parts_of(count);
+                let parts = split.buckets_for(count);
                 assert!(
-                    split.lists(count) || (2..=count).contains(&parts),
+                    split.sends_ids(count) || (2..=count).contains(&parts),
                     "{split:?} {count}"
                 );
             }

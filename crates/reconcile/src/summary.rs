@@ -194,7 +194,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_added_can_be_taken_away(ids in prop::collection::vec(any::<Id>(), 0..20)) {
+        fn remove_undoes_insert(ids in prop::collection::vec(any::<Id>(), 0..20)) {
             let mut summary = Summary::EMPTY;
             for id in &ids {
                 summary.insert(id);

@@ -9,16 +9,16 @@ pub(crate) fn write(out: &mut Vec<u8>, value: u64) {
     let digits = usize::try_from((u64::BITS - value.leading_zeros()).div_ceil(7))
         .expect("at most 10")
         .max(1);
-    for place in (0..digits).rev() {
-        let digit = (value >> (7 * place)) & 0x7f;
-        let more = if place > 0 { 0x80 } else { 0 };
+    for position in (0..digits).rev() {
+        let digit = (value >> (7 * position)) & 0x7f;
+        let more = if position > 0 { 0x80 } else { 0 };
         out.push(u8::try_from(digit).expect("7 bits") | more);
     }
 }
 
 /// Why bytes are not a varint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(crate) enum VarintError {
     /// The bytes end on a digit that announces another.
     Truncated,
     /// The number needs more than 64 bits.
@@ -28,21 +28,21 @@ pub(crate) enum Fault {
 }
 
 /// Reads one varint from the front; returns it and how many bytes it took.
-pub(crate) fn read(bytes: &[u8]) -> Result<(u64, usize), Fault> {
+pub(crate) fn read(bytes: &[u8]) -> Result<(u64, usize), VarintError> {
     let mut value: u64 = 0;
     for (index, byte) in bytes.iter().enumerate() {
         if index == 0 && *byte == 0x80 {
-            return Err(Fault::Padded);
+            return Err(VarintError::Padded);
         }
         if value > u64::MAX >> 7 {
-            return Err(Fault::Overflow);
+            return Err(VarintError::Overflow);
         }
         value = (value << 7) | u64::from(byte & 0x7f);
         if byte & 0x80 == 0 {
             return Ok((value, index + 1));
         }
     }
-    Err(Fault::Truncated)
+    Err(VarintError::Truncated)
 }
 
 #[cfg(test)]
@@ -67,20 +67,20 @@ mod tests {
 
     #[test]
     fn faults_are_told_apart() {
-        assert_eq!(read(&[]), Err(Fault::Truncated));
-        assert_eq!(read(&[0x81, 0x80]), Err(Fault::Truncated));
-        assert_eq!(read(&[0x80, 0x01]), Err(Fault::Padded));
+        assert_eq!(read(&[]), Err(VarintError::Truncated));
+        assert_eq!(read(&[0x81, 0x80]), Err(VarintError::Truncated));
+        assert_eq!(read(&[0x80, 0x01]), Err(VarintError::Padded));
         // 2^64: one more than fits.
         let mut over = vec![0x82];
         over.extend([0x80; 8]);
         over.push(0x00);
-        assert_eq!(read(&over), Err(Fault::Overflow));
-        assert_eq!(read(&[0xff; 4096]), Err(Fault::Overflow));
+        assert_eq!(read(&over), Err(VarintError::Overflow));
+        assert_eq!(read(&[0xff; 4096]), Err(VarintError::Overflow));
     }
 
     proptest! {
         #[test]
-        fn what_is_written_is_read(value: u64, tail: Vec<u8>) {
+        fn varints_round_trip(value: u64, tail: Vec<u8>) {
             let mut bytes = written(value);
             let length = bytes.len();
             bytes.extend(tail);
@@ -88,7 +88,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_read_is_what_would_be_written(bytes: Vec<u8>) {
+        fn accepted_encodings_are_canonical(bytes: Vec<u8>) {
             if let Ok((value, length)) = read(&bytes) {
                 prop_assert_eq!(&bytes[..length], &written(value)[..]);
             }

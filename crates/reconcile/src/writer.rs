@@ -14,12 +14,12 @@ pub struct FrameWriter {
 
 /// A point to come back to.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Mark {
+pub(crate) struct Checkpoint {
     length: usize,
     last_time: u64,
 }
 
-impl Mark {
+impl Checkpoint {
     /// How many bytes stood before the mark.
     pub(crate) const fn length(self) -> usize {
         self.length
@@ -78,17 +78,17 @@ impl FrameWriter {
         self.bytes
     }
 
-    pub(crate) const fn mark(&self) -> Mark {
-        Mark {
+    pub(crate) const fn checkpoint(&self) -> Checkpoint {
+        Checkpoint {
             length: self.bytes.len(),
             last_time: self.last_time,
         }
     }
 
     /// Forgets what was written since the mark.
-    pub(crate) fn rewind(&mut self, mark: Mark) {
-        self.bytes.truncate(mark.length);
-        self.last_time = mark.last_time;
+    pub(crate) fn rewind(&mut self, checkpoint: Checkpoint) {
+        self.bytes.truncate(checkpoint.length);
+        self.last_time = checkpoint.last_time;
     }
 
     fn bound(&mut self, bound: &Bound) {

@@ -48,14 +48,14 @@ proptest! {
     #![proptest_config(cases(48))]
 
     #[test]
-    fn every_pairing_says_the_same_and_finds_the_difference(
+    fn every_pairing_sends_the_same_frames_and_finds_the_difference(
         sets in sets(),
         asking in limits(),
         answering in limits(),
     ) {
         let opening = Opening::new(asking);
-        let outcomes = PAIRINGS.map(|(asker, answerer)| {
-            run(&sets, (asker, &opening), (answerer, answering))
+        let outcomes = PAIRINGS.map(|(initiator, responder)| {
+            run(&sets, (initiator, &opening), (responder, answering))
         });
         for outcome in &outcomes {
             assert_difference(&sets, outcome);
@@ -71,8 +71,8 @@ proptest! {
         limit in limits(),
     ) {
         let sets = Sets::new(seed, count, 0, 0, times);
-        for (asker, answerer) in PAIRINGS {
-            let outcome = run(&sets, (asker, &Opening::new(limit)), (answerer, limit));
+        for (initiator, responder) in PAIRINGS {
+            let outcome = run(&sets, (initiator, &Opening::new(limit)), (responder, limit));
             prop_assert_eq!(outcome.rounds, 1);
             assert_difference(&sets, &outcome);
         }
@@ -85,8 +85,8 @@ proptest! {
         buckets in 0..=BUCKETS_MAX + 1,
     ) {
         let opening = Opening { buckets, ..Opening::new(limit) };
-        for answerer in [Engine::Ours, Engine::Crate] {
-            let outcome = run(&sets, (Engine::Ours, &opening), (answerer, limit));
+        for responder in [Engine::Ours, Engine::Crate] {
+            let outcome = run(&sets, (Engine::Ours, &opening), (responder, limit));
             assert_difference(&sets, &outcome);
         }
     }

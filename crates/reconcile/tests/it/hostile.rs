@@ -39,7 +39,7 @@ fn broken(outcome: &Outcome) -> Option<Misbehaved> {
 }
 
 #[test]
-fn a_peer_that_never_agrees_is_left() {
+fn a_stalling_peer_ends_the_exchange() {
     let set = Sets::new(1, 10_000, 0, 0, 1_000).left;
     let mut writer = FrameWriter::new();
     writer.fingerprint(&Bound::INFINITY, &[0; 16]);
@@ -50,7 +50,7 @@ fn a_peer_that_never_agrees_is_left() {
 }
 
 #[test]
-fn a_peer_that_creeps_is_left_when_the_rounds_are_used_up() {
+fn a_slow_peer_hits_the_round_limit() {
     let set = Sets::new(1, 100, 0, 0, 1_000).left;
     let opening = Opening {
         rounds_max: 500,
@@ -97,7 +97,7 @@ fn an_id_listed_twice_in_a_reply_is_needed_once() {
 }
 
 #[test]
-fn a_responder_answers_only_so_often() {
+fn a_responder_enforces_its_round_limit() {
     let set = Sets::new(1, 10, 0, 0, 1_000).left;
     let mut responder = Responder::with_rounds_max(FrameLimit::NONE, 2);
     for _ in 0..2 {

@@ -49,14 +49,14 @@ impl Storage for Seamed<'_> {
 /// Runs the reference's initiator against a quick responder; how many rounds it took, and what was
 /// found.
 fn run(sets: &Sets, limit: FrameLimit, chunk: u64) -> (u32, [Vec<[u8; 32]>; 2]) {
-    let (mut asker, mut frame) =
+    let (mut initiator, mut frame) =
         MemoryInitiator::start(sets.left.as_slice(), limit).expect("the crate starts");
     let mut responder = Responder::new(limit).with_split(Split::QuickResponder);
     let (mut have, mut need) = (Vec::new(), Vec::new());
     loop {
         let set = Seamed(&sets.right, chunk);
         let reply = responder.answer(&set, &frame).expect("an honest frame");
-        let progress = asker.reconcile(&reply).expect("an honest reply");
+        let progress = initiator.reconcile(&reply).expect("an honest reply");
         have.extend(progress.have);
         need.extend(progress.need);
         match progress.next {

@@ -83,12 +83,12 @@ pub(crate) enum Engine {
     Crate,
 }
 
-pub(crate) enum Asker<'s> {
+pub(crate) enum AnyInitiator<'s> {
     Ours(Initiator, &'s VectorStorage),
     Crate(MemoryInitiator),
 }
 
-impl<'s> Asker<'s> {
+impl<'s> AnyInitiator<'s> {
     pub(crate) fn start(
         engine: Engine,
         set: &'s VectorStorage,
@@ -115,12 +115,12 @@ impl<'s> Asker<'s> {
     }
 }
 
-pub(crate) enum Answerer<'s> {
+pub(crate) enum AnyResponder<'s> {
     Ours(Responder, &'s VectorStorage),
     Crate(MemoryResponder),
 }
 
-impl<'s> Answerer<'s> {
+impl<'s> AnyResponder<'s> {
     pub(crate) fn new(engine: Engine, set: &'s VectorStorage, limit: FrameLimit) -> Self {
         match engine {
             Engine::Ours => Self::Ours(Responder::new(limit), set),
@@ -155,8 +155,8 @@ pub(crate) fn run(
     (asking, opening): (Engine, &Opening),
     (answering, limit): (Engine, FrameLimit),
 ) -> Outcome {
-    let (mut asker, first) = Asker::start(asking, &sets.left, opening);
-    let mut answerer = Answerer::new(answering, &sets.right, limit);
+    let (mut initiator, first) = AnyInitiator::start(asking, &sets.left, opening);
+    let mut responder = AnyResponder::new(answering, &sets.right, limit);
     let mut outcome = Outcome::default();
     let mut next = Some(first);
     let enough = rounds_enough(
@@ -167,11 +167,13 @@ pub(crate) fn run(
     while let Some(frame) = next {
         assert!(outcome.rounds < enough, "no end after {enough} rounds");
         assert_within(&frame, opening.limit);
-        let reply = answerer
+        let reply = responder
             .answer(&frame)
             .expect("an honest frame is answered");
         assert_within(&reply, limit);
-        let progress = asker.reconcile(&reply).expect("an honest reply is read");
+        let progress = initiator
+            .reconcile(&reply)
+            .expect("an honest reply is read");
         outcome.frames.extend([frame, reply]);
         outcome.rounds += 1;
         outcome.have.extend(progress.have);

@@ -105,7 +105,7 @@ fn a_larger_first_split_saves_a_round() {
 /// Ten items missing on each side, at two sizes: what a session's ranges cost (`SES-8`). A million
 /// items take about a second to make and sort.
 #[test]
-fn twenty_places_that_differ_cost_under_twenty_kilobytes() {
+fn twenty_differences_cost_under_twenty_kilobytes() {
     for (count, rounds_max) in [(100_000, 2), (1_000_000, 3)] {
         let sets = Sets::new(7, count, 10, 10, 1 << 40);
         let opening = Opening {

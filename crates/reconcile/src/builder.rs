@@ -3,10 +3,12 @@
 
 use std::ops::{ControlFlow, Range};
 
-use crate::{Bound, Fingerprint, FrameLimit, FrameWriter, Id, Item, Split, Storage, writer::Mark};
+use crate::{
+    Bound, Fingerprint, FrameLimit, FrameWriter, Id, Item, Split, Storage, writer::Checkpoint,
+};
 
 /// The answer to one frame in the making.
-pub(crate) struct Pass<'s, S: ?Sized> {
+pub(crate) struct ReplyBuilder<'s, S: ?Sized> {
     storage: &'s S,
     limit: FrameLimit,
     split: Split,
@@ -14,7 +16,7 @@ pub(crate) struct Pass<'s, S: ?Sized> {
     end: u64,
     out: FrameWriter,
     // The part of `out` that a cut leaves standing, and the rank up to which it speaks.
-    kept: Mark,
+    kept: Checkpoint,
     kept_rank: u64,
     // Where the range at hand begins, by rank and by bound.
     lower: u64,
@@ -25,7 +27,7 @@ pub(crate) struct Pass<'s, S: ?Sized> {
     edge: Option<Bound>,
 }
 
-impl<'s, S: Storage + ?Sized> Pass<'s, S> {
+impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
     pub(crate) fn new(storage: &'s S, limit: FrameLimit, split: Split) -> Result<Self, S::Error> {
         let out = FrameWriter::new();
         Ok(Self {
@@ -33,7 +35,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
             limit,
             split,
             end: storage.rank(&Bound::INFINITY)?,
-            kept: out.mark(),
+            kept: out.checkpoint(),
             out,
             kept_rank: 0,
             lower: 0,
@@ -46,7 +48,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
     /// The first frame of an exchange: everything, split.
     pub(crate) fn open(mut self, buckets: u32) -> Result<Vec<u8>, S::Error> {
         let all = 0..self.end;
-        if self.split.lists(self.end) {
+        if self.split.sends_ids(self.end) {
             self.list_all(&Bound::INFINITY, all)?;
         } else {
             self.split(&Bound::INFINITY, all, u64::from(buckets).min(self.end))?;
@@ -79,10 +81,10 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
         }
         self.flush_skip();
         let count = ranks.end - ranks.start;
-        if self.split.lists(count) {
+        if self.split.sends_ids(count) {
             return self.list_all(upper, ranks);
         }
-        self.split(upper, ranks, self.split.parts_of(count))
+        self.split(upper, ranks, self.split.buckets_for(count))
     }
 
     /// Answers an id list with the own ids, as many as fit; returns the rank up to which it got.
@@ -91,16 +93,18 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
     /// The own range is not walked beyond what is written: which ids differ is the initiator's
     /// business.
     pub(crate) fn list(&mut self, upper: &Bound, ranks: Range<u64>) -> Result<u64, S::Error> {
-        let room = self.limit.cut_bytes().saturating_sub(self.out.len()) / 32;
-        let room = u64::try_from(room).unwrap_or(u64::MAX).saturating_add(1);
-        let fits = ranks.end - ranks.start <= room;
+        let capacity = self.limit.truncate_at().saturating_sub(self.out.len()) / 32;
+        let capacity = u64::try_from(capacity)
+            .unwrap_or(u64::MAX)
+            .saturating_add(1);
+        let fits = ranks.end - ranks.start <= capacity;
         self.flush_skip();
         let stop = if fits {
             let ids = self.ids(ranks.clone())?;
             self.out.ids(upper, &ids);
             ranks.end
         } else {
-            let stop = ranks.start + room;
+            let stop = ranks.start + capacity;
             let shrunk = Bound::at_item(&self.storage.at(stop)?);
             let ids = self.ids(ranks.start..stop)?;
             self.out.ids(&shrunk, &ids);
@@ -114,7 +118,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
     /// kept already, the rest of the order goes in as one fingerprint, and the answer is done:
     /// breaks. Rule REC-1.
     pub(crate) fn close(&mut self, upper: &Bound, rank: u64) -> Result<ControlFlow<()>, S::Error> {
-        if self.out.len() > self.limit.cut_bytes() {
+        if self.out.len() > self.limit.truncate_at() {
             self.out.rewind(self.kept);
             // The receiver takes this range to begin where the last one written ends.
             let rest = self.storage.summary(self.kept_rank..self.end)?;
@@ -135,7 +139,7 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
     }
 
     fn keep(&mut self, rank: u64) {
-        self.kept = self.out.mark();
+        self.kept = self.out.checkpoint();
         self.kept_rank = rank;
     }
 
@@ -159,16 +163,16 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
 
     /// Many items are split into so many parts of equal size, the first ones larger by one while
     /// there is a remainder; or of nearly equal size, where that costs less.
-    fn split(&mut self, upper: &Bound, ranks: Range<u64>, parts: u64) -> Result<(), S::Error> {
+    fn split(&mut self, upper: &Bound, ranks: Range<u64>, buckets: u64) -> Result<(), S::Error> {
         let count = ranks.end - ranks.start;
-        let (size, larger) = (count / parts, count % parts);
+        let (size, larger) = (count / buckets, count % buckets);
         let (mut start, mut next) = (ranks.start, ranks.start);
-        for part in 0..parts {
-            next += size + u64::from(part < larger);
+        for bucket in 0..buckets {
+            next += size + u64::from(bucket < larger);
             let (end, bound) = if next == ranks.end {
                 (next, *upper)
             } else {
-                self.cut_near(next, (size - 1) / 2)?
+                self.boundary_near(next, (size - 1) / 2)?
             };
             let summary = self.storage.summary(start..end)?;
             self.out.fingerprint(&bound, &summary.fingerprint());
@@ -179,9 +183,9 @@ impl<'s, S: Storage + ?Sized> Pass<'s, S> {
 
     /// Where a part ends that should end at `rank`: at a seam of the storage, if there is one
     /// within `reach`. A reach of less than half a part keeps the parts in order.
-    fn cut_near(&self, rank: u64, reach: u64) -> Result<(u64, Bound), S::Error> {
+    fn boundary_near(&self, rank: u64, tolerance: u64) -> Result<(u64, Bound), S::Error> {
         let seam = self.storage.seam(rank)?;
-        match seam.filter(|(seam, _)| seam.abs_diff(rank) <= reach) {
+        match seam.filter(|(seam, _)| seam.abs_diff(rank) <= tolerance) {
             Some(seam) => Ok(seam),
             None => Ok((rank, self.bound_at(rank)?)),
         }
