@@ -114,12 +114,12 @@ impl Author {
         let Some(seq) = seq else {
             return Ok(None);
         };
-        let gone = table
+        let removed = table
             .remove(&key::tip(no, self.row.number, seq, hash))?
             .is_some();
-        self.row.overflow -= u64::from(gone);
-        self.changed |= gone;
-        Ok(gone.then_some(seq))
+        self.row.overflow -= u64::from(removed);
+        self.changed |= removed;
+        Ok(removed.then_some(seq))
     }
 
     /// The smallest tip of the `tip` table moves up.
@@ -168,7 +168,7 @@ impl Author {
     }
 
     /// Notes an entry's seq.
-    pub(crate) fn saw(&mut self, seq: Seq) {
+    pub(crate) fn record_seq(&mut self, seq: Seq) {
         self.changed |= seq.get() > self.row.max_seq;
         self.row.max_seq = self.row.max_seq.max(seq.get());
     }

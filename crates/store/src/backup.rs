@@ -12,7 +12,7 @@ use redb::{Builder, ReadTransaction, WriteTransaction, backends::FileBackend};
 use crate::{
     error::{Cause, StoreError, StoreFault},
     note,
-    open::{beside, name, private},
+    open::{private, publish, with_suffix},
     projection::Projection,
     schema,
     store::Store,
@@ -40,7 +40,7 @@ impl Store {
     /// The file is there already or on its way, or a disk is at fault.
     pub fn backup(&self, to: &Path) -> Result<BackupReport, StoreError> {
         let failed = |cause| StoreError::new("write a backup to", to, cause);
-        let _under_way = UnderWay::begin(self, to).map_err(failed)?;
+        let _guard = BackupGuard::begin(self, to).map_err(failed)?;
         let txn = self.begin_read()?;
         // The copy may be put in place by hand, when this node has gone on (`STO-22`).
         copy(&txn, self.projections(), to, note::clear_all_completeness).map_err(failed)
@@ -49,12 +49,12 @@ impl Store {
 
 /// A backup that is under way: another one to the same file would only take room. Whoever asked for
 /// the first one may be gone, and ask again.
-struct UnderWay<'a> {
+struct BackupGuard<'a> {
     store: &'a Store,
     to: &'a Path,
 }
 
-impl<'a> UnderWay<'a> {
+impl<'a> BackupGuard<'a> {
     fn begin(store: &'a Store, to: &'a Path) -> Result<Self, Cause> {
         if store.backups().insert(to.to_owned()) {
             return Ok(Self { store, to });
@@ -64,7 +64,7 @@ impl<'a> UnderWay<'a> {
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for BackupGuard<'_> {
     fn drop(&mut self) {
         self.store.backups().remove(self.to);
     }
@@ -81,12 +81,14 @@ pub(crate) fn copy(
     edit: Edit,
 ) -> Result<BackupReport, Cause> {
     if to.try_exists()? {
-        return Err(taken());
+        return Err(already_exists());
     }
-    let (part, file) = new_part(to)?;
+    let (part, file) = create_temporary(to)?;
     let copied = write(txn, projections, file, edit).and_then(|rows| {
-        let named = name(&part, to)?;
-        named.then_some(BackupReport { rows }).ok_or_else(taken)
+        let published = publish(&part, to)?;
+        published
+            .then_some(BackupReport { rows })
+            .ok_or_else(already_exists)
     });
     if copied.is_err() {
         // What is left of a failed copy is of no use; that it cannot be removed is not the news.
@@ -95,16 +97,16 @@ pub(crate) fn copy(
     copied
 }
 
-fn taken() -> Cause {
+fn already_exists() -> Cause {
     let text = "there is a file of that name; give another name".to_owned();
     StoreFault::Misuse(text).into()
 }
 
 /// A file that nobody else writes to, beside the one that it becomes.
-fn new_part(to: &Path) -> Result<(PathBuf, File), Cause> {
+fn create_temporary(to: &Path) -> Result<(PathBuf, File), Cause> {
     let mut number = 0_u32;
     loop {
-        let part = beside(to, &format!(".part-{}-{number}", std::process::id()));
+        let part = with_suffix(to, &format!(".part-{}-{number}", std::process::id()));
         match private().create_new(true).open(&part) {
             Ok(file) => return Ok((part, file)),
             // Another copy, or what a crash has left of one.

@@ -111,9 +111,9 @@ pub struct Committed {
 impl Committed {
     /// Entries that were not held before, over all topics.
     pub fn new_entries(&self) -> usize {
-        let fates = self.topics.values().flat_map(|topic| &topic.entries);
-        fates
-            .filter(|(_, fate)| matches!(fate, InsertOutcome::New(_)))
+        let outcomes = self.topics.values().flat_map(|topic| &topic.entries);
+        outcomes
+            .filter(|(_, outcome)| matches!(outcome, InsertOutcome::New(_)))
             .count()
     }
 }

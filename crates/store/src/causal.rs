@@ -3,47 +3,51 @@
 
 use osier_core::{Entry, Verified};
 
-use crate::commit::Places;
+use crate::commit::Positions;
 
 /// Places of `entries` named by `fresh`, which ascends, in causal order. `places` has them by hash.
 /// Hash links cannot form a circle.
-pub(crate) fn order(entries: &[Verified<Entry>], fresh: Vec<usize>, places: &Places) -> Vec<usize> {
+pub(crate) fn order(
+    entries: &[Verified<Entry>],
+    new: Vec<usize>,
+    positions: &Positions,
+) -> Vec<usize> {
     // What takes no part counts as placed.
-    let mut placed = vec![true; entries.len()];
-    for &at in &fresh {
-        placed[at] = false;
+    let mut emitted = vec![true; entries.len()];
+    for &at in &new {
+        emitted[at] = false;
     }
     // What an entry names and is in the batch, the first named last.
-    let named = |at: usize| {
+    let links = |at: usize| {
         let links = entries[at].header().links();
-        links.filter_map(|hash| places.get(&hash).copied())
+        links.filter_map(|hash| positions.get(&hash).copied())
     };
     // Nearly every batch is in order: a sender goes by its own log, or by chains.
-    if fresh
+    if new
         .iter()
-        .all(|&at| named(at).all(|named| named < at || placed[named]))
+        .all(|&at| links(at).all(|links| links < at || emitted[links]))
     {
-        return fresh;
+        return new;
     }
-    let mut order = Vec::with_capacity(fresh.len());
-    for &at in &fresh {
+    let mut order = Vec::with_capacity(new.len());
+    for &at in &new {
         // Depth first without recursion: an entry is placed when all that it names has been.
         let mut path = vec![at];
         while let Some(&top) = path.last() {
-            if placed[top] {
+            if emitted[top] {
                 path.pop();
                 continue;
             }
             let before = path.len();
-            path.extend(named(top).filter(|&named| !placed[named]));
+            path.extend(links(top).filter(|&links| !emitted[links]));
             if path.len() == before {
-                placed[top] = true;
+                emitted[top] = true;
                 order.push(top);
                 path.pop();
             }
         }
     }
-    assert_eq!(order.len(), fresh.len(), "every entry is placed once");
+    assert_eq!(order.len(), new.len(), "every entry is placed once");
     order
 }
 
@@ -54,13 +58,13 @@ mod tests {
 
     use super::*;
 
-    fn order(entries: &[Verified<Entry>], fresh: Vec<usize>) -> Vec<usize> {
-        let places = fresh.iter().map(|&at| (entries[at].hash(), at)).collect();
-        super::order(entries, fresh, &places)
+    fn order(entries: &[Verified<Entry>], new: Vec<usize>) -> Vec<usize> {
+        let positions = new.iter().map(|&at| (entries[at].hash(), at)).collect();
+        super::order(entries, new, &positions)
     }
 
     #[test]
-    fn what_is_in_order_stays() {
+    fn an_ordered_batch_is_unchanged() {
         let mut chain = Chain::new(1);
         let entries: Vec<_> = (0..5).map(|_| chain.next(b"x")).collect();
         assert_eq!(order(&entries, vec![0, 2, 3, 4]), [0, 2, 3, 4]);
@@ -85,7 +89,7 @@ mod tests {
 
         /// Authors who depend on each other, in any order.
         #[test]
-        fn every_name_comes_before_its_entry(keys in prop::collection::vec(any::<u32>(), 40)) {
+        fn every_entry_follows_its_links(keys in prop::collection::vec(any::<u32>(), 40)) {
             let mut chains: Vec<_> = (1..=4).map(Chain::new).collect();
             let mut entries: Vec<Verified<Entry>> = Vec::new();
             for (at, key) in keys.iter().enumerate() {

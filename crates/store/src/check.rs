@@ -20,10 +20,10 @@ use crate::{
     error::{Cause, StoreError},
     key::{self, TopicNo},
     note,
-    open::guarded,
+    open::catch_corruption,
     order_index::{self, OrderIndex},
     point,
-    row::Point,
+    row::TopicStats,
     schema::ReadTables,
     snapshot::Snapshot,
     store::Store,
@@ -65,10 +65,10 @@ pub struct Finding {
 }
 
 /// For what the log itself cannot prove.
-pub(crate) const LOST: &str =
+pub(crate) const ADVICE_LOST: &str =
     "restore the store from a backup, or remove the topic and sync it again from peers";
 /// For what follows from the log.
-pub(crate) const DERIVED: &str = "the entries themselves are whole, an index is not; \
+pub(crate) const ADVICE_INDEX: &str = "the entries themselves are whole, an index is not; \
      remove the topic and sync it again, or restore a backup; report it: osier or the disk erred";
 
 impl Store {
@@ -77,7 +77,9 @@ impl Store {
     /// # Errors
     /// When a table cannot be read at all; what can be read and is wrong is a finding.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, StoreError> {
-        self.read("check", |txn| guarded(|| check(self, txn, progress)))
+        self.read("check", |txn| {
+            catch_corruption(|| check(self, txn, progress))
+        })
     }
 }
 
@@ -94,18 +96,18 @@ fn check(
     }
     let mut report = CheckReport::default();
     for (topic, no) in topics {
-        let mut checking = Checking {
+        let mut check = TopicCheck {
             tables: &tables,
             view: Snapshot::take(store, txn, topic)?,
             topic,
             no,
-            point: point::read(&tables.point, no)?,
-            found: Found::default(),
+            stats: point::read(&tables.point, no)?,
+            totals: LogTotals::default(),
             report: &mut report,
             total,
             progress,
         };
-        checking.run()?;
+        check.run()?;
         report.topics += 1;
     }
     progress(total, total);
@@ -114,7 +116,7 @@ fn check(
 
 /// What the log of a topic adds up to.
 #[derive(Debug, Default)]
-struct Found {
+struct LogTotals {
     entries: u64,
     set: osier_core::SetSum,
     body_rows: u64,
@@ -123,19 +125,19 @@ struct Found {
 }
 
 /// One topic under check.
-struct Checking<'a> {
+struct TopicCheck<'a> {
     tables: &'a ReadTables,
     view: Snapshot,
     topic: TopicId,
     no: TopicNo,
-    point: Point,
-    found: Found,
+    stats: TopicStats,
+    totals: LogTotals,
     report: &'a mut CheckReport,
     total: u64,
     progress: &'a mut dyn FnMut(u64, u64),
 }
 
-impl Checking<'_> {
+impl TopicCheck<'_> {
     fn run(&mut self) -> Result<(), Cause> {
         self.check_log()?;
         self.check_counts()?;
@@ -150,8 +152,8 @@ impl Checking<'_> {
         Ok(())
     }
 
-    fn find(&mut self, advice: &'static str, what: String) {
-        if advice != author::FORKS {
+    fn add_finding(&mut self, advice: &'static str, what: String) {
+        if advice != author::ADVICE_FORKS {
             self.report.damaged.insert(self.topic);
         }
         if self.report.findings.len() < FINDINGS_MAX {
@@ -165,10 +167,10 @@ impl Checking<'_> {
         }
     }
 
-    fn expect<T: PartialEq + std::fmt::Debug>(&mut self, what: &str, stored: &T, computed: &T) {
+    fn compare<T: PartialEq + std::fmt::Debug>(&mut self, what: &str, stored: &T, computed: &T) {
         if stored != computed {
-            self.find(
-                DERIVED,
+            self.add_finding(
+                ADVICE_INDEX,
                 format!("{what}: {stored:?} is stored, {computed:?} is right"),
             );
         }
@@ -176,17 +178,17 @@ impl Checking<'_> {
 
     /// Each index has a row for each entry (see `check_log`), and no more.
     fn check_counts(&mut self) -> Result<(), Cause> {
-        let entries = self.found.entries;
+        let entries = self.totals.entries;
         let tables = self.tables;
-        self.expect(
+        self.compare(
             "rows of by_hash",
             &count(&tables.by_hash, self.no)?,
             &entries,
         );
-        self.expect("rows of chain", &count(&tables.chain, self.no)?, &entries);
-        self.expect("rows of order", &count(&tables.order, self.no)?, &entries);
-        let body_rows = self.found.body_rows;
-        self.expect("rows of body", &count(&tables.body, self.no)?, &body_rows);
+        self.compare("rows of chain", &count(&tables.chain, self.no)?, &entries);
+        self.compare("rows of order", &count(&tables.order, self.no)?, &entries);
+        let body_rows = self.totals.body_rows;
+        self.compare("rows of body", &count(&tables.body, self.no)?, &body_rows);
         Ok(())
     }
 
@@ -206,11 +208,11 @@ impl Checking<'_> {
                 None => stray += 1,
             }
         }
-        self.expect("entries without a chunk", &stray, &0);
+        self.compare("entries without a chunk", &stray, &0);
         for (chunk, sum) in chunks.iter().zip(&sums) {
-            self.expect("sum of a chunk", &chunk.sum, sum);
+            self.compare("sum of a chunk", &chunk.sum, sum);
             if sum.count > order_index::CHUNK_MAX {
-                self.find(DERIVED, format!("a chunk has {} entries", sum.count));
+                self.add_finding(ADVICE_INDEX, format!("a chunk has {} entries", sum.count));
             }
         }
         Ok(())
@@ -225,15 +227,15 @@ impl Checking<'_> {
             let kept = Control::parse(&row.bytes).ok();
             let differs = said.is_some() && said != kept;
             if differs || kept.is_none() {
-                self.find(DERIVED, format!("{:?} said something else", row.hash));
+                self.add_finding(ADVICE_INDEX, format!("{:?} said something else", row.hash));
             }
         }
         Ok(())
     }
 
     fn check_point(&mut self) {
-        let (point, set) = (self.point, self.found.set);
-        self.expect("set of entries", &point.set, &set);
+        let (stats, set) = (self.stats, self.totals.set);
+        self.compare("set of entries", &stats.set, &set);
     }
 }
 

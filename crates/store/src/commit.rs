@@ -10,7 +10,7 @@ use osier_core::{
     Entry, EntryHash, EntryHeader, ForkProof, NodeId, OrderKey, Seq, TopicId, Verified,
 };
 use osier_proto::{Lsn, StorePoint};
-use osier_reconcile::Item;
+use osier_reconcile::Item as RangeItem;
 use redb::ReadableTable;
 
 use crate::{
@@ -24,31 +24,31 @@ use crate::{
     frontier_tree::FrontierTree,
     hole::{self, Missing},
     key::{self, TopicNo},
-    lookup::{hash_at, head_at, lsn_of, place_at},
+    lookup::{hash_at, header_at, lsn_of, place_at},
     note,
     order_index::{self, OrderIndex},
     point,
     projection::LogChange,
-    row::{Fork, Point},
+    row::{Fork, TopicStats},
     schema::Tables,
-    store::Writing,
+    store::WriteTxn,
     token, topic, trust, write_acl, write_rows, writer,
 };
 
 /// Writes a batch in the transaction.
-pub(crate) fn run(writing: &mut Writing<'_>, batch: &Batch) -> Result<Committed, Cause> {
+pub(crate) fn run(writing: &mut WriteTxn<'_>, batch: &Batch) -> Result<Committed, Cause> {
     let mut tables = Tables::open(writing.txn)?;
     let mut committed = Committed::default();
     // The owner's words first: what they say decides over the entries.
     let mut words: BTreeMap<TopicId, Vec<&ControlRow>> = BTreeMap::new();
     for (topic, row) in &batch.control {
-        let no = topic::number_or_make(&mut tables, topic)?;
+        let no = topic::number_or_create(&mut tables, topic)?;
         control::put(&mut tables, no, row)?;
         words.entry(*topic).or_default().push(row);
     }
     let named: BTreeSet<TopicId> = batch.topics.keys().chain(words.keys()).copied().collect();
     for topic in named {
-        let no = topic::number_or_make(&mut tables, &topic)?;
+        let no = topic::number_or_create(&mut tables, &topic)?;
         let (entries, words) = (batch.entries(&topic), words.remove(&topic));
         let words = words.unwrap_or_default();
         let done = match writer::owner(&tables.topic, no)? {
@@ -61,15 +61,15 @@ pub(crate) fn run(writing: &mut Writing<'_>, batch: &Batch) -> Result<Committed,
         committed.topics.insert(topic, done);
     }
     for ((topic, provider), row) in &batch.tokens {
-        let no = topic::number_or_make(&mut tables, topic)?;
+        let no = topic::number_or_create(&mut tables, topic)?;
         token::put(&mut tables, no, provider, row)?;
     }
     for (topic, row) in &batch.trust {
-        let no = topic::number_or_make(&mut tables, topic)?;
+        let no = topic::number_or_create(&mut tables, topic)?;
         trust::put(&mut tables, no, row)?;
     }
     for (topic, row) in &batch.notes {
-        let no = topic::number_or_make(&mut tables, topic)?;
+        let no = topic::number_or_create(&mut tables, topic)?;
         note::put(&mut tables, no, row)?;
     }
     Ok(committed)
@@ -77,13 +77,13 @@ pub(crate) fn run(writing: &mut Writing<'_>, batch: &Batch) -> Result<Committed,
 
 /// Stores entries, all of which count.
 pub(crate) fn store_topic(
-    writing: &mut Writing<'_>,
+    writing: &mut WriteTxn<'_>,
     tables: &mut Tables<'_>,
     topic: TopicId,
     no: TopicNo,
     entries: &[Verified<Entry>],
 ) -> Result<CommittedTopic, Cause> {
-    let mut work = Work::start(tables, no, entries)?;
+    let mut work = Pending::start(tables, no, entries)?;
     work.sift(tables)?;
     work.refuse_dropped();
     work.settle_tips(tables)?;
@@ -104,19 +104,19 @@ pub(crate) fn store_topic(
 }
 
 /// Where entries stand in a batch. For looking up only: the order of a hash map is chance.
-pub(crate) type Places = HashMap<EntryHash, usize>;
+pub(crate) type Positions = HashMap<EntryHash, usize>;
 
 /// One topic's part of a transaction.
-pub(crate) struct Work<'b> {
+pub(crate) struct Pending<'b> {
     pub(crate) no: TopicNo,
     pub(crate) entries: &'b [Verified<Entry>],
-    pub(crate) point: Point,
+    pub(crate) point: TopicStats,
     /// What becomes of each entry of the batch; none until it is known.
-    fates: Vec<Option<InsertOutcome>>,
+    outcomes: Vec<Option<InsertOutcome>>,
     /// Entries not held before, by their place in the batch; once placed, in the order of the log.
     fresh: Vec<usize>,
     /// The same by hash, with those that are refused later.
-    places: Places,
+    places: Positions,
     /// Entries below the floor that may have been dropped before.
     refused: Vec<usize>,
     pub(crate) authors: BTreeMap<NodeId, Author>,
@@ -128,7 +128,7 @@ pub(crate) struct Work<'b> {
     words: BTreeSet<EntryHash>,
 }
 
-impl<'b> Work<'b> {
+impl<'b> Pending<'b> {
     fn start(
         tables: &Tables<'_>,
         no: TopicNo,
@@ -144,9 +144,9 @@ impl<'b> Work<'b> {
             entries,
             point,
             words,
-            fates: vec![None; entries.len()],
+            outcomes: vec![None; entries.len()],
             fresh: Vec::new(),
-            places: Places::new(),
+            places: Positions::new(),
             refused: Vec::new(),
             authors: BTreeMap::new(),
             demoted: BTreeSet::new(),
@@ -160,7 +160,7 @@ impl<'b> Work<'b> {
             .entries
             .iter()
             .enumerate()
-            .map(|(at, entry)| (key::place(&entry.order_key()), at))
+            .map(|(at, entry)| (key::clamp(&entry.order_key()), at))
             .collect();
         sorted.sort_unstable();
         let last = order_index::last(&tables.order, self.no)?;
@@ -170,7 +170,7 @@ impl<'b> Work<'b> {
             before = Some(place);
             let may_be_held = last.is_some_and(|last| place <= last);
             if again || may_be_held && tables.order.get(&key::order(self.no, &place))?.is_some() {
-                self.fates[at] = Some(InsertOutcome::Duplicate);
+                self.outcomes[at] = Some(InsertOutcome::Duplicate);
             } else {
                 self.fresh.push(at);
             }
@@ -219,13 +219,13 @@ impl<'b> Work<'b> {
     fn is_below(&self, entry: &Entry) -> bool {
         self.point
             .floor
-            .is_some_and(|floor| key::place(&entry.order_key()) < floor)
+            .is_some_and(|floor| key::clamp(&entry.order_key()) < floor)
             && !self.words.contains(&entry.hash())
     }
 
     fn refuse(&mut self, at: usize) {
         let entry = &self.entries[at];
-        self.fates[at] = Some(InsertOutcome::BelowFloor);
+        self.outcomes[at] = Some(InsertOutcome::BelowFloor);
         self.below.insert(entry.hash());
         let seq = entry.header().seq();
         if let Some(author) = self.authors.get_mut(&entry.header().author()) {
@@ -316,7 +316,7 @@ impl<'b> Work<'b> {
             for (seq, hash) in author.earlier_tips() {
                 let came = self.places.get(&hash).copied();
                 let place = match came {
-                    Some(at) => key::place(&self.entries[at].order_key()),
+                    Some(at) => key::clamp(&self.entries[at].order_key()),
                     None => place_of(tables, self.no, &hash)?,
                 };
                 author.remove_tip(self.no, &mut tables.tip, &hash, Some(seq))?;
@@ -366,7 +366,7 @@ impl<'b> Work<'b> {
         let mut last = self.point.last.get();
         for &at in &self.fresh {
             last += 1;
-            self.fates[at] = Some(InsertOutcome::New(Lsn::new(last)));
+            self.outcomes[at] = Some(InsertOutcome::New(Lsn::new(last)));
         }
         self.point.last = Lsn::new(last);
     }
@@ -374,7 +374,7 @@ impl<'b> Work<'b> {
     /// The entries to store, with their places, ascending.
     pub(crate) fn stored(&self) -> impl Iterator<Item = (Lsn, &'b Verified<Entry>)> + '_ {
         let entries = self.entries;
-        self.fresh.iter().map(move |&at| match self.fates[at] {
+        self.fresh.iter().map(move |&at| match self.outcomes[at] {
             Some(InsertOutcome::New(lsn)) => (lsn, &entries[at]),
             _ => unreachable!("fresh entries have got places"),
         })
@@ -407,7 +407,7 @@ impl<'b> Work<'b> {
                 });
             }
             let (_, last, _) = of_author[of_author.len() - 1];
-            author.saw(last);
+            author.record_seq(last);
         }
         Ok(forked)
     }
@@ -415,7 +415,7 @@ impl<'b> Work<'b> {
     /// Whether an entry is stored with this batch.
     fn has_come(&self, hash: &EntryHash) -> bool {
         let at = self.places.get(hash);
-        at.is_some_and(|&at| matches!(self.fates[at], Some(InsertOutcome::New(_))))
+        at.is_some_and(|&at| matches!(self.outcomes[at], Some(InsertOutcome::New(_))))
     }
 
     /// Closes the holes whose entries have come; which they were, sorted.
@@ -458,7 +458,7 @@ impl<'b> Work<'b> {
 
     fn write(
         &mut self,
-        writing: &mut Writing<'_>,
+        writing: &mut WriteTxn<'_>,
         tables: &mut Tables<'_>,
         topic: TopicId,
     ) -> Result<(), Cause> {
@@ -476,7 +476,7 @@ impl<'b> Work<'b> {
             Some(index) => index,
             None => OrderIndex::load(&tables.chunk, self.no)?.into(),
         };
-        let mut added: Vec<Item> = self
+        let mut added: Vec<RangeItem> = self
             .stored()
             .map(|(_, entry)| osier_proto::range_item(&entry.order_key()))
             .collect();
@@ -550,15 +550,15 @@ impl<'b> Work<'b> {
 
     fn report(
         self,
-        writing: &Writing<'_>,
+        writing: &WriteTxn<'_>,
         forked: Vec<ForkProof>,
         opened: Vec<Lsn>,
         closed: Vec<EntryHash>,
     ) -> CommittedTopic {
-        let fates = self.entries.iter().zip(&self.fates);
+        let outcomes = self.entries.iter().zip(&self.outcomes);
         CommittedTopic {
-            entries: fates
-                .map(|(entry, fate)| (entry.hash(), fate.expect("every entry has a fate")))
+            entries: outcomes
+                .map(|(entry, outcome)| (entry.hash(), outcome.expect("every entry has a fate")))
                 .collect(),
             forked,
             opened,
@@ -581,7 +581,7 @@ impl<'b> Work<'b> {
 pub(crate) fn write_frontier(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    point: &mut TopicStats,
     authors: &BTreeMap<NodeId, Author>,
 ) -> Result<(), Cause> {
     let leaves = authors.iter();
@@ -614,7 +614,7 @@ fn place_of(tables: &Tables<'_>, no: TopicNo, hash: &EntryHash) -> Result<OrderK
 /// The seq of a held entry.
 fn seq_of(tables: &Tables<'_>, no: TopicNo, hash: &EntryHash) -> Result<Option<Seq>, Cause> {
     match lsn_of(&tables.by_hash, &tables.log, no, hash)? {
-        Some(lsn) => Ok(Some(head_at(&tables.log, no, lsn)?.0.seq())),
+        Some(lsn) => Ok(Some(header_at(&tables.log, no, lsn)?.0.seq())),
         None => Ok(None),
     }
 }

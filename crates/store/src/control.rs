@@ -16,7 +16,7 @@ use crate::{
 
 /// Words of the owner that a ring keeps as entries below its floor, for those who join through it.
 /// Only the owner can make it keep so many. Over it: the earliest go.
-pub const WORDS_KEPT_MAX: usize = 4096;
+pub const CONTROLS_KEPT_MAX: usize = 4096;
 
 /// One word of the owner, and the entry that said it.
 #[derive(Clone, PartialEq, Eq)]
@@ -73,7 +73,7 @@ pub(crate) fn kept(
     let (from, to) = bounds(no);
     let mut hashes = Vec::new();
     let rows = table.range::<&[u8; 44]>(&from..=&to)?;
-    for row in rows.rev().take(WORDS_KEPT_MAX) {
+    for row in rows.rev().take(CONTROLS_KEPT_MAX) {
         let (key, _) = row?;
         let mut reader = RowReader::new("control key", &key.value()[12..]);
         hashes.push(reader.hash()?);

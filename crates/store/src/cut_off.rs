@@ -23,17 +23,17 @@ use crate::{
     hole::{self, Missing},
     key::{self, TopicNo},
     log,
-    lookup::{head_at, row_at},
+    lookup::{header_at, row_at},
     order_index::OrderIndex,
     point, quarantine,
-    row::{Fork, HeadRow, Point},
+    row::{Fork, HeadRow, TopicStats},
     schema::Tables,
-    store::Writing,
+    store::WriteTxn,
 };
 
 /// Takes these entries of these authors out; which they were.
 pub(crate) fn run(
-    writing: &mut Writing<'_>,
+    writing: &mut WriteTxn<'_>,
     tables: &mut Tables<'_>,
     topic: TopicId,
     no: TopicNo,
@@ -113,12 +113,12 @@ fn set_aside(
     for places in off.values() {
         let mut entries = Vec::with_capacity(places.len());
         for &lsn in places {
-            let (header, hash) = head_at(&tables.log, no, lsn)?;
+            let (header, hash) = header_at(&tables.log, no, lsn)?;
             gone.insert(hash, header.prev());
             entries.push((header.seq(), lsn));
         }
         entries.sort_unstable();
-        let room = usize::try_from(quarantine::WAITING_PER_AUTHOR_MAX).unwrap_or(usize::MAX);
+        let room = usize::try_from(quarantine::QUARANTINE_PER_AUTHOR_MAX).unwrap_or(usize::MAX);
         // One more than fits, so that it is noted that something was missed.
         for (_, lsn) in entries.into_iter().take(room.saturating_add(1)) {
             let row = row_at(&tables.log, no, lsn)?;
@@ -138,7 +138,7 @@ fn rebuilt(
     no: TopicNo,
     before: &HeadRow,
     gone: &Gone,
-    point: &Point,
+    point: &TopicStats,
 ) -> Result<Option<HeadRow>, Cause> {
     let left = Left::read(tables, no, before)?;
     let (from, to) = tip_bounds(no, before.number);
@@ -198,7 +198,7 @@ impl Left {
         let mut left = Self::default();
         for row in tables.chain.range::<&[u8; 24]>(&from..=&to)? {
             let (_, lsn) = key::seq_lsn_of_chain(row?.0.value());
-            let (header, hash) = head_at(&tables.log, no, lsn)?;
+            let (header, hash) = header_at(&tables.log, no, lsn)?;
             left.all.insert((header.seq(), hash));
             left.named.extend(header.prev());
         }
@@ -222,14 +222,14 @@ impl Left {
 fn name_again(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    point: &mut TopicStats,
     gone: &Gone,
 ) -> Result<(), Cause> {
     let mut missing = Missing::default();
     let (from, to) = (key::log(no, Lsn::START), key::log(no, Lsn::new(u64::MAX)));
     for row in tables.log.range::<&[u8; 12]>(&from..=&to)? {
         let (key, row) = row?;
-        let (header, _) = log::decode_head(row.value())?;
+        let (header, _) = log::decode_header(row.value())?;
         for hash in hole::links(&header).filter(|hash| gone.contains_key(hash)) {
             let awaited = (header.prev() == Some(hash)).then(|| header.author());
             missing.add(hash, key::lsn_of_log(key.value()), awaited);
@@ -243,7 +243,7 @@ fn name_again(
 fn forget(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    point: &mut TopicStats,
     vanished: &[(NodeId, key::AuthorNo)],
 ) -> Result<(), Cause> {
     for (who, number) in vanished {

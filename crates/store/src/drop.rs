@@ -15,9 +15,9 @@ use crate::{
     lookup::row_at,
     order_index::OrderIndex,
     projection::LogChange,
-    row::Point,
+    row::TopicStats,
     schema::Tables,
-    store::Writing,
+    store::WriteTxn,
 };
 
 /// Removes entries, which are no tips, with all their rows; the index without them. The caller
@@ -27,11 +27,11 @@ use crate::{
     reason = "one transaction's state, of two callers"
 )]
 pub(crate) fn drop_entries(
-    writing: &Writing<'_>,
+    writing: &WriteTxn<'_>,
     tables: &mut Tables<'_>,
     topic: TopicId,
     no: TopicNo,
-    point: &mut Point,
+    point: &mut TopicStats,
     authors: &mut BTreeMap<NodeId, Author>,
     index: &OrderIndex,
     places: &[Lsn],
@@ -41,7 +41,7 @@ pub(crate) fn drop_entries(
     let mut items = Vec::new();
     for &lsn in places {
         let row = row_at(&tables.log, no, lsn)?.value().to_vec();
-        let (header, hash) = log::decode_head(&row)?;
+        let (header, hash) = log::decode_header(&row)?;
         if !projections.is_empty() {
             let body = |item| log::body_item(&tables.body, no, lsn, item);
             dropped.push((lsn, log::decode(&row, &body)?));

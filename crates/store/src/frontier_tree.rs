@@ -43,13 +43,13 @@ impl Leaf {
 
 /// The root of a subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Top {
+enum Subtree {
     Empty,
     Leaf([u8; 32]),
     Branch([u8; 32]),
 }
 
-impl Top {
+impl Subtree {
     fn hash(self) -> [u8; 32] {
         match self {
             Self::Empty => [0; 32],
@@ -60,47 +60,47 @@ impl Top {
 
 /// The children of a branch by nibble.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Branch([Top; 16]);
+pub(crate) struct Branch([Subtree; 16]);
 
 impl Branch {
-    const EMPTY: Self = Self([Top::Empty; 16]);
+    const EMPTY: Self = Self([Subtree::Empty; 16]);
 
     fn hash(&self) -> [u8; 32] {
-        frontier_branch(&self.0.map(Top::hash))
+        frontier_branch(&self.0.map(Subtree::hash))
     }
 
     /// 2 bytes: which children are there; 2 bytes: which of them are branches; their hashes.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mask = |wanted: fn(&Top) -> bool| {
-            let bits = self.0.iter().enumerate().filter(|(_, top)| wanted(top));
+        let mask = |wanted: fn(&Subtree) -> bool| {
+            let bits = self.0.iter().enumerate().filter(|(_, child)| wanted(child));
             bits.fold(0_u16, |mask, (at, _)| mask | 1 << at)
         };
         let mut out = Vec::with_capacity(4 + 16 * 32);
-        out.extend_from_slice(&mask(|top| *top != Top::Empty).to_be_bytes());
-        out.extend_from_slice(&mask(|top| matches!(top, Top::Branch(_))).to_be_bytes());
-        for top in self.0.iter().filter(|top| **top != Top::Empty) {
-            out.extend_from_slice(&top.hash());
+        out.extend_from_slice(&mask(|child| *child != Subtree::Empty).to_be_bytes());
+        out.extend_from_slice(&mask(|child| matches!(child, Subtree::Branch(_))).to_be_bytes());
+        for child in self.0.iter().filter(|child| **child != Subtree::Empty) {
+            out.extend_from_slice(&child.hash());
         }
         out
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Cause> {
         let mut reader = RowReader::new(WHAT, bytes);
-        let (there, branches) = (reader.u16()?, reader.u16()?);
+        let (present, branches) = (reader.u16()?, reader.u16()?);
         let mut branch = Self::EMPTY;
-        for (at, top) in branch.0.iter_mut().enumerate() {
-            if there >> at & 1 == 1 {
+        for (at, child) in branch.0.iter_mut().enumerate() {
+            if present >> at & 1 == 1 {
                 let hash = reader.fixed()?;
                 let is_branch = branches >> at & 1 == 1;
-                *top = if is_branch {
-                    Top::Branch(hash)
+                *child = if is_branch {
+                    Subtree::Branch(hash)
                 } else {
-                    Top::Leaf(hash)
+                    Subtree::Leaf(hash)
                 };
             }
         }
         reader.end()?;
-        if branches & !there == 0 {
+        if branches & !present == 0 {
             Ok(branch)
         } else {
             Err(Cause::damaged(WHAT))
@@ -130,34 +130,34 @@ impl<H: ReadableTable<&'static [u8; 36], &'static [u8]>> FrontierTree<'_, '_, H>
             "leaves sorted and unique"
         );
         // Which hash the root had is not looked at, only what it was.
-        let was = match before {
-            0 => Top::Empty,
-            1 => Top::Leaf([0; 32]),
-            _ => Top::Branch([0; 32]),
+        let old = match before {
+            0 => Subtree::Empty,
+            1 => Subtree::Leaf([0; 32]),
+            _ => Subtree::Branch([0; 32]),
         };
-        let fresh = leaves.iter().filter(|leaf| leaf.new).count();
-        let authors = u32::try_from(fresh)
+        let added = leaves.iter().filter(|leaf| leaf.new).count();
+        let authors = u32::try_from(added)
             .ok()
-            .and_then(|fresh| before.checked_add(fresh));
+            .and_then(|added| before.checked_add(added));
         let authors = authors.ok_or(Cause::damaged("number of authors"))?;
-        let top = self.subtree(0, was, leaves)?;
-        Ok((authors, frontier_root(u64::from(authors), &top.hash())))
+        let child = self.subtree(0, old, leaves)?;
+        Ok((authors, frontier_root(u64::from(authors), &child.hash())))
     }
 
     /// Depth is at most 64, the nibbles of an id.
-    fn subtree(&mut self, depth: u8, was: Top, leaves: &[Leaf]) -> Result<Top, Cause> {
+    fn subtree(&mut self, depth: u8, old: Subtree, leaves: &[Leaf]) -> Result<Subtree, Cause> {
         let mut branch = Branch::EMPTY;
         let merged;
         let mut leaves = leaves;
-        match (was, leaves) {
-            (Top::Empty, [one]) => return Ok(Top::Leaf(one.hash)),
-            (Top::Leaf(_), [one]) if !one.new => return Ok(Top::Leaf(one.hash)),
-            (Top::Empty, _) => {}
-            (Top::Leaf(_), _) => {
+        match (old, leaves) {
+            (Subtree::Empty, [one]) => return Ok(Subtree::Leaf(one.hash)),
+            (Subtree::Leaf(_), [one]) if !one.new => return Ok(Subtree::Leaf(one.hash)),
+            (Subtree::Empty, _) => {}
+            (Subtree::Leaf(_), _) => {
                 merged = self.with_old_leaf(depth, leaves)?;
                 leaves = &merged;
             }
-            (Top::Branch(_), _) => branch = self.load(depth, &leaves[0].author)?,
+            (Subtree::Branch(_), _) => branch = self.load(depth, &leaves[0].author)?,
         }
         if depth > DEPTH_MAX {
             return Err(Cause::damaged(
@@ -170,7 +170,7 @@ impl<H: ReadableTable<&'static [u8; 36], &'static [u8]>> FrontierTree<'_, '_, H>
         }
         let key = key::frontier(self.no, depth, &prefix(&leaves[0].author, depth));
         self.table.insert(&key, branch.encode().as_slice())?;
-        Ok(Top::Branch(branch.hash()))
+        Ok(Subtree::Branch(branch.hash()))
     }
 
     /// The leaf that was alone here joins the new ones.
@@ -235,10 +235,15 @@ pub(crate) fn rows_of(no: TopicNo, leaves: &[Leaf]) -> BTreeMap<[u8; 37], Vec<u8
 }
 
 /// Depth is at most 64, the nibbles of an id.
-fn build(no: TopicNo, depth: u8, leaves: &[Leaf], rows: &mut BTreeMap<[u8; 37], Vec<u8>>) -> Top {
+fn build(
+    no: TopicNo,
+    depth: u8,
+    leaves: &[Leaf],
+    rows: &mut BTreeMap<[u8; 37], Vec<u8>>,
+) -> Subtree {
     match leaves {
-        [] => Top::Empty,
-        [one] => Top::Leaf(one.hash),
+        [] => Subtree::Empty,
+        [one] => Subtree::Leaf(one.hash),
         [first, ..] => {
             let mut branch = Branch::EMPTY;
             for group in
@@ -250,7 +255,7 @@ fn build(no: TopicNo, depth: u8, leaves: &[Leaf], rows: &mut BTreeMap<[u8; 37], 
                 key::frontier(no, depth, &prefix(&first.author, depth)),
                 branch.encode(),
             );
-            Top::Branch(branch.hash())
+            Subtree::Branch(branch.hash())
         }
     }
 }

@@ -12,18 +12,18 @@ use redb::ReadableTable;
 use crate::{
     error::Cause,
     key::{self, TopicNo},
-    row::{HoleRow, Point},
+    row::{HoleRow, TopicStats},
     schema::Tables,
 };
 
 /// What a batch names and does not find.
 #[derive(Debug, Default)]
 pub(crate) struct Missing {
-    named: BTreeMap<EntryHash, Named>,
+    referrers: BTreeMap<EntryHash, Referrers>,
 }
 
 #[derive(Debug, Default)]
-struct Named {
+struct Referrers {
     /// Places of the entries that name it, ascending.
     by: Vec<Lsn>,
     /// Authors who name it by `prev`, and how often.
@@ -33,10 +33,10 @@ struct Named {
 impl Missing {
     /// An entry at a place names a hash that is not held. Entries come in the order of the log.
     pub(crate) fn add(&mut self, hash: EntryHash, lsn: Lsn, awaited_by: Option<NodeId>) {
-        let named = self.named.entry(hash).or_default();
-        named.by.push(lsn);
+        let referrers = self.referrers.entry(hash).or_default();
+        referrers.by.push(lsn);
         if let Some(author) = awaited_by {
-            *named.awaited.entry(author).or_insert(0) += 1;
+            *referrers.awaited.entry(author).or_insert(0) += 1;
         }
     }
 
@@ -45,11 +45,11 @@ impl Missing {
         &self,
         tables: &mut Tables<'_>,
         no: TopicNo,
-        point: &mut Point,
+        stats: &mut TopicStats,
     ) -> Result<Vec<Lsn>, Cause> {
         let mut opened = BTreeSet::new();
-        for (hash, named) in &self.named {
-            let since = *named
+        for (hash, referrers) in &self.referrers {
+            let since = *referrers
                 .by
                 .first()
                 .expect("what is named is named by an entry");
@@ -62,13 +62,13 @@ impl Missing {
                 boundary: false,
             });
             if new {
-                opened.extend(&named.by);
+                opened.extend(&referrers.by);
             }
-            row.refs += named.by.len() as u64;
+            row.refs += referrers.by.len() as u64;
             tables.hole.insert(&key, &row.encode())?;
-            point.holes += u64::from(new);
-            point.hole_rows += u64::from(new);
-            for (author, count) in &named.awaited {
+            stats.holes += u64::from(new);
+            stats.hole_rows += u64::from(new);
+            for (author, count) in &referrers.awaited {
                 let key = key::awaited(no, hash, author);
                 let before = count_of(tables, &key)?;
                 tables
@@ -108,16 +108,16 @@ pub(crate) fn is_awaited(
 pub(crate) fn close(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
-    came: &EntryHash,
+    stats: &mut TopicStats,
+    hash: &EntryHash,
 ) -> Result<bool, Cause> {
-    if point.hole_rows == 0 {
+    if stats.hole_rows == 0 {
         return Ok(false);
     }
-    let Some(row) = read(tables, &key::hole(no, came))? else {
+    let Some(row) = read(tables, &key::hole(no, hash))? else {
         return Ok(false);
     };
-    remove(tables, no, point, came, &row)?;
+    remove(tables, no, stats, hash, &row)?;
     Ok(!row.boundary)
 }
 
@@ -125,7 +125,7 @@ pub(crate) fn close(
 pub(crate) fn settle(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    stats: &mut TopicStats,
     below: &BTreeSet<EntryHash>,
 ) -> Result<(), Cause> {
     for hash in below {
@@ -139,7 +139,7 @@ pub(crate) fn settle(
                 }
                 .encode(),
             )?;
-            point.holes -= 1;
+            stats.holes -= 1;
         }
     }
     Ok(())
@@ -149,12 +149,12 @@ pub(crate) fn settle(
 pub(crate) fn unlink(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    stats: &mut TopicStats,
     header: &EntryHeader,
     lsn: Lsn,
 ) -> Result<(), Cause> {
     for hash in links(header) {
-        if point.hole_rows == 0 {
+        if stats.hole_rows == 0 {
             break;
         }
         let key = key::hole(no, &hash);
@@ -163,7 +163,7 @@ pub(crate) fn unlink(
         };
         row.refs -= 1;
         if row.refs == 0 {
-            remove(tables, no, point, &hash, &row)?;
+            remove(tables, no, stats, &hash, &row)?;
             continue;
         }
         tables.hole.insert(&key, &row.encode())?;
@@ -196,7 +196,7 @@ fn count_of(tables: &Tables<'_>, key: &[u8; 68]) -> Result<u64, Cause> {
 fn remove(
     tables: &mut Tables<'_>,
     no: TopicNo,
-    point: &mut Point,
+    stats: &mut TopicStats,
     hash: &EntryHash,
     row: &HoleRow,
 ) -> Result<(), Cause> {
@@ -206,7 +206,7 @@ fn remove(
     tables
         .awaited
         .retain_in::<&[u8; 68], _>(&from..=&to, |_, _| false)?;
-    point.hole_rows -= 1;
-    point.holes -= u64::from(!row.boundary);
+    stats.hole_rows -= 1;
+    stats.holes -= u64::from(!row.boundary);
     Ok(())
 }

@@ -15,8 +15,8 @@ use crate::{
 type LogKey = &'static [u8; 12];
 type BodyKey = &'static [u8; 14];
 type TopicKey = &'static [u8; 4];
-type Row = &'static [u8];
-type Point = &'static [u8; schema::POINT_BYTES];
+type Blob = &'static [u8];
+type PointValue = &'static [u8; schema::POINT_BYTES];
 
 /// Where a topic's log stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,9 +52,9 @@ pub trait ItemSource {
 
 /// Items within a write transaction.
 pub struct LogItems<'a> {
-    log: &'a Table<'a, LogKey, Row>,
-    body: &'a Table<'a, BodyKey, Row>,
-    point: &'a Table<'a, TopicKey, Point>,
+    log: &'a Table<'a, LogKey, Blob>,
+    body: &'a Table<'a, BodyKey, Blob>,
+    point: &'a Table<'a, TopicKey, PointValue>,
 }
 
 impl<'a> LogItems<'a> {
@@ -110,9 +110,9 @@ impl std::fmt::Debug for LogItems<'_> {
 
 /// Items and entries as of one snapshot.
 pub struct ItemReader {
-    log: ReadOnlyTable<LogKey, Row>,
-    body: ReadOnlyTable<BodyKey, Row>,
-    point: ReadOnlyTable<TopicKey, Point>,
+    log: ReadOnlyTable<LogKey, Blob>,
+    body: ReadOnlyTable<BodyKey, Blob>,
+    point: ReadOnlyTable<TopicKey, PointValue>,
 }
 
 impl ItemReader {
@@ -172,17 +172,17 @@ impl std::fmt::Debug for ItemReader {
 }
 
 fn read(
-    log_table: &impl ReadableTable<LogKey, Row>,
-    body: &impl ReadableTable<BodyKey, Row>,
+    log_table: &impl ReadableTable<LogKey, Blob>,
+    body: &impl ReadableTable<BodyKey, Blob>,
     place: ItemPlace,
 ) -> Result<Option<Bytes>, Cause> {
     let Some(row) = log_table.get(&key::log(place.topic, place.lsn))? else {
         return Ok(None);
     };
     match log::item(row.value(), place.item)? {
-        log::Found::Held(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
-        log::Found::Nothing => Ok(None),
-        log::Found::Apart(length) => {
+        log::StoredItem::Inline(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
+        log::StoredItem::Absent => Ok(None),
+        log::StoredItem::External(length) => {
             let bytes = log::body_item(body, place.topic, place.lsn, place.item)?;
             let bytes = bytes.filter(|bytes| bytes.len() == length);
             bytes.map(Some).ok_or(Cause::damaged("body row"))
@@ -192,8 +192,8 @@ fn read(
 
 /// Entries of a topic after a place in its log.
 pub(crate) fn entries(
-    log_table: &impl ReadableTable<LogKey, Row>,
-    body: &impl ReadableTable<BodyKey, Row>,
+    log_table: &impl ReadableTable<LogKey, Blob>,
+    body: &impl ReadableTable<BodyKey, Blob>,
     topic: TopicNo,
     after: Lsn,
     entries_max: usize,
@@ -218,7 +218,10 @@ pub(crate) fn entries(
     Ok(entries)
 }
 
-fn log_end(table: &impl ReadableTable<TopicKey, Point>, topic: TopicNo) -> Result<LogEnd, Cause> {
+fn log_end(
+    table: &impl ReadableTable<TopicKey, PointValue>,
+    topic: TopicNo,
+) -> Result<LogEnd, Cause> {
     let point = point::read(table, topic)?;
     Ok(LogEnd {
         last: point.last,

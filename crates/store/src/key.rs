@@ -208,7 +208,7 @@ pub(crate) fn tip_of(key: &[u8; 48]) -> (u64, EntryHash) {
 }
 
 /// The place of an entry in the range order of every store.
-pub(crate) fn place(key: &OrderKey) -> OrderKey {
+pub(crate) fn clamp(key: &OrderKey) -> OrderKey {
     OrderKey {
         time: Timestamp::from_millis(range_item(key).time),
         hash: key.hash,

@@ -31,9 +31,9 @@ const VERSION: u8 = 1;
 /// scans over headers read them, so each of their items has a row of its own.
 pub(crate) const INLINE_BODY_BYTES_MAX: usize = 16 * 1024;
 
-const HELD: u8 = 0;
+const INLINE: u8 = 0;
 const DROPPED: u8 = 1;
-const APART: u8 = 2;
+const EXTERNAL: u8 = 2;
 const GONE: u8 = 3;
 
 /// Writes the row of an entry into `out`, and says whether its held items go apart.
@@ -44,7 +44,7 @@ pub(crate) fn encode(entry: &Entry, out: &mut Vec<u8>) -> bool {
         .filter_map(Item::bytes)
         .map(Bytes::len)
         .sum();
-    let apart = held > INLINE_BODY_BYTES_MAX;
+    let external = held > INLINE_BODY_BYTES_MAX;
     let header = entry.header_bytes();
     out.clear();
     out.push(VERSION);
@@ -65,15 +65,15 @@ pub(crate) fn encode(entry: &Entry, out: &mut Vec<u8>) -> bool {
             }
             Item::Held(bytes) => {
                 let length = u32::try_from(bytes.len()).expect("bodies are at most 1 MiB");
-                out.push(if apart { APART } else { HELD });
+                out.push(if external { EXTERNAL } else { INLINE });
                 out.extend_from_slice(&length.to_be_bytes());
-                if !apart {
+                if !external {
                     out.extend_from_slice(bytes);
                 }
             }
         }
     }
-    apart
+    external
 }
 
 fn length16(length: usize) -> [u8; 2] {
@@ -97,7 +97,7 @@ pub(crate) fn decode(
     let mut items = Vec::with_capacity(usize::from(count));
     for number in 0..count {
         items.push(match reader.byte()? {
-            HELD => {
+            INLINE => {
                 let length = reader.u32()? as usize;
                 Item::Held(row.slice_ref(reader.bytes(length)?))
             }
@@ -107,7 +107,7 @@ pub(crate) fn decode(
                 let reason = DropReason::from_byte(reader.byte()?);
                 Item::Gone(hash, reason.ok_or(Cause::damaged(WHAT))?)
             }
-            APART => {
+            EXTERNAL => {
                 let length = reader.u32()? as usize;
                 let bytes = body(number)?.filter(|bytes| bytes.len() == length);
                 Item::Held(bytes.ok_or(Cause::damaged("body row"))?)
@@ -124,38 +124,38 @@ pub(crate) fn decode(
 }
 
 /// One item of a row.
-pub(crate) enum Found<'a> {
+pub(crate) enum StoredItem<'a> {
     /// The entry has no such item, or it has been dropped.
-    Nothing,
+    Absent,
     /// Its bytes.
-    Held(&'a [u8]),
+    Inline(&'a [u8]),
     /// It is in the `body` table, with so many bytes.
-    Apart(usize),
+    External(usize),
 }
 
 /// The item of a row with a number; those before it are stepped over.
-pub(crate) fn item(row: &[u8], number: u16) -> Result<Found<'_>, Cause> {
+pub(crate) fn item(row: &[u8], number: u16) -> Result<StoredItem<'_>, Cause> {
     let mut reader = RowReader::new(WHAT, row);
     head(&mut reader)?;
     let count = reader.u16()?;
     if number >= count {
-        return Ok(Found::Nothing);
+        return Ok(StoredItem::Absent);
     }
     for at in 0..=number {
         let found = match reader.byte()? {
-            HELD => {
+            INLINE => {
                 let length = reader.u32()? as usize;
-                Found::Held(reader.bytes(length)?)
+                StoredItem::Inline(reader.bytes(length)?)
             }
             DROPPED => {
                 reader.fixed::<32>()?;
-                Found::Nothing
+                StoredItem::Absent
             }
             GONE => {
                 reader.fixed::<33>()?;
-                Found::Nothing
+                StoredItem::Absent
             }
-            APART => Found::Apart(reader.u32()? as usize),
+            EXTERNAL => StoredItem::External(reader.u32()? as usize),
             _ => break,
         };
         if at == number {
@@ -166,7 +166,7 @@ pub(crate) fn item(row: &[u8], number: u16) -> Result<Found<'_>, Cause> {
 }
 
 /// Header and hash of a row, without its body. Much cheaper for large entries.
-pub(crate) fn decode_head(row: &[u8]) -> Result<(EntryHeader, osier_core::EntryHash), Cause> {
+pub(crate) fn decode_header(row: &[u8]) -> Result<(EntryHeader, osier_core::EntryHash), Cause> {
     let mut reader = RowReader::new(WHAT, row);
     let (header, signature) = head(&mut reader)?;
     let bytes = Bytes::copy_from_slice(header);

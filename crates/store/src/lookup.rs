@@ -46,12 +46,12 @@ pub(crate) fn row_at(
 }
 
 /// Its header and hash.
-pub(crate) fn head_at(
+pub(crate) fn header_at(
     log_table: &impl Log,
     no: TopicNo,
     lsn: Lsn,
 ) -> Result<(EntryHeader, EntryHash), Cause> {
-    log::decode_head(row_at(log_table, no, lsn)?.value())
+    log::decode_header(row_at(log_table, no, lsn)?.value())
 }
 
 /// Its hash.
@@ -61,7 +61,7 @@ pub(crate) fn hash_at(log_table: &impl Log, no: TopicNo, lsn: Lsn) -> Result<Ent
 
 /// Its place in the range order.
 pub(crate) fn place_at(log_table: &impl Log, no: TopicNo, lsn: Lsn) -> Result<OrderKey, Cause> {
-    let (header, hash) = head_at(log_table, no, lsn)?;
+    let (header, hash) = header_at(log_table, no, lsn)?;
     let time = header.time();
-    Ok(key::place(&OrderKey { time, hash }))
+    Ok(key::clamp(&OrderKey { time, hash }))
 }

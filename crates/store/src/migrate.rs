@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use crate::{
     backup,
     error::{Cause, StoreFault},
-    look::Look,
-    open::beside,
+    open::with_suffix,
+    probe::Probe,
 };
 
 /// The format that this program writes.
@@ -24,8 +24,8 @@ const OLDEST: u32 = 1;
 const _: () = assert!(OLDEST <= VERSION);
 
 /// Whether a file must be brought forward; refuses one that cannot be read at all.
-pub(crate) fn needed(look: &Look) -> Result<bool, Cause> {
-    match look.format {
+pub(crate) fn needed(probe: &Probe) -> Result<bool, Cause> {
+    match probe.format {
         VERSION => Ok(false),
         found if found > VERSION => Err(StoreFault::Newer {
             found,
@@ -38,14 +38,14 @@ pub(crate) fn needed(look: &Look) -> Result<bool, Cause> {
 }
 
 /// Copies the file as it is, then brings it forward step by step.
-pub(crate) fn run(path: &Path, look: &Look) -> Result<(), Cause> {
+pub(crate) fn run(path: &Path, probe: &Probe) -> Result<(), Cause> {
     let as_it_is = |_: &_| Ok(());
-    backup::copy(&look.read()?, &[], &before(path, look.format), as_it_is)?;
+    backup::copy(&probe.read()?, &[], &before(path, probe.format), as_it_is)?;
     // The next version has its first step here: `1 => one_to_two(path)?`.
-    Err(Cause::damaged(format!("format version {}", look.format)))
+    Err(Cause::damaged(format!("format version {}", probe.format)))
 }
 
 /// Where the file as it was goes.
 fn before(path: &Path, format: u32) -> PathBuf {
-    beside(path, &format!(".before-{VERSION}-was-{format}"))
+    with_suffix(path, &format!(".before-{VERSION}-was-{format}"))
 }

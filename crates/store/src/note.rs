@@ -101,7 +101,7 @@ pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<(), Cause
 fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause> {
     let row = tables.completeness.get(&key::topic(no))?;
     let kept = row.map(|row| decode(*row.value())).transpose()?;
-    let mut record = kept.unwrap_or(NOTHING_YET);
+    let mut record = kept.unwrap_or(INCOMPLETE);
     record.has_everything = false;
     // What was in sync with the store before the loss need not be with what is left.
     for mut peer in peers(&tables.known_peer, no)? {
@@ -113,7 +113,7 @@ fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause>
 }
 
 /// Of a topic that was joined.
-pub(crate) const NOTHING_YET: CompletenessRecord =
+pub(crate) const INCOMPLETE: CompletenessRecord =
     CompletenessRecord::new(false, Timestamp::from_millis(0));
 
 fn peers(

@@ -16,11 +16,11 @@ use redb::{
 };
 
 use crate::{
+    disk_space::FREE_BYTES_MIN,
     error::{Cause, StoreError, StoreFault},
-    look::Look,
     migrate,
+    probe::Probe,
     projection::Projection,
-    room::FREE_BYTES_MIN,
     schema::{self, Tables},
     store::Store,
 };
@@ -94,15 +94,15 @@ impl StoreOptions {
     /// The file is in use, foreign, too new or damaged; or our disk is at fault.
     pub fn open(self, path: &Path, fresh: StoreId) -> Result<Store, StoreError> {
         let run = || {
-            if !path.try_exists()? && self.make(path, fresh)? {
+            if !path.try_exists()? && self.create(path, fresh)? {
                 return self.open_file(path);
             }
             check_kind(path)?;
-            let look = Look::at(path)?;
-            if migrate::needed(&look)? {
-                migrate::run(path, &look)?;
+            let probe = Probe::open(path)?;
+            if migrate::needed(&probe)? {
+                migrate::run(path, &probe)?;
             }
-            drop(look);
+            drop(probe);
             self.open_file(path)
         };
         run().map_err(|cause: Cause| StoreError::new("open", path, cause))
@@ -123,7 +123,7 @@ impl StoreOptions {
         self.leaves_free = 0;
         let path = PathBuf::from(format!("[{name}]"));
         let run = || {
-            let db = guarded(|| Ok(self.builder().create_with_backend(backend)?))?;
+            let db = catch_corruption(|| Ok(self.builder().create_with_backend(backend)?))?;
             init(&db, fresh)?;
             self.finish(db, path.clone())
         };
@@ -139,22 +139,22 @@ impl StoreOptions {
     /// Makes the file under another name first, so that a crash leaves a whole store or none, or
     /// where there are no hard links perhaps an empty file, which is refused as such; whether it
     /// was made, and not by somebody else just now.
-    fn make(&self, path: &Path, fresh: StoreId) -> Result<bool, Cause> {
-        let temporary = beside(path, &format!(".new-{}", std::process::id()));
-        remove_if_there(&temporary)?;
+    fn create(&self, path: &Path, fresh: StoreId) -> Result<bool, Cause> {
+        let temporary = with_suffix(path, &format!(".new-{}", std::process::id()));
+        remove_if_exists(&temporary)?;
         let file = private().create_new(true).open(&temporary)?;
         let db = self
             .builder()
             .create_with_backend(FileBackend::new(file)?)?;
         init(&db, fresh)?;
         drop(db);
-        let made = name(&temporary, path)?;
-        remove_if_there(&temporary)?;
+        let made = publish(&temporary, path)?;
+        remove_if_exists(&temporary)?;
         Ok(made)
     }
 
     fn open_file(self, path: &Path) -> Result<Store, Cause> {
-        let db = guarded(|| Ok(self.builder().open(path)?))?;
+        let db = catch_corruption(|| Ok(self.builder().open(path)?))?;
         self.finish(db, path.to_owned())
     }
 
@@ -165,8 +165,8 @@ impl StoreOptions {
             check_meta(&meta)?;
             store_id(&meta)
         };
-        let id = guarded(read)?;
-        guarded(|| make_missing(&db))?;
+        let id = catch_corruption(read)?;
+        catch_corruption(|| create_missing_tables(&db))?;
         let leaves_free = self.leaves_free;
         Ok(Store::from_parts(
             db,
@@ -209,7 +209,7 @@ impl Store {
 }
 
 /// redb may panic on pages that somebody else has changed; here that is an error like any other.
-pub(crate) fn guarded<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cause> {
+pub(crate) fn catch_corruption<T>(run: impl FnOnce() -> Result<T, Cause>) -> Result<T, Cause> {
     catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(Cause::damaged("a page")))
 }
 
@@ -238,7 +238,7 @@ pub(crate) fn init(db: &Database, fresh: StoreId) -> Result<(), Cause> {
 }
 
 /// A file from before a table was added lacks it: it is as if it were empty.
-fn make_missing(db: &Database) -> Result<(), Cause> {
+fn create_missing_tables(db: &Database) -> Result<(), Cause> {
     match schema::ReadTables::open(&db.begin_read()?) {
         Err(redb::TableError::TableDoesNotExist(_)) => {}
         opened => return opened.map(drop).map_err(Cause::from),
@@ -305,7 +305,7 @@ pub(crate) fn check_kind(path: &Path) -> Result<(), Cause> {
     Ok(())
 }
 
-fn remove_if_there(path: &Path) -> Result<(), Cause> {
+fn remove_if_exists(path: &Path) -> Result<(), Cause> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
         _ => Ok(()),
@@ -322,7 +322,7 @@ pub(crate) fn private() -> OpenOptions {
 }
 
 /// A path in the same folder: the file's name with something after it.
-pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     PathBuf::from(name)
@@ -330,18 +330,18 @@ pub(crate) fn beside(path: &Path, suffix: &str) -> PathBuf {
 
 /// Gives a finished file its name, unless somebody has taken that meanwhile; whether it has it. The
 /// name that it had is gone then.
-pub(crate) fn name(temporary: &Path, path: &Path) -> Result<bool, Cause> {
-    let named = match fs::hard_link(temporary, path) {
+pub(crate) fn publish(temporary: &Path, path: &Path) -> Result<bool, Cause> {
+    let published = match fs::hard_link(temporary, path) {
         Ok(()) => true,
         Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
         // A file system without hard links.
         Err(_) => rename_new(temporary, path)?,
     };
-    if named {
-        remove_if_there(temporary)?;
+    if published {
+        remove_if_exists(temporary)?;
         sync_directory(path)?;
     }
-    Ok(named)
+    Ok(published)
 }
 
 /// Renames a file to a name that is free; whether it was. An empty file holds the name till then: a
@@ -354,7 +354,7 @@ fn rename_new(from: &Path, to: &Path) -> Result<bool, Cause> {
     }
     let renamed = fs::rename(from, to);
     if renamed.is_err() {
-        remove_if_there(to)?;
+        remove_if_exists(to)?;
     }
     Ok(renamed.map(|()| true)?)
 }
@@ -388,17 +388,17 @@ mod tests {
 
     /// Where there are no hard links, too, a name that is taken stays with its file.
     #[test]
-    fn a_new_name_is_nobody_elses() {
+    fn publishing_never_overwrites() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
-        for place in [name, rename_new] {
+        for rename in [publish, rename_new] {
             let text = |name: &str| fs::read_to_string(path(name)).unwrap();
             fs::write(path("old"), "old").unwrap();
             fs::write(path("new"), "new").unwrap();
-            assert!(!place(&path("new"), &path("old")).unwrap());
+            assert!(!rename(&path("new"), &path("old")).unwrap());
             assert_eq!((text("old"), text("new")), ("old".into(), "new".into()));
             fs::remove_file(path("old")).unwrap();
-            assert!(place(&path("new"), &path("old")).unwrap());
+            assert!(rename(&path("new"), &path("old")).unwrap());
             assert_eq!(text("old"), "new");
             assert!(!path("new").exists());
         }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use osier_core::OrderKey;
-use osier_reconcile::{Item, Summary};
+use osier_reconcile::{Item as RangeItem, Summary};
 use redb::{ReadableTable, Table};
 
 use crate::{
@@ -36,7 +36,7 @@ const _: () = assert!((CHUNK_FILL as u64) < CHUNK_MAX);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Chunk {
     /// Nothing in the chunk is smaller, unless it is the first one.
-    pub(crate) low: Item,
+    pub(crate) low: RangeItem,
     /// Its entries, at least one.
     pub(crate) sum: Summary,
 }
@@ -50,7 +50,7 @@ struct Block {
 }
 
 #[derive(Debug, Clone)]
-struct Placed {
+struct BlockRef {
     block: Arc<Block>,
     /// Everything before the block.
     before: Summary,
@@ -59,20 +59,20 @@ struct Placed {
 /// The chunks of one version of a topic.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OrderIndex {
-    blocks: Vec<Placed>,
+    blocks: Vec<BlockRef>,
     total: Summary,
 }
 
 /// A chunk found in an index.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Found {
+pub(crate) struct ChunkRef {
     pub(crate) chunk: Chunk,
     /// Everything before the chunk.
     pub(crate) before: Summary,
     /// Whether the chunk is the first, which also holds what is smaller than its `low`.
     pub(crate) first: bool,
     /// Where the next chunk starts; none for the last.
-    pub(crate) next: Option<Item>,
+    pub(crate) next: Option<RangeItem>,
 }
 
 impl OrderIndex {
@@ -100,12 +100,12 @@ impl OrderIndex {
 
     fn from_blocks(blocks: Vec<Arc<Block>>) -> Self {
         let mut total = Summary::EMPTY;
-        let placed = blocks.into_iter().map(|block| {
+        let block_ref = blocks.into_iter().map(|block| {
             let before = total;
             total += block.total;
-            Placed { block, before }
+            BlockRef { block, before }
         });
-        let blocks = placed.collect();
+        let blocks = block_ref.collect();
         Self { blocks, total }
     }
 
@@ -116,17 +116,19 @@ impl OrderIndex {
 
     /// All chunks in order, for `check`.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = &Chunk> {
-        self.blocks.iter().flat_map(|placed| &placed.block.chunks)
+        self.blocks
+            .iter()
+            .flat_map(|block_ref| &block_ref.block.chunks)
     }
 
     /// The chunk that an item is in or would go to; none while there are no chunks.
-    pub(crate) fn find(&self, item: &Item) -> Option<Found> {
-        let (block, chunk) = self.place(item)?;
-        Some(self.found(block, chunk))
+    pub(crate) fn find(&self, item: &RangeItem) -> Option<ChunkRef> {
+        let (block, chunk) = self.position(item)?;
+        Some(self.located(block, chunk))
     }
 
     /// The chunk with the entry at a rank; none past the end.
-    pub(crate) fn at_rank(&self, rank: u64) -> Option<Found> {
+    pub(crate) fn at_rank(&self, rank: u64) -> Option<ChunkRef> {
         if rank >= self.total.count {
             return None;
         }
@@ -134,29 +136,29 @@ impl OrderIndex {
             .blocks
             .partition_point(|b| b.before.count <= rank)
             .checked_sub(1)?;
-        let placed = self.blocks.get(block)?;
-        let inside = rank - placed.before.count;
-        let before = &placed.block.before;
+        let block_ref = self.blocks.get(block)?;
+        let inside = rank - block_ref.before.count;
+        let before = &block_ref.block.before;
         let chunk = before.partition_point(|it| it.count <= inside);
-        Some(self.found(block, chunk.checked_sub(1)?))
+        Some(self.located(block, chunk.checked_sub(1)?))
     }
 
     /// The border between two chunks that is nearest to a rank: the rank there, and the `low` of
     /// the chunk behind it. None where there is one chunk, or none.
-    pub(crate) fn border(&self, rank: u64) -> Option<(u64, Item)> {
-        let found = self.at_rank(rank)?;
-        let start = found.before.count;
-        let end = start + found.chunk.sum.count;
-        let behind = (!found.first).then_some((start, found.chunk.low));
-        let ahead = found.next.map(|next| (end, next));
+    pub(crate) fn boundary(&self, rank: u64) -> Option<(u64, RangeItem)> {
+        let located = self.at_rank(rank)?;
+        let start = located.before.count;
+        let end = start + located.chunk.sum.count;
+        let behind = (!located.first).then_some((start, located.chunk.low));
+        let ahead = located.next.map(|next| (end, next));
         let both = behind.into_iter().chain(ahead);
-        both.min_by_key(|(border, _)| border.abs_diff(rank))
+        both.min_by_key(|(boundary, _)| boundary.abs_diff(rank))
     }
 
-    fn place(&self, item: &Item) -> Option<(usize, usize)> {
+    fn position(&self, item: &RangeItem) -> Option<(usize, usize)> {
         let after = self
             .blocks
-            .partition_point(|placed| placed.block.low() <= *item);
+            .partition_point(|block_ref| block_ref.block.low() <= *item);
         let block = after.saturating_sub(1);
         let chunks = &self.blocks.get(block)?.block.chunks;
         Some((
@@ -165,13 +167,16 @@ impl OrderIndex {
         ))
     }
 
-    fn found(&self, block: usize, chunk: usize) -> Found {
-        let placed = &self.blocks[block];
-        let chunks = &placed.block.chunks;
-        let following = self.blocks.get(block + 1).map(|placed| placed.block.low());
-        Found {
+    fn located(&self, block: usize, chunk: usize) -> ChunkRef {
+        let block_ref = &self.blocks[block];
+        let chunks = &block_ref.block.chunks;
+        let following = self
+            .blocks
+            .get(block + 1)
+            .map(|block_ref| block_ref.block.low());
+        ChunkRef {
             chunk: chunks[chunk],
-            before: placed.before + placed.block.before[chunk],
+            before: block_ref.before + block_ref.block.before[chunk],
             first: block == 0 && chunk == 0,
             next: chunks.get(chunk + 1).map(|c| c.low).or(following),
         }
@@ -184,34 +189,34 @@ impl OrderIndex {
         chunk: &mut ChunkTable<'_>,
         order: &impl ReadableTable<OrderKey44, ()>,
         no: TopicNo,
-        added: &[Item],
-        removed: &[Item],
+        added: &[RangeItem],
+        removed: &[RangeItem],
     ) -> Result<Self, Cause> {
         if self.blocks.is_empty() {
             assert!(removed.is_empty(), "nothing can leave an empty order");
-            let all = Found {
+            let all = ChunkRef {
                 chunk: Chunk {
-                    low: Item::new(0, [0; 32]),
+                    low: RangeItem::new(0, [0; 32]),
                     sum: Summary::EMPTY,
                 },
                 before: Summary::EMPTY,
                 first: true,
                 next: None,
             };
-            let chunks = settle(chunk, order, no, &all, added, removed)?;
+            let chunks = edit_chunk(chunk, order, no, &all, added, removed)?;
             return Ok(Self::from_blocks(blocks(&chunks)));
         }
         let (mut added, mut removed) = (added, removed);
         let mut edited = Vec::with_capacity(self.blocks.len() + 1);
-        for (at, placed) in self.blocks.iter().enumerate() {
+        for (at, block_ref) in self.blocks.iter().enumerate() {
             let end = self.blocks.get(at + 1).map(|next| next.block.low());
-            let (here, rest) = split(added, end);
-            let (gone, left) = split(removed, end);
+            let (to_add, rest) = split(added, end);
+            let (to_remove, left) = split(removed, end);
             (added, removed) = (rest, left);
-            if here.is_empty() && gone.is_empty() {
-                edited.push(Arc::clone(&placed.block));
+            if to_add.is_empty() && to_remove.is_empty() {
+                edited.push(Arc::clone(&block_ref.block));
             } else {
-                edited.extend(self.edit_block(chunk, order, no, at, here, gone)?);
+                edited.extend(self.edit_block(chunk, order, no, at, to_add, to_remove)?);
             }
         }
         Ok(Self::from_blocks(edited))
@@ -223,19 +228,19 @@ impl OrderIndex {
         order: &impl ReadableTable<OrderKey44, ()>,
         no: TopicNo,
         block: usize,
-        mut added: &[Item],
-        mut removed: &[Item],
+        mut added: &[RangeItem],
+        mut removed: &[RangeItem],
     ) -> Result<Vec<Arc<Block>>, Cause> {
         let mut chunks = Vec::new();
         for at in 0..self.blocks[block].block.chunks.len() {
-            let found = self.found(block, at);
-            let (here, rest) = split(added, found.next);
-            let (gone, left) = split(removed, found.next);
+            let located = self.located(block, at);
+            let (to_add, rest) = split(added, located.next);
+            let (to_remove, left) = split(removed, located.next);
             (added, removed) = (rest, left);
-            if here.is_empty() && gone.is_empty() {
-                chunks.push(found.chunk);
+            if to_add.is_empty() && to_remove.is_empty() {
+                chunks.push(located.chunk);
             } else {
-                chunks.extend(settle(chunk, order, no, &found, here, gone)?);
+                chunks.extend(edit_chunk(chunk, order, no, &located, to_add, to_remove)?);
             }
         }
         assert!(
@@ -262,7 +267,7 @@ impl Block {
         }
     }
 
-    fn low(&self) -> Item {
+    fn low(&self) -> RangeItem {
         self.chunks.first().expect("a block has a chunk").low
     }
 }
@@ -277,21 +282,21 @@ fn blocks(chunks: &[Chunk]) -> Vec<Arc<Block>> {
 }
 
 /// Items below `end`, and the rest.
-fn split(items: &[Item], end: Option<Item>) -> (&[Item], &[Item]) {
+fn split(items: &[RangeItem], end: Option<RangeItem>) -> (&[RangeItem], &[RangeItem]) {
     let at = end.map_or(items.len(), |end| items.partition_point(|item| *item < end));
     items.split_at(at)
 }
 
 /// What becomes of one chunk; writes its rows.
-fn settle(
+fn edit_chunk(
     table: &mut ChunkTable<'_>,
     order: &impl ReadableTable<OrderKey44, ()>,
     no: TopicNo,
-    found: &Found,
-    added: &[Item],
-    removed: &[Item],
+    located: &ChunkRef,
+    added: &[RangeItem],
+    removed: &[RangeItem],
 ) -> Result<Vec<Chunk>, Cause> {
-    let Chunk { low, mut sum } = found.chunk;
+    let Chunk { low, mut sum } = located.chunk;
     let existed = sum.count > 0;
     for item in added {
         sum.insert(&item.id);
@@ -311,7 +316,7 @@ fn settle(
     let chunks = if sum.count <= CHUNK_MAX {
         vec![Chunk { low, sum }]
     } else {
-        cut(&items_of(order, no, found)?, low, found.next.is_none())
+        rechunk(&items_of(order, no, located)?, low, located.next.is_none())
     };
     let count: u64 = chunks.iter().map(|chunk| chunk.sum.count).sum();
     if count != sum.count {
@@ -324,14 +329,14 @@ fn settle(
 }
 
 /// Cuts items into chunks: even ones, or full ones where history grows at its end.
-fn cut(items: &[Item], low: Item, last: bool) -> Vec<Chunk> {
+fn rechunk(items: &[RangeItem], low: RangeItem, last: bool) -> Vec<Chunk> {
     let pieces = items.len().div_ceil(CHUNK_FILL);
     let size = if last {
         CHUNK_FILL
     } else {
         items.len().div_ceil(pieces)
     };
-    let chunk = |(at, items): (usize, &[Item])| {
+    let chunk = |(at, items): (usize, &[RangeItem])| {
         let mut sum = Summary::EMPTY;
         for item in items {
             sum.insert(&item.id);
@@ -348,9 +353,9 @@ fn cut(items: &[Item], low: Item, last: bool) -> Vec<Chunk> {
 pub(crate) fn items_of(
     order: &impl ReadableTable<&'static [u8; 44], ()>,
     no: TopicNo,
-    found: &Found,
-) -> Result<Vec<Item>, Cause> {
-    let (from, to) = bounds(no, found);
+    located: &ChunkRef,
+) -> Result<Vec<RangeItem>, Cause> {
+    let (from, to) = bounds(no, located);
     order
         .range::<&[u8; 44]>(&from..&to)?
         .map(|row| Ok(item_of(row?.0.value())))
@@ -358,13 +363,13 @@ pub(crate) fn items_of(
 }
 
 /// The keys that a chunk spans: inclusive, exclusive.
-pub(crate) fn bounds(no: TopicNo, found: &Found) -> ([u8; 44], [u8; 44]) {
-    let from = if found.first {
+pub(crate) fn bounds(no: TopicNo, located: &ChunkRef) -> ([u8; 44], [u8; 44]) {
+    let from = if located.first {
         lowest(no)
     } else {
-        order_key(no, &found.chunk.low)
+        order_key(no, &located.chunk.low)
     };
-    let to = found
+    let to = located
         .next
         .map_or_else(|| highest(no), |next| order_key(no, &next));
     (from, to)
@@ -382,16 +387,16 @@ pub(crate) fn last(
 
 /// Below every entry of a topic.
 pub(crate) fn lowest(no: TopicNo) -> [u8; 44] {
-    order_key(no, &Item::new(0, [0; 32]))
+    order_key(no, &RangeItem::new(0, [0; 32]))
 }
 
 /// Above every entry of a topic: times end one before the greatest number.
 pub(crate) fn highest(no: TopicNo) -> [u8; 44] {
-    order_key(no, &Item::new(u64::MAX, [0xff; 32]))
+    order_key(no, &RangeItem::new(u64::MAX, [0xff; 32]))
 }
 
 /// The key of an item.
-pub(crate) fn order_key(no: TopicNo, item: &Item) -> [u8; 44] {
+pub(crate) fn order_key(no: TopicNo, item: &RangeItem) -> [u8; 44] {
     let mut key = [0; 44];
     key[..4].copy_from_slice(&key::topic(no));
     key[4..12].copy_from_slice(&item.time.to_be_bytes());
@@ -400,7 +405,7 @@ pub(crate) fn order_key(no: TopicNo, item: &Item) -> [u8; 44] {
 }
 
 /// The item of a key.
-pub(crate) fn item_of(key: &[u8; 44]) -> Item {
-    let place = key::order_of(key);
-    Item::new(place.time.as_millis(), *place.hash.as_bytes())
+pub(crate) fn item_of(key: &[u8; 44]) -> RangeItem {
+    let position = key::order_of(key);
+    RangeItem::new(position.time.as_millis(), *position.hash.as_bytes())
 }

@@ -6,14 +6,14 @@ use std::{
 };
 
 use osier_proto::ViewError;
-use osier_reconcile::{Bound, Item, Storage, Summary};
+use osier_reconcile::{Bound, Item as RangeItem, Storage, Summary};
 use redb::ReadOnlyTable;
 
 use crate::{
+    chunk_cache::{ChunkCache, LoadedChunk},
     error::Cause,
     key::TopicNo,
-    open_chunk::{OpenChunk, OpenChunks},
-    order_index::{Found, OrderIndex, bounds, highest, item_of, items_of, lowest, order_key},
+    order_index::{ChunkRef, OrderIndex, bounds, highest, item_of, items_of, lowest, order_key},
 };
 
 const DOING: &str = "reading the order of entries";
@@ -27,7 +27,7 @@ pub(crate) struct OrderView {
     order: OrderTable,
     chunk: ChunkTable,
     index: OnceLock<Arc<OrderIndex>>,
-    open: OpenChunks,
+    open: ChunkCache,
 }
 
 impl OrderView {
@@ -47,7 +47,7 @@ impl OrderView {
             order,
             chunk,
             index: cell,
-            open: OpenChunks::default(),
+            open: ChunkCache::default(),
         }
     }
 
@@ -71,45 +71,45 @@ impl OrderView {
     /// Everything below a rank.
     fn before(&self, rank: u64) -> Result<Summary, Cause> {
         let index = self.index()?;
-        let Some(found) = index.at_rank(rank) else {
+        let Some(located) = index.at_rank(rank) else {
             return Ok(index.total());
         };
-        let inside = rank - found.before.count;
+        let inside = rank - located.before.count;
         if inside == 0 {
-            return Ok(found.before);
+            return Ok(located.before);
         }
-        let sum = self.open(&found)?.first(count(inside));
-        Ok(found.before + sum.ok_or(short())?)
+        let sum = self.open(&located)?.first(count(inside));
+        Ok(located.before + sum.ok_or(short())?)
     }
 
     /// The items of a chunk, and their sums.
-    fn open(&self, found: &Found) -> Result<Arc<OpenChunk>, Cause> {
+    fn open(&self, located: &ChunkRef) -> Result<Arc<LoadedChunk>, Cause> {
         let no = self.no.expect("a topic without a number has no chunk");
-        let read = || items_of(&self.order, no, found);
-        self.open.get(found.before.count, read)
+        let read = || items_of(&self.order, no, located);
+        self.open.get(located.before.count, read)
     }
 
-    fn item_at(&self, rank: u64) -> Result<Item, Cause> {
-        let found = self.index()?.at_rank(rank);
-        let found = found.ok_or(Cause::damaged("a rank past the end of the order"))?;
-        let inside = count(rank - found.before.count);
-        let chunk = self.open(&found)?;
+    fn item_at(&self, rank: u64) -> Result<RangeItem, Cause> {
+        let located = self.index()?.at_rank(rank);
+        let located = located.ok_or(Cause::damaged("a rank past the end of the order"))?;
+        let inside = count(rank - located.before.count);
+        let chunk = self.open(&located)?;
         chunk.items.get(inside).copied().ok_or(short())
     }
 
-    fn each(&self, ranks: Range<u64>, each: &mut dyn FnMut(Item)) -> Result<(), Cause> {
-        let (Some(found), Some(no)) = (self.index()?.at_rank(ranks.start), self.no) else {
+    fn each(&self, ranks: Range<u64>, each: &mut dyn FnMut(RangeItem)) -> Result<(), Cause> {
+        let (Some(located), Some(no)) = (self.index()?.at_rank(ranks.start), self.no) else {
             return Ok(());
         };
-        if ranks.end <= found.before.count + found.chunk.sum.count {
-            let inside = |rank| count(rank - found.before.count);
-            let chunk = self.open(&found)?;
+        if ranks.end <= located.before.count + located.chunk.sum.count {
+            let inside = |rank| count(rank - located.before.count);
+            let chunk = self.open(&located)?;
             let items = chunk.items.get(inside(ranks.start)..inside(ranks.end));
             items.ok_or(short())?.iter().copied().for_each(each);
             return Ok(());
         }
-        let (from, _) = bounds(no, &found);
-        let skip = count(ranks.start - found.before.count);
+        let (from, _) = bounds(no, &located);
+        let skip = count(ranks.start - located.before.count);
         let wanted = ranks.end.saturating_sub(ranks.start);
         let mut given = 0;
         for row in self
@@ -130,28 +130,36 @@ impl OrderView {
     }
 
     /// The items before a place, the last one first, at most so many.
-    pub(crate) fn items_before(&self, place: &Item, max: usize) -> Result<Vec<Item>, Cause> {
+    pub(crate) fn items_before(
+        &self,
+        bound: &RangeItem,
+        max: usize,
+    ) -> Result<Vec<RangeItem>, Cause> {
         let Some(no) = self.no else {
             return Ok(Vec::new());
         };
-        let (from, to) = (lowest(no), order_key(no, place));
+        let (from, to) = (lowest(no), order_key(no, bound));
         let rows = self.order.range::<&[u8; 44]>(&from..&to)?.rev().take(max);
         rows.map(|row| Ok(item_of(row?.0.value()))).collect()
     }
 
     /// The items from a place on, at most so many.
-    pub(crate) fn items_from(&self, place: &Item, max: usize) -> Result<Vec<Item>, Cause> {
+    pub(crate) fn items_from(
+        &self,
+        bound: &RangeItem,
+        max: usize,
+    ) -> Result<Vec<RangeItem>, Cause> {
         let Some(no) = self.no else {
             return Ok(Vec::new());
         };
-        let (from, to) = (order_key(no, place), highest(no));
+        let (from, to) = (order_key(no, bound), highest(no));
         let rows = self.order.range::<&[u8; 44]>(&from..=&to)?.take(max);
         rows.map(|row| Ok(item_of(row?.0.value()))).collect()
     }
 
     /// The border between two chunks that is nearest to a rank, if there are two.
-    fn border(&self, rank: u64) -> Result<Option<(u64, Bound)>, Cause> {
-        let Some((rank, after)) = self.index()?.border(rank) else {
+    fn boundary(&self, rank: u64) -> Result<Option<(u64, Bound)>, Cause> {
+        let Some((rank, after)) = self.index()?.boundary(rank) else {
             return Ok(None);
         };
         let before = self.items_before(&after, 1)?;
@@ -161,12 +169,12 @@ impl OrderView {
 
     fn below(&self, bound: &Bound) -> Result<u64, Cause> {
         let index = self.index()?;
-        let Some(found) = index.find(&bound.floor()) else {
+        let Some(located) = index.find(&bound.floor()) else {
             return Ok(0);
         };
-        let chunk = self.open(&found)?;
+        let chunk = self.open(&located)?;
         let inside = chunk.items.partition_point(|item| item.is_below(bound));
-        Ok(found.before.count + inside as u64)
+        Ok(located.before.count + inside as u64)
     }
 }
 
@@ -202,11 +210,11 @@ impl Storage for OrderView {
         read().map_err(|cause| cause.view(DOING))
     }
 
-    fn at(&self, rank: u64) -> Result<Item, ViewError> {
+    fn at(&self, rank: u64) -> Result<RangeItem, ViewError> {
         self.item_at(rank).map_err(|cause| cause.view(DOING))
     }
 
-    fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(Item)) -> Result<(), ViewError> {
+    fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(RangeItem)) -> Result<(), ViewError> {
         self.each(ranks, each).map_err(|cause| cause.view(DOING))
     }
 
@@ -215,6 +223,6 @@ impl Storage for OrderView {
     }
 
     fn seam(&self, rank: u64) -> Result<Option<(u64, Bound)>, ViewError> {
-        self.border(rank).map_err(|cause| cause.view(DOING))
+        self.boundary(rank).map_err(|cause| cause.view(DOING))
     }
 }

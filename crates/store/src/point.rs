@@ -5,7 +5,7 @@ use redb::ReadableTable;
 use crate::{
     error::Cause,
     key::{self, TopicNo},
-    row::Point,
+    row::TopicStats,
     schema::{POINT_BYTES, Tables},
 };
 
@@ -13,14 +13,16 @@ use crate::{
 pub(crate) fn read(
     table: &impl ReadableTable<&'static [u8; 4], &'static [u8; POINT_BYTES]>,
     no: TopicNo,
-) -> Result<Point, Cause> {
+) -> Result<TopicStats, Cause> {
     table
         .get(&key::topic(no))?
-        .map_or(Ok(Point::empty()), |row| Point::decode(row.value()))
+        .map_or(Ok(TopicStats::empty()), |row| {
+            TopicStats::decode(row.value())
+        })
 }
 
 /// Writes the row.
-pub(crate) fn write(tables: &mut Tables<'_>, no: TopicNo, point: &Point) -> Result<(), Cause> {
+pub(crate) fn write(tables: &mut Tables<'_>, no: TopicNo, point: &TopicStats) -> Result<(), Cause> {
     tables.point.insert(&key::topic(no), &point.encode())?;
     Ok(())
 }

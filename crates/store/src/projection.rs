@@ -6,9 +6,9 @@ use redb::{ReadTransaction, WriteTransaction};
 
 use crate::{
     error::{Cause, StoreError},
-    forget,
     item::LogItems,
     key::TopicNo,
+    remove_topic,
     schema::{ReadTables, Tables},
     store::Store,
     topic,
@@ -139,7 +139,7 @@ impl Store {
         let read = || {
             let tables = ReadTables::open(txn)?;
             let mut numbers = topic::numbers(&tables.topic_number)?;
-            numbers.extend(forget::leaving(&tables.leaving)?);
+            numbers.extend(remove_topic::leaving(&tables.leaving)?);
             Ok(numbers)
         };
         read().map_err(|cause: Cause| self.error("list the topics of", cause))

@@ -16,28 +16,28 @@ use crate::{
 
 /// Entries of one author that wait in one topic: what a node writes in the moments before its grant
 /// is known. Over it: dropped, and missed.
-pub const WAITING_PER_AUTHOR_MAX: u32 = 1024;
+pub const QUARANTINE_PER_AUTHOR_MAX: u32 = 1024;
 
 /// Bytes of them: four of the largest. Over it: dropped, and missed.
-pub const WAITING_BYTES_PER_AUTHOR_MAX: u64 = 4 * 1024 * 1024 + 64 * 1024;
+pub const QUARANTINE_BYTES_PER_AUTHOR_MAX: u64 = 4 * 1024 * 1024 + 64 * 1024;
 
 /// Entries that wait in one topic, all authors together: an outsider has as many names as it likes.
 /// Over it: dropped, and missed.
-pub const WAITING_MAX: u32 = 8 * 1024;
+pub const QUARANTINE_MAX: u32 = 8 * 1024;
 
 /// Bytes of them, on disk. Over it: dropped, and missed.
-pub const WAITING_BYTES_MAX: u64 = 32 * 1024 * 1024;
+pub const QUARANTINE_BYTES_MAX: u64 = 32 * 1024 * 1024;
 
 /// What waits of one author, or (under the name of nobody) in all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Share {
+pub(crate) struct QuarantineUsage {
     pub(crate) entries: u32,
     pub(crate) bytes: u64,
     /// Only in all: something was dropped.
     pub(crate) missed: bool,
 }
 
-impl Share {
+impl QuarantineUsage {
     pub(crate) fn encode(self) -> [u8; SHARE_BYTES] {
         let mut out = [0; SHARE_BYTES];
         out[..4].copy_from_slice(&self.entries.to_be_bytes());
@@ -62,7 +62,7 @@ impl Share {
         })
     }
 
-    const fn has_room(self, bytes: u64, entries_max: u32, bytes_max: u64) -> bool {
+    const fn fits(self, bytes: u64, entries_max: u32, bytes_max: u64) -> bool {
         self.entries < entries_max && self.bytes + bytes <= bytes_max
     }
 }
@@ -72,9 +72,11 @@ pub(crate) fn share(
     table: &impl ReadableTable<&'static [u8; 36], &'static [u8; SHARE_BYTES]>,
     no: TopicNo,
     author: &NodeId,
-) -> Result<Share, Cause> {
+) -> Result<QuarantineUsage, Cause> {
     let row = table.get(&key::node(no, author))?;
-    row.map_or(Ok(Share::default()), |row| Share::decode(row.value()))
+    row.map_or(Ok(QuarantineUsage::default()), |row| {
+        QuarantineUsage::decode(row.value())
+    })
 }
 
 /// Puts an entry to wait, if there is room for it.
@@ -88,8 +90,11 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result
     let bytes = row.len() as u64;
     let mut own = share(&tables.waiting_share, no, &author)?;
     let mut all = share(&tables.waiting_share, no, &NodeId::NOBODY)?;
-    let fits = own.has_room(bytes, WAITING_PER_AUTHOR_MAX, WAITING_BYTES_PER_AUTHOR_MAX)
-        && all.has_room(bytes, WAITING_MAX, WAITING_BYTES_MAX);
+    let fits = own.fits(
+        bytes,
+        QUARANTINE_PER_AUTHOR_MAX,
+        QUARANTINE_BYTES_PER_AUTHOR_MAX,
+    ) && all.fits(bytes, QUARANTINE_MAX, QUARANTINE_BYTES_MAX);
     if fits {
         tables.waiting.insert(&key, row.as_slice())?;
         for share in [&mut own, &mut all] {
@@ -133,9 +138,14 @@ pub(crate) fn remove(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Res
     Ok(())
 }
 
-fn keep(tables: &mut Tables<'_>, no: TopicNo, author: &NodeId, share: Share) -> Result<(), Cause> {
+fn keep(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    author: &NodeId,
+    share: QuarantineUsage,
+) -> Result<(), Cause> {
     let key = key::node(no, author);
-    if share == Share::default() {
+    if share == QuarantineUsage::default() {
         tables.waiting_share.remove(&key)?;
     } else {
         tables.waiting_share.insert(&key, &share.encode())?;

@@ -12,7 +12,7 @@ use std::{
 };
 
 use osier_proto::ViewError;
-use osier_reconcile::{Bound, Item, Storage, Summary};
+use osier_reconcile::{Bound, Item as RangeItem, Storage, Summary};
 use redb::{ReadTransaction, Table, TableDefinition, TableError, WriteTransaction};
 
 use crate::{
@@ -59,8 +59,8 @@ impl RangeSets {
         txn: &WriteTransaction,
         set: u32,
         version: u64,
-        added: &[Item],
-        removed: &[Item],
+        added: &[RangeItem],
+        removed: &[RangeItem],
     ) -> Result<(), redb::Error> {
         let mut order = txn.open_table(self.order)?;
         let mut chunk = txn.open_table(self.chunk)?;
@@ -146,8 +146,8 @@ impl std::fmt::Debug for RangeSets {
 fn write(
     order: &mut Table<'_, Key, ()>,
     no: TopicNo,
-    added: &[Item],
-    removed: &[Item],
+    added: &[RangeItem],
+    removed: &[RangeItem],
 ) -> Result<(), Cause> {
     for item in removed {
         let was = order.remove(&order_index::order_key(no, item))?;
@@ -172,10 +172,14 @@ impl RangeSet {
     ///
     /// # Errors
     /// Our disk is at fault.
-    pub fn before(&self, place: &Item, items_max: usize) -> Result<Vec<Item>, redb::Error> {
+    pub fn before(
+        &self,
+        bound: &RangeItem,
+        items_max: usize,
+    ) -> Result<Vec<RangeItem>, redb::Error> {
         match &self.0 {
             None => Ok(Vec::new()),
-            Some(view) => Ok(view.items_before(place, items_max)?),
+            Some(view) => Ok(view.items_before(bound, items_max)?),
         }
     }
 
@@ -183,10 +187,10 @@ impl RangeSet {
     ///
     /// # Errors
     /// Our disk is at fault.
-    pub fn from(&self, place: &Item, items_max: usize) -> Result<Vec<Item>, redb::Error> {
+    pub fn from(&self, bound: &RangeItem, items_max: usize) -> Result<Vec<RangeItem>, redb::Error> {
         match &self.0 {
             None => Ok(Vec::new()),
-            Some(view) => Ok(view.items_from(place, items_max)?),
+            Some(view) => Ok(view.items_from(bound, items_max)?),
         }
     }
 }
@@ -209,7 +213,7 @@ impl Storage for RangeSet {
         self.0.as_ref().map_or(empty, |view| view.summary(ranks))
     }
 
-    fn at(&self, rank: u64) -> Result<Item, ViewError> {
+    fn at(&self, rank: u64) -> Result<RangeItem, ViewError> {
         let missing = || ViewError {
             doing: "reading a set",
             cause: "it is empty".to_owned(),
@@ -217,7 +221,7 @@ impl Storage for RangeSet {
         self.0.as_ref().ok_or_else(missing)?.at(rank)
     }
 
-    fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(Item)) -> Result<(), ViewError> {
+    fn items(&self, ranks: Range<u64>, each: &mut dyn FnMut(RangeItem)) -> Result<(), ViewError> {
         self.0
             .as_ref()
             .map_or(Ok(()), |view| view.items(ranks, each))
@@ -240,20 +244,20 @@ mod tests {
 
     use super::*;
 
-    fn item(n: u16) -> Item {
+    fn item(n: u16) -> RangeItem {
         let mut id = [0; 32];
         id[..2].copy_from_slice(&n.to_be_bytes());
-        Item::new(u64::from(n / 7), id)
+        RangeItem::new(u64::from(n / 7), id)
     }
 
     #[test]
-    fn what_is_there_cannot_be_added_and_what_is_not_cannot_be_removed() {
+    fn adding_a_duplicate_or_removing_a_missing_item_fails() {
         let db = Database::builder()
             .create_with_backend(InMemoryBackend::new())
             .unwrap();
         let sets = RangeSets::new("order_x", "chunk_x");
         let txn = db.begin_write().unwrap();
-        let some: Vec<Item> = (0..20).map(item).collect();
+        let some: Vec<RangeItem> = (0..20).map(item).collect();
         sets.edit(&txn, 0, 0, &some, &[]).unwrap();
         assert!(sets.edit(&txn, 0, 1, &some[5..6], &[]).is_err());
         assert!(sets.edit(&txn, 0, 1, &[item(30)], &[item(31)]).is_err());
@@ -268,11 +272,11 @@ mod tests {
         ) {
             let db = Database::builder().create_with_backend(InMemoryBackend::new()).unwrap();
             let sets = RangeSets::new("order_x", "chunk_x");
-            let mut held: std::collections::BTreeSet<Item> = std::collections::BTreeSet::new();
+            let mut held: std::collections::BTreeSet<RangeItem> = std::collections::BTreeSet::new();
             let mut version = 0;
             for (toggled, undone) in edits {
-                let toggled: Vec<Item> = toggled.into_iter().map(item).collect();
-                let (removed, added): (Vec<Item>, Vec<Item>) =
+                let toggled: Vec<RangeItem> = toggled.into_iter().map(item).collect();
+                let (removed, added): (Vec<RangeItem>, Vec<RangeItem>) =
                     toggled.into_iter().partition(|item| held.contains(item));
                 let txn = db.begin_write().unwrap();
                 sets.edit(&txn, 3, version, &added, &removed).unwrap();
@@ -291,11 +295,11 @@ mod tests {
                 let middle = len / 3..len - len / 4;
                 prop_assert_eq!(
                     set.summary(middle.clone()).unwrap(), oracle.summary(middle).unwrap());
-                let place = item(2000);
-                let before: Vec<Item> = held.range(..place).rev().take(9).copied().collect();
-                prop_assert_eq!(set.before(&place, 9).unwrap(), before);
-                let from: Vec<Item> = held.range(place..).take(9).copied().collect();
-                prop_assert_eq!(set.from(&place, 9).unwrap(), from);
+                let bound = item(2000);
+                let before: Vec<RangeItem> = held.range(..bound).rev().take(9).copied().collect();
+                prop_assert_eq!(set.before(&bound, 9).unwrap(), before);
+                let from: Vec<RangeItem> = held.range(bound..).take(9).copied().collect();
+                prop_assert_eq!(set.from(&bound, 9).unwrap(), from);
             }
         }
     }

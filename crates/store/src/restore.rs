@@ -11,9 +11,9 @@ use redb::Builder;
 
 use crate::{
     error::{Cause, StoreError, StoreFault},
-    look::Look,
     migrate, note,
-    open::{beside, check_kind, guarded, name, private, sync_directory},
+    open::{catch_corruption, check_kind, private, publish, sync_directory, with_suffix},
+    probe::Probe,
 };
 
 /// Names that are tried for the file that was there before.
@@ -43,23 +43,23 @@ pub struct Compacted {
 /// `from` is no store, too new or in use; there is a store at `to` that is in use, or may not be
 /// replaced; or a disk is at fault.
 pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreError> {
-    let there = to.try_exists();
-    let there = there.map_err(|error| StoreError::new("look for", to, error))?;
-    if there && !replace {
-        return Err(StoreError::new("restore", to, taken()));
+    let exists = to.try_exists();
+    let exists = exists.map_err(|error| StoreError::new("look for", to, error))?;
+    if exists && !replace {
+        return Err(StoreError::new("restore", to, already_exists()));
     }
-    let part = beside(to, &format!(".restore-{}", std::process::id()));
+    let part = with_suffix(to, &format!(".restore-{}", std::process::id()));
     let copied = copy(from, &part).map_err(|cause| StoreError::new("restore from", from, cause));
-    let placed = copied.and_then(|bytes| {
-        let before = place(&part, to, replace);
+    let installed = copied.and_then(|bytes| {
+        let before = install(&part, to, replace);
         let before = before.map_err(|cause| StoreError::new("replace", to, cause))?;
         Ok(Restored { bytes, before })
     });
-    if placed.is_err() {
+    if installed.is_err() {
         // What is left of a failed copy is of no use; that it cannot be removed is not the news.
         let _ = fs::remove_file(&part);
     }
-    placed
+    installed
 }
 
 /// Gives free pages of the store at a path back to the file system, in place; a crash leaves a
@@ -70,9 +70,9 @@ pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreE
 pub fn compact(path: &Path) -> Result<Compacted, StoreError> {
     let run = || -> Result<Compacted, Cause> {
         check_kind(path)?;
-        migrate::needed(&Look::at(path)?)?;
+        migrate::needed(&Probe::open(path)?)?;
         let bytes_before = fs::metadata(path)?.len();
-        guarded(|| {
+        catch_corruption(|| {
             let mut db = Builder::new().open(path)?;
             // Each pass moves pages down once; it says when there is nothing left to move.
             while db.compact()? {}
@@ -100,8 +100,8 @@ fn copy(from: &Path, part: &Path) -> Result<u64, Cause> {
     io::copy(&mut source, &mut file)?;
     file.sync_all()?;
     drop(file);
-    migrate::needed(&Look::at(part)?)?;
-    guarded(|| {
+    migrate::needed(&Probe::open(part)?)?;
+    catch_corruption(|| {
         // What came since the copy was made is missing, whatever it says (`STO-22`).
         let db = Builder::new().open(part)?;
         let mut txn = db.begin_write()?;
@@ -112,20 +112,22 @@ fn copy(from: &Path, part: &Path) -> Result<u64, Cause> {
     Ok(fs::metadata(part)?.len())
 }
 
-fn taken() -> StoreFault {
+fn already_exists() -> StoreFault {
     let text = "there is a store already; with --replace it is kept beside the new one";
     StoreFault::Misuse(text.to_owned())
 }
 
 /// Puts a file in its place; what is there goes beside it, if it may be replaced. Copying takes
 /// long: a node that was started meanwhile may have made a store where there was none.
-fn place(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>, Cause> {
+fn install(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>, Cause> {
     if !replace || !to.try_exists()? {
-        let named = name(part, to)?;
-        return named.then_some(None).ok_or_else(|| taken().into());
+        let published = publish(part, to)?;
+        return published
+            .then_some(None)
+            .ok_or_else(|| already_exists().into());
     }
     // Held until the new file is there: nobody opens the old one meanwhile.
-    let _lock = match Look::at(to) {
+    let _lock = match Probe::open(to) {
         Ok(lock) => Some(lock),
         Err(cause) => match cause.into_fault() {
             StoreFault::Locked => return Err(StoreFault::Locked.into()),
@@ -133,16 +135,16 @@ fn place(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>, Cause
             _ => None,
         },
     };
-    let before = keep(to)?;
+    let before = preserve(to)?;
     fs::rename(part, to)?;
     sync_directory(to)?;
     Ok(Some(before))
 }
 
 /// Gives a file a second name beside the first.
-fn keep(path: &Path) -> Result<PathBuf, Cause> {
+fn preserve(path: &Path) -> Result<PathBuf, Cause> {
     for number in 1..=KEPT_MAX {
-        let kept = beside(path, &format!(".before-restore-{number}"));
+        let kept = with_suffix(path, &format!(".before-restore-{number}"));
         match fs::hard_link(path, &kept) {
             Ok(()) => return Ok(kept),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -164,12 +166,12 @@ mod tests {
 
     /// A node may have made a store while the copy was written.
     #[test]
-    fn what_has_come_meanwhile_is_not_replaced() {
+    fn a_store_created_during_the_copy_is_not_replaced() {
         let folder = tempfile::tempdir().unwrap();
         let (part, to) = (folder.path().join("part"), folder.path().join("store"));
         fs::write(&part, "restored").unwrap();
         fs::write(&to, "made meanwhile").unwrap();
-        let refused = place(&part, &to, false).unwrap_err();
+        let refused = install(&part, &to, false).unwrap_err();
         assert!(matches!(refused, Cause::Fault(StoreFault::Misuse(_))));
         assert_eq!(fs::read_to_string(&to).unwrap(), "made meanwhile");
     }

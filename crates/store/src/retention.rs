@@ -25,14 +25,14 @@ use crate::{
     drop::drop_entries,
     error::{Cause, StoreError},
     key::{self, TopicNo},
-    lookup::{head_at, lsn_of},
+    lookup::{header_at, lsn_of},
     order_index::{self, OrderIndex},
     point,
-    row::Point,
+    row::TopicStats,
     schema::Tables,
-    store::{Store, Writing},
+    store::{Store, WriteTxn},
     topic,
-    unreplicated::{UNHEARD_STRETCH_MAX, Unreplicated},
+    unreplicated::{UNREPLICATED_EXTRA_MAX, Unreplicated},
 };
 
 /// Entries dated more than this many milliseconds after the present do not count towards a number
@@ -133,11 +133,11 @@ impl Store {
 struct Step {
     removed: u64,
     done: bool,
-    point: Point,
+    point: TopicStats,
 }
 
 fn step(
-    writing: &mut Writing<'_>,
+    writing: &mut WriteTxn<'_>,
     topic: TopicId,
     now_ms: u64,
     unreplicated: Option<Unreplicated>,
@@ -151,7 +151,7 @@ fn step(
         })
     };
     let Some(no) = topic::number(&tables.topic_number, &topic)? else {
-        return none(Point::empty());
+        return none(TopicStats::empty());
     };
     let mut point = point::read(&tables.point, no)?;
     let index = match writing.store.index(no, point.version) {
@@ -166,7 +166,7 @@ fn step(
     let wanted = match unreplicated {
         Some(unreplicated) => {
             let floor = point.floor.unwrap_or(OrderKey::MIN);
-            below_unheard(unreplicated, (floor, wanted), &tables, no, &index)?
+            spare_unreplicated(unreplicated, (floor, wanted), &tables, no, &index)?
         }
         None => wanted,
     };
@@ -251,7 +251,7 @@ fn wanted_floor(
 }
 
 /// A floor that takes no unheard entry away, if the ring does not grow beyond bounds by it.
-fn below_unheard(
+fn spare_unreplicated(
     unreplicated: Unreplicated,
     (floor, wanted): (OrderKey, OrderKey),
     tables: &Tables<'_>,
@@ -270,7 +270,7 @@ fn below_unheard(
         rank_of(tables, no, index, &bound)
     };
     let stretch = rank(wanted)?.saturating_sub(rank(floor)?);
-    Ok(if stretch <= UNHEARD_STRETCH_MAX {
+    Ok(if stretch <= UNREPLICATED_EXTRA_MAX {
         floor
     } else {
         wanted
@@ -355,7 +355,7 @@ fn sweep(
         at = Some(place.time);
         let lsn = lsn_of(&tables.by_hash, &tables.log, no, &place.hash)?;
         let lsn = lsn.ok_or(Cause::damaged("an entry that the order names"))?;
-        let (header, hash) = head_at(&tables.log, no, lsn)?;
+        let (header, hash) = header_at(&tables.log, no, lsn)?;
         let who = header.author();
         if let Entry::Vacant(row) = authors.entry(who) {
             row.insert(Author::load(&tables.head, no, &who)?);

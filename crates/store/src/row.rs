@@ -76,7 +76,7 @@ impl<'a> RowReader<'a> {
 
 /// Sums over one topic, updated in every transaction that touches it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Point {
+pub(crate) struct TopicStats {
     /// The last place given out.
     pub(crate) last: Lsn,
     /// Entries held.
@@ -96,7 +96,7 @@ pub(crate) struct Point {
     pub(crate) floor: Option<OrderKey>,
 }
 
-impl Point {
+impl TopicStats {
     pub(crate) fn empty() -> Self {
         Self {
             last: Lsn::START,
@@ -154,7 +154,7 @@ impl Point {
         };
         reader.end()?;
         let floor = (has_floor == 1).then_some(floor);
-        let point = Self {
+        let stats = Self {
             last,
             set,
             state,
@@ -167,7 +167,7 @@ impl Point {
         };
         let sane = has_floor <= 1 && holes <= hole_rows && set.count() <= last.get();
         if sane {
-            Ok(point)
+            Ok(stats)
         } else {
             Err(Cause::damaged("point row"))
         }

@@ -12,11 +12,11 @@ use crate::{
     error::Cause,
     key::{self, AuthorNo, TopicNo},
     log,
-    lookup::{hash_at, head_at, lsn_of, place_at, row_at},
+    lookup::{hash_at, header_at, lsn_of, place_at, row_at},
     order_index,
     order_view::OrderView,
     point, row,
-    row::{HeadRow, HoleRow, Point},
+    row::{HeadRow, HoleRow, TopicStats},
     schema::ReadTables,
     store::Store,
     topic,
@@ -28,7 +28,7 @@ pub struct Snapshot {
     store: Store,
     tables: ReadTables,
     no: Option<TopicNo>,
-    point: Point,
+    point: TopicStats,
     order: OrderView,
 }
 
@@ -42,7 +42,7 @@ impl Snapshot {
         let no = topic::number(&tables.topic_number, &topic)?;
         let point = match no {
             Some(no) => point::read(&tables.point, no)?,
-            None => Point::empty(),
+            None => TopicStats::empty(),
         };
         let index = no.and_then(|no| store.index(no, point.version));
         let order = OrderView::new(
@@ -259,7 +259,7 @@ impl Snapshot {
         hash: &EntryHash,
         by: Option<&NodeId>,
     ) -> Result<Option<NodeId>, Cause> {
-        let (header, _) = head_at(&self.tables.log, no, lsn)?;
+        let (header, _) = header_at(&self.tables.log, no, lsn)?;
         let author = header.author();
         let number = self
             .head(&author)?
@@ -283,7 +283,7 @@ impl Snapshot {
         let to = key::chain(no, author, seq, Lsn::new(u64::MAX));
         for row in self.tables.chain.range::<&[u8; 24]>(&from..=&to)? {
             let (_, lsn) = key::seq_lsn_of_chain(row?.0.value());
-            if head_at(&self.tables.log, no, lsn)?.0.prev() == Some(*hash) {
+            if header_at(&self.tables.log, no, lsn)?.0.prev() == Some(*hash) {
                 return Ok(true);
             }
         }

@@ -16,12 +16,11 @@ use redb::{
 
 use crate::{
     batch::{Batch, Committed},
-    commit,
+    commit, disk_space,
     error::{Cause, StoreError, StoreFault},
     key::TopicNo,
     order_index::OrderIndex,
     projection::Projection,
-    room,
     snapshot::Snapshot,
 };
 
@@ -120,8 +119,8 @@ impl Store {
     /// Our disk is at fault, or nearly full (`STO-8`).
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
         const DOING: &str = "commit entries to";
-        let room = room::check(&self.inner.path, self.inner.leaves_free);
-        room.map_err(|fault| self.error(DOING, fault.into()))?;
+        let disk_space = disk_space::check(&self.inner.path, self.inner.leaves_free);
+        disk_space.map_err(|fault| self.error(DOING, fault.into()))?;
         self.write(DOING, |writing| commit::run(writing, batch))
     }
 
@@ -155,13 +154,13 @@ impl Store {
     pub(crate) fn write<T>(
         &self,
         doing: &'static str,
-        write: impl FnOnce(&mut Writing<'_>) -> Result<T, Cause>,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T, Cause>,
     ) -> Result<T, StoreError> {
         let _writer = self.wait_for_writer();
         let run = || {
             let mut txn = self.inner.db.begin_write()?;
             txn.set_quick_repair(true);
-            let mut writing = Writing {
+            let mut writing = WriteTxn {
                 store: self,
                 txn: &txn,
                 indexes: BTreeMap::new(),
@@ -190,7 +189,7 @@ impl Store {
 
     /// Whether somebody waits for the writer.
     #[cfg(test)]
-    pub(crate) fn is_awaited(&self) -> bool {
+    pub(crate) fn has_waiting_writer(&self) -> bool {
         self.inner.next.try_lock().is_err()
     }
 
@@ -278,7 +277,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// A write transaction under way.
-pub(crate) struct Writing<'a> {
+pub(crate) struct WriteTxn<'a> {
     pub(crate) store: &'a Store,
     pub(crate) txn: &'a WriteTransaction,
     /// The order indexes that it made; none for a topic that it removed.

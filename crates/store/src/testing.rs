@@ -201,9 +201,9 @@ impl State {
 fn apply(image: &mut Vec<u8>, change: &Change) {
     match change {
         Change::Sync => {}
-        Change::Length(length) => image.resize(place(*length), 0),
+        Change::Length(length) => image.resize(to_index(*length), 0),
         Change::Write(offset, data) => {
-            let start = place(*offset);
+            let start = to_index(*offset);
             image[start..start + data.len()].copy_from_slice(data);
         }
     }
@@ -211,21 +211,21 @@ fn apply(image: &mut Vec<u8>, change: &Change) {
 
 /// Applies a choice of the sectors of some changes.
 fn tear(image: &mut Vec<u8>, changes: &[Change], seed: u64) {
-    let mut dice = seed;
+    let mut rng = seed;
     for change in changes {
         match change {
             // A file whose new length is lost ends before what was written there.
-            Change::Length(length) if place(*length) >= image.len() || roll(&mut dice) => {
-                image.resize(place(*length), 0);
+            Change::Length(length) if to_index(*length) >= image.len() || coin_flip(&mut rng) => {
+                image.resize(to_index(*length), 0);
             }
             Change::Length(_) | Change::Sync => {}
             Change::Write(offset, data) => {
-                let mut at = place(*offset);
+                let mut at = to_index(*offset);
                 let end = at + data.len();
                 while at < end {
                     let until = ((at / SECTOR + 1) * SECTOR).min(end);
-                    if roll(&mut dice) && until <= image.len() {
-                        let from = at - place(*offset);
+                    if coin_flip(&mut rng) && until <= image.len() {
+                        let from = at - to_index(*offset);
                         image[at..until].copy_from_slice(&data[from..from + until - at]);
                     }
                     at = until;
@@ -235,15 +235,15 @@ fn tear(image: &mut Vec<u8>, changes: &[Change], seed: u64) {
     }
 }
 
-fn roll(dice: &mut u64) -> bool {
-    *dice = dice.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut mixed = *dice;
+fn coin_flip(rng: &mut u64) -> bool {
+    *rng = rng.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    let mut mixed = *rng;
     mixed = (mixed ^ mixed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     (mixed ^ mixed >> 31) & 1 == 1
 }
 
-fn place(offset: u64) -> usize {
+fn to_index(offset: u64) -> usize {
     usize::try_from(offset).expect("a disk in memory fits it")
 }
 
@@ -263,7 +263,7 @@ impl StorageBackend for SimBackend {
         if state.unreadable {
             return Err(DiskFault::Broken.error());
         }
-        let start = place(offset);
+        let start = to_index(offset);
         let data = state.now.get(start..start + out.len());
         out.copy_from_slice(data.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
@@ -278,7 +278,7 @@ impl StorageBackend for SimBackend {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let end = place(offset) + data.len();
+        let end = to_index(offset) + data.len();
         let mut state = self.disk.lock();
         if end > state.now.len() {
             return Err(io::ErrorKind::UnexpectedEof.into());

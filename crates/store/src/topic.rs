@@ -53,7 +53,7 @@ impl Store {
     /// # Errors
     /// Our disk is at fault, or the record is larger than [`TOPIC_RECORD_BYTES_MAX`].
     pub fn set_topic(&self, topic: TopicId, record: &TopicRecord) -> Result<(), StoreError> {
-        self.put_topic(topic, record, note::NOTHING_YET)
+        self.put_topic(topic, record, note::INCOMPLETE)
     }
 
     /// Keeps the record of a topic that is made here and now: there is nothing of it elsewhere, so
@@ -80,7 +80,7 @@ impl Store {
         self.write("keep a topic in", |writing| {
             check_size("the topic's record", bytes.len(), TOPIC_RECORD_BYTES_MAX)?;
             let mut tables = Tables::open(writing.txn)?;
-            let no = number_or_make(&mut tables, &topic)?;
+            let no = number_or_create(&mut tables, &topic)?;
             let before = tables.topic.insert(&key::topic(no), bytes.as_slice())?;
             let is_new = before.is_none();
             drop(before);
@@ -153,7 +153,7 @@ pub(crate) fn numbers(
 
 /// The number of a topic; gives out the next one to a new topic. Numbers are never used again, so
 /// that an old snapshot and a new topic cannot meet.
-pub(crate) fn number_or_make(tables: &mut Tables<'_>, topic: &TopicId) -> Result<TopicNo, Cause> {
+pub(crate) fn number_or_create(tables: &mut Tables<'_>, topic: &TopicId) -> Result<TopicNo, Cause> {
     if let Some(no) = number(&tables.topic_number, topic)? {
         return Ok(no);
     }

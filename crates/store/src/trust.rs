@@ -7,7 +7,7 @@ use crate::{
     key::{self, TopicNo},
     schema::{ReadTables, Tables},
     store::Store,
-    topic::{number, number_or_make},
+    topic::{number, number_or_create},
 };
 
 /// A node on the trust list of a topic.
@@ -28,7 +28,7 @@ impl Store {
     pub fn set_trust(&self, topic: TopicId, row: TrustRow) -> Result<(), StoreError> {
         self.write("keep a trusted node in", |writing| {
             let mut tables = Tables::open(writing.txn)?;
-            let no = number_or_make(&mut tables, &topic)?;
+            let no = number_or_create(&mut tables, &topic)?;
             put(&mut tables, no, &row)
         })
     }

@@ -15,11 +15,11 @@ use crate::{
 /// The latest so many of a node's own entries are kept though nobody is known to have them: a ring
 /// that never meets anybody who keeps everything must not fill its disk. Over it: the earlier ones
 /// are dropped as if they had been heard.
-pub const UNHEARD_KEPT_MAX: usize = 4_096;
+pub const UNREPLICATED_KEPT_MAX: usize = 4_096;
 
 /// Entries of all that a ring may keep beyond its number for the sake of unheard ones, which may be
 /// far below the newest of a busy topic. Over it: nothing is kept for their sake.
-pub const UNHEARD_STRETCH_MAX: u64 = 65_536;
+pub const UNREPLICATED_EXTRA_MAX: u64 = 65_536;
 
 /// Which entries nobody else is known to have: those of this author from here on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl Unreplicated {
         let to = key::chain(no, number, u64::MAX, Lsn::new(u64::MAX));
         let mut lowest: Option<OrderKey> = None;
         let chain = tables.chain.range::<&[u8; 24]>(&from..=&to)?;
-        for row in chain.rev().take(UNHEARD_KEPT_MAX) {
+        for row in chain.rev().take(UNREPLICATED_KEPT_MAX) {
             let (_, lsn) = key::seq_lsn_of_chain(row?.0.value());
             let place = place_at(&tables.log, no, lsn)?;
             if place >= floor {

@@ -15,16 +15,16 @@ use crate::{
     cut_off,
     error::Cause,
     key::{self, TopicNo},
-    lookup::{hash_at, head_at, lsn_of},
+    lookup::{hash_at, header_at, lsn_of},
     point, quarantine,
     schema::Tables,
-    store::Writing,
+    store::WriteTxn,
     writer,
 };
 
 /// Stores what counts, puts the rest to wait, and takes out of the log what no longer counts.
 pub(crate) fn store(
-    writing: &mut Writing<'_>,
+    writing: &mut WriteTxn<'_>,
     tables: &mut Tables<'_>,
     topic: TopicId,
     no: TopicNo,
@@ -33,8 +33,8 @@ pub(crate) fn store(
     words: &[&ControlRow],
 ) -> Result<CommittedTopic, Cause> {
     let mut spoken_of = BTreeSet::new();
-    for word in words {
-        spoken_of.extend(writer::apply_control(tables, no, word)?);
+    for record in words {
+        spoken_of.extend(writer::apply_control(tables, no, record)?);
     }
     let mut judged = AclDecision::default();
     for (author, fresh) in by_author(entries, &spoken_of) {
@@ -57,18 +57,18 @@ pub(crate) fn store(
     let all: Vec<Verified<Entry>> = batch.into_iter().chain(released).collect();
     let mut done = store_topic(writing, tables, topic, no, &all)?;
     let late = done.entries.split_off(count);
-    let mut fates = done.entries.into_iter().peekable();
+    let mut outcomes = done.entries.into_iter().peekable();
     done.entries = entries
         .iter()
         .map(|entry| {
             let hash = entry.hash();
-            let fate = fates.next_if(|(stored, _)| *stored == hash);
-            fate.unwrap_or((hash, InsertOutcome::Withheld))
+            let outcome = outcomes.next_if(|(stored, _)| *stored == hash);
+            outcome.unwrap_or((hash, InsertOutcome::Withheld))
         })
         .collect();
     done.released = late
         .into_iter()
-        .filter_map(|(hash, fate)| match fate {
+        .filter_map(|(hash, outcome)| match outcome {
             InsertOutcome::New(lsn) => Some((lsn, hash)),
             InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => None,
         })
@@ -153,7 +153,7 @@ fn judge(
         Vec::new()
     };
     judged.opened |= is_news;
-    let Some(cut) = &mut writer.cut else {
+    let Some(revoked) = &mut writer.revoked else {
         judged.released.extend(waited.iter().cloned());
         judged.admit(fresh.into_iter().chain(waited));
         return Ok(());
@@ -162,7 +162,7 @@ fn judge(
         tables,
         no,
         author,
-        cut,
+        revoked,
         is_news,
         fresh.iter().chain(&waited),
     )?;
@@ -175,7 +175,7 @@ fn judge(
         let hash = entry.hash();
         let (seq, is_held) = (entry.header().seq(), is_held(tables, no, &entry)?);
         let counts = chain.walked.contains(&hash)
-            || cut.leaves(seq, hash, chain.dropped)
+            || revoked.leaves(seq, hash, chain.dropped)
             || is_held && !chain.off.contains_key(&hash)
             || chain.is_dropped(&entry);
         match (counts, has_waited) {
@@ -184,14 +184,16 @@ fn judge(
                 judged.admitted.insert(hash, entry);
             }
             (false, false) => kept_back.push(entry),
-            (false, true) => writer.far = writer.far.max((seq.get(), hash)),
+            (false, true) => writer.last_withheld = writer.last_withheld.max((seq.get(), hash)),
         }
     }
     for entry in &kept_back {
-        writer.far = writer.far.max((entry.header().seq().get(), entry.hash()));
+        writer.last_withheld = writer
+            .last_withheld
+            .max((entry.header().seq().get(), entry.hash()));
     }
     for (hash, (seq, _)) in &chain.off {
-        writer.far = writer.far.max((*seq, *hash));
+        writer.last_withheld = writer.last_withheld.max((*seq, *hash));
     }
     writer::write(tables, no, &author, &writer)?;
     judged.kept_back.extend(kept_back);
@@ -204,7 +206,7 @@ fn judge(
 }
 
 fn is_held(tables: &Tables<'_>, no: TopicNo, entry: &Entry) -> Result<bool, Cause> {
-    let place: OrderKey = key::place(&entry.order_key());
+    let place: OrderKey = key::clamp(&entry.order_key());
     Ok(tables.order.get(&key::order(no, &place))?.is_some())
 }
 
@@ -225,21 +227,21 @@ impl Chain {
         tables: &Tables<'_>,
         no: TopicNo,
         author: NodeId,
-        cut: &mut RevocationPoint,
+        revoked: &mut RevocationPoint,
         is_news: bool,
         came: impl Iterator<Item = &'e Verified<Entry>>,
     ) -> Result<Self, Cause> {
         let came: BTreeMap<EntryHash, &Verified<Entry>> = came.map(|e| (e.hash(), e)).collect();
-        let before = if is_news { u64::MAX } else { cut.next().0 };
+        let before = if is_news { u64::MAX } else { revoked.next().0 };
         let mut walked = BTreeSet::new();
-        while cut.next().0 > 0 {
-            let (_, hash) = cut.next();
+        while revoked.next().0 > 0 {
+            let (_, hash) = revoked.next();
             let is_next = match came.get(&hash) {
-                Some(entry) => cut.follow(author, hash, entry.header()),
+                Some(entry) => revoked.follow(author, hash, entry.header()),
                 None => match lsn_of(&tables.by_hash, &tables.log, no, &hash)? {
                     Some(lsn) => {
-                        let (header, hash) = head_at(&tables.log, no, lsn)?;
-                        cut.follow(author, hash, &header)
+                        let (header, hash) = header_at(&tables.log, no, lsn)?;
+                        revoked.follow(author, hash, &header)
                     }
                     None => false,
                 },
@@ -257,7 +259,7 @@ impl Chain {
             floor: point::read(&tables.point, no)?.floor,
         };
         if !row.new && (is_news || !chain.walked.is_empty()) {
-            chain.find_off(tables, no, &row, cut.next().0, before)?;
+            chain.find_off(tables, no, &row, revoked.next().0, before)?;
         }
         Ok(chain)
     }
@@ -285,7 +287,7 @@ impl Chain {
 
     /// A ring's floor answers for it (`STO-12`).
     fn is_dropped(&self, entry: &Entry) -> bool {
-        let is_below = |floor: OrderKey| key::place(&entry.order_key()) < floor;
+        let is_below = |floor: OrderKey| key::clamp(&entry.order_key()) < floor;
         self.floor.is_some_and(is_below) && entry.header().seq().get() <= self.dropped
     }
 }

@@ -7,10 +7,10 @@ use osier_core::Item;
 use osier_proto::Lsn;
 use redb::{CursorError, Table};
 
-use crate::{commit::Work, error::Cause, key, log, schema::Tables};
+use crate::{commit::Pending, error::Cause, key, log, schema::Tables};
 
 /// Writes `log`, `body`, `by_hash`, `chain` and `order`.
-pub(crate) fn entries(work: &Work<'_>, tables: &mut Tables<'_>) -> Result<(), Cause> {
+pub(crate) fn entries(work: &Pending<'_>, tables: &mut Tables<'_>) -> Result<(), Cause> {
     let no = work.no;
     log_rows(work, tables)?;
     let mut by_hash = Vec::new();
@@ -35,10 +35,10 @@ pub(crate) fn entries(work: &Work<'_>, tables: &mut Tables<'_>) -> Result<(), Ca
     insert_runs(&mut tables.order, &order)
 }
 
-fn log_rows(work: &Work<'_>, tables: &mut Tables<'_>) -> Result<(), Cause> {
+fn log_rows(work: &Pending<'_>, tables: &mut Tables<'_>) -> Result<(), Cause> {
     let no = work.no;
     let mut row = Vec::new();
-    let mut apart = Vec::new();
+    let mut external = Vec::new();
     let Some((first, _)) = work.stored().next() else {
         return Ok(());
     };
@@ -47,13 +47,13 @@ fn log_rows(work: &Work<'_>, tables: &mut Tables<'_>) -> Result<(), Cause> {
         .lower_bound_mut(Bound::Included(&key::log(no, first)))?;
     for (lsn, entry) in work.stored() {
         if log::encode(entry, &mut row) {
-            apart.push((lsn, entry));
+            external.push((lsn, entry));
         }
         let key = key::log(no, lsn);
         cursor.insert_before(&key, row.as_slice())?;
     }
     cursor.close()?;
-    for (lsn, entry) in apart {
+    for (lsn, entry) in external {
         body_rows(tables, no, lsn, entry.items())?;
     }
     Ok(())

@@ -21,22 +21,24 @@ type Place = (u64, EntryHash);
 
 /// What the owner's last word on a node says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Writer {
+pub(crate) struct AccessRow {
     /// Where the word stands in the owner's chain: of two on one node the later counts.
-    pub(crate) word: Place,
+    pub(crate) record: Place,
     /// How much of the chain a revocation leaves is known; none for a grant.
-    pub(crate) cut: Option<RevocationPoint>,
+    pub(crate) revoked: Option<RevocationPoint>,
     /// The latest entry of the node that did not count when it came, or no longer: the node itself
     /// goes on after it when it is granted again, so as not to fork. Zero for none.
-    pub(crate) far: Place,
+    pub(crate) last_withheld: Place,
 }
 
-impl Writer {
+impl AccessRow {
     pub(crate) fn encode(&self) -> [u8; WRITER_BYTES] {
-        let next = self.cut.map_or((0, EntryHash::MIN), |cut| cut.next());
+        let next = self
+            .revoked
+            .map_or((0, EntryHash::MIN), |revoked| revoked.next());
         let mut out = Vec::with_capacity(WRITER_BYTES);
-        out.push(u8::from(self.cut.is_none()));
-        for (seq, hash) in [self.word, next, self.far] {
+        out.push(u8::from(self.revoked.is_none()));
+        for (seq, hash) in [self.record, next, self.last_withheld] {
             out.extend_from_slice(&seq.to_be_bytes());
             out.extend_from_slice(hash.as_bytes());
         }
@@ -47,23 +49,27 @@ impl Writer {
         const WHAT: &str = "writer row";
         let mut row = RowReader::new(WHAT, bytes);
         let granted = row.byte()?;
-        let word = (row.u64()?, row.hash()?);
+        let record = (row.u64()?, row.hash()?);
         let (seq, hash) = (row.u64()?, row.hash()?);
-        let far = (row.u64()?, row.hash()?);
+        let last_withheld = (row.u64()?, row.hash()?);
         row.end()?;
         if granted > 1 || granted == 1 && (seq, hash) != (0, EntryHash::MIN) {
             return Err(Cause::damaged(WHAT));
         }
-        let cut = (granted == 0).then(|| RevocationPoint::from_parts(seq, hash));
-        Ok(Self { word, cut, far })
+        let revoked = (granted == 0).then(|| RevocationPoint::from_parts(seq, hash));
+        Ok(Self {
+            record,
+            revoked,
+            last_withheld,
+        })
     }
 
     /// Takes in a word; whether it is later than what was known.
-    fn apply_control(&mut self, word: Place, leave: Leave) -> bool {
-        let later = self.word < word;
+    fn apply_control(&mut self, record: Place, leave: Leave) -> bool {
+        let later = self.record < record;
         if later {
-            self.word = word;
-            self.cut = match leave {
+            self.record = record;
+            self.revoked = match leave {
                 Leave::All => None,
                 Leave::UpTo(last) => Some(RevocationPoint::new(last)),
             };
@@ -91,16 +97,16 @@ pub(crate) fn read(
     table: &impl ReadableTable<&'static [u8; 36], &'static [u8; WRITER_BYTES]>,
     no: TopicNo,
     node: &NodeId,
-) -> Result<Option<Writer>, Cause> {
+) -> Result<Option<AccessRow>, Cause> {
     let row = table.get(&key::node(no, node))?;
-    row.map(|row| Writer::decode(row.value())).transpose()
+    row.map(|row| AccessRow::decode(row.value())).transpose()
 }
 
 pub(crate) fn write(
     tables: &mut Tables<'_>,
     no: TopicNo,
     node: &NodeId,
-    writer: &Writer,
+    writer: &AccessRow,
 ) -> Result<(), Cause> {
     tables
         .writer
@@ -118,10 +124,10 @@ pub(crate) fn apply_control(
     let Some((node, leave)) = said.and_then(|control| control.leave()) else {
         return Ok(None);
     };
-    let unreplicated = Writer {
-        word: (0, EntryHash::MIN),
-        cut: Some(RevocationPoint::new(None)),
-        far: (0, EntryHash::MIN),
+    let unreplicated = AccessRow {
+        record: (0, EntryHash::MIN),
+        revoked: Some(RevocationPoint::new(None)),
+        last_withheld: (0, EntryHash::MIN),
     };
     let mut writer = read(&tables.writer, no, &node)?.unwrap_or(unreplicated);
     let later = writer.apply_control((row.seq.get(), row.hash), leave);
@@ -147,8 +153,8 @@ impl Store {
             let Some(no) = topic::number(&tables.topic_number, &topic)? else {
                 return Ok(None);
             };
-            let far = read(&tables.writer, no, &node)?.map(|writer| writer.far);
-            Ok(far.and_then(|(seq, hash)| Some((Seq::new(seq)?, hash))))
+            let last_withheld = read(&tables.writer, no, &node)?.map(|writer| writer.last_withheld);
+            Ok(last_withheld.and_then(|(seq, hash)| Some((Seq::new(seq)?, hash))))
         })
     }
 }

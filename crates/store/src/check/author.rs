@@ -6,19 +6,19 @@ use osier_core::{AuthorTips, EntryHash, NodeId, Seq, limit::AUTHOR_TIPS_MAX, sta
 use osier_proto::Lsn;
 use redb::ReadableTable;
 
-use super::{Checking, DERIVED, count};
+use super::{ADVICE_INDEX, TopicCheck, count};
 use crate::{
     author::tip_bounds,
     error::Cause,
     fork,
     frontier_tree::{Leaf, rows_of},
     key,
-    lookup::head_at,
+    lookup::header_at,
     row::HeadRow,
 };
 
 /// For a list of forks that is not that of the proofs.
-pub(super) const FORKS: &str = "the entries themselves are whole; an older osier may have written to this \
+pub(super) const ADVICE_FORKS: &str = "the entries themselves are whole; an older osier may have written to this \
      store: the list is right again once this author has written";
 
 /// What an author's chain adds up to.
@@ -26,13 +26,13 @@ pub(super) const FORKS: &str = "the entries themselves are whole; an older osier
 struct Chain {
     entries: u64,
     /// Entries that none of the author names as `prev`.
-    unnamed: BTreeSet<(Seq, EntryHash)>,
+    tips_found: BTreeSet<(Seq, EntryHash)>,
     forked: bool,
     /// All entries; only in a ring, which is small.
     all: BTreeSet<(Seq, EntryHash)>,
 }
 
-impl Checking<'_> {
+impl TopicCheck<'_> {
     pub(super) fn check_authors(&mut self) -> Result<(), Cause> {
         let tables = self.tables;
         let from = key::node(self.no, &NodeId::NOBODY);
@@ -56,13 +56,13 @@ impl Checking<'_> {
                 tips: row.tips,
             });
         }
-        let entries = self.found.entries;
-        self.expect("entries in chains", &in_chains, &entries);
-        self.expect("rows of tip", &count(&tables.tip, self.no)?, &tip_rows);
-        let numbers = u64::from(self.point.authors);
-        self.expect("authors", &numbers, &(authors.len() as u64));
-        let state = self.point.state;
-        self.expect("state hash", &state, &state_hash(&authors));
+        let entries = self.totals.entries;
+        self.compare("entries in chains", &in_chains, &entries);
+        self.compare("rows of tip", &count(&tables.tip, self.no)?, &tip_rows);
+        let numbers = u64::from(self.stats.authors);
+        self.compare("authors", &numbers, &(authors.len() as u64));
+        let state = self.stats.state;
+        self.compare("state hash", &state, &state_hash(&authors));
         self.check_forks(&forked)?;
         self.check_frontier(&authors)
     }
@@ -76,15 +76,18 @@ impl Checking<'_> {
             listed.insert(key::node_of(row?.0.value()));
         }
         let stored = fork::count(&self.tables.fork_count, self.no)?;
-        self.expect("number of forks", &stored, &(listed.len() as u64));
+        self.compare("number of forks", &stored, &(listed.len() as u64));
         for who in listed.difference(forked) {
             let what = format!("a fork of {} is listed that is none", who.short());
-            self.find(FORKS, what);
+            self.add_finding(ADVICE_FORKS, what);
         }
         // As long as the forks of an older release are being listed, some are missing.
         if fork::is_listed(&self.tables.meta)? {
             for who in forked.difference(&listed) {
-                self.find(FORKS, format!("the fork of {} is not listed", who.short()));
+                self.add_finding(
+                    ADVICE_FORKS,
+                    format!("the fork of {} is not listed", who.short()),
+                );
             }
         }
         Ok(())
@@ -93,9 +96,9 @@ impl Checking<'_> {
     fn check_author(&mut self, author: &NodeId, row: &HeadRow, chain: &Chain) -> Result<(), Cause> {
         let tips = self.tips_of(row)?;
         let who = author.short();
-        if self.point.floor.is_none() {
-            self.expect(&format!("tips of {who}"), &tips, &chain.unnamed);
-            self.expect(
+        if self.stats.floor.is_none() {
+            self.compare(&format!("tips of {who}"), &tips, &chain.tips_found);
+            self.compare(
                 &format!("fork of {who}"),
                 &row.fork.is_some(),
                 &chain.forked,
@@ -104,14 +107,14 @@ impl Checking<'_> {
             // What an entry that was dropped has named is no tip, nor was an earlier one of an
             // author who had not forked by then; a fork is remembered.
             if !tips.is_subset(&chain.all) {
-                self.find(DERIVED, format!("{who} has a tip that is not held"));
+                self.add_finding(ADVICE_INDEX, format!("{who} has a tip that is not held"));
             }
             if chain.forked && row.fork.is_none() {
-                self.find(DERIVED, format!("the fork of {who} is not noted"));
+                self.add_finding(ADVICE_INDEX, format!("the fork of {who} is not noted"));
             }
         }
         let smallest: Vec<_> = tips.iter().take(AUTHOR_TIPS_MAX).copied().collect();
-        self.expect(&format!("smallest tips of {who}"), &row.tips, &smallest);
+        self.compare(&format!("smallest tips of {who}"), &row.tips, &smallest);
         Ok(())
     }
 
@@ -130,41 +133,44 @@ impl Checking<'_> {
         let from = key::chain(self.no, row.number, 0, Lsn::START);
         let to = key::chain(self.no, row.number, u64::MAX, Lsn::new(u64::MAX));
         let mut chain = Chain::default();
-        let mut unnamed: BTreeMap<EntryHash, Seq> = BTreeMap::new();
-        let mut named_early = BTreeSet::new();
+        let mut tips_found: BTreeMap<EntryHash, Seq> = BTreeMap::new();
+        let mut linked_early = BTreeSet::new();
         let mut last = None;
         for key in self.tables.chain.range::<&[u8; 24]>(&from..=&to)? {
             let (_, lsn) = key::seq_lsn_of_chain(key?.0.value());
-            let (header, hash) = head_at(&self.tables.log, self.no, lsn)?;
+            let (header, hash) = header_at(&self.tables.log, self.no, lsn)?;
             chain.entries += 1;
-            if self.point.floor.is_some() {
+            if self.stats.floor.is_some() {
                 chain.all.insert((header.seq(), hash));
             }
             chain.forked |= last == Some(header.seq());
             last = Some(header.seq());
             if let Some(prev) = header.prev()
-                && unnamed.remove(&prev).is_none()
+                && tips_found.remove(&prev).is_none()
             {
-                named_early.insert(prev);
+                linked_early.insert(prev);
             }
-            if !named_early.contains(&hash) {
-                unnamed.insert(hash, header.seq());
+            if !linked_early.contains(&hash) {
+                tips_found.insert(hash, header.seq());
             }
         }
-        chain.unnamed = unnamed.into_iter().map(|(hash, seq)| (seq, hash)).collect();
+        chain.tips_found = tips_found
+            .into_iter()
+            .map(|(hash, seq)| (seq, hash))
+            .collect();
         Ok(chain)
     }
 
     fn check_frontier(&mut self, authors: &[AuthorTips]) -> Result<(), Cause> {
         let leaves: Vec<Leaf> = authors.iter().map(Leaf::of).collect();
-        let right = rows_of(self.no, &leaves);
+        let expected = rows_of(self.no, &leaves);
         let stored = count(&self.tables.frontier, self.no)?;
-        self.expect("rows of frontier", &stored, &(right.len() as u64));
-        for (key, row) in &right {
+        self.compare("rows of frontier", &stored, &(expected.len() as u64));
+        for (key, row) in &expected {
             let stored = ReadableTable::get(&self.tables.frontier, key)?;
             if stored.is_none_or(|stored| stored.value() != row.as_slice()) {
-                self.find(
-                    DERIVED,
+                self.add_finding(
+                    ADVICE_INDEX,
                     format!("a branch of the frontier at depth {}", key[4]),
                 );
             }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use osier_core::{EntryHash, NodeId};
 
-use super::{Checking, DERIVED};
+use super::{ADVICE_INDEX, TopicCheck};
 use crate::{error::Cause, key, row::HoleRow};
 
-impl Checking<'_> {
+impl TopicCheck<'_> {
     pub(super) fn check_holes(&mut self) -> Result<(), Cause> {
-        let missing = std::mem::take(&mut self.found.missing);
+        let missing = std::mem::take(&mut self.totals.missing);
         let stored = self.stored_holes()?;
         let mut holes = 0;
         for (hash, row) in &stored {
@@ -20,7 +20,7 @@ impl Checking<'_> {
                 .iter()
                 .filter(|(lsn, _)| *lsn >= row.since)
                 .collect();
-            self.expect(
+            self.compare(
                 &format!("referrers of {hash:?}"),
                 &row.refs,
                 &(counted.len() as u64),
@@ -30,16 +30,16 @@ impl Checking<'_> {
                 *awaited.entry(author).or_insert(0) += 1;
             }
             let kept = self.awaited(hash)?;
-            self.expect(&format!("authors who await {hash:?}"), &kept, &awaited);
+            self.compare(&format!("authors who await {hash:?}"), &kept, &awaited);
         }
-        let point = self.point;
-        self.expect("holes", &point.holes, &holes);
-        self.expect("rows of hole", &point.hole_rows, &(stored.len() as u64));
-        if self.point.floor.is_none() {
+        let stats = self.stats;
+        self.compare("holes", &stats.holes, &holes);
+        self.compare("rows of hole", &stats.hole_rows, &(stored.len() as u64));
+        if self.stats.floor.is_none() {
             // In a ring, what was dropped leaves names behind that are no holes.
             for hash in missing.keys().filter(|hash| !stored.contains_key(hash)) {
-                self.find(
-                    DERIVED,
+                self.add_finding(
+                    ADVICE_INDEX,
                     format!("{hash:?} is named, not held and not a hole"),
                 );
             }

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use osier_core::{Control, EntryHash, Leave, NodeId, RevocationPoint};
 use osier_proto::Lsn;
 
-use super::{Checking, DERIVED, count};
+use super::{ADVICE_INDEX, TopicCheck, count};
 use crate::{
     control,
     error::Cause,
     key,
-    lookup::{hash_at, head_at, lsn_of},
+    lookup::{hash_at, header_at, lsn_of},
     quarantine,
     row::HeadRow,
     writer,
@@ -19,30 +19,30 @@ use crate::{
 /// The last word on a node.
 type Last = ((u64, EntryHash), Leave);
 
-impl Checking<'_> {
+impl TopicCheck<'_> {
     /// `ENT-40`.
     pub(super) fn check_writers(&mut self) -> Result<(), Cause> {
         let tables = self.tables;
         let owner = writer::owner(&tables.topic, self.no)?;
         let Some(owner) = owner else {
             let rows = count(&tables.writer, self.no)? + count(&tables.waiting, self.no)?;
-            self.expect("rows of a granted topic", &rows, &0);
+            self.compare("rows of a granted topic", &rows, &0);
             return Ok(());
         };
         let words = self.last_words()?;
-        self.expect(
+        self.compare(
             "rows of writer",
             &count(&tables.writer, self.no)?,
             &(words.len() as u64),
         );
-        for (node, (word, leave)) in &words {
+        for (node, (record, leave)) in &words {
             let kept = writer::read(&tables.writer, self.no, node)?;
-            let granted = kept.map(|kept| (kept.word, kept.cut.is_none()));
-            let right = Some((*word, *leave == Leave::All));
-            self.expect(
+            let granted = kept.map(|kept| (kept.record, kept.revoked.is_none()));
+            let expected = Some((*record, *leave == Leave::All));
+            self.compare(
                 &format!("the last word on {}", node.short()),
                 &granted,
-                &right,
+                &expected,
             );
         }
         let from = key::node(self.no, &NodeId::NOBODY);
@@ -59,7 +59,7 @@ impl Checking<'_> {
                 }
                 None => {
                     let who = author.short();
-                    self.find(DERIVED, format!("{who} has entries and no grant"));
+                    self.add_finding(ADVICE_INDEX, format!("{who} has entries and no grant"));
                 }
             }
         }
@@ -82,34 +82,34 @@ impl Checking<'_> {
         &mut self,
         author: &NodeId,
         row: &HeadRow,
-        mut cut: RevocationPoint,
+        mut revoked: RevocationPoint,
     ) -> Result<(), Cause> {
         let tables = self.tables;
         let mut part = BTreeSet::new();
         loop {
-            let (_, hash) = cut.next();
+            let (_, hash) = revoked.next();
             let Some(lsn) = lsn_of(&tables.by_hash, &tables.log, self.no, &hash)? else {
                 break;
             };
-            let (header, hash) = head_at(&tables.log, self.no, lsn)?;
-            if !cut.follow(*author, hash, &header) {
+            let (header, hash) = header_at(&tables.log, self.no, lsn)?;
+            if !revoked.follow(*author, hash, &header) {
                 break;
             }
             part.insert(hash);
         }
         let who = author.short();
-        let kept = writer::read(&tables.writer, self.no, author)?.and_then(|kept| kept.cut);
-        if self.point.floor.is_none() {
-            self.expect(&format!("what is left to {who}"), &kept, &Some(cut));
+        let kept = writer::read(&tables.writer, self.no, author)?.and_then(|kept| kept.revoked);
+        if self.stats.floor.is_none() {
+            self.compare(&format!("what is left to {who}"), &kept, &Some(revoked));
         }
-        let from = key::chain(self.no, row.number, cut.next().0, Lsn::START);
+        let from = key::chain(self.no, row.number, revoked.next().0, Lsn::START);
         let to = key::chain(self.no, row.number, u64::MAX, Lsn::new(u64::MAX));
         for key in tables.chain.range::<&[u8; 24]>(&from..=&to)? {
             let (_, lsn) = key::seq_lsn_of_chain(key?.0.value());
             let hash = hash_at(&tables.log, self.no, lsn)?;
             // A ring may have dropped what leads from the end of the chain to this.
-            if self.point.floor.is_none() && !part.contains(&hash) {
-                self.find(DERIVED, format!("{hash:?} is cut off and still held"));
+            if self.stats.floor.is_none() && !part.contains(&hash) {
+                self.add_finding(ADVICE_INDEX, format!("{hash:?} is cut off and still held"));
             }
         }
         Ok(())
@@ -119,7 +119,7 @@ impl Checking<'_> {
         let tables = self.tables;
         let all = quarantine::share(&tables.waiting_share, self.no, &NodeId::NOBODY)?;
         let rows = count(&tables.waiting, self.no)?;
-        self.expect("rows of waiting", &u64::from(all.entries), &rows);
+        self.compare("rows of waiting", &u64::from(all.entries), &rows);
         Ok(())
     }
 }

@@ -62,8 +62,8 @@ fn holds_all(path: &Path) {
     let held = store.snapshot(topic()).unwrap().summary().set.count();
     assert_eq!(held, 30);
     drop(store);
-    let beside = path.parent().unwrap().read_dir().unwrap();
-    assert_eq!(beside.count(), 1, "nothing is left beside it");
+    let with_suffix = path.parent().unwrap().read_dir().unwrap();
+    assert_eq!(with_suffix.count(), 1, "nothing is left beside it");
 }
 
 #[test]

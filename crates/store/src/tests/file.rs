@@ -49,7 +49,7 @@ fn a_store_keeps_its_id_and_its_entries() {
 }
 
 #[test]
-fn a_second_process_is_told_who_is_in_the_way() {
+fn a_second_open_reports_the_lock() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("osier.redb");
     let store = filled(&path);
@@ -126,7 +126,7 @@ fn a_newer_format_is_refused_untouched() {
 
 /// Cut at any length it is refused, or whole.
 #[test]
-fn a_cut_file_is_refused_untouched() {
+fn a_truncated_file_is_refused_untouched() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("osier.redb");
     drop(filled(&path));

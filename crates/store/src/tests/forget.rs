@@ -43,7 +43,7 @@ fn is_clean(store: &Store) -> bool {
 /// At every sync of a removal, and torn between: the topic is there whole, or it is unknown and
 /// what is left of it goes later. Others are not touched.
 #[test]
-fn a_removal_that_is_cut_off_is_ended_later() {
+fn an_interrupted_removal_resumes() {
     let disk = SimDisk::recording();
     let open = |disk: &SimDisk| {
         let options = StoreOptions::new().cache_bytes(1 << 20);
@@ -62,7 +62,7 @@ fn a_removal_that_is_cut_off_is_ended_later() {
     store.commit(&batch(topic(), 60)).unwrap();
     let (whole, others) = (summary(&store, topic()), summary(&store, OTHER));
     let before = disk.syncs();
-    let no = store.take_number(topic()).unwrap().unwrap();
+    let no = store.unregister_topic(topic()).unwrap().unwrap();
     let mut steps = 1;
     while !store.clear_step(no, SMALL_STEP).unwrap() {
         steps += 1;
@@ -90,11 +90,11 @@ fn a_removal_that_is_cut_off_is_ended_later() {
 }
 
 #[test]
-fn a_topic_can_be_joined_anew_before_the_last_of_it_has_gone() {
+fn a_topic_can_be_rejoined_during_its_removal() {
     let store = Store::in_memory(ID).unwrap();
     store.commit(&batch(topic(), 40)).unwrap();
     let (whole, needed) = (summary(&store, topic()), rows(&store));
-    store.take_number(topic()).unwrap().unwrap();
+    store.unregister_topic(topic()).unwrap().unwrap();
     assert!(store.clear_removed().unwrap());
     store.commit(&batch(topic(), 40)).unwrap();
     while store.clear_removed().unwrap() {}
@@ -124,7 +124,7 @@ impl Projection for Crowd {
             let theirs = store.clone();
             let write = move || drop(theirs.commit(&batch(OTHER, 3)).unwrap());
             *other = Some(std::thread::spawn(write));
-            while !store.is_awaited() {
+            while !store.has_waiting_writer() {
                 std::thread::yield_now();
             }
         }
@@ -135,14 +135,14 @@ impl Projection for Crowd {
 }
 
 #[test]
-fn who_waits_for_the_writer_goes_before_the_next_step() {
+fn a_waiting_writer_runs_before_the_next_step() {
     let crowd = Arc::new(Crowd::default());
     let options = StoreOptions::new().projection(Arc::<Crowd>::clone(&crowd));
     let store = options.open_backend(InMemoryBackend::new(), "memory", ID);
     let store = store.unwrap();
     crowd.store.set(store.clone()).unwrap();
     store.commit(&batch(topic(), 100)).unwrap();
-    let no = store.take_number(topic()).unwrap().unwrap();
+    let no = store.unregister_topic(topic()).unwrap().unwrap();
     while !store.clear_step(no, SMALL_STEP).unwrap() {}
     crowd.other.lock().unwrap().take().unwrap().join().unwrap();
     let steps = crowd.steps.lock().unwrap().clone();

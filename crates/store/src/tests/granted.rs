@@ -17,8 +17,8 @@ use super::{
     model::Model,
 };
 use crate::{
-    Batch, CommittedTopic, ControlRow, InsertOutcome, Retention, Store, TopicRecord,
-    WAITING_PER_AUTHOR_MAX,
+    Batch, CommittedTopic, ControlRow, InsertOutcome, QUARANTINE_PER_AUTHOR_MAX, Retention, Store,
+    TopicRecord,
 };
 
 const ID: StoreId = StoreId::from_bytes([8; 16]);
@@ -127,7 +127,7 @@ fn an_entry_waits_for_its_grant() {
     assert!(
         done.entries
             .iter()
-            .all(|(_, fate)| *fate == InsertOutcome::Withheld)
+            .all(|(_, outcome)| *outcome == InsertOutcome::Withheld)
     );
     assert_eq!(done.summary.set.count(), 0);
     let done = commit(&store, &[Owner::default().grant(1)]);
@@ -137,7 +137,7 @@ fn an_entry_waits_for_its_grant() {
 
 /// `ENT-40`: a revocation leaves the chain that it names, and a later grant gives the rest back.
 #[test]
-fn a_revocation_cuts_off_what_comes_after_and_beside() {
+fn a_revocation_removes_later_entries_and_other_branches() {
     let store = granted(Retention::All);
     let mut owner = Owner::default();
     let entries = chain(1, 5);
@@ -183,9 +183,9 @@ fn a_revocation_of_everything_leaves_no_author() {
 /// `ENT-40`: an outsider's entries take no more than their room, and what was dropped is
 /// remembered as missed.
 #[test]
-fn what_waits_is_bounded_and_what_is_dropped_is_missed() {
+fn quarantine_is_bounded_and_reports_overflow() {
     let store = granted(Retention::All);
-    let most = WAITING_PER_AUTHOR_MAX as usize;
+    let most = QUARANTINE_PER_AUTHOR_MAX as usize;
     let entries = chain(1, most + 1);
     commit(&store, &entries);
     let done = commit(&store, &[Owner::default().grant(1)]);
@@ -194,7 +194,7 @@ fn what_waits_is_bounded_and_what_is_dropped_is_missed() {
 
 /// `ENT-33`, `STO-12`: a ring keeps the owner's words, for those who join through it.
 #[test]
-fn a_ring_keeps_the_owners_words() {
+fn a_ring_keeps_control_entries() {
     let store = granted(Retention::Newest { entries: 2 });
     let mut owner = Owner::default();
     let words = [owner.grant(1), owner.grant(2), owner.revoke(2, None)];
@@ -310,7 +310,7 @@ proptest! {
 
     /// Words and entries in any order and any cut end in the set that the rule names.
     #[test]
-    fn any_order_of_words_and_entries_ends_alike(
+    fn any_order_of_controls_and_entries_gives_the_same_set(
         steps in steps(30),
         said in prop::collection::vec((0_u64..4, 0_u8..9, any::<prop::sample::Index>()), 0..8),
         keys in prop::collection::vec(any::<u32>(), 40),

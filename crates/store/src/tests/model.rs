@@ -30,7 +30,7 @@ impl Model {
             self.place(entry.hash(), &new);
         }
         let mut told = BTreeSet::new();
-        let fate = |entry: &Verified<Entry>| {
+        let outcome = |entry: &Verified<Entry>| {
             let hash = entry.hash();
             if !new.contains_key(&hash) || !told.insert(hash) {
                 return (hash, InsertOutcome::Duplicate);
@@ -41,7 +41,7 @@ impl Model {
                 InsertOutcome::New(Lsn::new(at.expect("just placed") as u64 + 1)),
             )
         };
-        batch.iter().map(fate).collect()
+        batch.iter().map(outcome).collect()
     }
 
     /// Puts an entry into the log after those of the batch that it names.

@@ -30,12 +30,12 @@ fn store_all(
         batch.extend(entries.iter().cloned());
         let before = model.holes();
         let committed = store.commit(&batch).unwrap();
-        let fates = model.store(&entries);
+        let outcomes = model.store(&entries);
         let Some(done) = committed.topics.get(&topic()) else {
             assert!(entries.is_empty());
             continue;
         };
-        assert_eq!(done.entries, fates);
+        assert_eq!(done.entries, outcomes);
         assert_eq!(done.summary, model.summary());
         assert_eq!(done.hole_count, model.holes().len() as u64);
         let closed: Vec<_> = before
@@ -68,7 +68,7 @@ proptest! {
 
     /// The order and the cut of what comes does not matter.
     #[test]
-    fn any_order_ends_alike(
+    fn any_order_gives_the_same_state(
         steps in steps(60),
         keys in prop::collection::vec(any::<u32>(), 60),
         other in prop::collection::vec(any::<u32>(), 60),

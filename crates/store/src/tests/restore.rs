@@ -69,7 +69,7 @@ fn a_damaged_store_can_be_replaced_and_an_empty_place_filled() {
 }
 
 #[test]
-fn what_is_no_store_or_is_in_use_replaces_nothing() {
+fn an_invalid_or_locked_store_replaces_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     drop(fill(&path("live"), 5));
@@ -95,7 +95,7 @@ fn what_is_no_store_or_is_in_use_replaces_nothing() {
 }
 
 #[test]
-fn compacting_gives_room_back_and_keeps_everything() {
+fn compaction_frees_space_and_keeps_everything() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("store");
     let store = fill(&path, 3_000);

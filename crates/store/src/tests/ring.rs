@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use super::history::{chain, deal, honest, steps, write};
 use crate::{
-    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, UNHEARD_KEPT_MAX,
+    Batch, FUTURE_SLACK_MS, InsertOutcome, Retention, Store, TopicRecord, UNREPLICATED_KEPT_MAX,
     Unreplicated, key,
 };
 
@@ -35,7 +35,7 @@ fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<InsertOutcome> {
     batch.extend(entries.iter().cloned());
     let committed = store.commit(&batch).unwrap();
     committed.topics.get(&topic()).map_or(Vec::new(), |topic| {
-        topic.entries.iter().map(|(_, fate)| *fate).collect()
+        topic.entries.iter().map(|(_, outcome)| *outcome).collect()
     })
 }
 
@@ -97,12 +97,12 @@ fn a_ring_by_age_goes_on_after_its_clock_was_wrong() {
     commit(&store, &entries[..5]);
     let years_ahead = entries[4].header().time().as_millis() + 300_000_000_000;
     assert_eq!(store.prune(topic(), years_ahead, None).unwrap().removed, 4);
-    let fates = commit(&store, &entries[5..]);
+    let outcomes = commit(&store, &entries[5..]);
     assert!(
-        fates
+        outcomes
             .iter()
-            .all(|fate| matches!(fate, InsertOutcome::New(_))),
-        "{fates:?}"
+            .all(|outcome| matches!(outcome, InsertOutcome::New(_))),
+        "{outcomes:?}"
     );
     clean(&store);
 }
@@ -126,7 +126,7 @@ proptest! {
         let floor = floor(&ring).unwrap_or(OrderKey::MIN);
         let above: BTreeSet<EntryHash> = entries
             .iter()
-            .filter(|entry| key::place(&entry.order_key()) >= floor)
+            .filter(|entry| key::clamp(&entry.order_key()) >= floor)
             .map(|entry| entry.hash())
             .collect();
         prop_assert!(held(&ring, &entries).is_superset(&above));
@@ -134,7 +134,7 @@ proptest! {
         let heads = ring.snapshot(topic()).unwrap().heads(None, 1000).unwrap();
         let tips: BTreeSet<EntryHash> = heads.iter().map(|head| head.hash).collect();
         let countable = entries.iter().filter(|entry| {
-            let place = key::place(&entry.order_key());
+            let place = key::clamp(&entry.order_key());
             let counts = place.time.as_millis() <= 1_050 + FUTURE_SLACK_MS;
             place >= floor && counts && !tips.contains(&entry.hash())
         });
@@ -239,20 +239,20 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
 #[test]
 fn own_entries_that_nobody_else_has_have_a_bound() {
     let over = 500;
-    let me = chain(1, topic(), UNHEARD_KEPT_MAX + over);
+    let me = chain(1, topic(), UNREPLICATED_KEPT_MAX + over);
     let store = ring(Retention::Newest { entries: 10 });
     commit(&store, &me);
     let (author, from) = (me[0].signer(), me[0].header().seq());
     let now = me[me.len() - 1].header().time().as_millis();
     let unreplicated = Some(Unreplicated { author, from });
     store.prune(topic(), now, unreplicated).unwrap();
-    assert_eq!(held(&store, &me).len(), UNHEARD_KEPT_MAX);
+    assert_eq!(held(&store, &me).len(), UNREPLICATED_KEPT_MAX);
 }
 
 /// `STO-12`: of an author who forks, a ring keeps both tips, however the entries are cut into
 /// batches.
 #[test]
-fn a_fork_that_comes_at_once_keeps_both_tips() {
+fn a_fork_within_one_batch_keeps_both_tips() {
     let tips = |size: usize| {
         let store = ring(Retention::Newest { entries: 12 });
         commit(&store, &chain(9, topic(), 30));
@@ -329,7 +329,7 @@ fn a_ring_of_time_drops_what_is_older() {
 /// A ring that was away has not seen what leads from a tip below its floor to what its author wrote
 /// since: the old tip is none any more, in whatever order things come (`STO-12`).
 #[test]
-fn a_low_tip_goes_when_its_author_has_gone_on() {
+fn a_superseded_tip_below_the_floor_is_removed() {
     let mut author = Chain::new(1);
     let low: Vec<_> = (0..4).map(|n| author.at(100 + n).next(b"low")).collect();
     let high = author.at(9_000).next(b"high");
@@ -366,7 +366,7 @@ fn a_low_tip_goes_when_its_author_has_gone_on() {
 
 /// An entry that names what lies below the floor makes no hole once that was refused.
 #[test]
-fn a_name_below_the_floor_is_settled_by_its_refusal() {
+fn rejecting_an_entry_below_the_floor_closes_its_hole() {
     let ring = ring(Retention::Newest { entries: 2 });
     let old = chain(1, topic(), 6);
     commit(&ring, &old);

@@ -130,12 +130,12 @@ fn a_batch_merges_and_spans_topics() {
     let store = Store::in_memory(ID).unwrap();
     let committed = store.commit(&one).unwrap();
     assert_eq!(committed.new_entries(), 7);
-    let fates: Vec<_> = committed.topics[&topic()]
+    let outcomes: Vec<_> = committed.topics[&topic()]
         .entries
         .iter()
-        .map(|(_, fate)| *fate)
+        .map(|(_, outcome)| *outcome)
         .collect();
-    assert_eq!(fates[2..4], [InsertOutcome::Duplicate; 2]);
+    assert_eq!(outcomes[2..4], [InsertOutcome::Duplicate; 2]);
 }
 
 #[test]
@@ -185,7 +185,7 @@ impl Projection for Seen {
 }
 
 #[test]
-fn a_projection_sees_what_comes_and_what_goes() {
+fn a_projection_sees_stored_and_dropped_entries() {
     let seen = Arc::new(Seen::default());
     let options = StoreOptions::new().projection(Arc::<Seen>::clone(&seen));
     let store = options

@@ -17,9 +17,9 @@ use crate::{
     frontier_tree::{Leaf, rows_of},
     key::{self, AuthorNo, TopicNo},
     log, note,
-    quarantine::Share,
+    quarantine::QuarantineUsage,
     row, trust,
-    writer::Writer,
+    writer::AccessRow,
 };
 
 const NO: TopicNo = TopicNo(7);
@@ -66,8 +66,8 @@ fn keys() -> Value {
     })
 }
 
-fn point(floor: Option<OrderKey>) -> row::Point {
-    row::Point {
+fn point(floor: Option<OrderKey>) -> row::TopicStats {
+    row::TopicStats {
         last: Lsn::new(12),
         set: SetSum::from_parts(3, [1; 32]),
         state: StateHash::from_bytes([2; 32]),
@@ -97,16 +97,16 @@ fn head(fork: bool) -> row::HeadRow {
     }
 }
 
-fn writer(cut: Option<RevocationPoint>) -> Writer {
-    Writer {
-        word: (3, hash(2)),
-        cut,
-        far: (6, hash(7)),
+fn writer(revoked: Option<RevocationPoint>) -> AccessRow {
+    AccessRow {
+        record: (3, hash(2)),
+        revoked,
+        last_withheld: (6, hash(7)),
     }
 }
 
-fn share() -> Share {
-    Share {
+fn share() -> QuarantineUsage {
+    QuarantineUsage {
         entries: 2,
         bytes: 300,
         missed: true,
@@ -219,10 +219,10 @@ fn vectors_of_keys_and_rows() {
 
 /// Rows come back as they were, and not with a byte less or more.
 #[test]
-fn rows_return_and_cut_rows_are_refused() {
+fn rows_round_trip_and_truncated_rows_are_refused() {
     for floor in [None, Some(place(5))] {
         assert_eq!(
-            row::Point::decode(&point(floor).encode()).unwrap(),
+            row::TopicStats::decode(&point(floor).encode()).unwrap(),
             point(floor)
         );
     }
@@ -234,16 +234,16 @@ fn rows_return_and_cut_rows_are_refused() {
         }
         assert!(row::HeadRow::decode(&[&bytes[..], &[0]].concat()).is_err());
     }
-    for cut in [None, Some(RevocationPoint::from_parts(4, hash(5)))] {
-        let mut bytes = writer(cut).encode();
-        assert_eq!(Writer::decode(&bytes).unwrap(), writer(cut));
+    for revoked in [None, Some(RevocationPoint::from_parts(4, hash(5)))] {
+        let mut bytes = writer(revoked).encode();
+        assert_eq!(AccessRow::decode(&bytes).unwrap(), writer(revoked));
         bytes[0] = 2;
-        assert!(Writer::decode(&bytes).is_err());
+        assert!(AccessRow::decode(&bytes).is_err());
     }
     let mut bytes = share().encode();
-    assert_eq!(Share::decode(&bytes).unwrap(), share());
+    assert_eq!(QuarantineUsage::decode(&bytes).unwrap(), share());
     bytes[12] = 2;
-    assert!(Share::decode(&bytes).is_err());
+    assert!(QuarantineUsage::decode(&bytes).is_err());
     let bytes = note::encode(&completeness());
     assert_eq!(note::decode(bytes).unwrap(), completeness());
     let (node, bytes) = (known_peer().node, note::encode_peer(&known_peer()));

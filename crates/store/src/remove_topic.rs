@@ -15,7 +15,7 @@ use crate::{
     key::{self, TopicNo},
     projection::LogChange,
     schema::{ReadTables, Tables},
-    store::{Store, Writing},
+    store::{Store, WriteTxn},
     topic,
 };
 
@@ -39,7 +39,7 @@ impl Store {
     /// # Errors
     /// Our disk is at fault.
     pub fn remove_topic(&self, topic: TopicId) -> Result<bool, StoreError> {
-        let Some(no) = self.take_number(topic)? else {
+        let Some(no) = self.unregister_topic(topic)? else {
             return Ok(false);
         };
         while !self.clear_step(no, STEP_BYTES)? {}
@@ -61,7 +61,7 @@ impl Store {
     }
 
     /// Makes a topic unknown; which number it had.
-    pub(crate) fn take_number(&self, topic: TopicId) -> Result<Option<TopicNo>, StoreError> {
+    pub(crate) fn unregister_topic(&self, topic: TopicId) -> Result<Option<TopicNo>, StoreError> {
         self.write(DOING, |writing| {
             let mut tables = Tables::open(writing.txn)?;
             let Some(no) = topic::number(&tables.topic_number, &topic)? else {
@@ -85,9 +85,9 @@ impl Store {
             if drop_entries(writing, &mut tables, (topic, no), bytes)? {
                 return Ok(false);
             }
-            let mut room = bytes;
-            clear_rows(&mut tables, no, &mut room)?;
-            if room == 0 {
+            let mut budget = bytes;
+            clear_rows(&mut tables, no, &mut budget)?;
+            if budget == 0 {
                 return Ok(false);
             }
             // Together: as long as the topic is listed, projections read here how long its log was.
@@ -114,7 +114,7 @@ pub(crate) fn leaving(
 /// Removes the first entries of the log, and tells the projections of them; whether there were any.
 /// Without projections they go with the other rows.
 fn drop_entries(
-    writing: &Writing<'_>,
+    writing: &WriteTxn<'_>,
     tables: &mut Tables<'_>,
     (topic, no): (TopicId, TopicNo),
     bytes: usize,
@@ -145,50 +145,50 @@ fn drop_entries(
 
 /// Removes rows whose key starts with the topic's number, as long as there is room in the step; all
 /// but `point`.
-fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, room: &mut usize) -> Result<(), Cause> {
-    clear(&mut tables.log, no, room)?;
-    clear(&mut tables.body, no, room)?;
-    clear(&mut tables.by_hash, no, room)?;
-    clear(&mut tables.chain, no, room)?;
-    clear(&mut tables.order, no, room)?;
-    clear(&mut tables.chunk, no, room)?;
-    clear(&mut tables.head, no, room)?;
-    clear(&mut tables.tip, no, room)?;
-    clear(&mut tables.frontier, no, room)?;
-    clear(&mut tables.hole, no, room)?;
-    clear(&mut tables.awaited, no, room)?;
-    clear(&mut tables.token, no, room)?;
-    clear(&mut tables.trust, no, room)?;
-    clear(&mut tables.control, no, room)?;
-    clear(&mut tables.writer, no, room)?;
-    clear(&mut tables.waiting, no, room)?;
-    clear(&mut tables.waiting_share, no, room)?;
-    clear(&mut tables.spare, no, room)?;
+fn clear_rows(tables: &mut Tables<'_>, no: TopicNo, budget: &mut usize) -> Result<(), Cause> {
+    clear(&mut tables.log, no, budget)?;
+    clear(&mut tables.body, no, budget)?;
+    clear(&mut tables.by_hash, no, budget)?;
+    clear(&mut tables.chain, no, budget)?;
+    clear(&mut tables.order, no, budget)?;
+    clear(&mut tables.chunk, no, budget)?;
+    clear(&mut tables.head, no, budget)?;
+    clear(&mut tables.tip, no, budget)?;
+    clear(&mut tables.frontier, no, budget)?;
+    clear(&mut tables.hole, no, budget)?;
+    clear(&mut tables.awaited, no, budget)?;
+    clear(&mut tables.token, no, budget)?;
+    clear(&mut tables.trust, no, budget)?;
+    clear(&mut tables.control, no, budget)?;
+    clear(&mut tables.writer, no, budget)?;
+    clear(&mut tables.waiting, no, budget)?;
+    clear(&mut tables.waiting_share, no, budget)?;
+    clear(&mut tables.spare, no, budget)?;
     // After `head`, from which rows may still be added here.
-    clear(&mut tables.fork, no, room)?;
-    clear(&mut tables.fork_count, no, room)?;
-    clear(&mut tables.completeness, no, room)?;
-    clear(&mut tables.known_peer, no, room)?;
-    clear(&mut tables.topic, no, room)
+    clear(&mut tables.fork, no, budget)?;
+    clear(&mut tables.fork_count, no, budget)?;
+    clear(&mut tables.completeness, no, budget)?;
+    clear(&mut tables.known_peer, no, budget)?;
+    clear(&mut tables.topic, no, budget)
 }
 
 /// Removes them from one table.
 fn clear<const N: usize, V: redb::Value + 'static>(
     table: &mut redb::Table<'_, &'static [u8; N], V>,
     no: TopicNo,
-    room: &mut usize,
+    budget: &mut usize,
 ) -> Result<(), Cause> {
     let (mut from, mut to) = ([0; N], [0xff; N]);
     from[..4].copy_from_slice(&key::topic(no));
     to[..4].copy_from_slice(&key::topic(no));
     // What is not taken from the iterator stays.
     let mut rows = table.extract_from_if::<&[u8; N], _>(&from..=&to, |_, _| true)?;
-    while *room > 0 {
+    while *budget > 0 {
         let Some((_, value)) = rows.next().transpose()? else {
             break;
         };
         let bytes = V::as_bytes(&value.value()).as_ref().len();
-        *room = room.saturating_sub(ROW_BYTES + bytes);
+        *budget = budget.saturating_sub(ROW_BYTES + bytes);
     }
     Ok(())
 }

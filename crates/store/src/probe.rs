@@ -17,7 +17,7 @@ use redb::{
 
 use crate::{
     error::Cause,
-    open::{foreign, format_of, guarded},
+    open::{catch_corruption, foreign, format_of},
     schema,
 };
 
@@ -28,25 +28,25 @@ const PAGE: u64 = 4096;
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
 /// A store file, open for a look. Holds the file's lock until it is dropped.
-pub(crate) struct Look {
+pub(crate) struct Probe {
     db: Database,
     /// The format version that it says.
     pub(crate) format: u32,
 }
 
-impl Look {
+impl Probe {
     /// Opens a file for a look.
-    pub(crate) fn at(path: &Path) -> Result<Self, Cause> {
+    pub(crate) fn open(path: &Path) -> Result<Self, Cause> {
         let file = crate::open::private().open(path)?;
-        let shadow = Shadow::over(file)?;
+        let backend = CopyOnWrite::over(file)?;
         let open = || {
             let mut builder = Builder::new();
             Ok(builder
                 .set_cache_size(CACHE_BYTES)
-                .create_with_backend(shadow)?)
+                .create_with_backend(backend)?)
         };
-        let db = guarded(open)?;
-        let format = guarded(|| {
+        let db = catch_corruption(open)?;
+        let format = catch_corruption(|| {
             let txn = db.begin_read()?;
             match txn.open_table(schema::meta) {
                 Ok(meta) => format_of(&meta),
@@ -67,53 +67,53 @@ impl Look {
 
 /// A file under a layer of pages in memory.
 #[derive(Debug)]
-struct Shadow {
+struct CopyOnWrite {
     file: FileBackend,
-    layer: Mutex<Layer>,
+    overlay: Mutex<Overlay>,
 }
 
 #[derive(Debug)]
-struct Layer {
+struct Overlay {
     length: u64,
     /// How much of the file still shows through: less after a cut.
-    shows: u64,
+    file_visible: u64,
     pages: BTreeMap<u64, Vec<u8>>,
 }
 
-impl Shadow {
+impl CopyOnWrite {
     fn over(file: File) -> Result<Self, Cause> {
         let length = file.metadata()?.len();
-        let layer = Layer {
+        let overlay = Overlay {
             length,
-            shows: length,
+            file_visible: length,
             pages: BTreeMap::new(),
         };
         Ok(Self {
             file: FileBackend::new(file)?,
-            layer: Mutex::new(layer),
+            overlay: Mutex::new(overlay),
         })
     }
 
-    fn with<T>(&self, run: impl FnOnce(&mut Layer) -> io::Result<T>) -> io::Result<T> {
-        run(&mut self.layer.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with<T>(&self, run: impl FnOnce(&mut Overlay) -> io::Result<T>) -> io::Result<T> {
+        run(&mut self.overlay.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn page(&self, layer: &Layer, number: u64) -> io::Result<Vec<u8>> {
-        if let Some(page) = layer.pages.get(&number) {
+    fn page(&self, overlay: &Overlay, number: u64) -> io::Result<Vec<u8>> {
+        if let Some(page) = overlay.pages.get(&number) {
             return Ok(page.clone());
         }
-        let mut page = vec![0; small(PAGE)];
+        let mut page = vec![0; to_usize(PAGE)];
         let start = number * PAGE;
-        let there = layer.shows.saturating_sub(start).min(PAGE);
-        if there > 0 {
-            self.file.read(start, &mut page[..small(there)])?;
+        let in_file = overlay.file_visible.saturating_sub(start).min(PAGE);
+        if in_file > 0 {
+            self.file.read(start, &mut page[..to_usize(in_file)])?;
         }
         Ok(page)
     }
 }
 
 /// A number of at most a page.
-fn small(bytes: u64) -> usize {
+fn to_usize(bytes: u64) -> usize {
     usize::try_from(bytes).expect("at most a page")
 }
 
@@ -126,24 +126,24 @@ fn pages(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize)
             let (number, inside) = (at / PAGE, at % PAGE);
             let taken = (PAGE - inside).min(end - at);
             at += taken;
-            (number, small(inside), small(taken))
+            (number, to_usize(inside), to_usize(taken))
         })
     })
 }
 
-impl StorageBackend for Shadow {
+impl StorageBackend for CopyOnWrite {
     fn len(&self) -> io::Result<u64> {
-        self.with(|layer| Ok(layer.length))
+        self.with(|overlay| Ok(overlay.length))
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.with(|layer| {
-            if offset + out.len() as u64 > layer.length {
+        self.with(|overlay| {
+            if offset + out.len() as u64 > overlay.length {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             let mut done = 0;
             for (number, inside, taken) in pages(offset, out.len()) {
-                let page = self.page(layer, number)?;
+                let page = self.page(overlay, number)?;
                 out[done..done + taken].copy_from_slice(&page[inside..inside + taken]);
                 done += taken;
             }
@@ -152,13 +152,13 @@ impl StorageBackend for Shadow {
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.with(|layer| {
-            layer.shows = layer.shows.min(length);
-            layer.length = length;
+        self.with(|overlay| {
+            overlay.file_visible = overlay.file_visible.min(length);
+            overlay.length = length;
             let last = length.div_ceil(PAGE);
-            layer.pages.retain(|number, _| *number < last);
-            if let Some(page) = layer.pages.get_mut(&(length / PAGE)) {
-                page[small(length % PAGE)..].fill(0);
+            overlay.pages.retain(|number, _| *number < last);
+            if let Some(page) = overlay.pages.get_mut(&(length / PAGE)) {
+                page[to_usize(length % PAGE)..].fill(0);
             }
             Ok(())
         })
@@ -169,12 +169,12 @@ impl StorageBackend for Shadow {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.with(|layer| {
+        self.with(|overlay| {
             let mut done = 0;
             for (number, inside, taken) in pages(offset, data.len()) {
-                let mut page = self.page(layer, number)?;
+                let mut page = self.page(overlay, number)?;
                 page[inside..inside + taken].copy_from_slice(&data[done..done + taken]);
-                layer.pages.insert(number, page);
+                overlay.pages.insert(number, page);
                 done += taken;
             }
             Ok(())

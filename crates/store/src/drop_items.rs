@@ -89,9 +89,9 @@ fn drop_of_entry(
         .body
         .retain_in::<&[u8; 14], _>(&from..=&to, |_, _| false)?;
     let mut row = Vec::new();
-    let apart = log::encode(&left, &mut row);
+    let external = log::encode(&left, &mut row);
     tables.log.insert(&key, row.as_slice())?;
-    if apart {
+    if external {
         write_rows::body_rows(tables, no, lsn, left.items())?;
     }
     Ok(gone)

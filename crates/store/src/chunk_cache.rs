@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use osier_reconcile::{Item, Sum, Summary};
+use osier_reconcile::{Item as RangeItem, Sum, Summary};
 
 use crate::error::Cause;
 
@@ -15,18 +15,18 @@ const KEPT: usize = 3;
 
 /// A chunk, read.
 #[derive(Debug)]
-pub(crate) struct OpenChunk {
+pub(crate) struct LoadedChunk {
     /// The rank of its first item.
     start: u64,
-    pub(crate) items: Vec<Item>,
+    pub(crate) items: Vec<RangeItem>,
     /// The sum of the items before each.
     sums: Vec<Sum>,
 }
 
-impl OpenChunk {
-    pub(crate) fn new(start: u64, items: Vec<Item>) -> Self {
+impl LoadedChunk {
+    pub(crate) fn new(start: u64, items: Vec<RangeItem>) -> Self {
         let mut sum = Sum::ZERO;
-        let before = |item: &Item| {
+        let before = |item: &RangeItem| {
             let before = sum;
             sum += Sum::from_le_bytes(&item.id);
             before
@@ -45,19 +45,19 @@ impl OpenChunk {
 
 /// Those that were read lately, the last one first.
 #[derive(Debug, Default)]
-pub(crate) struct OpenChunks(Mutex<Vec<Arc<OpenChunk>>>);
+pub(crate) struct ChunkCache(Mutex<Vec<Arc<LoadedChunk>>>);
 
-impl OpenChunks {
+impl ChunkCache {
     /// The chunk whose first item has a rank; read if it is not kept.
     pub(crate) fn get(
         &self,
         start: u64,
-        read: impl FnOnce() -> Result<Vec<Item>, Cause>,
-    ) -> Result<Arc<OpenChunk>, Cause> {
+        read: impl FnOnce() -> Result<Vec<RangeItem>, Cause>,
+    ) -> Result<Arc<LoadedChunk>, Cause> {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let chunk = match kept.iter().position(|chunk| chunk.start == start) {
             Some(at) => kept.remove(at),
-            None => Arc::new(OpenChunk::new(start, read()?)),
+            None => Arc::new(LoadedChunk::new(start, read()?)),
         };
         kept.insert(0, Arc::clone(&chunk));
         kept.truncate(KEPT);
