@@ -1,5 +1,5 @@
-//! One walk over one frame: compare each range with the own set, write the answer, cut it when it
-//! gets too long. Both ends do the same; only id lists mean different things to them.
+//! Builds the reply to a frame, range by range. Both sides share this code and differ only in how
+//! they treat id lists.
 
 use std::ops::{ControlFlow, Range};
 
@@ -7,23 +7,22 @@ use crate::{
     Bound, Fingerprint, FrameLimit, FrameWriter, Id, Item, Split, Storage, writer::Checkpoint,
 };
 
-/// The answer to one frame in the making.
 pub(crate) struct ReplyBuilder<'s, S: ?Sized> {
     storage: &'s S,
     limit: FrameLimit,
     split: Split,
-    // Rank of infinity: how many items take part.
+    // The rank of infinity.
     end: u64,
     out: FrameWriter,
-    // The part of `out` that a cut leaves standing, and the rank up to which it speaks.
+    // The prefix of `out` that survives truncation, and the rank that it covers.
     kept: Checkpoint,
     kept_rank: u64,
-    // Where the range at hand begins, by rank and by bound.
+    // The start of the current range.
     lower: u64,
     lower_bound: Bound,
-    // Ranges just passed need no work and are not in `out` yet.
+    // A skip is pending. Adjacent skips are merged.
     skipping: bool,
-    // Where the first open range of the answer begins.
+    // The start of the reply's first open range.
     edge: Option<Bound>,
 }
 
@@ -45,7 +44,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         })
     }
 
-    /// The first frame of an exchange: everything, split.
+    /// Builds the first frame of an exchange, which covers the whole set.
     pub(crate) fn open(mut self, buckets: u32) -> Result<Vec<u8>, S::Error> {
         let all = 0..self.end;
         if self.split.sends_ids(self.end) {
@@ -56,18 +55,17 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         Ok(self.out.finish())
     }
 
-    /// The ranks of the own items from where the last range ended up to `upper`.
+    /// The ranks of our items between the previous range and `upper`.
     pub(crate) fn ranks(&self, upper: &Bound) -> Result<Range<u64>, S::Error> {
         let rank = self.storage.rank(upper)?;
         Ok(self.lower..rank.clamp(self.lower, self.end))
     }
 
-    /// The range needs no more work.
     pub(crate) fn skip(&mut self) {
         self.skipping = true;
     }
 
-    /// Compares digests; a range that differs is split. Rule REC-1.
+    /// Skips the range if the fingerprints match, and otherwise lists or splits it (`REC-1`).
     pub(crate) fn compare(
         &mut self,
         upper: &Bound,
@@ -87,11 +85,8 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         self.split(upper, ranks, self.split.buckets_for(count))
     }
 
-    /// Answers an id list with the own ids, as many as fit; returns the rank up to which it got.
-    /// Rule REC-1.
-    ///
-    /// The own range is not walked beyond what is written: which ids differ is the initiator's
-    /// business.
+    /// Answers an id list with as many of our ids as fit, and returns the rank reached (`REC-1`).
+    /// Reads only the items that it sends.
     pub(crate) fn list(&mut self, upper: &Bound, ranks: Range<u64>) -> Result<u64, S::Error> {
         let capacity = self.limit.truncate_at().saturating_sub(self.out.len()) / 32;
         let capacity = u64::try_from(capacity)
@@ -114,18 +109,17 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         Ok(stop)
     }
 
-    /// Ends a range. When the frame has grown over the cut, the range is taken back unless it is
-    /// kept already, the rest of the order goes in as one fingerprint, and the answer is done:
-    /// breaks. Rule REC-1.
+    /// Finishes a range. If the frame is now too long, rewinds to the last checkpoint, covers the
+    /// remainder with one fingerprint and breaks (`REC-1`).
     pub(crate) fn close(&mut self, upper: &Bound, rank: u64) -> Result<ControlFlow<()>, S::Error> {
         if self.out.len() > self.limit.truncate_at() {
             self.out.rewind(self.kept);
-            // The receiver takes this range to begin where the last one written ends.
+            // The receiver assumes that this range starts where the previous one ends.
             let rest = self.storage.summary(self.kept_rank..self.end)?;
             self.out.fingerprint(&Bound::INFINITY, &rest.fingerprint());
             return Ok(ControlFlow::Break(()));
         }
-        if self.out.len() > self.kept.length() {
+        if self.out.len() > self.kept.length {
             self.keep(rank);
         }
         self.lower = rank;
@@ -133,7 +127,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// The answer, and where its first open range begins; none when nothing is open.
+    /// Returns the reply and the start of its first open range, if any.
     pub(crate) fn finish(self) -> (Vec<u8>, Option<Bound>) {
         (self.out.finish(), self.edge)
     }
@@ -143,26 +137,22 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         self.kept_rank = rank;
     }
 
-    /// Writes the skip that is due before an open range.
+    /// Writes the pending skip before an open range.
     fn flush_skip(&mut self) {
-        if self.edge.is_none() {
-            self.edge = Some(self.lower_bound);
-        }
+        self.edge.get_or_insert(self.lower_bound);
         if self.skipping {
             self.skipping = false;
             self.out.skip(&self.lower_bound);
         }
     }
 
-    /// Few items are listed.
     fn list_all(&mut self, upper: &Bound, ranks: Range<u64>) -> Result<(), S::Error> {
         let ids = self.ids(ranks)?;
         self.out.ids(upper, &ids);
         Ok(())
     }
 
-    /// Many items are split into so many parts of equal size, the first ones larger by one while
-    /// there is a remainder; or of nearly equal size, where that costs less.
+    /// Splits a range evenly, spreading the remainder over the first buckets.
     fn split(&mut self, upper: &Bound, ranks: Range<u64>, buckets: u64) -> Result<(), S::Error> {
         let count = ranks.end - ranks.start;
         let (size, larger) = (count / buckets, count % buckets);
@@ -181,8 +171,8 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         Ok(())
     }
 
-    /// Where a part ends that should end at `rank`: at a seam of the storage, if there is one
-    /// within `reach`. A reach of less than half a part keeps the parts in order.
+    /// Moves a bucket boundary to a nearby [`Storage::seam`], where summaries are cheap. A
+    /// tolerance under half a bucket keeps the boundaries in order.
     fn boundary_near(&self, rank: u64, tolerance: u64) -> Result<(u64, Bound), S::Error> {
         let seam = self.storage.seam(rank)?;
         match seam.filter(|(seam, _)| seam.abs_diff(rank) <= tolerance) {
@@ -191,7 +181,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
         }
     }
 
-    /// The shortest bound before the item at `rank`, which has one before it.
+    /// The shortest bound before the item at `rank`. Requires `rank > 0`.
     fn bound_at(&self, rank: u64) -> Result<Bound, S::Error> {
         let mut before = None;
         let mut after = Item::new(0, [0; 32]);
@@ -203,7 +193,7 @@ impl<'s, S: Storage + ?Sized> ReplyBuilder<'s, S> {
     }
 
     fn ids(&self, ranks: Range<u64>) -> Result<Vec<Id>, S::Error> {
-        // Reserved by what is there, not by what a damaged index may claim.
+        // Not preallocated: a corrupt index could report any length.
         let mut ids = Vec::new();
         self.storage.items(ranks, &mut |item| ids.push(item.id))?;
         Ok(ids)

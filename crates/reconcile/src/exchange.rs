@@ -1,7 +1,6 @@
-//! The two ends of an exchange.
+//! The initiator and the responder.
 //!
-//! Neither end owns the set: the storage is handed to each call, and must be the same snapshot
-//! from the first to the last. For a part of the order, hand in a [`crate::SubRange`].
+//! Neither owns its set. Every call of one exchange must be given the same snapshot.
 
 use std::ops::{self, ControlFlow};
 
@@ -13,23 +12,19 @@ use crate::{
     progress::{Reported, RoundDiff, StallGuard},
 };
 
-/// How an exchange begins.
+/// An initiator's settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Opening {
-    /// How long the own frames may be.
+    /// Applies to outgoing frames.
     pub limit: FrameLimit,
-    /// Into how many parts the first frame splits the set; [`BUCKETS`] to [`BUCKETS_MAX`], and
-    /// never so many that a part has under 16 items or the frame outgrows its limit: what does
-    /// not fit is brought into bounds. More parts cost bytes at once and can save a round later.
+    /// Buckets in the first frame. More cost bytes up front but can save a round. Clamped to
+    /// [`BUCKETS`]..=[`BUCKETS_MAX`], to at least 16 items each, and to the frame limit.
     pub buckets: u32,
-    /// How ranges that differ go on.
     pub split: Split,
-    /// How many frames of the responder are read at most.
     pub rounds_max: u32,
 }
 
 impl Opening {
-    /// Sixteen parts, and [`ROUNDS_MAX`] rounds.
     pub const fn new(limit: FrameLimit) -> Self {
         Self {
             limit,
@@ -39,7 +34,6 @@ impl Opening {
         }
     }
 
-    /// The number of parts that suits a set of `count` items.
     fn buckets_for(&self, count: u64) -> u32 {
         let capacity = (self.limit.truncate_at() - 1) / RANGE_HEAD_BYTES_MAX;
         let capacity = u32::try_from(capacity).unwrap_or(BUCKETS_MAX);
@@ -55,11 +49,10 @@ impl Default for Opening {
     }
 }
 
-/// The end that asks, and learns the difference.
+/// Drives an exchange and learns the difference.
 ///
-/// The exchange ends by itself when two honest ends meet. Against any other it ends with an error
-/// after at most [`Opening::rounds_max`] replies, and earlier when
-/// [`crate::STALL_ROUNDS_MAX`] of them settle nothing.
+/// A faulty responder causes an error after at most [`Opening::rounds_max`] replies, or after
+/// [`crate::STALL_ROUNDS_MAX`] without progress.
 #[derive(Debug, Clone)]
 pub struct Initiator {
     limit: FrameLimit,
@@ -70,11 +63,7 @@ pub struct Initiator {
 }
 
 impl Initiator {
-    /// Opens an exchange; returns its first frame too.
-    ///
-    /// # Errors
-    ///
-    /// When the storage fails.
+    /// Starts an exchange with default settings and returns its first frame.
     pub fn start<S: Storage + ?Sized>(
         storage: &S,
         limit: FrameLimit,
@@ -82,28 +71,6 @@ impl Initiator {
         Self::start_with(storage, &Opening::new(limit))
     }
 
-    /// Opens an exchange with a first split into `buckets` parts (see [`Opening::buckets`]).
-    ///
-    /// # Errors
-    ///
-    /// When the storage fails.
-    pub fn start_with_buckets<S: Storage + ?Sized>(
-        storage: &S,
-        limit: FrameLimit,
-        buckets: u32,
-    ) -> Result<(Self, Vec<u8>), ReconcileError<S::Error>> {
-        let opening = Opening {
-            buckets,
-            ..Opening::new(limit)
-        };
-        Self::start_with(storage, &opening)
-    }
-
-    /// Opens an exchange as described.
-    ///
-    /// # Errors
-    ///
-    /// When the storage fails.
     pub fn start_with<S: Storage + ?Sized>(
         storage: &S,
         opening: &Opening,
@@ -122,13 +89,7 @@ impl Initiator {
         Ok((initiator, frame))
     }
 
-    /// Reads a reply: what it tells, and the next frame.
-    ///
-    /// # Errors
-    ///
-    /// When the bytes are not a frame, the peer speaks another version or breaks a rule, the
-    /// storage fails, or the exchange had ended; it has ended after any of them. What earlier
-    /// rounds reported stays true.
+    /// Processes a reply. An error ends the exchange, but earlier results remain valid.
     pub fn reconcile<S: Storage + ?Sized>(
         &mut self,
         storage: &S,
@@ -142,7 +103,6 @@ impl Initiator {
         outcome
     }
 
-    /// How many replies have been read.
     pub const fn rounds(&self) -> u32 {
         self.guard.rounds()
     }
@@ -195,7 +155,7 @@ impl Initiator {
     }
 }
 
-/// The end that answers. It learns nothing, and keeps nothing but a count of rounds.
+/// Answers an initiator's frames. Its only state is a round counter.
 #[derive(Debug, Clone)]
 pub struct Responder {
     limit: FrameLimit,
@@ -205,12 +165,10 @@ pub struct Responder {
 }
 
 impl Responder {
-    /// A responder that answers at most [`ROUNDS_MAX`] frames.
     pub const fn new(limit: FrameLimit) -> Self {
         Self::with_rounds_max(limit, ROUNDS_MAX)
     }
 
-    /// A responder that answers at most `rounds_max` frames.
     pub const fn with_rounds_max(limit: FrameLimit, rounds_max: u32) -> Self {
         Self {
             limit,
@@ -220,24 +178,17 @@ impl Responder {
         }
     }
 
-    /// The same, going on with ranges that differ in this way.
     #[must_use]
     pub const fn with_split(mut self, split: Split) -> Self {
         self.split = split;
         self
     }
 
-    /// How many frames have been answered.
     pub const fn rounds(&self) -> u32 {
         self.rounds
     }
 
-    /// Answers a frame. A frame of another version is answered with the one byte of the version
-    /// spoken here. Rule REC-1.
-    ///
-    /// # Errors
-    ///
-    /// When the bytes are not a frame, the rounds are used up, or the storage fails.
+    /// Answers a frame. The reply to an unsupported version is our version byte alone (`REC-1`).
     pub fn answer<S: Storage + ?Sized>(
         &mut self,
         storage: &S,
@@ -279,7 +230,6 @@ fn answer_range<S: Storage + ?Sized>(
     builder.close(upper, end)
 }
 
-/// A reply in another version ends an initiator's exchange with an error of its own.
 pub(crate) fn decode_reply<E: std::error::Error + 'static>(
     reply: &[u8],
 ) -> Result<Frame<'_>, ReconcileError<E>> {
@@ -289,8 +239,7 @@ pub(crate) fn decode_reply<E: std::error::Error + 'static>(
     })
 }
 
-/// Compares the own items at `ranks` with the ids that the responder holds there: what only this
-/// end has, and what only the responder has.
+/// Returns the ids at `ranks` that only we have, and those that only the responder has.
 fn difference<S: Storage + ?Sized>(
     storage: &S,
     ranks: ops::Range<u64>,
@@ -302,11 +251,7 @@ fn difference<S: Storage + ?Sized>(
     let mut shared = vec![false; theirs.len()];
     let mut have = Vec::new();
     storage.items(ranks, &mut |item| match theirs.binary_search(&item.id) {
-        Ok(index) => shared
-            .iter_mut()
-            .skip(index)
-            .take(1)
-            .for_each(|seen| *seen = true),
+        Ok(index) => shared[index] = true,
         Err(_) => have.push(item.id),
     })?;
     let need = theirs

@@ -1,4 +1,4 @@
-//! Decoding: what a frame says, or what is wrong with it.
+//! Frame decoding.
 //!
 //! ```text
 //! frame   = version byte, range*
@@ -9,27 +9,20 @@
 //!         | count (varint), count * 32 bytes (mode 2, id list)
 //! ```
 //!
-//! Ranges are adjacent and ascend: each begins where the one before it ended. What follows the
-//! last one counts as skipped.
+//! Ranges are adjacent and ascending. Everything after the last one counts as skipped.
 
 use std::fmt;
 
 use crate::{Bound, Fingerprint, Id, VERSION, varint};
 
-/// A frame whose every byte has been checked. It borrows the bytes and allocates nothing.
-///
-/// The length of a frame is the transport's to bound: decoding takes time in proportion to it.
+/// A validated, borrowed frame. Decoding takes linear time, so the transport must bound its length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     bytes: &'a [u8],
 }
 
 impl<'a> Frame<'a> {
-    /// Checks a whole frame. Rules REC-1.
-    ///
-    /// # Errors
-    ///
-    /// When the bytes are not a frame of version 1; the error says what is wrong and where.
+    /// Validates the whole frame (`REC-1`).
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         match bytes.first() {
             None => return Err(Malformed::Empty),
@@ -43,12 +36,10 @@ impl<'a> Frame<'a> {
         Ok(frame)
     }
 
-    /// The frame as it came.
     pub const fn as_bytes(&self) -> &'a [u8] {
         self.bytes
     }
 
-    /// Walks the ranges from the first.
     pub const fn ranges(&self) -> Ranges<'a> {
         Ranges {
             bytes: self.bytes,
@@ -62,24 +53,18 @@ impl<'a> Frame<'a> {
 /// One range of a frame. Its lower bound is the upper bound of the range before it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Range<'a> {
-    /// Where it ends, exclusive.
+    /// Exclusive.
     pub upper: Bound,
-    /// What its sender says of it.
     pub payload: Payload<'a>,
 }
 
-/// What the sender of a frame says of a range.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Payload<'a> {
-    /// Nothing more to do here.
     Skip,
-    /// The digest of all that the sender holds here.
     Fingerprint(Fingerprint),
-    /// The ids of all that the sender holds here.
     Ids(&'a [Id]),
 }
 
-/// A walk over the ranges of a frame.
 #[derive(Debug, Clone)]
 pub struct Ranges<'a> {
     bytes: &'a [u8],
@@ -89,11 +74,7 @@ pub struct Ranges<'a> {
 }
 
 impl<'a> Ranges<'a> {
-    /// The next range, or none at the end of the frame.
-    ///
-    /// # Errors
-    ///
-    /// Never for a [`Frame`]: [`Frame::decode`] has walked the same bytes.
+    /// Returns the next range. Cannot fail once [`Frame::decode`] has accepted the bytes.
     pub fn next_range(&mut self) -> Result<Option<Range<'a>>, Malformed> {
         if self.at == self.bytes.len() {
             return Ok(None);
@@ -112,8 +93,8 @@ impl<'a> Ranges<'a> {
         Ok(Some(Range { upper, payload }))
     }
 
-    /// Behind infinity there is room for nothing, but an encoder that cuts a frame just after its
-    /// last range says so with the fingerprint of the empty rest: one such range is let pass.
+    /// Nothing may follow infinity, except one fingerprint: an encoder that truncates a frame right
+    /// after its last range appends the fingerprint of the empty remainder.
     fn check_end(
         &mut self,
         start: usize,
@@ -168,7 +149,7 @@ impl<'a> Ranges<'a> {
     fn ids(&mut self) -> Result<&'a [Id], Malformed> {
         let at = self.at;
         let ids = self.varint(Part::IdCount)?;
-        // The count is the peer's word: it buys nothing before the bytes are seen to be there.
+        // The count is untrusted, so check it against the remaining bytes.
         let (room, _) = self.rest().as_chunks::<32>();
         let listed = usize::try_from(ids).ok().and_then(|ids| room.get(..ids));
         let too_long = Malformed::ListTooLong {
@@ -204,19 +185,14 @@ impl<'a> Ranges<'a> {
     }
 }
 
-/// A part of a range, as it is named in errors.
+/// The field of a range that an error refers to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// The time of a bound.
     Time,
-    /// The length of a bound's id prefix.
     PrefixLength,
-    /// A bound's id prefix.
     Prefix,
-    /// The mode of a range.
     Mode,
     Fingerprint,
-    /// The length of an id list.
     IdCount,
 }
 
@@ -233,116 +209,41 @@ impl fmt::Display for Part {
     }
 }
 
-/// What is wrong with the bytes of a frame. `at` is the offset of the faulty part in bytes.
+/// Why a frame is invalid. `at` is the byte offset of the offending field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// There are no bytes, so no version either.
     #[error("empty frame")]
     Empty,
     /// The first byte is outside 0x60 to 0x6f.
     #[error("first byte {byte:#04x} is not a negentropy version")]
-    NotAVersion {
-        /// The first byte.
-        byte: u8,
-    },
-    /// The first byte names another version than 1.
+    NotAVersion { byte: u8 },
     #[error("negentropy version byte {byte:#04x} is not spoken here")]
-    OtherVersion {
-        /// The first byte.
-        byte: u8,
-    },
-    /// The frame ends too soon.
+    OtherVersion { byte: u8 },
     #[error("frame ends inside the {part} at byte {at}")]
-    Truncated {
-        /// What was being read.
-        part: Part,
-        /// Where it begins.
-        at: usize,
-    },
-    /// A number that needs more than 64 bits.
+    Truncated { part: Part, at: usize },
     #[error("{part} at byte {at} is over 64 bits")]
-    VarintOverflow {
-        /// What was being read.
-        part: Part,
-        /// Where it begins.
-        at: usize,
-    },
-    /// A number with a leading zero digit: there is one encoding of each number.
+    VarintOverflow { part: Part, at: usize },
+    /// Rejected so that each number has exactly one encoding.
     #[error("{part} at byte {at} has a leading zero digit")]
-    VarintPadded {
-        /// What was being read.
-        part: Part,
-        /// Where it begins.
-        at: usize,
-    },
-    /// A time that reaches infinity by distance, not by its own code.
+    VarintPadded { part: Part, at: usize },
+    /// A time delta reaches infinity, which has its own encoding.
     #[error("bound time at byte {at} is out of range")]
-    TimeOverflow {
-        /// Where the time begins.
-        at: usize,
-    },
-    /// An id prefix longer than an id.
+    TimeOverflow { at: usize },
     #[error("id prefix of {bytes} bytes at byte {at} is longer than an id")]
-    PrefixTooLong {
-        /// The claimed length in bytes.
-        bytes: u64,
-        /// Where the length begins.
-        at: usize,
-    },
-    /// A bound beyond the end of everything.
+    PrefixTooLong { bytes: u64, at: usize },
     #[error("infinite bound with an id prefix at byte {at}")]
-    PrefixAtInfinity {
-        /// Where the length of the prefix begins.
-        at: usize,
-    },
-    /// A range that ends before it begins.
+    PrefixAtInfinity { at: usize },
     #[error("bound at byte {at} lies before the one it follows")]
-    BoundBackwards {
-        /// Where the range begins.
-        at: usize,
-    },
-    /// More bytes behind the range that ended at infinity.
+    BoundBackwards { at: usize },
     #[error("trailing bytes at byte {at}, after the range that ends at infinity")]
-    AfterInfinity {
-        /// Where they begin.
-        at: usize,
-    },
-    /// A mode that version 1 does not have.
+    AfterInfinity { at: usize },
     #[error("unknown range mode {mode} at byte {at}")]
-    UnknownMode {
-        mode: u64,
-        /// Where it begins.
-        at: usize,
-    },
-    /// A list that claims more ids than the frame has room for.
+    UnknownMode { mode: u64, at: usize },
     #[error("list of {ids} ids at byte {at}, in a frame with room for {room}")]
     ListTooLong {
-        /// The claimed number of ids.
         ids: u64,
         /// How many whole ids the rest of the frame could hold.
         room: usize,
-        /// Where the count begins.
         at: usize,
     },
-}
-
-impl Malformed {
-    /// A short fixed name of the fault, as the vectors spell it.
-    pub const fn reason(&self) -> &'static str {
-        match self {
-            Self::Empty => "empty",
-            Self::NotAVersion { .. } => "not-a-version",
-            Self::OtherVersion { .. } => "other-version",
-            Self::Truncated { .. } => "truncated",
-            Self::VarintOverflow { .. } => "varint-overflow",
-            Self::VarintPadded { .. } => "varint-padded",
-            Self::TimeOverflow { .. } => "time-overflow",
-            Self::PrefixTooLong { .. } => "prefix-too-long",
-            Self::PrefixAtInfinity { .. } => "prefix-at-infinity",
-            Self::BoundBackwards { .. } => "bound-backwards",
-            Self::AfterInfinity { .. } => "after-infinity",
-            Self::UnknownMode { .. } => "unknown-mode",
-            Self::ListTooLong { .. } => "list-too-long",
-        }
-    }
 }

@@ -1,38 +1,34 @@
-//! What is reconciled, and the places between.
+//! Set elements and the bounds between them.
 
 use std::cmp::Ordering;
 
-/// 32 bytes that name an item; opaque here. Compared as unsigned bytes, first byte first.
+/// An opaque identifier, ordered lexicographically.
 pub type Id = [u8; 32];
 
-/// One element of a set: ordered by time, then by id. Rule REC-1.
+/// A set element, ordered by time and then by id (`REC-1`).
 ///
-/// Items at time [`u64::MAX`] take no part in an exchange: the protocol keeps that time for
-/// [`Bound::INFINITY`].
+/// Items at time [`u64::MAX`] are ignored: that time is reserved for [`Bound::INFINITY`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Item {
-    /// When, in whatever unit the set uses: both ends must use the same one.
+    /// Any unit, as long as both sides agree.
     pub time: u64,
     pub id: Id,
 }
 
 impl Item {
-    /// An item.
     pub const fn new(time: u64, id: Id) -> Self {
         Self { time, id }
     }
 
-    /// Whether the item lies before `bound`; an item at the bound lies behind it.
+    /// Whether the item is strictly below `bound`.
     pub fn is_below(&self, bound: &Bound) -> bool {
         (self.time, &self.id) < (bound.time, &bound.id)
     }
 }
 
-/// A place in the order of items: the exclusive end of one range and the inclusive start of the
-/// next.
+/// The exclusive end of one range and the inclusive start of the next.
 ///
-/// It is a time and the first 0 to 32 bytes of an id, the rest of which count as zero. Two bounds
-/// at the same place are equal, however many zero bytes each spells out.
+/// Consists of a time and an id prefix of 0 to 32 bytes. Comparisons pad the prefix with zeros.
 #[derive(Debug, Clone, Copy)]
 pub struct Bound {
     time: u64,
@@ -40,18 +36,14 @@ pub struct Bound {
     prefix_bytes: u8,
 }
 
-/// An id prefix of more than 32 bytes was given for a bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("an id prefix has at most 32 bytes, not {bytes}")]
 pub struct PrefixTooLong {
-    /// How many bytes were given.
     pub bytes: usize,
 }
 
 impl Bound {
-    /// Before every item.
     pub const ZERO: Self = Self::at_time(0);
-    /// Behind every item that an exchange can hold.
     pub const INFINITY: Self = Self::at_time(u64::MAX);
 
     /// Before every item of this time.
@@ -73,10 +65,6 @@ impl Bound {
     }
 
     /// Before every item of this time whose id is at least `prefix` followed by zeros.
-    ///
-    /// # Errors
-    ///
-    /// When the prefix is longer than an id.
     pub fn with_prefix(time: u64, prefix: &[u8]) -> Result<Self, PrefixTooLong> {
         let bytes = prefix.len();
         let too_long = PrefixTooLong { bytes };
@@ -90,9 +78,7 @@ impl Bound {
         })
     }
 
-    /// The shortest bound that has `before` on its left and `after` on its right.
-    ///
-    /// The order is the caller's to keep: `before < after`.
+    /// The shortest bound that separates two items. Requires `before < after`.
     pub fn between(before: &Item, after: &Item) -> Self {
         if before.time != after.time {
             return Self::at_time(after.time);
@@ -110,24 +96,21 @@ impl Bound {
         bound
     }
 
-    /// The time of the bound; [`u64::MAX`] only at infinity.
     pub const fn time(&self) -> u64 {
         self.time
     }
 
-    /// The id bytes that the bound spells out: 0 to 32.
     pub fn prefix(&self) -> &[u8] {
         self.id
             .get(..usize::from(self.prefix_bytes))
             .expect("a prefix has at most 32 bytes")
     }
 
-    /// The first item that could lie behind the bound: its prefix, filled up with zeros.
+    /// The smallest item that is not below the bound.
     pub const fn floor(&self) -> Item {
         Item::new(self.time, self.id)
     }
 
-    /// Whether this is the end of everything.
     pub fn is_infinity(&self) -> bool {
         *self == Self::INFINITY
     }

@@ -1,4 +1,4 @@
-//! What an exchange has found, and what ends one that a faulty peer would keep alive.
+//! An initiator's bookkeeping: results, stall detection and deduplication.
 
 use std::collections::BTreeMap;
 
@@ -6,28 +6,25 @@ use crate::{
     Bound, Frame, Id, Malformed, Misbehaved, Payload, STALL_ROUNDS_MAX, error::ReconcileError,
 };
 
-/// What one reply told the initiator.
+/// The result of one round.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The next frame to send; none when nothing is open any more and the exchange has ended.
+    /// The next frame to send, or `None` if the exchange is finished.
     ///
-    /// That nothing is open is the responder's word too: a reply without ranges agrees to
-    /// everything. Who must be sure that the sets are equal now compares summaries.
+    /// A responder can finish early by sending no ranges. Compare summaries to be sure that the
+    /// sets are equal.
     pub next: Option<Vec<u8>>,
-    /// Ids that this end holds and the responder does not, in the order of the set. Each is
-    /// reported once in an exchange.
+    /// Ids that only we have, in set order. Each is reported once per exchange.
     pub have: Vec<Id>,
-    /// Ids that the responder holds and this end does not, ascending. Each is reported once in an
-    /// exchange, unless the responder lists one id in several ranges at several times; what it
-    /// lists is its word, so a need that it then cannot serve is possible too.
+    /// Ids that only the responder claims to have, ascending. Each is reported once per exchange,
+    /// unless the responder lists it under several times.
     pub need: Vec<Id>,
 }
 
-/// Watches the left edge: where the leftmost range that is not settled begins.
+/// Tracks the *edge*, the start of the leftmost open range.
 ///
-/// Between honest ends it never moves left, and it moves right at least once in
-/// [`STALL_ROUNDS_MAX`] rounds, since the leftmost open range is never cut from a frame and is
-/// divided by both ends in each round.
+/// That range is never truncated and both sides split it every round. With an honest peer the edge
+/// therefore never retreats, and advances at least every [`STALL_ROUNDS_MAX`] rounds.
 #[derive(Debug, Clone)]
 pub(crate) struct StallGuard {
     edge: Bound,
@@ -46,8 +43,11 @@ impl StallGuard {
         }
     }
 
-    /// Checks a reply against what the frame before it left open.
-    pub(crate) fn received(&mut self, reply: &Frame<'_>) -> Result<(), Fault> {
+    /// Rejects a reply that reopens a settled range.
+    pub(crate) fn received<E: std::error::Error>(
+        &mut self,
+        reply: &Frame<'_>,
+    ) -> Result<(), ReconcileError<E>> {
         self.rounds += 1;
         match first_open(reply)? {
             Some(edge) if edge < self.edge => Err(Misbehaved::Reopened.into()),
@@ -55,7 +55,7 @@ impl StallGuard {
         }
     }
 
-    /// Notes where the next frame begins; refuses to go on without progress.
+    /// Records the edge of the next frame and enforces the round limits.
     pub(crate) fn sending(&mut self, edge: Bound) -> Result<(), Misbehaved> {
         self.rounds_stalled = if edge > self.edge {
             0
@@ -79,35 +79,7 @@ impl StallGuard {
     }
 }
 
-/// A fault of the peer, before the kind of the storage's own errors is known.
-#[derive(Debug)]
-pub(crate) enum Fault {
-    Malformed(Malformed),
-    Misbehaved(Misbehaved),
-}
-
-impl From<Malformed> for Fault {
-    fn from(fault: Malformed) -> Self {
-        Self::Malformed(fault)
-    }
-}
-
-impl From<Misbehaved> for Fault {
-    fn from(fault: Misbehaved) -> Self {
-        Self::Misbehaved(fault)
-    }
-}
-
-impl<E: std::error::Error + 'static> From<Fault> for ReconcileError<E> {
-    fn from(fault: Fault) -> Self {
-        match fault {
-            Fault::Malformed(fault) => Self::Malformed(fault),
-            Fault::Misbehaved(fault) => Self::Misbehaved(fault),
-        }
-    }
-}
-
-/// Where the first range of a frame begins that is not a skip.
+/// The start of the first range that is not a skip.
 pub(crate) fn first_open(frame: &Frame<'_>) -> Result<Option<Bound>, Malformed> {
     let mut ranges = frame.ranges();
     let mut lower = Bound::ZERO;
@@ -120,7 +92,7 @@ pub(crate) fn first_open(frame: &Frame<'_>) -> Result<Option<Bound>, Malformed> 
     Ok(None)
 }
 
-/// What one reply told so far, range by range.
+/// The differences found in one reply.
 #[derive(Debug, Default)]
 pub(crate) struct RoundDiff {
     pub(crate) have: Vec<Id>,
@@ -128,7 +100,7 @@ pub(crate) struct RoundDiff {
     spans: Vec<Span>,
 }
 
-/// A range in which something differs: its end, and where its ids end in the tally.
+/// A differing range, and where its ids end in [`RoundDiff`].
 #[derive(Debug)]
 struct Span {
     upper: Bound,
@@ -137,7 +109,6 @@ struct Span {
 }
 
 impl RoundDiff {
-    /// Adds what a range that ends at `upper` differs in.
     fn add(&mut self, upper: Bound, mut have: Vec<Id>, mut need: Vec<Id>) {
         if have.is_empty() && need.is_empty() {
             return;
@@ -151,7 +122,6 @@ impl RoundDiff {
         });
     }
 
-    /// The report of the round.
     pub(crate) fn finish(mut self, next: Option<Vec<u8>>) -> Progress {
         self.need.sort_unstable();
         self.need.dedup();
@@ -163,12 +133,10 @@ impl RoundDiff {
     }
 }
 
-/// Ids already reported whose range may be opened again.
+/// Reported ids that may come up again (`REC-1`).
 ///
-/// A cut frame ends with one fingerprint for all that follows the cut, settled ranges too, so
-/// ids behind the cut come up again. What lies left of the edge never does, and is forgotten:
-/// memory is one id and one bound for each difference that is settled while something to its left
-/// is not. Rule REC-1.
+/// The closing fingerprint of a truncated frame also covers settled ranges, which reopens them.
+/// Ranges left of the edge never reopen, so their ids are forgotten.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Reported {
     have: BTreeMap<Id, Bound>,
@@ -176,7 +144,7 @@ pub(crate) struct Reported {
 }
 
 impl Reported {
-    /// Adds to the tally what has not been reported in an earlier round.
+    /// Adds the ids that no earlier round reported to `diff`.
     pub(crate) fn add_new(
         &mut self,
         diff: &mut RoundDiff,
@@ -189,8 +157,7 @@ impl Reported {
         diff.add(upper, have, need);
     }
 
-    /// Ends a round after which the open part begins at `edge`: notes what may come up again,
-    /// forgets what cannot.
+    /// Ends a round: remembers the ids right of `edge` and forgets the others.
     pub(crate) fn settle(&mut self, diff: &RoundDiff, edge: &Bound) {
         self.have.retain(|_, upper| *upper > *edge);
         self.need.retain(|_, upper| *upper > *edge);

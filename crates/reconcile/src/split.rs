@@ -1,28 +1,25 @@
-//! How a range whose fingerprints differ goes on.
+//! Strategies for narrowing down a range whose fingerprints differ.
 
 use crate::{
     BUCKETS, LIST_BELOW,
     limit::{QUICK_BUCKET_ITEMS, QUICK_BUCKETS_MAX, QUICK_LIST_BELOW},
 };
 
-/// How a range whose fingerprints differ goes on. Both ends may choose for themselves: the wire is
-/// the same (`REC-1`).
+/// Each side picks its own strategy; the wire format is the same (`REC-1`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Split {
-    /// As every other implementation does.
+    /// Matches the reference implementation.
     Reference,
-    /// What an initiator with few places that differ sends least with: a list of its own is
-    /// answered with another, so it lists next to nothing.
+    /// Minimises bytes when differences are few. Rarely lists ids, because an initiator's list is
+    /// answered with another list.
     FrugalInitiator,
-    /// What a responder with few places that differ sends least with: its list ends the matter.
+    /// Minimises bytes when differences are few. A responder's list settles the range.
     FrugalResponder,
-    /// What a responder saves rounds with, against initiators that split as the reference does:
-    /// more parts of a large range, and longer lists.
+    /// Minimises rounds against a reference initiator, with more buckets and longer lists.
     QuickResponder,
 }
 
 impl Split {
-    /// Whether a range of so many items is listed.
     pub(crate) fn sends_ids(self, count: u64) -> bool {
         count
             < match self {
@@ -33,12 +30,11 @@ impl Split {
             }
     }
 
-    /// The parts of a range of so many items, which is not to be listed.
     pub(crate) fn buckets_for(self, count: u64) -> u64 {
         match self {
             Self::Reference => u64::from(BUCKETS),
-            // A part costs 22 bytes and an id 32, so a range that will be listed next goes into
-            // about as many parts as the root of 1.5 times its items.
+            // A bucket costs 22 bytes and an id 32, so the cheapest last split has about sqrt(1.5 *
+            // count) buckets.
             Self::FrugalInitiator | Self::FrugalResponder => {
                 let last = (count.saturating_mul(3) / 2).isqrt() + 1;
                 last.min(8).min(count)

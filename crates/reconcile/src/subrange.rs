@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use crate::{Bound, Item, Storage, Summary};
 
-/// The items of a storage from a lower bound to below an upper bound, as a storage of its own.
+/// The items of a storage between two bounds.
 ///
-/// Both ends of an exchange must take the same window: the wire does not carry it, and what lies
-/// outside on one side only would be reported as a difference.
+/// The window is not sent on the wire. Both sides must agree on it, or items outside it show up as
+/// differences.
 #[derive(Debug)]
 pub struct SubRange<'a, S: ?Sized> {
     inner: &'a S,
@@ -17,12 +17,7 @@ pub struct SubRange<'a, S: ?Sized> {
 }
 
 impl<'a, S: Storage + ?Sized> SubRange<'a, S> {
-    /// The window of `inner` from `lower` (inclusive) to `upper` (exclusive); empty when they are
-    /// out of order. Costs two ranks of the inner storage.
-    ///
-    /// # Errors
-    ///
-    /// When the inner storage cannot be read.
+    /// The window `lower..upper`, which is empty if the bounds are inverted.
     pub fn new(inner: &'a S, lower: &Bound, upper: &Bound) -> Result<Self, S::Error> {
         let start = inner.rank(lower)?;
         let end = inner.rank(upper)?.max(start);

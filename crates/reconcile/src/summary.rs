@@ -1,4 +1,4 @@
-//! What a fingerprint is made of: a count and a sum that items join and leave in any order.
+//! Order-independent range summaries and their fingerprints.
 
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 
@@ -9,19 +9,16 @@ use crate::{Id, varint};
 /// The first 16 bytes of a SHA-256 over a [`Summary`].
 pub type Fingerprint = [u8; 16];
 
-/// Ids added up as 256-bit little-endian integers; what leaves the top is dropped.
+/// The wrapping sum of ids as 256-bit little-endian integers.
 ///
-/// A sum is not a commitment: whoever may choose ids can find two sets with one sum in about
-/// 2^31 steps (a generalised birthday search). It finds differences between honest sets; no
-/// marker may rest on it.
+/// Not collision-resistant: an attacker who chooses ids finds two sets with the same sum in about
+/// 2^31 steps (generalised birthday attack). A marker must not rely on it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Sum([u64; 4]);
 
 impl Sum {
-    /// The sum of nothing.
     pub const ZERO: Self = Self([0; 4]);
 
-    /// The number as 32 little-endian bytes, as it is hashed and stored.
     pub fn to_le_bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];
         let (words, _) = bytes.as_chunks_mut::<8>();
@@ -31,7 +28,6 @@ impl Sum {
         bytes
     }
 
-    /// The number that 32 little-endian bytes spell; an id is such a number.
     pub fn from_le_bytes(bytes: &[u8; 32]) -> Self {
         let (words, _) = bytes.as_chunks::<8>();
         let mut lanes = [0; 4];
@@ -66,26 +62,20 @@ impl SubAssign for Sum {
     }
 }
 
-/// How many items a range holds, and the sum of their ids.
-///
-/// Summaries of adjacent ranges add up, and the summary of a part can be taken from that of the
-/// whole: prefix sums over chunks are all that an index needs to keep.
+/// The item count and id sum of a range. Summaries can be added and subtracted, so an index needs
+/// only prefix sums.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Items in the range.
     pub count: u64,
-    /// Sum of their ids.
     pub sum: Sum,
 }
 
 impl Summary {
-    /// The summary of an empty range.
     pub const EMPTY: Self = Self {
         count: 0,
         sum: Sum::ZERO,
     };
 
-    /// Counts an item in.
     pub fn insert(&mut self, id: &Id) {
         *self += Self {
             count: 1,
@@ -93,7 +83,7 @@ impl Summary {
         };
     }
 
-    /// Counts an item out; it must have been counted in.
+    /// The id must have been inserted.
     pub fn remove(&mut self, id: &Id) {
         *self -= Self {
             count: 1,
@@ -101,8 +91,7 @@ impl Summary {
         };
     }
 
-    /// The fingerprint of the range: the first 16 bytes of SHA-256 over the sum (32 little-endian
-    /// bytes) and the count (varint). Rule REC-1.
+    /// Hashes the little-endian sum followed by the count as a varint (`REC-1`).
     pub fn fingerprint(&self) -> Fingerprint {
         let mut count = Vec::with_capacity(varint::BYTES_MAX);
         varint::write(&mut count, self.count);
@@ -110,11 +99,7 @@ impl Summary {
             .chain_update(self.sum.to_le_bytes())
             .chain_update(&count)
             .finalize();
-        let mut fingerprint = [0; 16];
-        for (byte, hashed) in fingerprint.iter_mut().zip(digest) {
-            *byte = hashed;
-        }
-        fingerprint
+        *digest.first_chunk().expect("SHA-256 has 32 bytes")
     }
 }
 

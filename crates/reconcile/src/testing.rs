@@ -1,18 +1,15 @@
-//! The conformance suite that every [`Storage`] passes (feature `testing`).
+//! Test support: a conformance suite for [`Storage`], and a reference peer.
+
+pub(crate) mod reference;
 
 use std::ops::Range;
 
 use crate::{Bound, Item, Storage, VectorStorage};
 
-/// Compares a storage with the sorted vector of the items that it should hold.
+/// Asserts that a storage behaves like a sorted vector of `items`.
 ///
-/// All ranges are compared when there are at most 40 items; otherwise those that begin and end
-/// near a multiple of an uneven step, so that a storage in chunks is met inside, at and across
-/// their borders.
-///
-/// # Panics
-///
-/// When an answer differs, and says which.
+/// Checks all ranges for up to 40 items. For more, it samples ranks at an uneven stride so that
+/// ranges fall inside, on and across chunk boundaries.
 pub fn conform<S: Storage + ?Sized>(storage: &S, items: &[Item]) {
     let oracle = VectorStorage::new(items.to_vec());
     let count = answer(oracle.len());
@@ -64,7 +61,7 @@ fn walk<S: Storage + ?Sized>(storage: &S, ranks: Range<u64>) -> Vec<Item> {
     items
 }
 
-/// At most 41 ranks, the first and the end among them.
+/// At most 41 ranks, including 0 and `count`.
 fn probe_ranks(count: u64) -> Vec<u64> {
     if count <= 40 {
         return (0..=count).collect();
@@ -79,7 +76,7 @@ fn probe_ranks(count: u64) -> Vec<u64> {
     ranks
 }
 
-/// Bounds on, just before and just behind an item, spelled in full and in short.
+/// Bounds at and around an item, with full and short prefixes.
 fn bounds_around(item: &Item) -> Vec<Bound> {
     let mut bounds = vec![
         Bound::at_item(item),

@@ -1,10 +1,9 @@
-//! The integers of the wire: base-128 digits, most significant first, the high bit set on every
-//! byte but the last, and no leading zero digit. Rule REC-1.
+//! Varints: base-128 digits, most significant first, with the high bit set on all but the last.
+//! Leading zeros are invalid (`REC-1`).
 
 /// A 64-bit number takes at most 10 digits of 7 bits.
 pub(crate) const BYTES_MAX: usize = 10;
 
-/// Appends `value`.
 pub(crate) fn write(out: &mut Vec<u8>, value: u64) {
     let digits = usize::try_from((u64::BITS - value.leading_zeros()).div_ceil(7))
         .expect("at most 10")
@@ -16,18 +15,15 @@ pub(crate) fn write(out: &mut Vec<u8>, value: u64) {
     }
 }
 
-/// Why bytes are not a varint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum VarintError {
-    /// The bytes end on a digit that announces another.
     Truncated,
-    /// The number needs more than 64 bits.
     Overflow,
-    /// It begins with a zero digit that could have been left out.
+    /// Starts with a zero digit.
     Padded,
 }
 
-/// Reads one varint from the front; returns it and how many bytes it took.
+/// Returns the leading varint and its length.
 pub(crate) fn read(bytes: &[u8]) -> Result<(u64, usize), VarintError> {
     let mut value: u64 = 0;
     for (index, byte) in bytes.iter().enumerate() {

@@ -1,13 +1,13 @@
-//! The slow and obvious storage.
+//! An in-memory storage.
 
 use std::{convert::Infallible, ops::Range};
 
 use crate::{Bound, Item, Storage, Summary};
 
-/// A sorted vector. A summary walks its range: the oracle against which cleverer storages are
-/// tested, and good enough for a few thousand items.
+/// A sorted vector with linear-time summaries. Suits a few thousand items, and serves as the oracle
+/// for other storages.
 ///
-/// Ranks past the end are read as the end; [`Storage::at`] panics there.
+/// Ranks are clamped to the length, but [`Storage::at`] panics past the end.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VectorStorage {
     // Strictly ascending.
@@ -15,14 +15,13 @@ pub struct VectorStorage {
 }
 
 impl VectorStorage {
-    /// Sorts the items and drops doubles.
+    /// Sorts and deduplicates the items.
     pub fn new(mut items: Vec<Item>) -> Self {
         items.sort_unstable();
         items.dedup();
         Self { items }
     }
 
-    /// The items, strictly ascending.
     pub fn as_slice(&self) -> &[Item] {
         &self.items
     }

@@ -1,29 +1,19 @@
-//! The encoder of frames.
+//! Frame encoding.
 
 use crate::{Bound, Fingerprint, Id, VERSION, varint};
 
-/// Writes one frame, range by range, in ascending order of their upper bounds.
-///
-/// It writes what it is told: keeping the order is the caller's part, and a simulated liar's
-/// freedom. A frame that holds no range but skips says nothing; the exchange leaves them out.
+/// Writes a frame range by range. The order of bounds is not checked, so tests can build invalid
+/// frames.
 #[derive(Debug, Clone)]
 pub struct FrameWriter {
     bytes: Vec<u8>,
     last_time: u64,
 }
 
-/// A point to come back to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Checkpoint {
-    length: usize,
+    pub(crate) length: usize,
     last_time: u64,
-}
-
-impl Checkpoint {
-    /// How many bytes stood before the mark.
-    pub(crate) const fn length(self) -> usize {
-        self.length
-    }
 }
 
 impl Default for FrameWriter {
@@ -33,7 +23,6 @@ impl Default for FrameWriter {
 }
 
 impl FrameWriter {
-    /// A frame of version 1 without ranges.
     pub fn new() -> Self {
         Self {
             bytes: vec![VERSION],
@@ -41,20 +30,17 @@ impl FrameWriter {
         }
     }
 
-    /// A range that needs no more work.
     pub fn skip(&mut self, upper: &Bound) {
         self.bound(upper);
         varint::write(&mut self.bytes, 0);
     }
 
-    /// A range and the digest of what is held in it.
     pub fn fingerprint(&mut self, upper: &Bound, fingerprint: &Fingerprint) {
         self.bound(upper);
         varint::write(&mut self.bytes, 1);
         self.bytes.extend(fingerprint);
     }
 
-    /// A range and the ids of what is held in it.
     pub fn ids(&mut self, upper: &Bound, ids: &[Id]) {
         self.bound(upper);
         varint::write(&mut self.bytes, 2);
@@ -73,7 +59,6 @@ impl FrameWriter {
         self.bytes.len() == 1
     }
 
-    /// The frame.
     pub fn finish(self) -> Vec<u8> {
         self.bytes
     }
@@ -85,7 +70,6 @@ impl FrameWriter {
         }
     }
 
-    /// Forgets what was written since the mark.
     pub(crate) fn rewind(&mut self, checkpoint: Checkpoint) {
         self.bytes.truncate(checkpoint.length);
         self.last_time = checkpoint.last_time;
@@ -96,7 +80,7 @@ impl FrameWriter {
         let code = if time == u64::MAX {
             0
         } else {
-            // Below infinity, so there is room for the one.
+            // Cannot overflow: `time` is below `u64::MAX`.
             time.saturating_sub(self.last_time) + 1
         };
         self.last_time = time;

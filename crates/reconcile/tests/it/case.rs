@@ -1,11 +1,13 @@
-//! Public faults of negentropy implementations, by their case ids.
+//! Known bugs of other negentropy implementations, by case id.
 
 use osier_reconcile::{
     FrameLimit, FrameWriter, Initiator, Item, Opening, ReconcileError, Responder, VERSION,
-    VectorStorage, rounds_enough,
+    VectorStorage,
 };
 
-use crate::support::{Engine, Sets, assert_difference, length, limit, reason, run, run_ours};
+use crate::support::{
+    Engine, Sets, assert_difference, length, limit, reason, rounds_enough, run, run_ours,
+};
 
 #[test]
 fn case_ng_07_malformed_frames_are_refused_with_a_reason() {
@@ -42,7 +44,7 @@ fn case_ng_07_malformed_frames_are_refused_with_a_reason() {
         let refused = initiator.reconcile(&set, frame);
         assert_eq!(reason(&refused), Some(expected), "{frame:02x?}");
     }
-    // The responder and other exchanges are none the worse.
+    // The responder and other exchanges are unaffected.
     let (_, first) = Initiator::start(&set, FrameLimit::NONE).unwrap();
     assert_eq!(responder.answer(&set, &first).unwrap(), [VERSION]);
 }
@@ -130,8 +132,8 @@ fn case_ng_10_interleaved_large_sets_differ_everywhere() {
     assert_difference(&sets, &outcome);
 }
 
-/// A frame cut at the last range is followed by the fingerprint of the empty rest: legal, and not
-/// to be taken for trailing bytes.
+/// A frame truncated at its last range ends with the fingerprint of the empty remainder. That is
+/// valid, not trailing garbage.
 #[test]
 fn case_ng_10_the_empty_rest_after_infinity_is_let_pass() {
     let set = Sets::new(3, 50, 0, 0, 10).left;

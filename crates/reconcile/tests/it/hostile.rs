@@ -1,4 +1,4 @@
-//! Bytes and peers that mean no good: an error each, in bounded time and memory.
+//! Invalid frames and faulty peers cause errors in bounded time and memory.
 
 use std::convert::Infallible;
 
@@ -12,7 +12,7 @@ use crate::support::{Sets, cases, limit};
 
 type Outcome = Result<Progress, ReconcileError<Infallible>>;
 
-/// Lets a liar answer until the initiator has had enough.
+/// Runs a faulty responder until the initiator stops.
 fn against(
     set: &VectorStorage,
     opening: &Opening,
@@ -126,7 +126,7 @@ fn a_small_question_gets_a_small_answer() {
     assert!(reply.len() <= 4096);
 }
 
-/// What a frame says, written again.
+/// Re-encodes a frame.
 fn rewritten(frame: &Frame<'_>) -> Vec<u8> {
     let mut writer = FrameWriter::new();
     let mut ranges = frame.ranges();

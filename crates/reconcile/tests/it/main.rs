@@ -1,5 +1,4 @@
-//! The exchange as its callers see it: against the `negentropy` crate, against liars, against the
-//! vectors, and the public faults that it must not repeat.
+//! Tests against the `negentropy` crate, faulty peers, the golden vectors and known bugs.
 
 mod case;
 mod differential;

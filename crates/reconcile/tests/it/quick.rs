@@ -1,5 +1,4 @@
-//! A responder that saves rounds, over a set that is cut for nothing at some places: what a relay's
-//! sessions do (`REC-1`).
+//! The quick responder over a chunked storage, as the relay uses it (`REC-1`).
 
 use std::{convert::Infallible, ops::Range};
 
@@ -10,7 +9,7 @@ use proptest::prelude::*;
 
 use crate::support::{Sets, cases, limit};
 
-/// A vector with a seam at every so many items.
+/// A vector with evenly spaced seams.
 struct Seamed<'s>(&'s VectorStorage, u64);
 
 impl Storage for Seamed<'_> {
@@ -46,8 +45,7 @@ impl Storage for Seamed<'_> {
     }
 }
 
-/// Runs the reference's initiator against a quick responder; how many rounds it took, and what was
-/// found.
+/// Runs the reference initiator against a quick responder. Returns rounds and differences.
 fn run(sets: &Sets, limit: FrameLimit, chunk: u64) -> (u32, [Vec<[u8; 32]>; 2]) {
     let (mut initiator, mut frame) =
         MemoryInitiator::start(sets.left.as_slice(), limit).expect("the crate starts");

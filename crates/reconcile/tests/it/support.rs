@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, convert::Infallible, error::Error};
 
 use osier_reconcile::{
-    FrameLimit, Id, Initiator, Item, MemoryInitiator, MemoryResponder, Opening, Progress,
-    ReconcileError, Responder, Storage, VectorStorage, rounds_enough,
+    FrameLimit, Id, Initiator, Item, Malformed, MemoryInitiator, MemoryResponder, Opening,
+    Progress, ROUNDS_MAX, ReconcileError, Responder, Storage, VectorStorage,
 };
 use proptest::test_runner::Config as ProptestConfig;
 
@@ -76,7 +76,7 @@ pub(crate) fn cases(usual: u32) -> ProptestConfig {
     }
 }
 
-/// Whose code runs an end.
+/// Which implementation runs a side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Engine {
     Ours,
@@ -139,7 +139,7 @@ impl<'s> AnyResponder<'s> {
     }
 }
 
-/// What an exchange said, and what it found.
+/// The frames and results of an exchange.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Outcome {
     /// Frames of both ends in turn, the initiator's first.
@@ -220,10 +220,51 @@ pub(crate) fn length(set: &VectorStorage) -> u64 {
     Storage::len(set).expect("a vector is read")
 }
 
+/// An upper bound on the rounds between honest peers: twice the split depth per descent, where each
+/// descent settles at least an eighth of a frame of ids.
+pub(crate) fn rounds_enough(own: u64, theirs: u64, limit: FrameLimit) -> u32 {
+    const DEPTH: u64 = 32;
+    let passes = match limit.bytes() {
+        None => 1,
+        Some(bytes) => {
+            let ids = u64::try_from(bytes / (8 * 32)).unwrap_or(u64::MAX);
+            own.saturating_add(theirs).div_ceil(ids).saturating_add(1)
+        }
+    };
+    u32::try_from(passes.saturating_mul(DEPTH)).map_or(ROUNDS_MAX, |rounds| rounds.min(ROUNDS_MAX))
+}
+
+#[test]
+fn enough_rounds_are_never_more_than_the_maximum() {
+    assert_eq!(rounds_enough(u64::MAX, u64::MAX, FrameLimit::NONE), 32);
+    let huge = rounds_enough(u64::MAX, u64::MAX, FrameLimit::SMALLEST);
+    assert_eq!(huge, ROUNDS_MAX);
+    assert_eq!(rounds_enough(0, 0, FrameLimit::SMALLEST), 32);
+}
+
+/// The name of a fault in the golden vectors.
+pub(crate) fn fault_name(fault: &Malformed) -> &'static str {
+    match fault {
+        Malformed::Empty => "empty",
+        Malformed::NotAVersion { .. } => "not-a-version",
+        Malformed::OtherVersion { .. } => "other-version",
+        Malformed::Truncated { .. } => "truncated",
+        Malformed::VarintOverflow { .. } => "varint-overflow",
+        Malformed::VarintPadded { .. } => "varint-padded",
+        Malformed::TimeOverflow { .. } => "time-overflow",
+        Malformed::PrefixTooLong { .. } => "prefix-too-long",
+        Malformed::PrefixAtInfinity { .. } => "prefix-at-infinity",
+        Malformed::BoundBackwards { .. } => "bound-backwards",
+        Malformed::AfterInfinity { .. } => "after-infinity",
+        Malformed::UnknownMode { .. } => "unknown-mode",
+        Malformed::ListTooLong { .. } => "list-too-long",
+    }
+}
+
 /// The reason that a result was malformed, if it was.
 pub(crate) fn reason<T>(result: &Result<T, ReconcileError<Infallible>>) -> Option<&'static str> {
     match result {
-        Err(ReconcileError::Malformed(fault)) => Some(fault.reason()),
+        Err(ReconcileError::Malformed(fault)) => Some(fault_name(fault)),
         _ => None,
     }
 }

@@ -10,7 +10,7 @@ use osier_reconcile::{Frame, FrameWriter, Id, Item, Opening, Payload, VectorStor
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::support::{Engine, Sets, assert_difference, limit, run};
+use crate::support::{Engine, Sets, assert_difference, fault_name, limit, run};
 
 #[test]
 fn vectors_hold() {
@@ -81,7 +81,7 @@ fn reject(vector: &mut Value) {
     match Frame::decode(&bytes) {
         Ok(_) => panic!("{} was accepted", vector["name"]),
         Err(fault) => {
-            vector["reason"] = json!(fault.reason());
+            vector["reason"] = json!(fault_name(&fault));
             vector["error"] = json!(fault.to_string());
         }
     }

@@ -1,9 +1,6 @@
-//! The `negentropy` crate behind the same API: for sets that fit in memory, and as the oracle of
-//! our own engine.
+//! The `negentropy` crate behind our API, as an independent peer for tests and benchmarks.
 //!
-//! The crate reads a frame more loosely than the specification allows (it takes a number that
-//! ends too soon for what it has read so far), so every frame is checked by [`Frame::decode`]
-//! before it gets there. Its responder walks the whole range of every id list: for small sets.
+//! That crate accepts truncated varints, so [`Frame::decode`] validates each frame first.
 
 use std::collections::BTreeSet;
 
@@ -23,18 +20,13 @@ type Engine = Negentropy<'static, NegentropyStorageVector>;
 pub struct MemoryInitiator {
     engine: Engine,
     guard: StallGuard,
-    // All of it: the set is small.
+    // Every id reported so far.
     have: BTreeSet<Id>,
     need: BTreeSet<Id>,
     ended: bool,
 }
 
 impl MemoryInitiator {
-    /// Sorts the set and opens an exchange; returns its first frame too.
-    ///
-    /// # Errors
-    ///
-    /// When the crate fails.
     pub fn start(
         items: &[Item],
         limit: FrameLimit,
@@ -51,11 +43,6 @@ impl MemoryInitiator {
         Ok((initiator, frame))
     }
 
-    /// Reads a reply: what it tells, and the next frame. See [`crate::Initiator::reconcile`].
-    ///
-    /// # Errors
-    ///
-    /// As there; the crate's own errors stand in for the storage's.
     pub fn reconcile(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
         if self.ended {
             return Err(ReconcileError::Ended);
@@ -63,11 +50,6 @@ impl MemoryInitiator {
         let outcome = self.read(reply);
         self.ended = !matches!(&outcome, Ok(Progress { next: Some(_), .. }));
         outcome
-    }
-
-    /// How many replies have been read.
-    pub const fn rounds(&self) -> u32 {
-        self.guard.rounds()
     }
 
     fn read(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
@@ -101,21 +83,11 @@ pub struct MemoryResponder {
 }
 
 impl MemoryResponder {
-    /// Sorts the set.
-    ///
-    /// # Errors
-    ///
-    /// When the crate fails.
     pub fn new(items: &[Item], limit: FrameLimit) -> Result<Self, ReconcileError<Error>> {
         let engine = engine(items, limit)?;
         Ok(Self { engine, rounds: 0 })
     }
 
-    /// Answers a frame. See [`crate::Responder::answer`].
-    ///
-    /// # Errors
-    ///
-    /// As there; the crate's own errors stand in for the storage's.
     pub fn answer(&mut self, frame: &[u8]) -> Result<Vec<u8>, ReconcileError<Error>> {
         if self.rounds >= ROUNDS_MAX {
             let rounds = ROUNDS_MAX;
