@@ -1,25 +1,26 @@
-//! What a batch does to one author: tips, forks, the greatest seq.
+//! One author's state during a write transaction.
 //!
-//! Tips are a function of the set (`STO-2`): an author's entries that no entry of the author
-//! names as `prev`. The smallest `AUTHOR_TIPS_MAX` of them stand in the `head` row and make the
-//! author's leaf of the state hash; more of them, which only a forked or gapped author has, stand
-//! in `tip`.
+//! The smallest `AUTHOR_TIPS_MAX` tips are in the `head` row and form the author's leaf of the
+//! state hash. Only forks and gaps produce more; those overflow into the `tip` table (`STO-2`).
 
 use osier_core::{EntryHash, NodeId, Seq, frontier_leaf, limit::AUTHOR_TIPS_MAX};
-use redb::{ReadableTable, Table};
+use redb::Table;
 
 use crate::{
-    error::Cause,
+    error::{Cause, Result},
     frontier_tree::Leaf,
-    key::{self, AuthorNo, TopicNo},
-    row::HeadRow,
+    key,
+    key::{AuthorNo, TopicNo},
+    row::{Fork, HeadRow, Tip},
+    schema::{Fixed, TableSet, Transaction},
+    table::Scan,
 };
 
-type TipTable<'txn> = Table<'txn, &'static [u8; 48], ()>;
+type TipTable<'txn> = Table<'txn, Fixed<48>, ()>;
 
-/// An author's row in a transaction.
 #[derive(Debug)]
 pub(crate) struct Author {
+    topic: TopicNo,
     pub(crate) row: HeadRow,
     /// Whether the author is not in the `head` table yet.
     pub(crate) new: bool,
@@ -28,137 +29,92 @@ pub(crate) struct Author {
 }
 
 impl Author {
-    /// Reads the author's row, or makes the row of an author without entries.
     pub(crate) fn load(
-        table: &impl ReadableTable<&'static [u8; 36], &'static [u8]>,
-        no: TopicNo,
-        author: &NodeId,
-    ) -> Result<Self, Cause> {
-        let row = table.get(&key::node(no, author))?;
-        let new = row.is_none();
-        let row = match row {
-            Some(row) => HeadRow::decode(row.value())?,
-            None => HeadRow {
-                number: AuthorNo(0),
-                max_seq: 0,
-                dropped_seq: 0,
-                overflow: 0,
-                fork: None,
-                tips: Vec::new(),
-            },
-        };
+        tables: &TableSet<impl Transaction>,
+        topic: TopicNo,
+        id: &NodeId,
+    ) -> Result<Self> {
+        let row = tables.head(topic, id)?;
         Ok(Self {
-            row,
-            new,
+            topic,
+            new: row.is_none(),
+            row: row.unwrap_or_default(),
             tips_changed: false,
             changed: false,
         })
     }
 
-    pub(crate) fn add_tip(
-        &mut self,
-        no: TopicNo,
-        table: &mut TipTable<'_>,
-        tip: (Seq, EntryHash),
-    ) -> Result<(), Cause> {
+    pub(crate) fn add_tip(&mut self, table: &mut TipTable<'_>, tip: Tip) -> Result<()> {
         self.changed = true;
         let Err(at) = self.row.tips.binary_search(&tip) else {
             return Ok(());
         };
         if at == self.row.tips.len() && self.row.overflow > 0 {
-            return self.spill(no, table, tip);
+            return self.spill(table, tip);
         }
         self.row.tips.insert(at, tip);
         self.tips_changed = true;
         if self.row.tips.len() > AUTHOR_TIPS_MAX {
-            let greatest = self
-                .row
-                .tips
-                .pop()
-                .expect("there are more than AUTHOR_TIPS_MAX");
-            self.spill(no, table, greatest)?;
+            let greatest = self.row.tips.remove(AUTHOR_TIPS_MAX);
+            self.spill(table, greatest)?;
         }
         Ok(())
     }
 
-    fn spill(
-        &mut self,
-        no: TopicNo,
-        table: &mut TipTable<'_>,
-        (seq, hash): (Seq, EntryHash),
-    ) -> Result<(), Cause> {
-        let new = table
-            .insert(&key::tip(no, self.row.number, seq, &hash), ())?
-            .is_none();
+    fn spill(&mut self, table: &mut TipTable<'_>, tip: Tip) -> Result<()> {
+        let new = table.insert(&self.tip_key(tip), ())?.is_none();
         self.row.overflow += u64::from(new);
         Ok(())
     }
 
-    /// Takes a tip away that has got a successor; its seq if it was one.
+    /// Removes a tip and returns its seq, or `None` if it was not a tip. An overflowed tip is found
+    /// only if `seq` is right.
     pub(crate) fn remove_tip(
         &mut self,
-        no: TopicNo,
         table: &mut TipTable<'_>,
         hash: &EntryHash,
         seq: Option<Seq>,
-    ) -> Result<Option<Seq>, Cause> {
+    ) -> Result<Option<Seq>> {
         if let Some(at) = self.row.tips.iter().position(|(_, tip)| tip == hash) {
             let (seq, _) = self.row.tips.remove(at);
             (self.changed, self.tips_changed) = (true, true);
-            self.refill(no, table)?;
+            self.refill(table)?;
             return Ok(Some(seq));
         }
-        if self.row.overflow == 0 {
-            return Ok(None);
-        }
-        let Some(seq) = seq else {
+        let Some(seq) = seq.filter(|_| self.row.overflow > 0) else {
             return Ok(None);
         };
-        let removed = table
-            .remove(&key::tip(no, self.row.number, seq, hash))?
-            .is_some();
+        let removed = table.remove(&self.tip_key((seq, *hash)))?.is_some();
         self.row.overflow -= u64::from(removed);
         self.changed |= removed;
         Ok(removed.then_some(seq))
     }
 
-    /// The smallest tip of the `tip` table moves up.
-    fn refill(&mut self, no: TopicNo, table: &mut TipTable<'_>) -> Result<(), Cause> {
+    /// Moves the smallest overflowed tip into the row.
+    fn refill(&mut self, table: &mut TipTable<'_>) -> Result<()> {
         if self.row.overflow == 0 {
             return Ok(());
         }
-        let (from, to) = tip_bounds(no, self.row.number);
-        let first = table.range::<&[u8; 48]>(&from..=&to)?.next();
-        let key = *first
-            .ok_or(Cause::damaged("a tip row that is missing"))??
-            .0
-            .value();
-        table.remove(&key)?;
-        let (seq, hash) = key::tip_of(&key);
-        let seq = Seq::new(seq).ok_or(Cause::damaged("tip row"))?;
-        self.row.tips.push((seq, hash));
+        let tip = overflow_tips(table, self.topic, self.row.number)?
+            .next()
+            .ok_or(Cause::Damaged("tip row"))??;
+        table.remove(&self.tip_key(tip))?;
+        self.row.tips.push(tip);
         self.row.overflow -= 1;
         Ok(())
     }
 
-    /// Whether an entry is one of the tips.
-    pub(crate) fn has_tip(
-        &self,
-        no: TopicNo,
-        table: &impl ReadableTable<&'static [u8; 48], ()>,
-        seq: Seq,
-        hash: &EntryHash,
-    ) -> Result<bool, Cause> {
-        Ok(self.row.tips.contains(&(seq, *hash))
-            || (self.row.overflow > 0
-                && table
-                    .get(&key::tip(no, self.row.number, seq, hash))?
-                    .is_some()))
+    pub(crate) fn has_tip(&self, table: &impl Scan<48, ()>, tip: Tip) -> Result<bool> {
+        Ok(self.row.tips.contains(&tip)
+            || self.row.overflow > 0 && table.contains(&self.tip_key(tip))?)
     }
 
-    /// Tips that are not the latest, while the author is not known to have forked: what leads from
-    /// them to the latest is not held. Such a tip a ring does not keep below its floor (`STO-12`).
-    pub(crate) fn earlier_tips(&self) -> Vec<(Seq, EntryHash)> {
+    fn tip_key(&self, (seq, hash): Tip) -> [u8; 48] {
+        key::tip(self.topic, self.row.number, seq, &hash)
+    }
+
+    /// Tips that exist only because of gaps: all but the latest, unless the author has forked.
+    pub(crate) fn gap_tips(&self) -> Vec<Tip> {
         let latest = self.row.tips.last().filter(|_| self.row.fork.is_none());
         let Some((latest, _)) = latest else {
             return Vec::new();
@@ -167,37 +123,27 @@ impl Author {
         tips.filter(|(seq, _)| seq < latest).collect()
     }
 
-    /// Notes an entry's seq.
     pub(crate) fn record_seq(&mut self, seq: Seq) {
         self.changed |= seq.get() > self.row.max_seq;
         self.row.max_seq = self.row.max_seq.max(seq.get());
     }
 
-    /// Notes that an entry below the floor is not held.
-    pub(crate) fn dropped(&mut self, seq: Seq) {
+    /// Records that an entry below the floor was pruned or rejected.
+    pub(crate) fn record_dropped(&mut self, seq: Seq) {
         self.changed |= seq.get() > self.row.dropped_seq;
         self.row.dropped_seq = self.row.dropped_seq.max(seq.get());
     }
 
-    /// Puts another row in its place, with the same number.
-    pub(crate) fn replace(&mut self, row: HeadRow) {
-        assert_eq!(row.number, self.row.number, "an author keeps its number");
-        self.row = row;
-        (self.changed, self.tips_changed) = (true, true);
-    }
-
-    /// Notes a fork.
-    pub(crate) fn forked(&mut self, fork: crate::row::Fork) {
+    pub(crate) fn record_fork(&mut self, fork: Fork) {
         self.changed = true;
         self.row.fork = Some(fork);
     }
 
-    /// Whether the row must be written.
     pub(crate) fn is_changed(&self) -> bool {
         self.changed
     }
 
-    /// The author's new leaf of the frontier, if it has one.
+    /// The author's new frontier leaf, if its tips changed.
     pub(crate) fn leaf(&self, author: NodeId) -> Option<Leaf> {
         self.tips_changed.then(|| Leaf {
             author,
@@ -207,11 +153,11 @@ impl Author {
     }
 }
 
-/// All keys of an author in `tip`.
-pub(crate) fn tip_bounds(no: TopicNo, author: AuthorNo) -> ([u8; 48], [u8; 48]) {
-    let last = Seq::new(u64::MAX).expect("not zero");
-    (
-        key::tip(no, author, Seq::FIRST, &EntryHash::MIN),
-        key::tip(no, author, last, &EntryHash::MAX),
-    )
+pub(crate) fn overflow_tips(
+    table: &impl Scan<48, ()>,
+    no: TopicNo,
+    author: AuthorNo,
+) -> Result<impl DoubleEndedIterator<Item = Result<Tip>>> {
+    let keys = table.keys::<(AuthorNo, Tip)>(key::prefix((no, author)))?;
+    Ok(keys.map(|key| Ok(key?.1)))
 }

@@ -1,4 +1,4 @@
-//! What is written in one transaction, and what came of it.
+//! The input and result of a commit.
 
 use std::collections::BTreeMap;
 
@@ -7,34 +7,35 @@ use osier_proto::{Lsn, StorePoint, Summary, Token};
 
 use crate::{control::ControlRow, trust::TrustRow};
 
-/// Entries of any number of topics, and what is to be kept with them: one transaction, one sync.
+/// Entries and metadata for any number of topics, written in one transaction with one sync.
 ///
-/// Group commit is the caller's: put in everything that waits. Entries may come in any order and
-/// more than once.
+/// Group commit is up to the caller: merge everything that is waiting. Entries may be unordered or
+/// repeated.
 #[derive(Debug, Clone, Default)]
 pub struct Batch {
-    pub(crate) topics: BTreeMap<TopicId, Vec<Verified<Entry>>>,
-    pub(crate) tokens: BTreeMap<(TopicId, NodeId), Token>,
-    pub(crate) control: Vec<(TopicId, ControlRow)>,
-    pub(crate) trust: Vec<(TopicId, TrustRow)>,
-    pub(crate) notes: Vec<(TopicId, Note)>,
+    pub(crate) topics: BTreeMap<TopicId, TopicBatch>,
     bytes: usize,
 }
 
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TopicBatch {
+    pub(crate) entries: Vec<Verified<Entry>>,
+    pub(crate) tokens: BTreeMap<NodeId, Token>,
+    pub(crate) controls: Vec<ControlRow>,
+    pub(crate) trust: Vec<TrustRow>,
+    pub(crate) notes: Vec<Note>,
+}
+
 impl Batch {
-    /// A batch without anything.
+    /// An empty batch.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds an entry; its header says to which topic. A topic that the store does not know yet is
-    /// made.
+    /// Adds an entry. The commit creates its topic if necessary.
     pub fn push(&mut self, entry: Verified<Entry>) {
         self.bytes += entry.size();
-        self.topics
-            .entry(entry.header().topic())
-            .or_default()
-            .push(entry);
+        self.topic(entry.header().topic()).entries.push(entry);
     }
 
     /// Adds entries in order.
@@ -42,43 +43,43 @@ impl Batch {
         entries.into_iter().for_each(|entry| self.push(entry));
     }
 
-    /// Keeps a provider's token, in the same transaction as the entries that it covers: a crash can
-    /// lose both, never one (`CMP-20`). A later one replaces it.
+    /// Sets a provider's resume token. It commits atomically with the entries that it covers
+    /// (`CMP-20`).
     pub fn keep_token(&mut self, topic: TopicId, provider: NodeId, token: Token) {
-        self.tokens.insert((topic, provider), token);
+        self.topic(topic).tokens.insert(provider, token);
     }
 
-    /// Keeps what the topic's owner said in a control entry, in the same transaction as the entry.
+    /// Adds the record of a control entry, to commit atomically with that entry.
     pub fn keep_control(&mut self, topic: TopicId, row: ControlRow) {
-        self.control.push((topic, row));
+        self.topic(topic).controls.push(row);
     }
 
-    /// Puts a node on the trust list of a topic; replaces an earlier row.
+    /// Adds or replaces a node on a topic's trust list.
     pub fn keep_trust(&mut self, topic: TopicId, row: TrustRow) {
-        self.trust.push((topic, row));
+        self.topic(topic).trust.push(row);
     }
 
-    /// Keeps what is known of a topic besides its history, in the same transaction as the entries
-    /// that it speaks of (`STO-22`).
+    /// Adds a note, to commit atomically with the entries that it describes (`STO-22`).
     pub fn keep_note(&mut self, topic: TopicId, note: Note) {
-        self.notes.push((topic, note));
+        self.topic(topic).notes.push(note);
     }
 
-    /// Appends another batch: what it holds comes after.
+    /// Appends another batch.
     pub fn merge(&mut self, later: Self) {
-        for (topic, entries) in later.topics {
-            self.topics.entry(topic).or_default().extend(entries);
+        for (id, part) in later.topics {
+            let topic = self.topic(id);
+            topic.entries.extend(part.entries);
+            topic.tokens.extend(part.tokens);
+            topic.controls.extend(part.controls);
+            topic.trust.extend(part.trust);
+            topic.notes.extend(part.notes);
         }
-        self.tokens.extend(later.tokens);
-        self.control.extend(later.control);
-        self.trust.extend(later.trust);
-        self.notes.extend(later.notes);
         self.bytes += later.bytes;
     }
 
     /// Number of entries.
     pub fn len(&self) -> usize {
-        self.topics.values().map(Vec::len).sum()
+        self.topics.values().map(|topic| topic.entries.len()).sum()
     }
 
     /// Rough size in bytes.
@@ -89,19 +90,19 @@ impl Batch {
     /// Whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
         self.topics.is_empty()
-            && self.tokens.is_empty()
-            && self.control.is_empty()
-            && self.trust.is_empty()
-            && self.notes.is_empty()
     }
 
     /// The entries of a topic in the order of [`CommittedTopic::entries`].
     pub fn entries(&self, topic: &TopicId) -> &[Verified<Entry>] {
-        self.topics.get(topic).map_or(&[], Vec::as_slice)
+        self.topics.get(topic).map_or(&[], |topic| &topic.entries)
+    }
+
+    fn topic(&mut self, id: TopicId) -> &mut TopicBatch {
+        self.topics.entry(id).or_default()
     }
 }
 
-/// A batch that is durable.
+/// The result of a durable commit.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Committed {
     /// The topics that had entries in the batch.
@@ -109,7 +110,7 @@ pub struct Committed {
 }
 
 impl Committed {
-    /// Entries that were not held before, over all topics.
+    /// The number of newly stored entries in all topics.
     pub fn new_entries(&self) -> usize {
         let outcomes = self.topics.values().flat_map(|topic| &topic.entries);
         outcomes
@@ -118,42 +119,41 @@ impl Committed {
     }
 }
 
-/// What became of one topic's entries.
+/// The result of a commit for one topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedTopic {
     /// Every entry of the batch, in its order.
     pub entries: Vec<(EntryHash, InsertOutcome)>,
-    /// Authors that were not known to have forked before.
+    /// Newly detected forks.
     pub forked: Vec<ForkProof>,
-    /// Places of the new entries that opened holes: they name what is not held, and what nobody had
-    /// named before the batch. Ascending.
+    /// The new entries that opened holes, ascending.
     pub opened: Vec<Lsn>,
     /// Holes that the batch closed, sorted.
     pub closed: Vec<EntryHash>,
     /// The topic after the batch.
     pub summary: Summary,
-    /// Where its log stands after the batch.
+    /// The log position after the batch.
     pub point: StorePoint,
     /// Number of holes after the batch.
     pub hole_count: u64,
-    /// Entries that had waited and were stored now, with their places, ascending (`ENT-40`).
+    /// Entries released from quarantine, ascending (`ENT-40`).
     pub released: Vec<(Lsn, EntryHash)>,
-    /// Entries that were held and that a revocation has cut off (`ENT-40`).
+    /// Entries that a revocation removed (`ENT-40`).
     pub removed: Vec<EntryHash>,
-    /// The owner has spoken of an author in a topic in which entries that should have waited were
-    /// dropped: they must be looked for elsewhere.
+    /// Write access changed after the quarantine had overflowed, so permitted entries may need
+    /// fetching again.
     pub missed: bool,
 }
 
-/// What became of one entry.
+/// The result of a commit for one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum InsertOutcome {
-    /// Stored at this place.
+    /// Stored at this log position.
     New(Lsn),
-    /// Held already, or earlier in the same batch.
+    /// Already stored, or repeated within the batch.
     Duplicate,
     /// Below the floor of a ring and not the tip of its author: not stored (`STO-12`).
     BelowFloor,
-    /// Its author may not write it, as far as is known: it waits, or was dropped (`ENT-40`).
+    /// Its author lacks write access: quarantined or dropped (`ENT-40`).
     Withheld,
 }

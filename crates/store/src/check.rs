@@ -1,50 +1,48 @@
-//! Is it whole: every derived table is computed again from the log and compared, and every entry
-//! is judged again by rule V (`STO-7`).
-//!
-//! Reads one snapshot; memory grows with authors and holes, not with entries.
+//! The integrity check: re-authenticates every entry and recomputes every derived table from the
+//! log (`STO-7`).
 
+mod acl;
 mod author;
 mod hole;
 mod log;
-mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use osier_core::{Control, EntryHash, NodeId, SignedEntry, TopicId};
-use osier_proto::{Lsn, View};
+use osier_core::{Control, TopicId};
+use osier_proto::View;
 use osier_reconcile::Summary;
-use redb::{ReadTransaction, ReadableTable};
+use redb::{ReadOnlyTable, ReadTransaction, TableHandle, Value};
 
 use crate::{
     control,
-    error::{Cause, StoreError},
-    key::{self, TopicNo},
-    note,
-    open::catch_corruption,
-    order_index::{self, OrderIndex},
-    point,
+    error::{Cause, Result, StoreError, catch_corruption},
+    hole::Missing,
+    key,
+    key::TopicNo,
+    log as log_row, note, order,
+    order::OrderIndex,
     row::TopicStats,
-    schema::ReadTables,
+    schema::{Fixed, ReadTables},
     snapshot::Snapshot,
     store::Store,
-    topic,
+    table::Scan,
 };
 
-/// Findings that a report lists: enough to see what is wrong. More are counted.
+/// Findings listed in a report. Further ones are only counted.
 pub const FINDINGS_MAX: usize = 1000;
 
-/// What a check found.
+/// The result of a check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckReport {
-    /// Topics looked at.
+    /// Topics checked.
     pub topics: u64,
-    /// Entries looked at.
+    /// Entries checked.
     pub entries: u64,
-    /// What is wrong, at most [`FINDINGS_MAX`].
+    /// Up to [`FINDINGS_MAX`] problems.
     pub findings: Vec<Finding>,
     /// Findings that are not listed.
     pub more: u64,
-    /// Topics of which entries may be lost: this node may not have everything any more.
+    /// Topics that may have lost entries.
     pub damaged: BTreeSet<TopicId>,
 }
 
@@ -55,7 +53,7 @@ impl CheckReport {
     }
 }
 
-/// One thing that is wrong.
+/// A problem found by a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     pub topic: TopicId,
@@ -64,18 +62,14 @@ pub struct Finding {
     pub advice: &'static str,
 }
 
-/// For what the log itself cannot prove.
 pub(crate) const ADVICE_LOST: &str =
     "restore the store from a backup, or remove the topic and sync it again from peers";
-/// For what follows from the log.
-pub(crate) const ADVICE_INDEX: &str = "the entries themselves are whole, an index is not; \
-     remove the topic and sync it again, or restore a backup; report it: osier or the disk erred";
+const ADVICE_INDEX: &str = "the entries are intact, but an index is not; remove the topic and \
+     sync it again, or restore a backup; please report it unless the disk is faulty";
 
 impl Store {
-    /// Checks the whole store. `progress` is told how many entries are done, and of how many.
-    ///
-    /// # Errors
-    /// When a table cannot be read at all; what can be read and is wrong is a finding.
+    /// Checks the whole store, calling `progress` with the entries done and their total. An
+    /// unreadable table is an error; wrong content is a finding.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, StoreError> {
         self.read("check", |txn| {
             catch_corruption(|| check(self, txn, progress))
@@ -87,12 +81,12 @@ fn check(
     store: &Store,
     txn: &ReadTransaction,
     progress: &mut dyn FnMut(u64, u64),
-) -> Result<CheckReport, Cause> {
+) -> Result<CheckReport> {
     let tables = ReadTables::open(txn)?;
-    let topics = topic::numbers(&tables.topic_number)?;
+    let topics = tables.numbers()?;
     let mut total = 0;
     for (_, no) in &topics {
-        total += point::read(&tables.point, *no)?.set.count();
+        total += tables.stats(*no)?.set.count();
     }
     let mut report = CheckReport::default();
     for (topic, no) in topics {
@@ -101,7 +95,7 @@ fn check(
             view: Snapshot::take(store, txn, topic)?,
             topic,
             no,
-            stats: point::read(&tables.point, no)?,
+            stats: tables.stats(no)?,
             totals: LogTotals::default(),
             report: &mut report,
             total,
@@ -114,17 +108,15 @@ fn check(
     Ok(report)
 }
 
-/// What the log of a topic adds up to.
+/// Totals recomputed from a topic's log.
 #[derive(Debug, Default)]
 struct LogTotals {
     entries: u64,
     set: osier_core::SetSum,
     body_rows: u64,
-    /// Who names a hash that is not held, from where, and whether by `prev`.
-    missing: BTreeMap<EntryHash, Vec<(Lsn, Option<NodeId>)>>,
+    missing: Missing,
 }
 
-/// One topic under check.
 struct TopicCheck<'a> {
     tables: &'a ReadTables,
     view: Snapshot,
@@ -138,16 +130,17 @@ struct TopicCheck<'a> {
 }
 
 impl TopicCheck<'_> {
-    fn run(&mut self) -> Result<(), Cause> {
+    fn run(&mut self) -> Result<()> {
         self.check_log()?;
         self.check_counts()?;
         self.check_order()?;
         self.check_authors()?;
         self.check_holes()?;
-        self.check_point();
+        self.compare("set of entries", self.stats.set, self.totals.set);
         self.check_control()?;
-        self.check_writers()?;
-        topic::record(&self.tables.topic, self.no)?;
+        self.check_acl()?;
+        // These only have to decode.
+        self.tables.record(self.no)?;
         note::read(self.tables, self.no)?;
         Ok(())
     }
@@ -167,39 +160,48 @@ impl TopicCheck<'_> {
         }
     }
 
-    fn compare<T: PartialEq + std::fmt::Debug>(&mut self, what: &str, stored: &T, computed: &T) {
-        if stored != computed {
-            self.add_finding(
-                ADVICE_INDEX,
-                format!("{what}: {stored:?} is stored, {computed:?} is right"),
-            );
+    fn compare<T: PartialEq + std::fmt::Debug + Copy>(
+        &mut self,
+        what: &str,
+        stored: T,
+        expected: T,
+    ) {
+        if stored != expected {
+            self.inconsistent(format!("{what}: found {stored:?}, expected {expected:?}"));
         }
     }
 
-    /// Each index has a row for each entry (see `check_log`), and no more.
-    fn check_counts(&mut self) -> Result<(), Cause> {
-        let entries = self.totals.entries;
-        let tables = self.tables;
-        self.compare(
-            "rows of by_hash",
-            &count(&tables.by_hash, self.no)?,
-            &entries,
-        );
-        self.compare("rows of chain", &count(&tables.chain, self.no)?, &entries);
-        self.compare("rows of order", &count(&tables.order, self.no)?, &entries);
-        let body_rows = self.totals.body_rows;
-        self.compare("rows of body", &count(&tables.body, self.no)?, &body_rows);
+    fn inconsistent(&mut self, what: String) {
+        self.add_finding(ADVICE_INDEX, what);
+    }
+
+    fn compare_rows<const N: usize, V: Value + 'static>(
+        &mut self,
+        table: &ReadOnlyTable<Fixed<N>, V>,
+        expected: u64,
+    ) -> Result<()> {
+        let rows = table
+            .scan(key::prefix(self.no))?
+            .try_fold(0, |count, row| row.map(|_| count + 1))?;
+        self.compare(&format!("rows of {}", table.name()), rows, expected);
         Ok(())
     }
 
-    fn check_order(&mut self) -> Result<(), Cause> {
+    /// `check_log` finds missing index rows; this finds surplus ones.
+    fn check_counts(&mut self) -> Result<()> {
+        self.compare_rows(&self.tables.by_hash, self.totals.entries)?;
+        self.compare_rows(&self.tables.chain, self.totals.entries)?;
+        self.compare_rows(&self.tables.order, self.totals.entries)?;
+        self.compare_rows(&self.tables.body, self.totals.body_rows)
+    }
+
+    fn check_order(&mut self) -> Result<()> {
         let index = OrderIndex::load(&self.tables.chunk, self.no)?;
         let chunks: Vec<_> = index.chunks().copied().collect();
-        let (from, to) = (order_index::lowest(self.no), order_index::highest(self.no));
         let mut sums = vec![Summary::EMPTY; chunks.len()];
         let mut stray = 0_u64;
-        for row in self.tables.order.range::<&[u8; 44]>(&from..=&to)? {
-            let item = order_index::item_of(row?.0.value());
+        for row in self.tables.order.scan(key::prefix(self.no))? {
+            let item = key::item_of(row?.0.value())?;
             let at = chunks
                 .partition_point(|chunk| chunk.low <= item)
                 .saturating_sub(1);
@@ -208,49 +210,27 @@ impl TopicCheck<'_> {
                 None => stray += 1,
             }
         }
-        self.compare("entries without a chunk", &stray, &0);
+        self.compare("entries without a chunk", stray, 0);
         for (chunk, sum) in chunks.iter().zip(&sums) {
             self.compare("sum of a chunk", &chunk.sum, sum);
-            if sum.count > order_index::CHUNK_MAX {
-                self.add_finding(ADVICE_INDEX, format!("a chunk has {} entries", sum.count));
+            if sum.count > order::CHUNK_MAX {
+                self.inconsistent(format!("a chunk has {} entries", sum.count));
             }
         }
         Ok(())
     }
 
-    /// What the owner said is kept as it was said, wherever the entry is still held.
-    fn check_control(&mut self) -> Result<(), Cause> {
-        for row in control::rows(&self.tables.control, self.no)? {
-            let held = self.view.entry(&row.hash).map_err(Cause::damaged)?;
-            let held = held.and_then(|wire| SignedEntry::parse(wire).ok());
-            let said = held.and_then(|entry| Control::of(&entry.trust_stored()));
-            let kept = Control::parse(&row.bytes).ok();
-            let differs = said.is_some() && said != kept;
-            if differs || kept.is_none() {
-                self.add_finding(ADVICE_INDEX, format!("{:?} said something else", row.hash));
+    /// Each control record must match its entry, if that is still stored.
+    fn check_control(&mut self) -> Result<()> {
+        for row in control::rows(self.tables, self.no)? {
+            let wire = self.view.entry(&row.hash).map_err(Cause::invalid)?;
+            let entry = wire.and_then(|wire| log_row::trusted(wire).ok());
+            let in_entry = entry.and_then(|entry| Control::of(&entry));
+            let stored = Control::parse(&row.bytes).ok();
+            if stored.is_none() || in_entry.is_some() && in_entry != stored {
+                self.inconsistent(format!("the control record of {:?} is wrong", row.hash));
             }
         }
         Ok(())
     }
-
-    fn check_point(&mut self) {
-        let (stats, set) = (self.stats, self.totals.set);
-        self.compare("set of entries", &stats.set, &set);
-    }
-}
-
-/// Rows of a topic in a table.
-fn count<const N: usize, V: redb::Value + 'static>(
-    table: &impl ReadableTable<&'static [u8; N], V>,
-    no: TopicNo,
-) -> Result<u64, Cause> {
-    let (mut from, mut to) = ([0; N], [0xff; N]);
-    from[..4].copy_from_slice(&key::topic(no));
-    to[..4].copy_from_slice(&key::topic(no));
-    let mut rows = 0;
-    for row in table.range::<&[u8; N]>(&from..=&to)? {
-        row?;
-        rows += 1;
-    }
-    Ok(rows)
 }

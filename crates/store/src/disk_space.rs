@@ -1,16 +1,15 @@
-//! Room on the disk (`STO-8`). A disk that is full in the middle of a write ends the store until
-//! it is opened again; so entries are refused while there is some room left, and nothing ends.
+//! The free-space check (`STO-8`). Running out of space mid-write closes the store, so commits are
+//! refused before that can happen.
 
 use std::path::Path;
 
-use crate::error::StoreFault;
+use crate::error::{Result, StoreFault};
 
-/// Bytes that a store leaves free on its disk: more than the largest transaction of a node writes,
-/// 16 MiB of entries and some 80 MiB of pages for their index rows. Below it the store takes no
-/// entries.
+/// Free space required for a commit. The largest transaction writes 16 MiB of entries and about 80
+/// MiB of index pages.
 pub const FREE_BYTES_MIN: u64 = 128 * 1024 * 1024;
 
-/// Whether so much is free on the disk of a file. A system that does not tell has room.
+/// Passes if the system does not report free space.
 pub(crate) fn check(path: &Path, least: u64) -> Result<(), StoreFault> {
     match free(path).filter(|free| least > 0 && *free < least) {
         Some(free) => Err(StoreFault::NoRoom { free, least }),

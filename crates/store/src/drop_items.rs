@@ -1,31 +1,26 @@
-//! Dropping items: the bytes leave the log, their hashes and the reason stay (`STO-2`).
+//! Drops item bodies from the log, keeping their hashes and the reason (`STO-2`).
 
 use std::collections::BTreeMap;
 
-use osier_core::{DropReason, Entry, Item, SignedEntry, Verified, WireEntry};
+use osier_core::{DropReason, Item, WireEntry};
 use osier_proto::Lsn;
 use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
-    error::{Cause, StoreError},
+    error::{Result, StoreError},
     item::{ItemPlace, LogItems},
-    key::{self, TopicNo},
+    key,
+    key::TopicNo,
     log,
     schema::Tables,
     store::Store,
-    write_rows,
+    table::remove_range,
 };
 
-/// Items of one entry that go, by number.
-type Going = BTreeMap<u16, DropReason>;
-
 impl Store {
-    /// Drops the items that `choose` names, in its own transaction: one sync, like
-    /// [`Store::commit`]. What is not held, or not there, is passed over. The entries stay what
-    /// they are: hash, chain, sums and state do not change (`ENT-1`). Gives how many items went.
-    ///
-    /// # Errors
-    /// Our disk is at fault, or what `choose` returns; nothing is changed then.
+    /// Drops the items that `choose` returns, in one transaction, and returns how many were
+    /// dropped. Missing items are skipped. Entry hashes, chains and sums do not change (`ENT-1`).
+    /// On error nothing changes.
     pub fn drop_items(
         &self,
         doing: &'static str,
@@ -34,78 +29,65 @@ impl Store {
             &LogItems<'_>,
         ) -> Result<Vec<(ItemPlace, DropReason)>, redb::Error>,
     ) -> Result<u64, StoreError> {
-        self.write(doing, |writing| {
-            let mut tables = Tables::open(writing.txn)?;
-            let chosen = choose(writing.txn, &LogItems::of(&tables))?;
-            let mut entries: BTreeMap<(TopicNo, Lsn), Going> = BTreeMap::new();
-            for (place, reason) in chosen {
-                let going = entries.entry((place.topic, place.lsn)).or_default();
-                going.insert(place.item, reason);
+        self.write(doing, |txn| {
+            let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+            for (ItemPlace { topic, lsn, item }, reason) in
+                choose(txn.inner, &LogItems::of(&txn.tables))?
+            {
+                entries
+                    .entry((topic, lsn))
+                    .or_default()
+                    .insert(item, reason);
             }
-            let mut gone = 0;
-            for ((no, lsn), going) in entries {
-                gone += drop_of_entry(&mut tables, no, lsn, &going)?;
-            }
-            Ok(gone)
+            entries
+                .into_iter()
+                .map(|((no, lsn), reasons)| drop_from_entry(&mut txn.tables, no, lsn, &reasons))
+                .sum()
         })
     }
 }
 
-fn drop_of_entry(
+fn drop_from_entry(
     tables: &mut Tables<'_>,
     no: TopicNo,
     lsn: Lsn,
-    going: &Going,
-) -> Result<u64, Cause> {
+    reasons: &BTreeMap<u16, DropReason>,
+) -> Result<u64> {
     let key = key::log(no, lsn);
-    let Some(row) = tables.log.get(&key)?.map(|row| row.value().to_vec()) else {
-        return Ok(0);
+    let entry = match tables.log.get(&key)? {
+        Some(row) => log::trusted(log::read(&tables.body, no, lsn, row.value())?)?,
+        None => return Ok(0),
     };
-    let wire = log::decode(&row, &|item| log::body_item(&tables.body, no, lsn, item))?;
-    let entry = stored(wire)?;
-    let mut gone = 0;
-    let kept =
-        entry
-            .items()
-            .iter()
-            .zip(0_u16..)
-            .map(|(item, number)| match (item, going.get(&number)) {
-                (Item::Held(_), Some(reason)) => {
-                    gone += 1;
-                    item.gone(*reason)
-                }
-                _ => item.clone(),
-            });
-    let kept: Vec<Item> = kept.collect();
-    if gone == 0 {
+    let mut items = entry.items().to_vec();
+    let mut dropped = 0;
+    for (&number, &reason) in reasons {
+        if let Some(item @ Item::Held(_)) = items.get_mut(usize::from(number)) {
+            *item = item.gone(reason);
+            dropped += 1;
+        }
+    }
+    if dropped == 0 {
         return Ok(0);
     }
     let header = entry.header_bytes().clone();
-    // What is left must still be the body that the header speaks of.
-    let left = stored(WireEntry::from_parts(header, &entry.signature(), kept))?;
-    assert_eq!(left.hash(), entry.hash(), "dropping changes no entry");
-    let (from, to) = (key::body(no, lsn, 0), key::body(no, lsn, u16::MAX));
-    tables
-        .body
-        .retain_in::<&[u8; 14], _>(&from..=&to, |_, _| false)?;
+    // Parsing checks that the remaining body still matches the header.
+    let stripped = log::trusted(WireEntry::from_parts(header, &entry.signature(), items))?;
+    assert_eq!(stripped.hash(), entry.hash(), "dropping changes no entry");
+    remove_range(&mut tables.body, key::prefix((no, lsn)))?;
     let mut row = Vec::new();
-    let external = log::encode(&left, &mut row);
-    tables.log.insert(&key, row.as_slice())?;
-    if external {
-        write_rows::body_rows(tables, no, lsn, left.items())?;
+    if log::encode(&stripped, &mut row) {
+        log::write_body(&mut tables.body, no, lsn, &stripped)?;
     }
-    Ok(gone)
-}
-
-/// An entry as it was when it was verified.
-fn stored(wire: WireEntry) -> Result<Verified<Entry>, Cause> {
-    let entry = SignedEntry::parse(wire).map_err(|_| Cause::damaged("an entry of the log"))?;
-    Ok(entry.trust_stored())
+    tables.log.insert(&key, row.as_slice())?;
+    Ok(dropped)
 }
 
 #[cfg(test)]
 mod tests {
-    use osier_core::testing::{Chain, topic};
+    use osier_core::{
+        Entry,
+        testing::{Chain, topic},
+    };
     use osier_proto::{StoreId, View};
 
     use super::*;
@@ -129,8 +111,8 @@ mod tests {
         dropped.unwrap()
     }
 
-    /// STO-2: the bytes are gone, from the row and from rows apart; everything else is as it was,
-    /// and what was dropped does not come back.
+    /// STO-2: inline and external bytes are removed, nothing else changes, and receiving the entry
+    /// again does not restore them.
     #[test]
     fn dropped_bytes_are_gone_and_nothing_else_is() {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();

@@ -1,24 +1,29 @@
-//! What can go wrong, whose fault it is, and what to do next.
+//! Store errors.
 
 use std::{
-    io,
+    error::Error,
+    fmt, io,
+    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
 };
 
 use osier_proto::ViewError;
 
-/// An operation on a store that failed.
-///
-/// Its text says what was being done, to which file, why it failed, and what to do next.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {doing} {}: {reason}", path.display())]
+pub(crate) type Result<T, E = Cause> = std::result::Result<T, E>;
+
+type Source = Box<dyn Error + Send + Sync>;
+
+/// A failed store operation. The message gives the operation, file, cause and remedy.
+#[derive(Debug)]
 pub struct StoreError {
     doing: &'static str,
     path: PathBuf,
-    reason: StoreFault,
+    pub(crate) reason: StoreFault,
+    /// The original error, for faults that carry only its text.
+    source: Option<Source>,
 }
 
-/// Why a store cannot be used; who is at fault.
+/// Why a store operation failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreFault {
@@ -28,66 +33,66 @@ pub enum StoreFault {
          its own data directory"
     )]
     Locked,
-    /// The file is something else.
-    #[error("this is not an osier store ({0}); it was left as it is: give another path")]
+    /// The file is not a store.
+    #[error("this is not an osier store ({0}); it was not modified: give another path")]
     NotAStore(String),
     /// A newer osier wrote it (`STO-7`).
     #[error(
-        "its format is version {found}, this osier knows {known}; it was left as it is: use a \
+        "its format is version {found}, this osier supports {known}; it was not modified: use a \
          newer osier"
     )]
     Newer {
         /// Format version of the file.
         found: u32,
-        /// The newest that this program reads.
+        /// The newest supported version.
         known: u32,
     },
-    /// Bytes on disk are not what was written.
-    #[error(
-        "it is damaged ({0}); restore a backup, or go on without one as docs/operating.md tells"
-    )]
+    /// The file is corrupt.
+    #[error("it is damaged ({0}); restore a backup, or see docs/operating.md if there is none")]
     Damaged(String),
-    /// No room.
+    /// A write ran out of disk space.
     #[error("the disk is full ({0}); free some space, then open the store again")]
     DiskFull(String),
-    /// The file or its directory is not there, or may not be used.
-    #[error("{0}; check the path and the rights on it")]
+    /// The path is missing or inaccessible.
+    #[error("{0}; check the path and its permissions")]
     NoAccess(#[source] io::Error),
     /// The disk or the file system failed.
-    #[error("the disk failed ({0}); check the disk and the rights on the file, then open it again")]
+    #[error("the disk failed ({0}); check the disk and the file's permissions, then open it again")]
     Disk(#[source] io::Error),
-    /// Little room is left on its disk: it takes no entries, and what it holds can be read.
+    /// Disk space is low, so commits are refused. Reads still work.
     #[error(
-        "only {} MiB are free on its disk, and it leaves {} MiB free; with more it goes on",
+        "only {} MiB are free on its disk, and it leaves {} MiB free; free some space to resume",
         free >> 20, least >> 20
     )]
     NoRoom {
-        /// Bytes that are free.
+        /// Free bytes.
         free: u64,
-        /// Bytes that it leaves free.
+        /// The required minimum, in bytes.
         least: u64,
     },
     /// An earlier failure closed the store.
     #[error("an earlier failure closed it: {0}")]
     Closed(String),
-    /// Something panicked. What was being written is undone.
-    #[error("osier erred, or the file is damaged: `osier check` tells which")]
+    /// A write panicked and was rolled back.
+    #[error("internal error or damaged file; run `osier check` to find out which")]
     Panicked,
-    /// A name that cannot be used as asked.
+    /// The request was invalid.
     #[error("{0}")]
     Misuse(String),
 }
 
 impl StoreError {
     pub(crate) fn new(doing: &'static str, path: &Path, cause: impl Into<Cause>) -> Self {
+        let (reason, source) = cause.into().classify();
         Self {
             doing,
             path: path.to_owned(),
-            reason: cause.into().into_fault(),
+            reason,
+            source,
         }
     }
 
-    /// Why, and who is at fault.
+    /// Why the operation failed.
     pub fn fault(&self) -> &StoreFault {
         &self.reason
     }
@@ -100,7 +105,7 @@ impl StoreError {
         )
     }
 
-    /// Whether whoever called asked for what cannot be done, and nothing is wrong here.
+    /// Whether the request was invalid; the store itself is fine.
     pub fn is_misuse(&self) -> bool {
         matches!(self.reason, StoreFault::Misuse(_))
     }
@@ -119,63 +124,101 @@ impl StoreError {
     }
 }
 
-/// An error inside the crate, before it is known which store it was.
+impl fmt::Display for StoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let path = self.path.display();
+        write!(f, "cannot {} {path}: {}", self.doing, self.reason)
+    }
+}
+
+impl Error for StoreError {
+    fn source(&self) -> Option<&(dyn Error + 'static)> {
+        match &self.source {
+            Some(source) => Some(source.as_ref()),
+            None => self.reason.source(),
+        }
+    }
+}
+
+/// An internal error, before the operation and path are attached.
 #[derive(Debug)]
 pub(crate) enum Cause {
     Redb(Box<redb::Error>),
-    Damaged(String),
+    /// Names a missing or inconsistent row.
+    Damaged(&'static str),
+    /// Stored data failed to parse.
+    Invalid(Source),
     Fault(StoreFault),
 }
 
 impl Cause {
-    /// A row that does not say what it must.
-    #[expect(clippy::needless_pass_by_value, reason = "names and sentences alike")]
-    pub(crate) fn damaged(what: impl ToString) -> Self {
-        Self::Damaged(what.to_string())
+    pub(crate) fn invalid(error: impl Into<Source>) -> Self {
+        Self::Invalid(error.into())
+    }
+
+    pub(crate) fn misuse(text: impl Into<String>) -> Self {
+        Self::Fault(StoreFault::Misuse(text.into()))
     }
 
     pub(crate) fn into_fault(self) -> StoreFault {
+        self.classify().0
+    }
+
+    fn classify(self) -> (StoreFault, Option<Source>) {
         match self {
-            Self::Fault(fault) => fault,
-            Self::Damaged(what) => StoreFault::Damaged(format!("{what} cannot be read")),
-            Self::Redb(error) => redb_fault(*error),
-        }
-    }
-
-    pub(crate) fn view(self, doing: &'static str) -> ViewError {
-        ViewError {
-            doing,
-            cause: self.into_fault().to_string(),
+            Self::Fault(fault) => (fault, None),
+            Self::Damaged(what) => (StoreFault::Damaged(format!("{what} cannot be read")), None),
+            Self::Invalid(error) => (StoreFault::Damaged(error.to_string()), Some(error)),
+            Self::Redb(error) => classify_redb(*error),
         }
     }
 }
 
-fn redb_fault(error: redb::Error) -> StoreFault {
-    match error {
-        redb::Error::Io(error) => io_fault(error),
+/// Reports `what` as damaged unless `valid`.
+pub(crate) fn ensure(valid: bool, what: &'static str) -> Result<()> {
+    valid.then_some(()).ok_or(Cause::Damaged(what))
+}
+
+/// Runs a snapshot read and converts its error.
+pub(crate) fn view<T>(
+    doing: &'static str,
+    read: impl FnOnce() -> Result<T>,
+) -> Result<T, ViewError> {
+    read().map_err(|cause| ViewError {
+        doing,
+        cause: cause.into_fault().to_string(),
+    })
+}
+
+/// Turns redb's panics on corrupt pages into errors.
+pub(crate) fn catch_corruption<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(Cause::Damaged("a page")))
+}
+
+fn classify_redb(error: redb::Error) -> (StoreFault, Option<Source>) {
+    let fault = match error {
+        redb::Error::Io(error) => return classify_io(error),
         redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => StoreFault::Locked,
-        error @ (redb::Error::PreviousIo
-        | redb::Error::DatabaseClosed
-        | redb::Error::LockPoisoned(_)) => StoreFault::Closed(error.to_string()),
-        error => StoreFault::Damaged(error.to_string()),
-    }
+        redb::Error::PreviousIo | redb::Error::DatabaseClosed | redb::Error::LockPoisoned(_) => {
+            StoreFault::Closed(error.to_string())
+        }
+        _ => StoreFault::Damaged(error.to_string()),
+    };
+    (fault, Some(error.into()))
 }
 
-fn io_fault(error: io::Error) -> StoreFault {
-    match error.kind() {
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            StoreFault::DiskFull(error.to_string())
-        }
-        io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => {
-            StoreFault::Damaged(error.to_string())
-        }
+fn classify_io(error: io::Error) -> (StoreFault, Option<Source>) {
+    let fault = match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => StoreFault::DiskFull,
+        io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => StoreFault::Damaged,
         io::ErrorKind::NotFound
         | io::ErrorKind::PermissionDenied
         | io::ErrorKind::ReadOnlyFilesystem
         | io::ErrorKind::NotADirectory
-        | io::ErrorKind::IsADirectory => StoreFault::NoAccess(error),
-        _ => StoreFault::Disk(error),
-    }
+        | io::ErrorKind::IsADirectory => return (StoreFault::NoAccess(error), None),
+        _ => return (StoreFault::Disk(error), None),
+    };
+    (fault(error.to_string()), Some(error.into()))
 }
 
 impl From<StoreFault> for Cause {
@@ -186,7 +229,7 @@ impl From<StoreFault> for Cause {
 
 impl From<io::Error> for Cause {
     fn from(error: io::Error) -> Self {
-        Self::Fault(io_fault(error))
+        redb::Error::Io(error).into()
     }
 }
 
@@ -199,27 +242,17 @@ macro_rules! from_redb {
         }
     )+};
 }
-from_redb!(StorageError TableError TransactionError CommitError DatabaseError CompactionError);
+from_redb!(Error StorageError TableError CursorError);
+from_redb!(TransactionError CommitError DatabaseError CompactionError);
 
-/// What a projection is told.
+/// Projections use redb's error type.
 impl From<Cause> for redb::Error {
     fn from(cause: Cause) -> Self {
         match cause {
             Cause::Redb(error) => *error,
             Cause::Damaged(what) => Self::Corrupted(format!("{what} cannot be read")),
+            Cause::Invalid(error) => Self::Corrupted(error.to_string()),
             Cause::Fault(fault) => Self::Corrupted(fault.to_string()),
         }
-    }
-}
-
-impl From<redb::CursorError> for Cause {
-    fn from(error: redb::CursorError) -> Self {
-        Self::Redb(Box::new(error.into()))
-    }
-}
-
-impl From<redb::Error> for Cause {
-    fn from(error: redb::Error) -> Self {
-        Self::Redb(Box::new(error))
     }
 }

@@ -1,27 +1,26 @@
-//! The frontier tree on disk (`STO-2`): the branches of the radix tree over author ids whose
-//! root is the state hash. A change of some authors rewrites their paths, each branch once a
-//! transaction.
+//! The frontier tree: a radix tree over author ids whose root gives the state hash (`STO-2`).
 //!
-//! A row holds the hashes of a branch's children that are there, and which of them are branches.
-//! A child that is not a branch is the leaf of one author; whose, the `head` table tells.
+//! Each row is a branch. Leaves are only hashes in their parent; the `head` table identifies their
+//! authors. A transaction writes each changed branch once.
 
 use std::collections::BTreeMap;
 
-use osier_core::{AuthorTips, NodeId, StateHash, frontier_branch, frontier_leaf, frontier_root};
-use redb::{ReadableTable, Table};
+use bytes::BufMut;
+use osier_core::{AuthorTips, NodeId, frontier_branch, frontier_leaf, frontier_root, state_hash};
 
 use crate::{
-    error::Cause,
-    key::{self, TopicNo},
-    row::{HeadRow, RowReader},
+    codec::{Field, Row},
+    error::{Cause, Result, ensure},
+    key,
+    key::TopicNo,
+    row::HeadRow,
+    table::{Scan, remove_range},
+    topic_txn::TopicTxn,
 };
 
-const WHAT: &str = "frontier row";
-
-/// Nibbles of an id: the deepest branch lies above the last.
+/// An id has 64 nibbles. This also bounds the recursion below.
 const DEPTH_MAX: u8 = 63;
 
-/// An author's new leaf.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Leaf {
     pub(crate) author: NodeId,
@@ -31,7 +30,6 @@ pub(crate) struct Leaf {
 }
 
 impl Leaf {
-    /// The leaf of an author who is new to the tree.
     pub(crate) fn of(author: &AuthorTips) -> Self {
         Self {
             author: author.author,
@@ -41,7 +39,6 @@ impl Leaf {
     }
 }
 
-/// The root of a subtree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Subtree {
     Empty,
@@ -68,152 +65,135 @@ impl Branch {
     fn hash(&self) -> [u8; 32] {
         frontier_branch(&self.0.map(Subtree::hash))
     }
+}
 
-    /// 2 bytes: which children are there; 2 bytes: which of them are branches; their hashes.
-    pub(crate) fn encode(&self) -> Vec<u8> {
+/// A bitmap of the children present, a bitmap of those that are branches, then their hashes.
+impl Field for Branch {
+    fn write(&self, out: &mut impl BufMut) {
         let mask = |wanted: fn(&Subtree) -> bool| {
             let bits = self.0.iter().enumerate().filter(|(_, child)| wanted(child));
             bits.fold(0_u16, |mask, (at, _)| mask | 1 << at)
         };
-        let mut out = Vec::with_capacity(4 + 16 * 32);
-        out.extend_from_slice(&mask(|child| *child != Subtree::Empty).to_be_bytes());
-        out.extend_from_slice(&mask(|child| matches!(child, Subtree::Branch(_))).to_be_bytes());
+        mask(|child| *child != Subtree::Empty).write(out);
+        mask(|child| matches!(child, Subtree::Branch(_))).write(out);
         for child in self.0.iter().filter(|child| **child != Subtree::Empty) {
-            out.extend_from_slice(&child.hash());
+            child.hash().write(out);
         }
-        out
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Cause> {
-        let mut reader = RowReader::new(WHAT, bytes);
-        let (present, branches) = (reader.u16()?, reader.u16()?);
+    fn read(bytes: &mut &[u8]) -> Option<Self> {
+        let (present, branches): (u16, u16) = Field::read(bytes)?;
         let mut branch = Self::EMPTY;
         for (at, child) in branch.0.iter_mut().enumerate() {
-            if present >> at & 1 == 1 {
-                let hash = reader.fixed()?;
-                let is_branch = branches >> at & 1 == 1;
-                *child = if is_branch {
-                    Subtree::Branch(hash)
-                } else {
-                    Subtree::Leaf(hash)
-                };
-            }
+            *child = match (present >> at & 1, branches >> at & 1) {
+                (0, 0) => Subtree::Empty,
+                (1, 0) => Subtree::Leaf(Field::read(bytes)?),
+                (1, 1) => Subtree::Branch(Field::read(bytes)?),
+                _ => return None,
+            };
         }
-        reader.end()?;
-        if branches & !present == 0 {
-            Ok(branch)
-        } else {
-            Err(Cause::damaged(WHAT))
-        }
+        Some(branch)
     }
 }
 
-/// The tree of one topic in a write transaction.
-pub(crate) struct FrontierTree<'a, 'txn, H> {
-    pub(crate) no: TopicNo,
-    pub(crate) table: &'a mut Table<'txn, &'static [u8; 37], &'static [u8]>,
-    /// The authors' rows from before this change.
-    pub(crate) head: &'a H,
+impl Row for Branch {
+    const NAME: &'static str = "frontier row";
 }
 
-impl<H: ReadableTable<&'static [u8; 36], &'static [u8]>> FrontierTree<'_, '_, H> {
-    /// Puts new leaves in, sorted by author, and gives the state hash. `before` is how many
-    /// authors there were.
-    pub(crate) fn update(
-        &mut self,
-        before: u32,
-        leaves: &[Leaf],
-    ) -> Result<(u32, StateHash), Cause> {
-        assert!(!leaves.is_empty(), "a change has a leaf");
-        assert!(
-            leaves.is_sorted_by(|a, b| a.author < b.author),
-            "leaves sorted and unique"
-        );
-        // Which hash the root had is not looked at, only what it was.
-        let old = match before {
-            0 => Subtree::Empty,
-            1 => Subtree::Leaf([0; 32]),
-            _ => Subtree::Branch([0; 32]),
-        };
-        let added = leaves.iter().filter(|leaf| leaf.new).count();
-        let authors = u32::try_from(added)
-            .ok()
-            .and_then(|added| before.checked_add(added));
-        let authors = authors.ok_or(Cause::damaged("number of authors"))?;
-        let child = self.subtree(0, old, leaves)?;
-        Ok((authors, frontier_root(u64::from(authors), &child.hash())))
+/// Updates the tree, author count and state hash from the changed tips. Must run before the authors
+/// are saved, because it reads their old `head` rows.
+pub(crate) fn update(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    let leaves: Vec<_> = topic
+        .authors
+        .iter()
+        .filter_map(|(id, author)| author.leaf(*id))
+        .collect();
+    if leaves.is_empty() {
+        return Ok(());
     }
+    // Only the kind of the old root matters, not its hash.
+    let old = match topic.stats.authors {
+        0 => Subtree::Empty,
+        1 => Subtree::Leaf([0; 32]),
+        _ => Subtree::Branch([0; 32]),
+    };
+    let added = leaves.iter().filter(|leaf| leaf.new).count();
+    let authors = u64::from(topic.stats.authors) + added as u64;
+    let root = update_subtree(topic, 0, old, &leaves)?;
+    topic.stats.authors = authors.try_into().map_err(Cause::invalid)?;
+    topic.stats.state = frontier_root(authors, &root.hash());
+    Ok(())
+}
 
-    /// Depth is at most 64, the nibbles of an id.
-    fn subtree(&mut self, depth: u8, old: Subtree, leaves: &[Leaf]) -> Result<Subtree, Cause> {
-        let mut branch = Branch::EMPTY;
-        let merged;
-        let mut leaves = leaves;
-        match (old, leaves) {
-            (Subtree::Empty, [one]) => return Ok(Subtree::Leaf(one.hash)),
-            (Subtree::Leaf(_), [one]) if !one.new => return Ok(Subtree::Leaf(one.hash)),
-            (Subtree::Empty, _) => {}
-            (Subtree::Leaf(_), _) => {
-                merged = self.with_old_leaf(depth, leaves)?;
-                leaves = &merged;
-            }
-            (Subtree::Branch(_), _) => branch = self.load(depth, &leaves[0].author)?,
-        }
-        if depth > DEPTH_MAX {
-            return Err(Cause::damaged(
-                "two authors with one id, or the frontier tree,",
-            ));
-        }
-        for group in leaves.chunk_by(|a, b| nibble(&a.author, depth) == nibble(&b.author, depth)) {
-            let at = nibble(&group[0].author, depth);
-            branch.0[at] = self.subtree(depth + 1, branch.0[at], group)?;
-        }
-        let key = key::frontier(self.no, depth, &prefix(&leaves[0].author, depth));
-        self.table.insert(&key, branch.encode().as_slice())?;
-        Ok(Subtree::Branch(branch.hash()))
+/// Rebuilds the tree, author count and state hash from the `head` table.
+pub(crate) fn rebuild(topic: &mut TopicTxn<'_, '_>) -> Result<()> {
+    let mut authors = Vec::new();
+    for (author, HeadRow { tips, .. }) in topic.tables.heads(topic.no)? {
+        authors.push(AuthorTips { author, tips });
     }
+    let leaves: Vec<Leaf> = authors.iter().map(Leaf::of).collect();
+    remove_range(&mut topic.tables.frontier, key::prefix(topic.no))?;
+    for (key, row) in rows_of(topic.no, &leaves) {
+        topic.tables.frontier.insert(&key, row.as_slice())?;
+    }
+    topic.stats.authors = authors.len().try_into().map_err(Cause::invalid)?;
+    topic.stats.state = state_hash(&authors);
+    Ok(())
+}
 
-    /// The leaf that was alone here joins the new ones.
-    fn with_old_leaf(&self, depth: u8, leaves: &[Leaf]) -> Result<Vec<Leaf>, Cause> {
-        let first = NodeId::from_bytes(prefix(&leaves[0].author, depth));
-        let last = NodeId::from_bytes([0xff; 32]);
-        let (from, to) = (key::node(self.no, &first), key::node(self.no, &last));
-        let row = self.head.range::<&[u8; 36]>(&from..=&to)?.next();
-        let (key, row) = row.ok_or(Cause::damaged("the author of a frontier leaf"))??;
-        let author = key::node_of(key.value());
-        let hash = frontier_leaf(&author, &HeadRow::decode(row.value())?.tips);
-        let mut merged = leaves.to_vec();
-        if let Err(at) = merged.binary_search_by_key(&author, |leaf| leaf.author) {
-            merged.insert(
-                at,
-                Leaf {
-                    author,
-                    hash,
-                    new: false,
-                },
-            );
+/// `leaves` are sorted and share their first `depth` nibbles.
+fn update_subtree(
+    topic: &mut TopicTxn<'_, '_>,
+    depth: u8,
+    old: Subtree,
+    leaves: &[Leaf],
+) -> Result<Subtree> {
+    match (old, leaves) {
+        (Subtree::Empty, [one]) => return Ok(Subtree::Leaf(one.hash)),
+        (Subtree::Leaf(_), [one]) if !one.new => return Ok(Subtree::Leaf(one.hash)),
+        _ => ensure(depth <= DEPTH_MAX, "the frontier tree")?,
+    }
+    let prefix = prefix(&leaves[0].author, depth);
+    let key = key::frontier(topic.no, depth, &prefix);
+    let mut branch = match old {
+        Subtree::Empty => Branch::EMPTY,
+        Subtree::Leaf(_) => {
+            let merged = with_old_leaf(topic, prefix, leaves)?;
+            return update_subtree(topic, depth, Subtree::Empty, &merged);
         }
-        Ok(merged)
+        Subtree::Branch(_) => topic
+            .tables
+            .frontier
+            .row(&key)?
+            .ok_or(Cause::Damaged(Branch::NAME))?,
+    };
+    for group in leaves.chunk_by(|a, b| nibble(&a.author, depth) == nibble(&b.author, depth)) {
+        let at = nibble(&group[0].author, depth);
+        branch.0[at] = update_subtree(topic, depth + 1, branch.0[at], group)?;
     }
+    topic.tables.frontier.insert(&key, &*branch.encode())?;
+    Ok(Subtree::Branch(branch.hash()))
+}
 
-    fn load(&self, depth: u8, author: &NodeId) -> Result<Branch, Cause> {
-        let key = key::frontier(self.no, depth, &prefix(author, depth));
-        let row = self
-            .table
-            .get(&key)?
-            .ok_or(Cause::damaged("a frontier row that is missing"))?;
-        Branch::decode(row.value())
+/// Adds the one existing author under `prefix`, whose leaf is being split into a branch.
+fn with_old_leaf(topic: &TopicTxn<'_, '_>, prefix: [u8; 32], leaves: &[Leaf]) -> Result<Vec<Leaf>> {
+    let from_prefix = key::between((topic.no, prefix), topic.no);
+    let first = topic.tables.head.scan(from_prefix)?.next();
+    let (key, row) = first.ok_or(Cause::Damaged("the author of a frontier leaf"))??;
+    let author = key::fields(key.value())?;
+    let tips = HeadRow::decode(row.value())?.tips;
+    let mut merged = leaves.to_vec();
+    if let Err(at) = merged.binary_search_by_key(&author, |leaf| leaf.author) {
+        merged.insert(at, Leaf::of(&AuthorTips { author, tips }));
     }
+    Ok(merged)
 }
 
 /// The nibble of an id at a depth, high half first.
 fn nibble(author: &NodeId, depth: u8) -> usize {
     let byte = author.as_bytes()[usize::from(depth / 2)];
-    usize::from(if depth.is_multiple_of(2) {
-        byte >> 4
-    } else {
-        byte & 15
-    })
+    let shift = if depth.is_multiple_of(2) { 4 } else { 0 };
+    usize::from(byte >> shift & 15)
 }
 
 /// The nibbles before a depth, zero-filled.
@@ -227,14 +207,13 @@ fn prefix(author: &NodeId, depth: u8) -> [u8; 32] {
     prefix
 }
 
-/// All rows of the tree over these leaves, sorted by author: the slow, obvious form.
+/// Computes all rows from scratch. `leaves` must be sorted by author.
 pub(crate) fn rows_of(no: TopicNo, leaves: &[Leaf]) -> BTreeMap<[u8; 37], Vec<u8>> {
     let mut rows = BTreeMap::new();
     build(no, 0, leaves, &mut rows);
     rows
 }
 
-/// Depth is at most 64, the nibbles of an id.
 fn build(
     no: TopicNo,
     depth: u8,

@@ -1,212 +1,151 @@
-//! Holes (`STO-2`): hashes that a held entry names as `prev` or `dep` and that are not held.
+//! Holes: missing entries that a stored entry links to as `prev` or `dep` (`STO-2`).
 //!
-//! A row counts its referrers, so that it goes when the last of them does. A hash that is known to
-//! lie below the floor of a ring keeps its row as *boundary*: it is not a hole.
+//! Rows are reference-counted. An entry known to be below a ring's floor keeps its row as a
+//! *boundary*, which does not count as a hole.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{EntryHash, EntryHeader, NodeId};
 use osier_proto::Lsn;
-use redb::ReadableTable;
 
 use crate::{
-    error::Cause,
-    key::{self, TopicNo},
-    row::{HoleRow, TopicStats},
-    schema::Tables,
+    codec::fixed,
+    commit::Stored,
+    error::Result,
+    key,
+    row::HoleRow,
+    table::{Scan, counter, remove_range},
+    topic_txn::TopicTxn,
 };
 
-/// What a batch names and does not find.
+/// Links to missing entries, by target.
 #[derive(Debug, Default)]
-pub(crate) struct Missing {
-    referrers: BTreeMap<EntryHash, Referrers>,
-}
+pub(crate) struct Missing(pub(crate) BTreeMap<EntryHash, Vec<Referrer>>);
 
-#[derive(Debug, Default)]
-struct Referrers {
-    /// Places of the entries that name it, ascending.
-    by: Vec<Lsn>,
-    /// Authors who name it by `prev`, and how often.
-    awaited: BTreeMap<NodeId, u64>,
+#[derive(Debug)]
+pub(crate) struct Referrer {
+    pub(crate) lsn: Lsn,
+    /// The referrer's author, if the link is its `prev`.
+    awaited_by: Option<NodeId>,
 }
 
 impl Missing {
-    /// An entry at a place names a hash that is not held. Entries come in the order of the log.
-    pub(crate) fn add(&mut self, hash: EntryHash, lsn: Lsn, awaited_by: Option<NodeId>) {
-        let referrers = self.referrers.entry(hash).or_default();
-        referrers.by.push(lsn);
-        if let Some(author) = awaited_by {
-            *referrers.awaited.entry(author).or_insert(0) += 1;
-        }
+    /// Records that the entry at `lsn` links to `hash`. Must be called in log order.
+    pub(crate) fn add(&mut self, hash: EntryHash, lsn: Lsn, header: &EntryHeader) {
+        let awaited_by = (header.prev() == Some(hash)).then(|| header.author());
+        let referrer = Referrer { lsn, awaited_by };
+        self.0.entry(hash).or_default().push(referrer);
     }
 
-    /// Writes the rows; the places of the entries that opened holes, ascending.
-    pub(crate) fn store(
-        &self,
-        tables: &mut Tables<'_>,
-        no: TopicNo,
-        stats: &mut TopicStats,
-    ) -> Result<Vec<Lsn>, Cause> {
+    /// Writes the rows and returns the entries that opened new holes, ascending.
+    pub(crate) fn open_holes(&self, topic: &mut TopicTxn<'_, '_>) -> Result<Vec<Lsn>> {
         let mut opened = BTreeSet::new();
-        for (hash, referrers) in &self.referrers {
-            let since = *referrers
-                .by
-                .first()
-                .expect("what is named is named by an entry");
-            let key = key::hole(no, hash);
-            let row = read(tables, &key)?;
-            let new = row.is_none();
-            let mut row = row.unwrap_or(HoleRow {
+        for (hash, referrers) in &self.0 {
+            let mut row = read(topic, hash)?.unwrap_or(HoleRow {
                 refs: 0,
-                since,
+                since: referrers[0].lsn,
                 boundary: false,
             });
-            if new {
-                opened.extend(&referrers.by);
+            if row.refs == 0 {
+                opened.extend(referrers.iter().map(|referrer| referrer.lsn));
+                topic.stats.holes += 1;
+                topic.stats.hole_rows += 1;
             }
-            row.refs += referrers.by.len() as u64;
-            tables.hole.insert(&key, &row.encode())?;
-            stats.holes += u64::from(new);
-            stats.hole_rows += u64::from(new);
-            for (author, count) in &referrers.awaited {
-                let key = key::awaited(no, hash, author);
-                let before = count_of(tables, &key)?;
-                tables
-                    .awaited
-                    .insert(&key, &(before + count).to_be_bytes())?;
+            row.refs += referrers.len() as u64;
+            write(topic, hash, &row)?;
+            for (author, count) in prev_links(referrers) {
+                let key = key::awaited(topic.no, hash, &author);
+                let total = counter(&topic.tables.awaited, &key)? + count;
+                topic.tables.awaited.insert(&key, &fixed(&total))?;
             }
         }
         Ok(opened.into_iter().collect())
     }
 }
 
-/// What an entry names, each hash once: `prev` first.
+/// Counts `prev` links per author.
+pub(crate) fn prev_links(referrers: &[Referrer]) -> BTreeMap<NodeId, u64> {
+    let mut counts = BTreeMap::new();
+    for author in referrers.iter().filter_map(|referrer| referrer.awaited_by) {
+        *counts.entry(author).or_default() += 1;
+    }
+    counts
+}
+
+/// An entry's distinct links, `prev` first.
 pub(crate) fn links(header: &EntryHeader) -> impl Iterator<Item = EntryHash> + '_ {
     let prev = header.prev();
-    let deps = header
-        .deps()
-        .iter()
-        .copied()
-        .filter(move |dep| Some(*dep) != prev);
-    prev.into_iter().chain(deps)
+    let deps = header.deps().iter().filter(move |dep| Some(**dep) != prev);
+    prev.into_iter().chain(deps.copied())
 }
 
-/// Whether an entry of the author names the hash, which is not held, as its `prev`.
-pub(crate) fn is_awaited(
-    tables: &Tables<'_>,
-    no: TopicNo,
-    hash: &EntryHash,
-    author: &NodeId,
-) -> Result<bool, Cause> {
-    Ok(tables
-        .awaited
-        .get(&key::awaited(no, hash, author))?
-        .is_some())
-}
-
-/// Takes the row of an entry away that has come; whether there was a hole.
-pub(crate) fn close(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    stats: &mut TopicStats,
-    hash: &EntryHash,
-) -> Result<bool, Cause> {
-    if stats.hole_rows == 0 {
-        return Ok(false);
+/// Removes the rows of entries that have arrived. Returns the closed holes, sorted.
+pub(crate) fn close(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<Vec<EntryHash>> {
+    let mut closed = Vec::new();
+    for hash in stored.iter().map(|(_, entry)| entry.hash()) {
+        if let Some(row) = read(topic, &hash)? {
+            remove(topic, &hash, &row)?;
+            closed.extend((!row.boundary).then_some(hash));
+        }
     }
-    let Some(row) = read(tables, &key::hole(no, hash))? else {
-        return Ok(false);
-    };
-    remove(tables, no, stats, hash, &row)?;
-    Ok(!row.boundary)
+    closed.sort_unstable();
+    Ok(closed)
 }
 
-/// Settles holes that are known to lie below the floor.
-pub(crate) fn settle(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    stats: &mut TopicStats,
-    below: &BTreeSet<EntryHash>,
-) -> Result<(), Cause> {
-    for hash in below {
-        let key = key::hole(no, hash);
-        if let Some(row) = read(tables, &key)?.filter(|row| !row.boundary) {
-            tables.hole.insert(
-                &key,
-                &HoleRow {
-                    boundary: true,
-                    ..row
-                }
-                .encode(),
-            )?;
-            stats.holes -= 1;
+pub(crate) fn mark_boundaries(
+    topic: &mut TopicTxn<'_, '_>,
+    below_floor: impl Iterator<Item = EntryHash>,
+) -> Result<()> {
+    for hash in below_floor {
+        if let Some(mut row) = read(topic, &hash)?.filter(|row| !row.boundary) {
+            row.boundary = true;
+            write(topic, &hash, &row)?;
+            topic.stats.holes -= 1;
         }
     }
     Ok(())
 }
 
-/// An entry that named hashes goes: what only it named is no hole any more.
-pub(crate) fn unlink(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    stats: &mut TopicStats,
-    header: &EntryHeader,
-    lsn: Lsn,
-) -> Result<(), Cause> {
+/// Releases the references of an entry that is being removed.
+pub(crate) fn unlink(topic: &mut TopicTxn<'_, '_>, header: &EntryHeader, lsn: Lsn) -> Result<()> {
     for hash in links(header) {
-        if stats.hole_rows == 0 {
-            break;
-        }
-        let key = key::hole(no, &hash);
-        let Some(mut row) = read(tables, &key)?.filter(|row| row.since <= lsn) else {
+        let Some(mut row) = read(topic, &hash)?.filter(|row| row.since <= lsn) else {
             continue;
         };
         row.refs -= 1;
         if row.refs == 0 {
-            remove(tables, no, stats, &hash, &row)?;
+            remove(topic, &hash, &row)?;
             continue;
         }
-        tables.hole.insert(&key, &row.encode())?;
+        write(topic, &hash, &row)?;
         if header.prev() == Some(hash) {
-            let key = key::awaited(no, &hash, &header.author());
-            match count_of(tables, &key)? {
-                0 | 1 => drop(tables.awaited.remove(&key)?),
-                more => drop(tables.awaited.insert(&key, &(more - 1).to_be_bytes())?),
-            }
+            let key = key::awaited(topic.no, &hash, &header.author());
+            match counter(&topic.tables.awaited, &key)? {
+                0 | 1 => topic.tables.awaited.remove(&key)?,
+                count => topic.tables.awaited.insert(&key, &fixed(&(count - 1)))?,
+            };
         }
     }
     Ok(())
 }
 
-fn read(tables: &Tables<'_>, key: &[u8; 36]) -> Result<Option<HoleRow>, Cause> {
-    tables
-        .hole
-        .get(key)?
-        .map(|row| HoleRow::decode(row.value()))
-        .transpose()
+fn read(topic: &TopicTxn<'_, '_>, hash: &EntryHash) -> Result<Option<HoleRow>> {
+    // Saves a lookup per entry in the usual case.
+    if topic.stats.hole_rows == 0 {
+        return Ok(None);
+    }
+    topic.tables.hole.row(&key::hole(topic.no, hash))
 }
 
-fn count_of(tables: &Tables<'_>, key: &[u8; 68]) -> Result<u64, Cause> {
-    Ok(tables
-        .awaited
-        .get(key)?
-        .map_or(0, |row| u64::from_be_bytes(*row.value())))
-}
-
-fn remove(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    stats: &mut TopicStats,
-    hash: &EntryHash,
-    row: &HoleRow,
-) -> Result<(), Cause> {
-    tables.hole.remove(&key::hole(no, hash))?;
-    let from = key::awaited(no, hash, &NodeId::NOBODY);
-    let to = key::awaited(no, hash, &NodeId::from_bytes([0xff; 32]));
-    tables
-        .awaited
-        .retain_in::<&[u8; 68], _>(&from..=&to, |_, _| false)?;
-    stats.hole_rows -= 1;
-    stats.holes -= u64::from(!row.boundary);
+fn write(topic: &mut TopicTxn<'_, '_>, hash: &EntryHash, row: &HoleRow) -> Result<()> {
+    let key = key::hole(topic.no, hash);
+    topic.tables.hole.insert(&key, &fixed(row))?;
     Ok(())
+}
+
+fn remove(topic: &mut TopicTxn<'_, '_>, hash: &EntryHash, row: &HoleRow) -> Result<()> {
+    topic.tables.hole.remove(&key::hole(topic.no, hash))?;
+    topic.stats.hole_rows -= 1;
+    topic.stats.holes -= u64::from(!row.boundary);
+    remove_range(&mut topic.tables.awaited, key::prefix((topic.no, *hash)))
 }

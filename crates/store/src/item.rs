@@ -1,60 +1,55 @@
-//! Single items of the log, by place: what a projection serves without reading whole entries.
+//! Log access for projections, including single items.
 
 use bytes::Bytes;
 use osier_core::WireEntry;
 use osier_proto::Lsn;
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table};
+use redb::{ReadOnlyTable, ReadTransaction, Table};
 
 use crate::{
-    error::Cause,
-    key::{self, TopicNo},
-    log, point, schema,
-    schema::Tables,
+    error::Result,
+    key,
+    key::TopicNo,
+    log,
+    row::TopicStats,
+    schema,
+    schema::{Blob, Fixed, StatsValue, Tables},
+    table::Scan,
 };
 
-type LogKey = &'static [u8; 12];
-type BodyKey = &'static [u8; 14];
-type TopicKey = &'static [u8; 4];
-type Blob = &'static [u8];
-type PointValue = &'static [u8; schema::POINT_BYTES];
-
-/// Where a topic's log stands.
+/// The extent of a topic's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogEnd {
-    /// The last place given out; the entry there may have been removed.
+    /// The last LSN assigned. That entry may have been removed.
     pub last: Lsn,
-    /// Entries held.
+    /// Entries stored.
     pub entries: u64,
     /// Entries removed by retention.
     pub pruned: u64,
 }
 
-/// Where an item stands in this store.
+/// The location of an item in this store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ItemPlace {
     /// The topic's number.
     pub topic: TopicNo,
-    /// The entry's place in the topic's log.
+    /// The entry's position in the log.
     pub lsn: Lsn,
-    /// The item's place in the entry, from 0.
+    /// The item's index in the entry.
     pub item: u16,
 }
 
-/// What reads items.
+/// Reads single items.
 pub trait ItemSource {
-    /// The bytes of an item; none if the entry or the item is not held. Costs one lookup, or two
-    /// for an entry whose body is kept apart, and one copy.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Returns an item's bytes if they are stored. Costs one lookup, or two for a large entry, and
+    /// one copy.
     fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error>;
 }
 
 /// Items within a write transaction.
 pub struct LogItems<'a> {
-    log: &'a Table<'a, LogKey, Blob>,
-    body: &'a Table<'a, BodyKey, Blob>,
-    point: &'a Table<'a, TopicKey, PointValue>,
+    log: &'a Table<'a, Fixed<12>, Blob>,
+    body: &'a Table<'a, Fixed<14>, Blob>,
+    point: &'a Table<'a, Fixed<4>, StatsValue>,
 }
 
 impl<'a> LogItems<'a> {
@@ -67,9 +62,6 @@ impl<'a> LogItems<'a> {
     }
 
     /// As [`ItemReader::entries`].
-    ///
-    /// # Errors
-    /// Our disk is at fault.
     pub fn entries(
         &self,
         topic: TopicNo,
@@ -77,20 +69,10 @@ impl<'a> LogItems<'a> {
         entries_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
-        Ok(entries(
-            self.log,
-            self.body,
-            topic,
-            after,
-            entries_max,
-            bytes_max,
-        )?)
+        entries(self.log, self.body, topic, after, entries_max, bytes_max)
     }
 
-    /// Where a topic's log stands; not to be asked while the topic changes.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// The extent of a topic's log. Stale while that topic is being changed.
     pub fn log_end(&self, topic: TopicNo) -> Result<LogEnd, redb::Error> {
         Ok(log_end(self.point, topic)?)
     }
@@ -98,7 +80,7 @@ impl<'a> LogItems<'a> {
 
 impl ItemSource for LogItems<'_> {
     fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
-        Ok(read(self.log, self.body, place)?)
+        Ok(log::item(self.log, self.body, place)?)
     }
 }
 
@@ -110,16 +92,12 @@ impl std::fmt::Debug for LogItems<'_> {
 
 /// Items and entries as of one snapshot.
 pub struct ItemReader {
-    log: ReadOnlyTable<LogKey, Blob>,
-    body: ReadOnlyTable<BodyKey, Blob>,
-    point: ReadOnlyTable<TopicKey, PointValue>,
+    log: ReadOnlyTable<Fixed<12>, Blob>,
+    body: ReadOnlyTable<Fixed<14>, Blob>,
+    point: ReadOnlyTable<Fixed<4>, StatsValue>,
 }
 
 impl ItemReader {
-    /// Reads in this transaction.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
     pub fn open(txn: &ReadTransaction) -> Result<Self, redb::Error> {
         Ok(Self {
             log: txn.open_table(schema::log)?,
@@ -128,11 +106,8 @@ impl ItemReader {
         })
     }
 
-    /// Entries of a topic after a place: at most so many, and up to the one that reaches this many
-    /// bytes; none only at the end of the log.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Up to `entries_max` entries after `after`, ending with the one that reaches `bytes_max`.
+    /// Empty only at the end of the log.
     pub fn entries(
         &self,
         topic: TopicNo,
@@ -140,20 +115,9 @@ impl ItemReader {
         entries_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
-        Ok(entries(
-            &self.log,
-            &self.body,
-            topic,
-            after,
-            entries_max,
-            bytes_max,
-        )?)
+        entries(&self.log, &self.body, topic, after, entries_max, bytes_max)
     }
 
-    /// Where a topic's log stands.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
     pub fn log_end(&self, topic: TopicNo) -> Result<LogEnd, redb::Error> {
         Ok(log_end(&self.point, topic)?)
     }
@@ -161,7 +125,7 @@ impl ItemReader {
 
 impl ItemSource for ItemReader {
     fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
-        Ok(read(&self.log, &self.body, place)?)
+        Ok(log::item(&self.log, &self.body, place)?)
     }
 }
 
@@ -171,44 +135,19 @@ impl std::fmt::Debug for ItemReader {
     }
 }
 
-fn read(
-    log_table: &impl ReadableTable<LogKey, Blob>,
-    body: &impl ReadableTable<BodyKey, Blob>,
-    place: ItemPlace,
-) -> Result<Option<Bytes>, Cause> {
-    let Some(row) = log_table.get(&key::log(place.topic, place.lsn))? else {
-        return Ok(None);
-    };
-    match log::item(row.value(), place.item)? {
-        log::StoredItem::Inline(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
-        log::StoredItem::Absent => Ok(None),
-        log::StoredItem::External(length) => {
-            let bytes = log::body_item(body, place.topic, place.lsn, place.item)?;
-            let bytes = bytes.filter(|bytes| bytes.len() == length);
-            bytes.map(Some).ok_or(Cause::damaged("body row"))
-        }
-    }
-}
-
-/// Entries of a topic after a place in its log.
-pub(crate) fn entries(
-    log_table: &impl ReadableTable<LogKey, Blob>,
-    body: &impl ReadableTable<BodyKey, Blob>,
+fn entries(
+    log_table: &impl Scan<12, Blob>,
+    body: &impl Scan<14, Blob>,
     topic: TopicNo,
     after: Lsn,
     entries_max: usize,
     bytes_max: usize,
-) -> Result<Vec<(Lsn, WireEntry)>, Cause> {
-    let Some(first) = after.get().checked_add(1) else {
-        return Ok(Vec::new());
-    };
-    let from = key::log(topic, Lsn::new(first));
-    let to = key::log(topic, Lsn::new(u64::MAX));
+) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
     let (mut entries, mut bytes) = (Vec::new(), 0);
-    for row in log_table.range::<&[u8; 12]>(&from..=&to)?.take(entries_max) {
+    for row in log_table.scan(log::after(topic, after))?.take(entries_max) {
         let (key, row) = row?;
-        let lsn = key::lsn_of_log(key.value());
-        let entry = log::decode(row.value(), &|item| log::body_item(body, topic, lsn, item))?;
+        let lsn = key::fields(key.value())?;
+        let entry = log::read(body, topic, lsn, row.value())?;
         bytes += entry.size();
         entries.push((lsn, entry));
         if bytes >= bytes_max {
@@ -218,14 +157,12 @@ pub(crate) fn entries(
     Ok(entries)
 }
 
-fn log_end(
-    table: &impl ReadableTable<TopicKey, PointValue>,
-    topic: TopicNo,
-) -> Result<LogEnd, Cause> {
-    let point = point::read(table, topic)?;
+fn log_end(table: &impl Scan<4, StatsValue>, topic: TopicNo) -> Result<LogEnd> {
+    let row = table.row(&key::topic(topic))?;
+    let stats = row.unwrap_or_else(TopicStats::empty);
     Ok(LogEnd {
-        last: point.last,
-        entries: point.set.count(),
-        pruned: point.pruned,
+        last: stats.last,
+        entries: stats.set.count(),
+        pruned: stats.pruned,
     })
 }

@@ -1,72 +1,48 @@
-//! The redb store: log, chains, order index, frontier tree, group commit.
+//! The log and its indexes, in one redb file per node.
 //!
-//! One file a node, one writer, any number of snapshots. Synchronous: the node gives it a thread.
-//! `specs/06-store.md` has the layout on disk byte by byte, what is durable when, and what a crash
-//! can leave.
+//! There is one writer and any number of snapshots. All calls block; the node supplies the thread.
+//! `specs/06-store.md` specifies the format and its crash guarantees.
 //!
-//! ```text
-//! Store::commit(&Batch) -> Committed     one transaction, one sync, then it is acknowledged
-//! Store::snapshot(topic) -> Snapshot     `osier_proto::View`: what a session reads
-//! Store::prune(topic, now_ms)            rings: the floor goes up, tips stay
-//! Store::check, Store::backup            is it whole; a copy while in use
-//! restore, compact                       a file that nobody has open
-//! ```
-//!
-//! | module | what it holds |
+//! | module | purpose |
 //! | --- | --- |
-//! | `open`, `look`, `migrate` | opening: look first, refuse what is not ours, bring old forward |
-//! | `store` | the handle: transactions, snapshots, the order indexes in memory |
-//! | `room` | what is left free on the disk |
-//! | `schema`, `key`, `row`, `log` | tables, keys, values |
-//! | `batch`, `commit`, `write_rows` | the write path |
-//! | `write_acl`, `writer`, `quarantine`, `cut_off` | who may write in a granted topic |
-//! | `causal` | what is named comes first in the log |
-//! | `author`, `hole`, `frontier_tree`, `order_index` | what a batch changes besides the log |
-//! | `snapshot`, `order_view`, `open_chunk`, `lookup` | the read path |
-//! | `retention`, `unreplicated`, `drop` | rings |
-//! | `forget` | topics that are removed |
-//! | `fork` | which authors have forked |
-//! | `note` | whether the node has everything, and where others were reached |
-//! | `gone` | items whose bytes have left |
-//! | `topic`, `token`, `trust`, `control`, `point` | rows beside history |
-//! | `projection`, `item` | indexes that others keep in the same transaction, and what they serve |
-//! | `range_set` | sets of (time, id) with chunk sums for them: the `order_index` for hire |
-//! | `backup`, `restore`, `check` | copies, what is put in their place, proofs |
-//! | `error` | what went wrong, who is at fault, what to do |
-//! | `testing` | (feature `testing`) back ends that crash and fail |
+//! | `commit` | the write path, [`Store::commit`]: **start here** |
+//! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
+//! | `retention`, `acl` | optional per topic: pruning, write access |
+//! | `snapshot`, `lookup` | the read path |
+//! | `schema`, `table`, `codec`, `key`, `row`, `log` | tables and their encoding |
+//! | `topic`, `token`, `trust`, `control`, `note` | topic metadata |
+//! | `projection`, `item`, `range_set`, `drop_items` | support for other crates' indexes |
+//! | `open`, `probe`, `format`, `file`, `disk_space` | the file |
+//! | `backup`, `restore`, `check`, `remove_topic` | maintenance |
 //!
-//! Deliberately absent: clocks, randomness, threads, and anything that grows with history and is
-//! read when a store is opened.
+//! The crate uses no clock, randomness or threads. Opening a store reads nothing that grows with
+//! history.
 
+mod acl;
 mod author;
 mod backup;
 mod batch;
-mod causal;
 mod check;
-mod chunk_cache;
+mod codec;
 mod commit;
 mod control;
-mod cut_off;
 mod disk_space;
-mod drop;
 mod drop_items;
 mod error;
+mod file;
 mod fork;
+mod format;
 mod frontier_tree;
 mod hole;
 mod item;
 mod key;
 mod log;
 mod lookup;
-mod migrate;
 mod note;
 mod open;
-mod order_index;
-mod order_view;
-mod point;
+mod order;
 mod probe;
 mod projection;
-mod quarantine;
 mod range_set;
 mod remove_topic;
 mod restore;
@@ -75,16 +51,18 @@ mod row;
 mod schema;
 mod snapshot;
 mod store;
+mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod token;
 mod topic;
+mod topic_txn;
 mod trust;
-mod unreplicated;
-mod write_acl;
-mod write_rows;
-mod writer;
 
+pub use acl::quarantine::{
+    QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,
+    QUARANTINE_PER_AUTHOR_MAX,
+};
 pub use backup::BackupReport;
 pub use batch::{Batch, Committed, CommittedTopic, InsertOutcome};
 pub use check::{CheckReport, FINDINGS_MAX, Finding};
@@ -96,22 +74,20 @@ pub use item::{ItemPlace, ItemReader, ItemSource, LogEnd, LogItems};
 pub use key::TopicNo;
 pub use note::KNOWN_PEERS_MAX;
 pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};
-// What a projection's signatures speak of.
+// Types that projections need.
 pub use osier_proto::{Lsn, StoreId, ViewError};
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use projection::{LogChange, Projection};
-pub use quarantine::{
-    QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,
-    QUARANTINE_PER_AUTHOR_MAX,
-};
 pub use range_set::{RangeSet, RangeSets};
 pub use restore::{Compacted, Restored, compact, restore};
-pub use retention::{FUTURE_SLACK_MS, PruneReport, Retention};
+pub use retention::{
+    FUTURE_SLACK_MS, PruneReport, Retention, UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX,
+    Unreplicated,
+};
 pub use snapshot::Snapshot;
 pub use store::Store;
 pub use topic::{TOPIC_RECORD_BYTES_MAX, TopicRecord};
 pub use trust::TrustRow;
-pub use unreplicated::{UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX, Unreplicated};
 
 #[cfg(test)]
 mod tests;

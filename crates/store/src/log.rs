@@ -1,4 +1,4 @@
-//! Log rows: one entry, whole, in one row, unless its body is large.
+//! Log rows. Each contains a whole entry, unless the body is large.
 //!
 //! ```text
 //! 1   version, 1
@@ -6,29 +6,35 @@
 //! 64  signature
 //! n   header, as signed
 //! 2   number of items, then for each
-//! 1     0 held here   4 length   n bytes
+//! 1     0 inline      4 length   n bytes
 //!       1 dropped     32 hash
-//!       2 held apart  4 length   (bytes in the `body` table)
-//!       3 gone        32 hash    1 why
+//!       2 external    4 length   (bytes in the `body` table)
+//!       3 gone        32 hash    1 reason
 //! ```
+
+use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
 use osier_core::{
-    DropReason, Entry, EntryHeader, Item, ItemHash, WireEntry, decode_canonical, limit,
+    Entry, EntryHash, EntryHeader, Item, SignedEntry, Verified, WireEntry, decode_canonical, limit,
 };
 use osier_proto::Lsn;
+use redb::Table;
 
 use crate::{
-    error::Cause,
-    key::{self, TopicNo},
-    row::RowReader,
+    codec::Field,
+    error::{Cause, Result, ensure},
+    item::ItemPlace,
+    key,
+    key::TopicNo,
+    schema::{Blob, Fixed},
+    table::Scan,
 };
 
 const WHAT: &str = "log row";
 const VERSION: u8 = 1;
 
-/// Bodies up to this many bytes stay in the log row: one row an entry. Larger ones would make
-/// scans over headers read them, so each of their items has a row of its own.
+/// Larger bodies go to the `body` table, one row per item, so that header scans skip them.
 pub(crate) const INLINE_BODY_BYTES_MAX: usize = 16 * 1024;
 
 const INLINE: u8 = 0;
@@ -36,37 +42,33 @@ const DROPPED: u8 = 1;
 const EXTERNAL: u8 = 2;
 const GONE: u8 = 3;
 
-/// Writes the row of an entry into `out`, and says whether its held items go apart.
+/// An item as its log row describes it.
+enum StoredItem<'a> {
+    Inline(&'a [u8]),
+    /// In the `body` table, with this length.
+    External(usize),
+    /// Only the hash remains.
+    Absent(Item),
+}
+
+/// Encodes an entry into `out`. If this returns true, the caller must also call [`write_body`].
 pub(crate) fn encode(entry: &Entry, out: &mut Vec<u8>) -> bool {
-    let held: usize = entry
-        .items()
-        .iter()
-        .filter_map(Item::bytes)
-        .map(Bytes::len)
-        .sum();
-    let external = held > INLINE_BODY_BYTES_MAX;
+    let items = entry.items();
+    let body_bytes: usize = items.iter().filter_map(Item::bytes).map(Bytes::len).sum();
+    let external = body_bytes > INLINE_BODY_BYTES_MAX;
+    let short = |length| u16::try_from(length).expect("headers and item counts are bounded");
     let header = entry.header_bytes();
     out.clear();
-    out.push(VERSION);
-    out.extend_from_slice(&length16(header.len()));
-    out.extend_from_slice(&entry.signature());
+    (VERSION, short(header.len()), entry.signature()).write(out);
     out.extend_from_slice(header);
-    out.extend_from_slice(&length16(entry.items().len()));
-    for item in entry.items() {
+    short(items.len()).write(out);
+    for item in items {
         match item {
-            Item::Dropped(hash) => {
-                out.push(DROPPED);
-                out.extend_from_slice(hash.as_bytes());
-            }
-            Item::Gone(hash, reason) => {
-                out.push(GONE);
-                out.extend_from_slice(hash.as_bytes());
-                out.push(reason.to_byte());
-            }
+            Item::Dropped(hash) => (DROPPED, *hash).write(out),
+            Item::Gone(hash, reason) => (GONE, *hash, *reason).write(out),
             Item::Held(bytes) => {
                 let length = u32::try_from(bytes.len()).expect("bodies are at most 1 MiB");
-                out.push(if external { EXTERNAL } else { INLINE });
-                out.extend_from_slice(&length.to_be_bytes());
+                (if external { EXTERNAL } else { INLINE }, length).write(out);
                 if !external {
                     out.extend_from_slice(bytes);
                 }
@@ -76,128 +78,123 @@ pub(crate) fn encode(entry: &Entry, out: &mut Vec<u8>) -> bool {
     external
 }
 
-fn length16(length: usize) -> [u8; 2] {
-    u16::try_from(length)
-        .expect("headers and item counts are bounded")
-        .to_be_bytes()
-}
-
-/// Reads a row. `body` gives the item with a number from the `body` table.
-pub(crate) fn decode(
-    row: &[u8],
-    body: &dyn Fn(u16) -> Result<Option<Bytes>, Cause>,
-) -> Result<WireEntry, Cause> {
-    let row = Bytes::copy_from_slice(row);
-    let mut reader = RowReader::new(WHAT, &row);
-    let (header, signature) = head(&mut reader)?;
-    let count = reader.u16()?;
-    if usize::from(count) > limit::ENTRY_ITEMS_MAX {
-        return Err(Cause::damaged(WHAT));
-    }
-    let mut items = Vec::with_capacity(usize::from(count));
-    for number in 0..count {
-        items.push(match reader.byte()? {
-            INLINE => {
-                let length = reader.u32()? as usize;
-                Item::Held(row.slice_ref(reader.bytes(length)?))
-            }
-            DROPPED => Item::Dropped(ItemHash::from_bytes(reader.fixed()?)),
-            GONE => {
-                let hash = ItemHash::from_bytes(reader.fixed()?);
-                let reason = DropReason::from_byte(reader.byte()?);
-                Item::Gone(hash, reason.ok_or(Cause::damaged(WHAT))?)
-            }
-            EXTERNAL => {
-                let length = reader.u32()? as usize;
-                let bytes = body(number)?.filter(|bytes| bytes.len() == length);
-                Item::Held(bytes.ok_or(Cause::damaged("body row"))?)
-            }
-            _ => return Err(Cause::damaged(WHAT)),
-        });
-    }
-    reader.end()?;
-    Ok(WireEntry::from_parts(
-        row.slice_ref(header),
-        &signature,
-        items,
-    ))
-}
-
-/// One item of a row.
-pub(crate) enum StoredItem<'a> {
-    /// The entry has no such item, or it has been dropped.
-    Absent,
-    /// Its bytes.
-    Inline(&'a [u8]),
-    /// It is in the `body` table, with so many bytes.
-    External(usize),
-}
-
-/// The item of a row with a number; those before it are stepped over.
-pub(crate) fn item(row: &[u8], number: u16) -> Result<StoredItem<'_>, Cause> {
-    let mut reader = RowReader::new(WHAT, row);
-    head(&mut reader)?;
-    let count = reader.u16()?;
-    if number >= count {
-        return Ok(StoredItem::Absent);
-    }
-    for at in 0..=number {
-        let found = match reader.byte()? {
-            INLINE => {
-                let length = reader.u32()? as usize;
-                StoredItem::Inline(reader.bytes(length)?)
-            }
-            DROPPED => {
-                reader.fixed::<32>()?;
-                StoredItem::Absent
-            }
-            GONE => {
-                reader.fixed::<33>()?;
-                StoredItem::Absent
-            }
-            EXTERNAL => StoredItem::External(reader.u32()? as usize),
-            _ => break,
-        };
-        if at == number {
-            return Ok(found);
+pub(crate) fn write_body(
+    body: &mut Table<'_, Fixed<14>, Blob>,
+    no: TopicNo,
+    lsn: Lsn,
+    entry: &Entry,
+) -> Result<()> {
+    for (item, number) in entry.items().iter().zip(0..) {
+        if let Some(bytes) = item.bytes() {
+            body.insert(&key::body(no, lsn, number), bytes.as_ref())?;
         }
     }
-    Err(Cause::damaged(WHAT))
+    Ok(())
 }
 
-/// Header and hash of a row, without its body. Much cheaper for large entries.
-pub(crate) fn decode_header(row: &[u8]) -> Result<(EntryHeader, osier_core::EntryHash), Cause> {
-    let mut reader = RowReader::new(WHAT, row);
-    let (header, signature) = head(&mut reader)?;
-    let bytes = Bytes::copy_from_slice(header);
-    let hash = WireEntry::from_parts(bytes, &signature, Vec::new()).hash();
-    let header = decode_canonical("stored header", header, limit::ENTRY_HEADER_BYTES_MAX)
-        .map_err(|_| Cause::damaged(WHAT))?;
-    Ok((header, hash))
+/// The keys of a topic's log after `lsn`.
+pub(crate) fn after(no: TopicNo, lsn: Lsn) -> impl RangeBounds<[u8; 12]> {
+    let (first, last) = key::between((no, lsn), no).into_inner();
+    (Bound::Excluded(first), Bound::Included(last))
 }
 
-/// The hash of a row.
-pub(crate) fn hash(row: &[u8]) -> Result<osier_core::EntryHash, Cause> {
-    let (header, signature) = head(&mut RowReader::new(WHAT, row))?;
+/// Decodes the row at `lsn`, including its external items.
+pub(crate) fn read(
+    body: &impl Scan<14, Blob>,
+    no: TopicNo,
+    lsn: Lsn,
+    row: &[u8],
+) -> Result<WireEntry> {
+    decode(row, &|item| read_body(body, &key::body(no, lsn, item)))
+}
+
+/// Decodes a row. `body` fetches an external item by number.
+pub(crate) fn decode(row: &[u8], body: &dyn Fn(u16) -> Result<Option<Bytes>>) -> Result<WireEntry> {
+    let row = Bytes::copy_from_slice(row);
+    let mut rest = &*row;
+    let (header, signature, count) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
+    ensure(usize::from(count) <= limit::ENTRY_ITEMS_MAX, WHAT)?;
+    let mut items = Vec::with_capacity(usize::from(count));
+    for number in 0..count {
+        items.push(match next_item(&mut rest).ok_or(Cause::Damaged(WHAT))? {
+            StoredItem::Inline(bytes) => Item::Held(row.slice_ref(bytes)),
+            StoredItem::External(length) => Item::Held(check_length(body(number)?, length)?),
+            StoredItem::Absent(item) => item,
+        });
+    }
+    ensure(rest.is_empty(), WHAT)?;
+    let header = row.slice_ref(header);
+    Ok(WireEntry::from_parts(header, &signature, items))
+}
+
+/// Reads one item without copying the others. Returns `None` if it is missing or dropped.
+pub(crate) fn item(
+    log: &impl Scan<12, Blob>,
+    body: &impl Scan<14, Blob>,
+    ItemPlace { topic, lsn, item }: ItemPlace,
+) -> Result<Option<Bytes>> {
+    let Some(row) = log.get(&key::log(topic, lsn))? else {
+        return Ok(None);
+    };
+    let mut rest = row.value();
+    let (_, _, count) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
+    if item >= count {
+        return Ok(None);
+    }
+    let stored = std::iter::from_fn(|| next_item(&mut rest)).nth(item.into());
+    match stored.ok_or(Cause::Damaged(WHAT))? {
+        StoredItem::Inline(bytes) => Ok(Some(Bytes::copy_from_slice(bytes))),
+        StoredItem::External(length) => {
+            check_length(read_body(body, &key::body(topic, lsn, item))?, length).map(Some)
+        }
+        StoredItem::Absent(_) => Ok(None),
+    }
+}
+
+pub(crate) fn decode_header(row: &[u8]) -> Result<(EntryHeader, EntryHash)> {
+    let (bytes, ..) = preamble(&mut &*row).ok_or(Cause::Damaged(WHAT))?;
+    let header = decode_canonical("stored header", bytes, limit::ENTRY_HEADER_BYTES_MAX);
+    Ok((header.map_err(Cause::invalid)?, hash(row)?))
+}
+
+pub(crate) fn hash(mut row: &[u8]) -> Result<EntryHash> {
+    let (header, signature, _) = preamble(&mut row).ok_or(Cause::Damaged(WHAT))?;
     Ok(WireEntry::from_parts(Bytes::copy_from_slice(header), &signature, Vec::new()).hash())
 }
 
-fn head<'a>(reader: &mut RowReader<'a>) -> Result<(&'a [u8], [u8; 64]), Cause> {
-    if reader.byte()? != VERSION {
-        return Err(Cause::damaged(WHAT));
-    }
-    let length = usize::from(reader.u16()?);
-    let signature = reader.fixed::<64>()?;
-    Ok((reader.bytes(length)?, signature))
+/// Parses an entry that was verified before it was stored.
+pub(crate) fn trusted(wire: WireEntry) -> Result<Verified<Entry>> {
+    let entry = SignedEntry::parse(wire).map_err(Cause::invalid)?;
+    Ok(entry.trust_stored())
 }
 
-/// Bytes of an item from the `body` table.
-pub(crate) fn body_item(
-    table: &impl redb::ReadableTable<&'static [u8; 14], &'static [u8]>,
-    no: TopicNo,
-    lsn: Lsn,
-    item: u16,
-) -> Result<Option<Bytes>, Cause> {
-    let row = table.get(&key::body(no, lsn, item))?;
+/// Consumes the header, signature and item count.
+fn preamble<'a>(row: &mut &'a [u8]) -> Option<(&'a [u8], [u8; 64], u16)> {
+    let (version, length, signature): (u8, u16, _) = Field::read(row)?;
+    let header = row.split_off(..usize::from(length))?;
+    (version == VERSION).then_some((header, signature, u16::read(row)?))
+}
+
+fn next_item<'a>(row: &mut &'a [u8]) -> Option<StoredItem<'a>> {
+    Some(match u8::read(row)? {
+        INLINE => {
+            let length = u32::read(row)? as usize;
+            StoredItem::Inline(row.split_off(..length)?)
+        }
+        EXTERNAL => StoredItem::External(u32::read(row)? as usize),
+        DROPPED => StoredItem::Absent(Item::Dropped(Field::read(row)?)),
+        GONE => StoredItem::Absent(Item::Gone(Field::read(row)?, Field::read(row)?)),
+        _ => return None,
+    })
+}
+
+pub(crate) fn read_body(body: &impl Scan<14, Blob>, key: &[u8; 14]) -> Result<Option<Bytes>> {
+    let row = body.get(key)?;
     Ok(row.map(|row| Bytes::copy_from_slice(row.value())))
+}
+
+fn check_length(bytes: Option<Bytes>, length: usize) -> Result<Bytes> {
+    bytes
+        .filter(|bytes| bytes.len() == length)
+        .ok_or(Cause::Damaged("body row"))
 }

@@ -1,67 +1,110 @@
-//! Finding entries: by hash, and what stands at a place that an index names.
-//!
-//! `by_hash` keys carry the first 8 bytes of a hash, the log tells the rest (`STO-2`). Whoever
-//! mines equal prefixes costs one log read for each.
+//! Lookups shared by snapshots and write transactions.
 
-use osier_core::{EntryHash, EntryHeader, OrderKey};
+use std::ops::RangeInclusive;
+
+use osier_core::{EntryHash, EntryHeader, NodeId, OrderKey, Seq, WireEntry};
 use osier_proto::Lsn;
 use redb::{AccessGuard, ReadableTable};
 
 use crate::{
-    error::Cause,
-    key::{self, TopicNo},
+    author,
+    codec::Row,
+    error::{Cause, Result},
+    key,
+    key::{AuthorNo, TopicNo},
     log,
+    row::{HeadRow, Tip, TopicStats},
+    schema::{Blob, TableSet, Transaction},
+    table::Scan,
 };
 
-/// The `log` table, open for reading or writing.
-pub(crate) trait Log: ReadableTable<&'static [u8; 12], &'static [u8]> {}
-impl<T: ReadableTable<&'static [u8; 12], &'static [u8]>> Log for T {}
-
-/// Where an entry stands in the log; none if it is not held.
-pub(crate) fn lsn_of(
-    by_hash: &impl ReadableTable<&'static [u8; 20], ()>,
-    log_table: &impl Log,
-    no: TopicNo,
-    hash: &EntryHash,
-) -> Result<Option<Lsn>, Cause> {
-    let from = key::by_hash(no, hash, Lsn::START);
-    let to = key::by_hash(no, hash, Lsn::new(u64::MAX));
-    for row in by_hash.range::<&[u8; 20]>(&from..=&to)? {
-        let lsn = key::lsn_of_by_hash(row?.0.value());
-        if hash_at(log_table, no, lsn)? == *hash {
-            return Ok(Some(lsn));
-        }
+impl<T: Transaction> TableSet<T> {
+    pub(crate) fn stats(&self, no: TopicNo) -> Result<TopicStats> {
+        let row = self.point.row(&key::topic(no))?;
+        Ok(row.unwrap_or_else(TopicStats::empty))
     }
-    Ok(None)
-}
 
-/// The row of an entry at a place that an index names.
-pub(crate) fn row_at(
-    log_table: &impl Log,
-    no: TopicNo,
-    lsn: Lsn,
-) -> Result<AccessGuard<'_, &'static [u8]>, Cause> {
-    let row = log_table.get(&key::log(no, lsn))?;
-    row.ok_or(Cause::damaged("a log row that an index names"))
-}
+    /// Finds an entry in the log. Each colliding hash prefix costs one log read (`STO-2`).
+    pub(crate) fn find(&self, no: TopicNo, hash: &EntryHash) -> Result<Option<Lsn>> {
+        let candidates = key::prefix((no, key::short_hash(hash)));
+        for key in self.by_hash.keys(candidates)? {
+            let (_, lsn): ([u8; 8], Lsn) = key?;
+            if self.hash_at(no, lsn)? == *hash {
+                return Ok(Some(lsn));
+            }
+        }
+        Ok(None)
+    }
 
-/// Its header and hash.
-pub(crate) fn header_at(
-    log_table: &impl Log,
-    no: TopicNo,
-    lsn: Lsn,
-) -> Result<(EntryHeader, EntryHash), Cause> {
-    log::decode_header(row_at(log_table, no, lsn)?.value())
-}
+    /// Finds an entry that an index refers to, and that must therefore exist.
+    pub(crate) fn lsn_of(&self, no: TopicNo, hash: &EntryHash) -> Result<Lsn> {
+        self.find(no, hash)?
+            .ok_or(Cause::Damaged("an indexed entry"))
+    }
 
-/// Its hash.
-pub(crate) fn hash_at(log_table: &impl Log, no: TopicNo, lsn: Lsn) -> Result<EntryHash, Cause> {
-    log::hash(row_at(log_table, no, lsn)?.value())
-}
+    pub(crate) fn find_header(&self, no: TopicNo, hash: &EntryHash) -> Result<Option<EntryHeader>> {
+        self.find(no, hash)?
+            .map(|lsn| Ok(self.header_at(no, lsn)?.0))
+            .transpose()
+    }
 
-/// Its place in the range order.
-pub(crate) fn place_at(log_table: &impl Log, no: TopicNo, lsn: Lsn) -> Result<OrderKey, Cause> {
-    let (header, hash) = header_at(log_table, no, lsn)?;
-    let time = header.time();
-    Ok(key::clamp(&OrderKey { time, hash }))
+    fn row_at(&self, no: TopicNo, lsn: Lsn) -> Result<AccessGuard<'_, Blob>> {
+        let row = self.log.get(&key::log(no, lsn))?;
+        row.ok_or(Cause::Damaged("an indexed log row"))
+    }
+
+    pub(crate) fn entry_at(&self, no: TopicNo, lsn: Lsn) -> Result<WireEntry> {
+        log::read(&self.body, no, lsn, self.row_at(no, lsn)?.value())
+    }
+
+    pub(crate) fn header_at(&self, no: TopicNo, lsn: Lsn) -> Result<(EntryHeader, EntryHash)> {
+        log::decode_header(self.row_at(no, lsn)?.value())
+    }
+
+    pub(crate) fn hash_at(&self, no: TopicNo, lsn: Lsn) -> Result<EntryHash> {
+        log::hash(self.row_at(no, lsn)?.value())
+    }
+
+    pub(crate) fn order_key_at(&self, no: TopicNo, lsn: Lsn) -> Result<OrderKey> {
+        let (header, hash) = self.header_at(no, lsn)?;
+        let time = header.time();
+        Ok(key::clamp(&OrderKey { time, hash }))
+    }
+
+    /// The last entry in range order.
+    pub(crate) fn newest(&self, no: TopicNo) -> Result<Option<OrderKey>> {
+        let last = self.order.keys(key::prefix(no))?.next_back().transpose()?;
+        Ok(last.map(|(time, hash)| OrderKey { time, hash }))
+    }
+
+    /// An author's entries within `seqs`, in seq order.
+    pub(crate) fn chain(
+        &self,
+        no: TopicNo,
+        author: AuthorNo,
+        seqs: RangeInclusive<u64>,
+    ) -> Result<impl DoubleEndedIterator<Item = Result<(Seq, Lsn)>>> {
+        let range = key::between((no, author, *seqs.start()), (no, author, *seqs.end()));
+        let keys = self.chain.keys::<(AuthorNo, Seq, Lsn)>(range)?;
+        Ok(keys.map(|key| key.map(|(_, seq, lsn)| (seq, lsn))))
+    }
+
+    pub(crate) fn head(&self, no: TopicNo, author: &NodeId) -> Result<Option<HeadRow>> {
+        self.head.row(&key::node(no, author))
+    }
+
+    pub(crate) fn heads(&self, no: TopicNo) -> Result<Vec<(NodeId, HeadRow)>> {
+        self.head
+            .rows(no, |author, row| Ok((author, HeadRow::decode(row)?)))
+    }
+
+    /// All tips of an author, ascending, including those that overflowed the `head` row.
+    pub(crate) fn tips(
+        &self,
+        no: TopicNo,
+        head: &HeadRow,
+    ) -> Result<impl DoubleEndedIterator<Item = Result<Tip>>> {
+        let overflow = author::overflow_tips(&self.tip, no, head.number)?;
+        Ok(head.tips.iter().copied().map(Ok).chain(overflow))
+    }
 }

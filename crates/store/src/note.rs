@@ -1,8 +1,7 @@
-//! What is kept of a topic besides its history (`STO-22`): whether the node has all of it, and where
-//! other nodes were reached.
+//! A topic's completeness record and known peers (`STO-22`).
 //!
-//! Whether a node has the whole history cannot be told from what it holds, so nothing here may say
-//! so by chance: what was joined, restored or copied does not have it until a session proves it.
+//! Completeness cannot be derived from the stored entries. A joined, restored or copied topic is
+//! incomplete until a session proves otherwise.
 
 use std::collections::BTreeSet;
 
@@ -11,46 +10,34 @@ use osier_proto::limit::{ADDRESS_BYTES_MAX, ADDRESSES_PER_PEER_MAX};
 use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
-    error::{Cause, StoreError},
-    key::{self, TopicNo},
-    row::RowReader,
-    schema::{COMPLETENESS_BYTES, ReadTables, Tables},
+    codec,
+    codec::{Field, fixed},
+    error::{Result, StoreError},
+    key,
+    key::TopicNo,
+    schema::{ReadTables, Tables},
     store::Store,
-    topic,
+    table::Scan,
 };
 
-/// Nodes that are kept of a topic: more than it ever joins through. Over it: the one that was not
-/// reached for longest goes.
+/// Peers kept per topic, more than joining ever needs. The least recently reached is evicted.
 pub const KNOWN_PEERS_MAX: usize = 512;
 
 impl Store {
-    /// What is kept of a topic besides its history.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// A topic's completeness record and known peers.
     pub fn notes(&self, topic: TopicId) -> Result<TopicNotes, StoreError> {
-        self.read("read what is known of a topic in", |txn| {
-            let tables = ReadTables::open(txn)?;
-            let Some(no) = topic::number(&tables.topic_number, &topic)? else {
-                return Ok(TopicNotes::default());
-            };
-            read(&tables, no)
-        })
+        self.read_topic("read the notes of a topic in", topic, read)
     }
 
-    /// Entries of these topics may be lost: this node does not have everything of them any more.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Marks topics as incomplete because entries may have been lost.
     pub fn lose_completeness(&self, of: &BTreeSet<TopicId>) -> Result<(), StoreError> {
         if of.is_empty() {
             return Ok(());
         }
-        self.write("keep that entries are lost in", |writing| {
-            let mut tables = Tables::open(writing.txn)?;
+        self.write("record lost entries in", |txn| {
             for topic in of {
-                if let Some(no) = topic::number(&tables.topic_number, topic)? {
-                    clear_completeness(&mut tables, no)?;
+                if let Some(no) = txn.tables.number(topic)? {
+                    clear_completeness(&mut txn.tables, no)?;
                 }
             }
             Ok(())
@@ -58,15 +45,15 @@ impl Store {
     }
 }
 
-pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes, Cause> {
+pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
     Ok(TopicNotes {
         completeness: row.map(|row| decode(*row.value())).transpose()?,
-        peers: peers(&tables.known_peer, no)?,
+        peers: tables.known_peer.rows(no, decode_peer)?,
     })
 }
 
-pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(), Cause> {
+pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<()> {
     match note {
         Note::Completeness(record) => {
             tables
@@ -74,37 +61,32 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
                 .insert(&key::topic(no), &encode(record))?;
         }
         Note::Peer(peer) => {
-            let row = encode_peer(peer);
-            let before = tables
-                .known_peer
-                .insert(&key::node(no, &peer.node), row.as_slice())?;
-            let is_new = before.is_none();
-            drop(before);
-            if is_new {
-                drop_oldest(tables, no)?;
+            let (key, row) = (key::node(no, &peer.node), encode_peer(peer));
+            if tables.known_peer.insert(&key, &*row)?.is_none() {
+                evict_peer(tables, no)?;
             }
         }
     }
     Ok(())
 }
 
-/// A store that was copied may miss what came since: in no topic of it may the node say that it has
-/// everything.
-pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<(), Cause> {
+/// Marks every topic incomplete. A copy of a store lacks whatever was written after it.
+pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<()> {
     let mut tables = Tables::open(txn)?;
-    for (_, no) in topic::numbers(&tables.topic_number)? {
+    for (_, no) in tables.numbers()? {
         clear_completeness(&mut tables, no)?;
     }
     Ok(())
 }
 
-fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause> {
+fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     let row = tables.completeness.get(&key::topic(no))?;
     let kept = row.map(|row| decode(*row.value())).transpose()?;
     let mut record = kept.unwrap_or(INCOMPLETE);
     record.has_everything = false;
-    // What was in sync with the store before the loss need not be with what is left.
-    for mut peer in peers(&tables.known_peer, no)? {
+    // Having been in sync before the loss says nothing about what remains.
+    let peers: Vec<_> = tables.known_peer.rows(no, decode_peer)?;
+    for mut peer in peers {
         if peer.in_sync_until.take().is_some() {
             put(tables, no, &Note::Peer(peer))?;
         }
@@ -112,30 +94,15 @@ fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause>
     put(tables, no, &Note::Completeness(record))
 }
 
-/// Of a topic that was joined.
 pub(crate) const INCOMPLETE: CompletenessRecord =
     CompletenessRecord::new(false, Timestamp::from_millis(0));
 
-fn peers(
-    table: &impl ReadableTable<&'static [u8; 36], &'static [u8]>,
-    no: TopicNo,
-) -> Result<Vec<KnownPeer>, Cause> {
-    let from = key::node(no, &NodeId::NOBODY);
-    let to = key::node(no, &NodeId::from_bytes([0xff; 32]));
-    let mut peers = Vec::new();
-    for row in table.range::<&[u8; 36]>(&from..=&to)? {
-        let (key, value) = row?;
-        peers.push(decode_peer(key::node_of(key.value()), value.value())?);
-    }
-    Ok(peers)
-}
-
-fn drop_oldest(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause> {
-    let peers = peers(&tables.known_peer, no)?;
+fn evict_peer(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    let peers: Vec<_> = tables.known_peer.rows(no, decode_peer)?;
     if peers.len() <= KNOWN_PEERS_MAX {
         return Ok(());
     }
-    // What was in sync with this node when it left decides whether history is complete.
+    // Peers that left while in sync go last, because completion depends on them.
     let oldest = peers
         .iter()
         .min_by_key(|peer| (peer.in_sync_until.is_some(), peer.reached));
@@ -145,21 +112,14 @@ fn drop_oldest(tables: &mut Tables<'_>, no: TopicNo) -> Result<(), Cause> {
     Ok(())
 }
 
-/// Whether it has everything, until when it was complete, when a person declared it so.
-pub(crate) fn encode(record: &CompletenessRecord) -> [u8; COMPLETENESS_BYTES] {
+pub(crate) fn encode(record: &CompletenessRecord) -> [u8; 17] {
     let declared = record.declared.map_or(0, Timestamp::as_millis);
-    let mut out = [0; COMPLETENESS_BYTES];
-    out[0] = u8::from(record.has_everything);
-    out[1..9].copy_from_slice(&record.complete_until.as_millis().to_be_bytes());
-    out[9..].copy_from_slice(&declared.to_be_bytes());
-    out
+    fixed(&(record.has_everything, record.complete_until, declared))
 }
 
-pub(crate) fn decode(bytes: [u8; COMPLETENESS_BYTES]) -> Result<CompletenessRecord, Cause> {
-    let mut reader = RowReader::new("completeness row", &bytes);
-    let has_everything = reader.flag()?;
-    let complete_until = Timestamp::from_millis(reader.u64()?);
-    let declared = reader.u64()?;
+pub(crate) fn decode(bytes: [u8; 17]) -> Result<CompletenessRecord> {
+    let (has_everything, complete_until, declared): (_, _, u64) =
+        codec::decode("completeness row", &bytes)?;
     Ok(CompletenessRecord {
         has_everything,
         complete_until,
@@ -167,44 +127,21 @@ pub(crate) fn decode(bytes: [u8; COMPLETENESS_BYTES]) -> Result<CompletenessReco
     })
 }
 
-/// When it was reached, whether and until when it was in sync, then each address with its length.
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "the limits fit their bytes"
-)]
 pub(crate) fn encode_peer(peer: &KnownPeer) -> Vec<u8> {
-    let mut out = peer.reached.as_millis().to_be_bytes().to_vec();
-    out.push(u8::from(peer.in_sync_until.is_some()));
-    if let Some(until) = peer.in_sync_until {
-        out.extend(until.as_millis().to_be_bytes());
-    }
-    let fits = |address: &&String| address.len() <= ADDRESS_BYTES_MAX;
-    let addresses = peer.addresses.iter().filter(fits);
-    let addresses: Vec<_> = addresses.take(ADDRESSES_PER_PEER_MAX).collect();
-    out.push(addresses.len() as u8);
-    for address in addresses {
-        out.extend_from_slice(&(address.len() as u16).to_be_bytes());
-        out.extend_from_slice(address.as_bytes());
-    }
+    let mut addresses = peer.addresses.clone();
+    addresses.retain(|address| address.len() <= ADDRESS_BYTES_MAX);
+    addresses.truncate(ADDRESSES_PER_PEER_MAX);
+    let mut out = Vec::new();
+    (peer.reached, peer.in_sync_until, addresses).write(&mut out);
     out
 }
 
-pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer, Cause> {
-    const WHAT: &str = "row of a known peer";
-    let mut reader = RowReader::new(WHAT, bytes);
-    let reached = Timestamp::from_millis(reader.u64()?);
-    let until_ms = reader.flag()?.then(|| reader.u64()).transpose()?;
-    let mut addresses = Vec::new();
-    for _ in 0..reader.byte()? {
-        let length = usize::from(reader.u16()?);
-        let address = std::str::from_utf8(reader.bytes(length)?);
-        addresses.push(address.map_err(|_| Cause::damaged(WHAT))?.to_owned());
-    }
-    reader.end()?;
+pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer> {
+    let (reached, in_sync_until, addresses) = codec::decode("known_peer row", bytes)?;
     Ok(KnownPeer {
         node,
         addresses,
         reached,
-        in_sync_until: until_ms.map(Timestamp::from_millis),
+        in_sync_until,
     })
 }

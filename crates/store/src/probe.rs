@@ -1,71 +1,42 @@
-//! A look at a store file that leaves it as it is: writes, such as those of a repair after a crash,
-//! go to memory.
+//! Inspects a store file without modifying it. redb writes on open, for example to repair after a
+//! crash; those writes go to memory.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io,
-    ops::Bound,
-    path::Path,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, fs::File, io, ops::Bound, path::Path};
 
-use redb::{
-    BackendError, Builder, Database, ReadTransaction, ReadableDatabase, StorageBackend,
-    backends::FileBackend,
-};
+use parking_lot::Mutex;
+use redb::{BackendError, Builder, Database, StorageBackend, backends::FileBackend};
 
 use crate::{
-    error::Cause,
-    open::{catch_corruption, foreign, format_of},
-    schema,
+    error::{Result, catch_corruption},
+    file::{check_kind, private},
+    format,
 };
 
-/// Bytes that a write to memory is split into.
+/// The granularity of the overlay, in bytes.
 const PAGE: u64 = 4096;
 
-/// Bytes of pages kept while looking: only a few rows are read.
+/// Small, because only a few rows are read.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
-/// A store file, open for a look. Holds the file's lock until it is dropped.
-pub(crate) struct Probe {
-    db: Database,
-    /// The format version that it says.
-    pub(crate) format: u32,
-}
+/// Holds the file's lock until dropped.
+pub(crate) struct Probe(Database);
 
 impl Probe {
-    /// Opens a file for a look.
-    pub(crate) fn open(path: &Path) -> Result<Self, Cause> {
-        let file = crate::open::private().open(path)?;
-        let backend = CopyOnWrite::over(file)?;
-        let open = || {
-            let mut builder = Builder::new();
-            Ok(builder
-                .set_cache_size(CACHE_BYTES)
-                .create_with_backend(backend)?)
-        };
-        let db = catch_corruption(open)?;
-        let format = catch_corruption(|| {
-            let txn = db.begin_read()?;
-            match txn.open_table(schema::meta) {
-                Ok(meta) => format_of(&meta),
-                Err(
-                    redb::TableError::TableDoesNotExist(_)
-                    | redb::TableError::TableTypeMismatch { .. },
-                ) => Err(foreign("another database")),
-                Err(error) => Err(error.into()),
-            }
-        })?;
-        Ok(Self { db, format })
+    pub(crate) fn open(path: &Path) -> Result<Self> {
+        let backend = CopyOnWrite::over(private().open(path)?)?;
+        let mut builder = Builder::new();
+        builder.set_cache_size(CACHE_BYTES);
+        catch_corruption(|| Ok(Self(builder.create_with_backend(backend)?)))
     }
 
-    pub(crate) fn read(&self) -> Result<ReadTransaction, Cause> {
-        Ok(self.db.begin_read()?)
+    /// Checks that `path` is a store of a supported version and not in use.
+    pub(crate) fn validate(path: &Path) -> Result<()> {
+        check_kind(path)?;
+        let probe = Self::open(path)?;
+        catch_corruption(|| format::check(&probe.0)).map(drop)
     }
 }
 
-/// A file under a layer of pages in memory.
 #[derive(Debug)]
 struct CopyOnWrite {
     file: FileBackend,
@@ -75,13 +46,13 @@ struct CopyOnWrite {
 #[derive(Debug)]
 struct Overlay {
     length: u64,
-    /// How much of the file still shows through: less after a cut.
+    /// Bytes of the file that are still visible. Truncation lowers it.
     file_visible: u64,
     pages: BTreeMap<u64, Vec<u8>>,
 }
 
 impl CopyOnWrite {
-    fn over(file: File) -> Result<Self, Cause> {
+    fn over(file: File) -> Result<Self> {
         let length = file.metadata()?.len();
         let overlay = Overlay {
             length,
@@ -92,10 +63,6 @@ impl CopyOnWrite {
             file: FileBackend::new(file)?,
             overlay: Mutex::new(overlay),
         })
-    }
-
-    fn with<T>(&self, run: impl FnOnce(&mut Overlay) -> io::Result<T>) -> io::Result<T> {
-        run(&mut self.overlay.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn page(&self, overlay: &Overlay, number: u64) -> io::Result<Vec<u8>> {
@@ -112,7 +79,6 @@ impl CopyOnWrite {
     }
 }
 
-/// A number of at most a page.
 fn to_usize(bytes: u64) -> usize {
     usize::try_from(bytes).expect("at most a page")
 }
@@ -133,35 +99,33 @@ fn pages(offset: u64, length: usize) -> impl Iterator<Item = (u64, usize, usize)
 
 impl StorageBackend for CopyOnWrite {
     fn len(&self) -> io::Result<u64> {
-        self.with(|overlay| Ok(overlay.length))
+        Ok(self.overlay.lock().length)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.with(|overlay| {
-            if offset + out.len() as u64 > overlay.length {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            let mut done = 0;
-            for (number, inside, taken) in pages(offset, out.len()) {
-                let page = self.page(overlay, number)?;
-                out[done..done + taken].copy_from_slice(&page[inside..inside + taken]);
-                done += taken;
-            }
-            Ok(())
-        })
+        let overlay = &self.overlay.lock();
+        if offset + out.len() as u64 > overlay.length {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let mut done = 0;
+        for (number, inside, taken) in pages(offset, out.len()) {
+            let page = self.page(overlay, number)?;
+            out[done..done + taken].copy_from_slice(&page[inside..inside + taken]);
+            done += taken;
+        }
+        Ok(())
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.with(|overlay| {
-            overlay.file_visible = overlay.file_visible.min(length);
-            overlay.length = length;
-            let last = length.div_ceil(PAGE);
-            overlay.pages.retain(|number, _| *number < last);
-            if let Some(page) = overlay.pages.get_mut(&(length / PAGE)) {
-                page[to_usize(length % PAGE)..].fill(0);
-            }
-            Ok(())
-        })
+        let mut overlay = self.overlay.lock();
+        overlay.file_visible = overlay.file_visible.min(length);
+        overlay.length = length;
+        let last = length.div_ceil(PAGE);
+        overlay.pages.retain(|number, _| *number < last);
+        if let Some(page) = overlay.pages.get_mut(&(length / PAGE)) {
+            page[to_usize(length % PAGE)..].fill(0);
+        }
+        Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -169,16 +133,15 @@ impl StorageBackend for CopyOnWrite {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.with(|overlay| {
-            let mut done = 0;
-            for (number, inside, taken) in pages(offset, data.len()) {
-                let mut page = self.page(overlay, number)?;
-                page[inside..inside + taken].copy_from_slice(&data[done..done + taken]);
-                overlay.pages.insert(number, page);
-                done += taken;
-            }
-            Ok(())
-        })
+        let overlay = &mut self.overlay.lock();
+        let mut done = 0;
+        for (number, inside, taken) in pages(offset, data.len()) {
+            let mut page = self.page(overlay, number)?;
+            page[inside..inside + taken].copy_from_slice(&data[done..done + taken]);
+            overlay.pages.insert(number, page);
+            done += taken;
+        }
+        Ok(())
     }
 
     fn close(&self) -> io::Result<()> {

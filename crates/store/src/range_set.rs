@@ -1,42 +1,26 @@
-//! Sorted sets of (time, id) with chunk sums, for projections: what `order` and `chunk` are to the
-//! log (`STO-2`), in tables of the projection's own.
+//! Order indexes for projections, in their own tables (`STO-2`).
 //!
-//! A set has a number and a version. Each edit makes the next version; who edits keeps the version
-//! in a row of the same transaction, and who reads names the one of its snapshot, so that chunks
-//! kept in memory are never those of another moment.
+//! Each edit of a set creates a new version. The writer must store the version number in the same
+//! transaction, and readers pass the one from their snapshot.
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{ops::Range, sync::Arc};
 
 use osier_proto::ViewError;
 use osier_reconcile::{Bound, Item as RangeItem, Storage, Summary};
-use redb::{ReadTransaction, Table, TableDefinition, TableError, WriteTransaction};
+use redb::{ReadTransaction, TableDefinition, TableError, WriteTransaction};
 
 use crate::{
-    error::Cause,
+    error::Result,
     key::TopicNo,
-    order_index::{self, OrderIndex},
-    order_view::OrderView,
-    write_rows,
+    order::{OrderTables, cache::IndexCache, view::OrderView},
+    schema::Fixed,
 };
-
-type Key = &'static [u8; 44];
-
-/// Versions of one set that are kept in memory: the durable one, the one under way, and one for
-/// readers who have just begun.
-const VERSIONS_KEPT: usize = 3;
-
-/// Chunks of a set by version, ascending.
-type Versions = Vec<(u64, Arc<OrderIndex>)>;
 
 /// Any number of sets in two tables.
 pub struct RangeSets {
-    order: TableDefinition<'static, Key, ()>,
-    chunk: TableDefinition<'static, Key, &'static [u8; 36]>,
-    kept: Mutex<BTreeMap<u32, Versions>>,
+    order: TableDefinition<'static, Fixed<44>, ()>,
+    chunk: TableDefinition<'static, Fixed<44>, Fixed<36>>,
+    indexes: IndexCache,
 }
 
 impl RangeSets {
@@ -45,15 +29,12 @@ impl RangeSets {
         Self {
             order: TableDefinition::new(order),
             chunk: TableDefinition::new(chunk),
-            kept: Mutex::new(BTreeMap::new()),
+            indexes: IndexCache::new(),
         }
     }
 
-    /// Removes some items and adds others: makes version `version + 1` of `version`. Both lists are
-    /// sorted, without doubles, and share no item; what is removed is there, what is added is not.
-    ///
-    /// # Errors
-    /// Our disk is at fault, or an item to remove is not there, or one to add is.
+    /// Turns `version` into `version + 1`. Both lists must be sorted, unique and disjoint. Fails if
+    /// an added item exists or a removed one doesn't.
     pub fn edit(
         &self,
         txn: &WriteTransaction,
@@ -62,34 +43,23 @@ impl RangeSets {
         added: &[RangeItem],
         removed: &[RangeItem],
     ) -> Result<(), redb::Error> {
-        let mut order = txn.open_table(self.order)?;
-        let mut chunk = txn.open_table(self.chunk)?;
+        let order = &mut txn.open_table(self.order)?;
+        let chunk = &mut txn.open_table(self.chunk)?;
         let no = TopicNo(set);
-        let before = match self.find(set, version) {
-            Some(index) => index,
-            None => Arc::new(OrderIndex::load(&chunk, no)?),
-        };
-        write(&mut order, no, added, removed)?;
-        let after = before.edit(&mut chunk, &order, no, added, removed)?;
-        self.keep(set, version + 1, Arc::new(after));
+        let before = self.indexes.get(chunk, no, version)?;
+        let after = before.edit(&mut OrderTables { no, order, chunk }, added, removed)?;
+        self.indexes.insert(no, version + 1, Arc::new(after));
         Ok(())
     }
 
-    /// Removes every set. The caller's versions must go on from where they are.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Removes all sets. The caller must not reuse their version numbers.
     pub fn clear(&self, txn: &WriteTransaction) -> Result<(), redb::Error> {
         txn.delete_table(self.order)?;
         txn.delete_table(self.chunk)?;
         Ok(())
     }
 
-    /// A set as of a transaction, in which it has this version. A set that nobody has edited is
-    /// empty.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Opens a set at the version that `txn` sees. A set that was never edited is empty.
     pub fn open(
         &self,
         txn: &ReadTransaction,
@@ -101,39 +71,9 @@ impl RangeSets {
             order => order?,
         };
         let chunk = txn.open_table(self.chunk)?;
-        let kept = self.find(set, version);
-        let missing = kept.is_none();
-        let view = OrderView::new(Some(TopicNo(set)), order, chunk, kept);
-        if missing {
-            self.offer(set, version, view.index()?);
-        }
-        Ok(RangeSet(Some(view)))
-    }
-
-    fn find(&self, set: u32, version: u64) -> Option<Arc<OrderIndex>> {
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let found = kept.get(&set)?.iter().find(|(of, _)| *of == version);
-        found.map(|(_, index)| Arc::clone(index))
-    }
-
-    /// A version that a transaction makes. One of the same number is of a transaction that was
-    /// undone, and later ones are of none at all.
-    fn keep(&self, set: u32, version: u64, index: Arc<OrderIndex>) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let versions = kept.entry(set).or_default();
-        versions.retain(|(of, _)| *of < version);
-        versions.push((version, index));
-        let surplus = versions.len().saturating_sub(VERSIONS_KEPT);
-        versions.drain(..surplus);
-    }
-
-    /// A version that a reader has loaded.
-    fn offer(&self, set: u32, version: u64, index: &Arc<OrderIndex>) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let versions = kept.entry(set).or_default();
-        if versions.is_empty() {
-            versions.push((version, Arc::clone(index)));
-        }
+        let index = self.indexes.get(&chunk, TopicNo(set), version)?;
+        let load = Box::new(move || Ok(Arc::clone(&index)));
+        Ok(RangeSet(Some(OrderView::new(TopicNo(set), order, load))))
     }
 }
 
@@ -143,35 +83,11 @@ impl std::fmt::Debug for RangeSets {
     }
 }
 
-fn write(
-    order: &mut Table<'_, Key, ()>,
-    no: TopicNo,
-    added: &[RangeItem],
-    removed: &[RangeItem],
-) -> Result<(), Cause> {
-    for item in removed {
-        let was = order.remove(&order_index::order_key(no, item))?;
-        if was.is_none() {
-            return Err(Cause::damaged("an item that a set should hold"));
-        }
-    }
-    let keys: Vec<[u8; 44]> = added
-        .iter()
-        .map(|item| order_index::order_key(no, item))
-        .collect();
-    // An item that is there already cannot be put before itself: that is an error.
-    write_rows::insert_runs(order, &keys)
-}
-
-/// One set as of one transaction: ranks and sums in O(log n), and its items in order.
+/// A snapshot of one set, with ranks and sums in O(log n).
 pub struct RangeSet(Option<OrderView>);
 
 impl RangeSet {
-    /// The items before a place, the last one first, each with its own cost only: for pages.
-    /// At most so many.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Up to `items_max` items below `bound`, descending. Reads only those items.
     pub fn before(
         &self,
         bound: &RangeItem,
@@ -183,10 +99,7 @@ impl RangeSet {
         }
     }
 
-    /// The items from a place on, in order. At most so many.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Up to `items_max` items from `bound` on, ascending.
     pub fn from(&self, bound: &RangeItem, items_max: usize) -> Result<Vec<RangeItem>, redb::Error> {
         match &self.0 {
             None => Ok(Vec::new()),

@@ -1,52 +1,37 @@
-//! Rings: how much history a topic keeps, and what is removed (`STO-12`).
+//! Retention for *rings*, topics that keep only recent history (`STO-12`).
 //!
-//! The floor is a place in the range order. At or above it everything that was ever stored is
-//! held; below it only the authors' tips are, so that the state hash of a ring and of an archive
-//! that agree are the same. A tip below the floor goes, too, when a later entry of its author is
-//! held, who is not known to have forked: a ring that was away has not seen what leads from one to
-//! the other. The floor never goes down: to keep more again, leave the topic and
-//! join it anew.
+//! Everything at or above the *floor* is kept. Below it only tips and control entries are, so a
+//! ring and an archive that are in sync have the same state hash. The floor never falls: to keep
+//! more, leave the topic and join again.
 //!
-//! A floor is the start of a millisecond. Entries of one millisecond stand in the order of their
-//! hashes, so a floor between them would keep an arbitrary piece of each chain.
+//! `floor` chooses the floor, this module prunes up to it, and `admit` enforces it on commits.
 
-use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
+mod admit;
+mod floor;
+
+use std::collections::{BTreeSet, btree_map::Entry};
 
 use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
 use osier_proto::{Lsn, Summary};
-use osier_reconcile::Bound;
-use redb::ReadableTable;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::admit::link_or_reject;
+pub use self::floor::{
+    FUTURE_SLACK_MS, UNREPLICATED_EXTRA_MAX, UNREPLICATED_KEPT_MAX, Unreplicated,
+};
 use crate::{
     author::Author,
-    commit::write_frontier,
     control,
-    drop::drop_entries,
-    error::{Cause, StoreError},
-    key::{self, TopicNo},
-    lookup::{header_at, lsn_of},
-    order_index::{self, OrderIndex},
-    point,
-    row::TopicStats,
-    schema::Tables,
-    store::{Store, WriteTxn},
-    topic,
-    unreplicated::{UNREPLICATED_EXTRA_MAX, Unreplicated},
+    error::{Result, StoreError},
+    frontier_tree, key,
+    store::Store,
+    table::Scan,
+    topic_txn::TopicTxn,
 };
 
-/// Entries dated more than this many milliseconds after the present do not count towards a number
-/// of entries to keep: an author with a wrong clock must not push honest entries out.
-pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
-
-/// Entries removed in one transaction, and what is left of their last millisecond: a prune of a
-/// long history must not hold up the entries that wait for the writer for more than a moment. Over
-/// it: more steps follow, and others write in between.
+/// Entries removed per transaction, rounded up to a whole millisecond. Bounds how long commits wait
+/// behind a prune.
 const PRUNE_STEP_ENTRIES: usize = 16_384;
-
-/// Entries of the oldest millisecond are all kept while that makes a ring at most this many times
-/// as long as it should be, and all dropped otherwise: a burst must not fill the disk of a ring.
-const NEWEST_STRETCH_MAX: u64 = 2;
 
 /// How much history a topic keeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -55,8 +40,8 @@ pub enum Retention {
     All,
     /// The newest entries in range order.
     Newest {
-        /// How many; tips below the floor and entries from the future come on top, and those of
-        /// the oldest millisecond, up to twice the number.
+        /// The target size. Tips below the floor and entries from the future are extra, as is the
+        /// rest of the oldest millisecond, up to twice the size.
         entries: u64,
     },
     /// Entries not older than this by their authors' clocks.
@@ -66,29 +51,26 @@ pub enum Retention {
     },
 }
 
-/// What a prune did.
+/// The result of a prune, and the topic's state after it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PruneReport {
     /// Entries removed.
     pub removed: u64,
-    /// The floor after it; none while nothing has ever been removed.
+    /// `None` if nothing was ever pruned.
     pub floor: Option<OrderKey>,
-    /// The topic after it.
+    /// The topic's summary.
     pub summary: Summary,
-    /// Number of holes after it.
+    /// The number of holes.
     pub holes: u64,
-    /// The last place in the topic's log.
+    /// The last LSN assigned.
     pub last: Lsn,
-    /// Whether nothing is left that retention does not keep.
+    /// Whether nothing is left to prune.
     pub done: bool,
 }
 
 impl Store {
-    /// Removes what the topic's retention does not keep; what is unheard is kept as well, within
-    /// bounds (`STO-12`). Snapshots taken before are not touched.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Applies the topic's retention, sparing a bounded number of unreplicated entries (`STO-12`).
+    /// Existing snapshots are unaffected.
     pub fn prune(
         &self,
         topic: TopicId,
@@ -105,271 +87,82 @@ impl Store {
         }
     }
 
-    /// One transaction of [`Store::prune`], for who has other things to write in between: some
-    /// 16,000 entries at most.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Runs one transaction of [`Store::prune`], which removes up to about 16,000 entries.
     pub fn prune_step(
         &self,
         topic: TopicId,
         now_ms: u64,
         unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
-        let step = self.write("prune", |writing| {
-            step(writing, topic, now_ms, unreplicated)
-        })?;
-        Ok(PruneReport {
-            removed: step.removed,
-            floor: step.point.floor,
-            summary: step.point.summary(),
-            holes: step.point.holes,
-            last: step.point.last,
-            done: step.done,
+        self.write("prune", |txn| {
+            let no = txn.tables.number_or_unknown(&topic)?;
+            let topic = &mut TopicTxn::open(txn, topic, no)?;
+            let pruned_before = topic.stats.pruned;
+            let done = match floor::target(topic, now_ms, unreplicated)? {
+                Some(target) if Some(target) > topic.stats.floor => raise_floor(topic, target)?,
+                _ => true,
+            };
+            let stats = topic.stats;
+            Ok(PruneReport {
+                removed: stats.pruned - pruned_before,
+                floor: stats.floor,
+                summary: stats.summary(),
+                holes: stats.holes,
+                last: stats.last,
+                done,
+            })
         })
     }
 }
 
-struct Step {
-    removed: u64,
-    done: bool,
-    point: TopicStats,
-}
-
-fn step(
-    writing: &mut WriteTxn<'_>,
-    topic: TopicId,
-    now_ms: u64,
-    unreplicated: Option<Unreplicated>,
-) -> Result<Step, Cause> {
-    let mut tables = Tables::open(writing.txn)?;
-    let none = |point| {
-        Ok(Step {
-            removed: 0,
-            done: true,
-            point,
-        })
-    };
-    let Some(no) = topic::number(&tables.topic_number, &topic)? else {
-        return none(TopicStats::empty());
-    };
-    let mut point = point::read(&tables.point, no)?;
-    let index = match writing.store.index(no, point.version) {
-        Some(index) => index,
-        None => OrderIndex::load(&tables.chunk, no)?.into(),
-    };
-    let record = topic::record(&tables.topic, no)?;
-    let retention = record.map_or(Retention::All, |record| record.retention);
-    let Some(wanted) = wanted_floor(retention, &tables, no, &index, now_ms)? else {
-        return none(point);
-    };
-    let wanted = match unreplicated {
-        Some(unreplicated) => {
-            let floor = point.floor.unwrap_or(OrderKey::MIN);
-            spare_unreplicated(unreplicated, (floor, wanted), &tables, no, &index)?
-        }
-        None => wanted,
-    };
-    if point.floor.is_some_and(|floor| wanted <= floor) {
-        return none(point);
+/// Prunes one step towards `target` and returns whether it is finished.
+fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
+    let (lsns, floor) = sweep(topic, target)?;
+    if lsns.is_empty() {
+        return Ok(true);
     }
-    let mut authors = BTreeMap::new();
-    let sweep = sweep(&mut tables, no, point.floor, &wanted, &mut authors)?;
-    if sweep.places.is_empty() && sweep.next.is_none() {
-        return none(point);
-    }
-    // Whole up to the first millisecond that this step has not looked at.
-    point.floor = Some(sweep.next.unwrap_or(wanted));
-    let index = drop_entries(
-        writing,
-        &mut tables,
-        topic,
-        no,
-        &mut point,
-        &mut authors,
-        &index,
-        &sweep.places,
-    )?;
-    for author in authors.values_mut() {
-        for (seq, hash) in author.earlier_tips() {
-            author.remove_tip(no, &mut tables.tip, &hash, Some(seq))?;
+    topic.stats.floor = Some(floor);
+    topic.remove_entries(&lsns)?;
+    for author in topic.authors.values_mut() {
+        for (seq, hash) in author.gap_tips() {
+            author.remove_tip(&mut topic.tables.tip, &hash, Some(seq))?;
         }
     }
-    write_frontier(&mut tables, no, &mut point, &authors)?;
-    for (who, author) in authors.iter().filter(|(_, author)| author.is_changed()) {
-        tables
-            .head
-            .insert(&key::node(no, who), author.row.encode().as_slice())?;
-    }
-    point.version += 1;
-    point::write(&mut tables, no, &point)?;
-    if index.total().count != point.set.count() {
-        return Err(Cause::damaged("the order of entries"));
-    }
-    writing
-        .indexes
-        .insert(no, (point.version, Some(index.into())));
-    let removed = sweep.places.len() as u64;
-    Ok(Step {
-        removed,
-        done: sweep.next.is_none(),
-        point,
-    })
+    frontier_tree::update(topic)?;
+    topic.save()?;
+    Ok(floor == target)
 }
 
-/// Where the floor should be; none for "as it is".
-fn wanted_floor(
-    retention: Retention,
-    tables: &Tables<'_>,
-    no: TopicNo,
-    index: &OrderIndex,
-    now_ms: u64,
-) -> Result<Option<OrderKey>, Cause> {
-    match retention {
-        Retention::All => Ok(None),
-        Retention::Within { ms } => {
-            // A clock that was ahead for a while must not shut the ring to all that comes after.
-            let wanted = start_of(now_ms.saturating_sub(ms));
-            Ok(Some(wanted.min(after_last(tables, no)?)))
+/// Selects one step's entries and returns them with the floor reached. Starts at the old floor,
+/// because commits evict the tips below it.
+fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, OrderKey)> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let controls = BTreeSet::from_iter(control::retained(tables, no)?);
+    let from = key::order(no, &topic.stats.floor.unwrap_or(OrderKey::MIN));
+    let mut lsns = Vec::new();
+    let mut previous_time = None;
+    for key in tables.order.keys(from..key::order(no, &target))? {
+        let (time, hash): (Timestamp, EntryHash) = key?;
+        if lsns.len() >= PRUNE_STEP_ENTRIES && previous_time != Some(time) {
+            return Ok((lsns, floor::start_of(time.as_millis())));
         }
-        Retention::Newest { entries } => {
-            let end = now_ms.saturating_add(FUTURE_SLACK_MS).saturating_add(1);
-            let countable = rank_of(tables, no, index, &Bound::at_time(end))?;
-            match countable.checked_sub(entries) {
-                None | Some(0) => Ok(None),
-                Some(rank) if rank == index.total().count => Ok(Some(after_last(tables, no)?)),
-                Some(rank) => {
-                    let oldest = place_at(tables, no, index, rank)?.time.as_millis();
-                    let before = rank_of(tables, no, index, &Bound::at_time(oldest))?;
-                    let stretched = countable.saturating_sub(before);
-                    let fits = stretched <= entries.saturating_mul(NEWEST_STRETCH_MAX);
-                    Ok(Some(start_of(oldest.saturating_add(u64::from(!fits)))))
-                }
-            }
-        }
-    }
-}
-
-/// A floor that takes no unheard entry away, if the ring does not grow beyond bounds by it.
-fn spare_unreplicated(
-    unreplicated: Unreplicated,
-    (floor, wanted): (OrderKey, OrderKey),
-    tables: &Tables<'_>,
-    no: TopicNo,
-    index: &OrderIndex,
-) -> Result<OrderKey, Cause> {
-    let Some(lowest) = unreplicated.lowest(tables, no, floor)? else {
-        return Ok(wanted);
-    };
-    let floor = start_of(lowest.time.as_millis());
-    if floor >= wanted {
-        return Ok(wanted);
-    }
-    let rank = |floor: OrderKey| {
-        let bound = Bound::at_time(floor.time.as_millis());
-        rank_of(tables, no, index, &bound)
-    };
-    let stretch = rank(wanted)?.saturating_sub(rank(floor)?);
-    Ok(if stretch <= UNREPLICATED_EXTRA_MAX {
-        floor
-    } else {
-        wanted
-    })
-}
-
-/// The place before every entry of a millisecond.
-const fn start_of(millisecond: u64) -> OrderKey {
-    OrderKey {
-        time: Timestamp::from_millis(millisecond),
-        hash: EntryHash::MIN,
-    }
-}
-
-fn rank_of(
-    tables: &Tables<'_>,
-    no: TopicNo,
-    index: &OrderIndex,
-    bound: &Bound,
-) -> Result<u64, Cause> {
-    let Some(found) = index.find(&bound.floor()) else {
-        return Ok(0);
-    };
-    let items = order_index::items_of(&tables.order, no, &found)?;
-    let inside = items.partition_point(|item| item.is_below(bound)) as u64;
-    Ok(found.before.count + inside)
-}
-
-fn place_at(
-    tables: &Tables<'_>,
-    no: TopicNo,
-    index: &OrderIndex,
-    rank: u64,
-) -> Result<OrderKey, Cause> {
-    const WHAT: &str = "a rank of the order";
-    let found = index.at_rank(rank).ok_or(Cause::damaged(WHAT))?;
-    let items = order_index::items_of(&tables.order, no, &found)?;
-    let inside = usize::try_from(rank - found.before.count).unwrap_or(usize::MAX);
-    let item = items.get(inside).ok_or(Cause::damaged(WHAT))?;
-    Ok(OrderKey {
-        time: Timestamp::from_millis(item.time),
-        hash: EntryHash::from_bytes(item.id),
-    })
-}
-
-/// The lowest floor that keeps no entry at all.
-fn after_last(tables: &Tables<'_>, no: TopicNo) -> Result<OrderKey, Cause> {
-    let last = order_index::last(&tables.order, no)?.unwrap_or(OrderKey::MIN);
-    Ok(start_of(last.time.as_millis().saturating_add(1)))
-}
-
-/// What one step removes.
-struct Sweep {
-    places: Vec<Lsn>,
-    /// The first millisecond not looked at; none when all below the wanted floor were.
-    next: Option<OrderKey>,
-}
-
-/// Entries from the old floor to the wanted one that are not tips, or that their author has gone on
-/// from; about a step's worth. Those below the old floor are tips: the commit path removes them
-/// when they no longer are.
-fn sweep(
-    tables: &mut Tables<'_>,
-    no: TopicNo,
-    floor: Option<OrderKey>,
-    wanted: &OrderKey,
-    authors: &mut BTreeMap<osier_core::NodeId, Author>,
-) -> Result<Sweep, Cause> {
-    let words: BTreeSet<EntryHash> = control::kept(&tables.control, no)?.into_iter().collect();
-    let from = floor.map_or(order_index::lowest(no), |floor| key::order(no, &floor));
-    let to = key::order(no, wanted);
-    let mut places = Vec::new();
-    let mut at = None;
-    for row in tables.order.range::<&[u8; 44]>(&from..&to)? {
-        let place = key::order_of(row?.0.value());
-        if places.len() >= PRUNE_STEP_ENTRIES && at != Some(place.time) {
-            return Ok(Sweep {
-                places,
-                next: Some(start_of(place.time.as_millis())),
-            });
-        }
-        at = Some(place.time);
-        let lsn = lsn_of(&tables.by_hash, &tables.log, no, &place.hash)?;
-        let lsn = lsn.ok_or(Cause::damaged("an entry that the order names"))?;
-        let (header, hash) = header_at(&tables.log, no, lsn)?;
-        let who = header.author();
-        if let Entry::Vacant(row) = authors.entry(who) {
-            row.insert(Author::load(&tables.head, no, &who)?);
-        }
-        let author = authors.get_mut(&who).expect("just loaded");
-        if words.contains(&hash) {
+        previous_time = Some(time);
+        let lsn = tables.lsn_of(no, &hash)?;
+        let (header, _) = tables.header_at(no, lsn)?;
+        let (id, seq) = (header.author(), header.seq());
+        let author = match topic.authors.entry(id) {
+            Entry::Occupied(slot) => slot.into_mut(),
+            Entry::Vacant(slot) => slot.insert(Author::load(tables, no, &id)?),
+        };
+        if controls.contains(&hash) {
             continue;
         }
-        if author.earlier_tips().contains(&(header.seq(), hash)) {
-            author.remove_tip(no, &mut tables.tip, &hash, Some(header.seq()))?;
+        if author.gap_tips().contains(&(seq, hash)) {
+            author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
         }
-        if !author.has_tip(no, &tables.tip, header.seq(), &hash)? {
-            places.push(lsn);
+        if !author.has_tip(&tables.tip, (seq, hash))? {
+            lsns.push(lsn);
         }
     }
-    Ok(Sweep { places, next: None })
+    Ok((lsns, target))
 }

@@ -1,21 +1,31 @@
-//! The tables. Their keys are in `key.rs`, their values in `row.rs`, both in `specs/06-store.md`.
+//! The tables. `specs/06-store.md` gives their keys and values byte by byte.
 
-use redb::{ReadTransaction, Table, TableDefinition, TableError, WriteTransaction};
+use redb::{
+    Key, ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, TableError, Value,
+    WriteTransaction,
+};
 
-/// Bytes of a `point` row.
-pub(crate) const POINT_BYTES: usize = 157;
+use crate::error::Result;
 
-/// Bytes of a `writer` row.
-pub(crate) const WRITER_BYTES: usize = 121;
+pub(crate) type Fixed<const N: usize> = &'static [u8; N];
+pub(crate) type Blob = &'static [u8];
+pub(crate) type StatsValue = Fixed<157>;
 
-/// Bytes of a `waiting_share` row.
-pub(crate) const SHARE_BYTES: usize = 13;
+pub(crate) type Tables<'txn> = TableSet<&'txn WriteTransaction>;
+pub(crate) type ReadTables = TableSet<ReadTransaction>;
 
-/// Bytes of a `completeness` row.
-pub(crate) const COMPLETENESS_BYTES: usize = 17;
+/// A read or write transaction, so that lookups are written once for both.
+pub(crate) trait Transaction {
+    type Table<K: Key + 'static, V: Value + 'static>: ReadableTable<K, V>;
+}
 
-type Fixed<const N: usize> = &'static [u8; N];
-type Bytes = &'static [u8];
+impl Transaction for ReadTransaction {
+    type Table<K: Key + 'static, V: Value + 'static> = ReadOnlyTable<K, V>;
+}
+
+impl<'txn> Transaction for &'txn WriteTransaction {
+    type Table<K: Key + 'static, V: Value + 'static> = Table<'txn, K, V>;
+}
 
 macro_rules! tables {
     ($($(#[$doc:meta])* $name:ident: $key:ty => $value:ty;)+) => {
@@ -26,34 +36,25 @@ macro_rules! tables {
                 TableDefinition::new(stringify!($name));
         )+
 
-        /// All tables, open for writing.
-        pub(crate) struct Tables<'txn> {
-            $(pub(crate) $name: Table<'txn, $key, $value>,)+
+        /// All tables of one transaction.
+        pub(crate) struct TableSet<T: Transaction> {
+            $(pub(crate) $name: T::Table<$key, $value>,)+
         }
 
         impl<'txn> Tables<'txn> {
-            /// Opens all tables; makes those that are missing.
+            /// Opens all tables, creating any that are missing.
             pub(crate) fn open(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
                 Ok(Self { $($name: txn.open_table($name)?,)+ })
             }
         }
 
-        /// All tables of one snapshot.
-        pub(crate) struct ReadTables {
-            $(
-                #[allow(dead_code, reason = "`meta` is read before")]
-                pub(crate) $name: redb::ReadOnlyTable<$key, $value>,
-            )+
-        }
-
         impl ReadTables {
-            /// Opens all tables.
             pub(crate) fn open(txn: &ReadTransaction) -> Result<Self, TableError> {
                 Ok(Self { $($name: txn.open_table($name)?,)+ })
             }
         }
 
-        /// Copies every row of every table of ours.
+        /// Copies all tables and returns the number of rows.
         pub(crate) fn copy_all(
             from: &ReadTransaction,
             to: &WriteTransaction,
@@ -67,17 +68,17 @@ macro_rules! tables {
 
 tables! {
     /// Magic, format version, store id.
-    meta: &'static str => Bytes;
+    meta: &'static str => Blob;
     /// Topic id to topic number.
     topic_number: Fixed<32> => Fixed<4>;
-    /// Topic number to what the node was told of the topic.
-    topic: Fixed<4> => Bytes;
-    /// Topic number to sums over the topic: a summary is one read.
-    point: Fixed<4> => Fixed<POINT_BYTES>;
+    /// Topic number to its record.
+    topic: Fixed<4> => Blob;
+    /// Topic number to its totals.
+    point: Fixed<4> => StatsValue;
     /// Topic and lsn to the entry.
-    log: Fixed<12> => Bytes;
+    log: Fixed<12> => Blob;
     /// Topic, lsn and item to the bytes of an item too large for the log row.
-    body: Fixed<14> => Bytes;
+    body: Fixed<14> => Blob;
     /// Topic, first bytes of the hash, lsn.
     by_hash: Fixed<20> => ();
     /// Topic, author number, seq, lsn.
@@ -87,48 +88,46 @@ tables! {
     /// Topic and lower bound of a chunk of the order to count and sum.
     chunk: Fixed<44> => Fixed<36>;
     /// Topic and author to number, tips, fork.
-    head: Fixed<36> => Bytes;
+    head: Fixed<36> => Blob;
     /// Tips beyond those in the `head` row.
     tip: Fixed<48> => ();
     /// Branches of the frontier tree.
-    frontier: Fixed<37> => Bytes;
-    /// Topic and a hash that is named and not held to its referrers.
+    frontier: Fixed<37> => Blob;
+    /// Topic and missing hash to its referrer count.
     hole: Fixed<36> => Fixed<17>;
-    /// Topic, a hash that is not held, an author who names it by `prev`, to how often.
+    /// Topic, missing hash and author to the number of that author's `prev` links to it.
     awaited: Fixed<68> => Fixed<8>;
     /// Topic and provider to the resume token of the last session.
-    token: Fixed<36> => Bytes;
+    token: Fixed<36> => Blob;
     /// Topic and node to rank and role.
     trust: Fixed<36> => Fixed<5>;
-    /// Topic, seq and hash of a control entry of the owner to what it says.
-    control: Fixed<44> => Bytes;
-    /// Topic and node to what the owner's last word leaves of its writing; granted topics only.
-    writer: Fixed<36> => Fixed<WRITER_BYTES>;
-    /// Topic, author, seq and hash of an entry that does not count, or not yet, to the entry.
-    waiting: Fixed<76> => Bytes;
-    /// Topic and author to how much of it waits; under the name of nobody, how much in all.
-    waiting_share: Fixed<36> => Fixed<SHARE_BYTES>;
-    /// Topic and author number: given out before, and free.
+    /// Topic, seq and hash of a control entry to its record.
+    control: Fixed<44> => Blob;
+    /// Topic and node to its latest grant or revocation.
+    writer: Fixed<36> => Fixed<121>;
+    /// Topic, author, seq and hash to a quarantined entry.
+    waiting: Fixed<76> => Blob;
+    /// Topic and author to quarantine usage.
+    waiting_share: Fixed<36> => Fixed<13>;
+    /// Topic and an author number that is free for reuse.
     spare: Fixed<8> => ();
-    /// Number of a topic that was removed, of which rows are left, to the topic.
+    /// Number to id of a topic whose removal is unfinished.
     leaving: Fixed<4> => Fixed<32>;
     /// Topic and author who has forked.
     fork: Fixed<36> => ();
     /// Topic to how many authors have forked.
     fork_count: Fixed<4> => Fixed<8>;
     /// Topic to whether this node has all of it.
-    completeness: Fixed<4> => Fixed<COMPLETENESS_BYTES>;
+    completeness: Fixed<4> => Fixed<17>;
     /// Topic and node to where and when it was reached.
-    known_peer: Fixed<36> => Bytes;
+    known_peer: Fixed<36> => Blob;
 }
 
-fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
+fn copy_table<K: Key + 'static, V: Value + 'static>(
     from: &ReadTransaction,
     to: &WriteTransaction,
     table: TableDefinition<'static, K, V>,
 ) -> Result<u64, redb::Error> {
-    use redb::ReadableTable;
-
     let source = match from.open_table(table) {
         Ok(source) => source,
         Err(TableError::TableDoesNotExist(_)) => return Ok(0),

@@ -1,20 +1,17 @@
 //! A disk in memory that crashes and fails on demand (feature `testing`).
 //!
-//! What is written is durable only after a sync. A crash keeps everything before the last sync
-//! and, of what came after, any sectors whatever: those of one write may land in part, and those of
-//! a later write without those of an earlier one.
+//! A crash keeps everything up to the last sync, and an arbitrary subset of the sectors written
+//! since. Writes may therefore be torn or reordered.
 
-use std::{
-    io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{io, sync::Arc};
 
+use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
 
-/// Bytes that a disk writes whole or not at all.
+/// The unit of atomic writes, in bytes.
 const SECTOR: usize = 512;
 
-/// A disk. Clones are the same disk.
+/// Clones share the same disk.
 #[derive(Clone, Default)]
 pub struct SimDisk {
     state: Arc<Mutex<State>>,
@@ -24,9 +21,9 @@ pub struct SimDisk {
 struct State {
     /// What a reader sees.
     now: Vec<u8>,
-    /// What a crash leaves for certain.
+    /// The content as of the last sync.
     durable: Vec<u8>,
-    /// What came after the last sync.
+    /// Changes since the last sync.
     pending: Vec<Change>,
     /// All changes, when they are recorded.
     record: Option<Vec<Change>>,
@@ -43,12 +40,9 @@ enum Change {
     Sync,
 }
 
-/// How a disk fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskFault {
-    /// No room.
     Full,
-    /// An I/O error.
     Broken,
 }
 
@@ -62,7 +56,6 @@ impl DiskFault {
 }
 
 impl SimDisk {
-    /// An empty disk.
     pub fn new() -> Self {
         Self::default()
     }
@@ -82,19 +75,12 @@ impl SimDisk {
         disk
     }
 
-    /// What redb writes to.
     pub fn backend(&self) -> SimBackend {
         SimBackend { disk: self.clone() }
     }
 
-    /// How many syncs there have been.
     pub fn syncs(&self) -> usize {
         self.lock().syncs
-    }
-
-    /// What is on the disk now, synced or not.
-    pub fn content(&self) -> Vec<u8> {
-        self.lock().now.clone()
     }
 
     /// The disk after losing power now: everything synced, and a seeded choice of the sectors
@@ -107,19 +93,14 @@ impl SimDisk {
         Self::from_image(image)
     }
 
-    /// The content right after a sync, the first being 1; 0 is the empty disk. Of a recording disk.
-    ///
-    /// # Panics
-    /// If the disk does not record, or there have not been so many syncs.
+    /// The content after the `sync`th sync; 0 is the empty disk. Panics unless the disk has
+    /// recorded that many.
     pub fn image_at(&self, sync: usize) -> Vec<u8> {
         let (image, _) = self.replay(sync);
         image
     }
 
-    /// The content after a crash between a sync and the next, as [`SimDisk::crash`].
-    ///
-    /// # Panics
-    /// As [`SimDisk::image_at`].
+    /// Like [`SimDisk::image_at`], after a crash before the next sync.
     pub fn torn_image_at(&self, sync: usize, seed: u64) -> Vec<u8> {
         let (mut image, after) = self.replay(sync);
         tear(&mut image, &after, seed);
@@ -158,19 +139,17 @@ impl SimDisk {
         self.lock().unreadable = true;
     }
 
-    /// Ends the failing.
     pub fn heal(&self) {
         let mut state = self.lock();
         (state.fault, state.unreadable) = (None, false);
     }
 
-    /// How many writes there have been.
     pub fn writes(&self) -> u64 {
         self.lock().writes
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 
@@ -209,12 +188,12 @@ fn apply(image: &mut Vec<u8>, change: &Change) {
     }
 }
 
-/// Applies a choice of the sectors of some changes.
+/// Applies a seeded subset of the changed sectors.
 fn tear(image: &mut Vec<u8>, changes: &[Change], seed: u64) {
     let mut rng = seed;
     for change in changes {
         match change {
-            // A file whose new length is lost ends before what was written there.
+            // Growth always lands, but truncation may be lost.
             Change::Length(length) if to_index(*length) >= image.len() || coin_flip(&mut rng) => {
                 image.resize(to_index(*length), 0);
             }
@@ -248,7 +227,7 @@ fn to_index(offset: u64) -> usize {
 }
 
 /// A [`SimDisk`] as redb sees it.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct SimBackend {
     disk: SimDisk,
 }
@@ -296,11 +275,5 @@ impl std::fmt::Debug for SimDisk {
             state.now.len(),
             state.syncs
         )
-    }
-}
-
-impl std::fmt::Debug for SimBackend {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.disk.fmt(f)
     }
 }

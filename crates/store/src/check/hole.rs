@@ -1,74 +1,46 @@
-//! Holes: what the log names and does not hold.
+//! Compares the hole tables with the log's unresolved links.
 
 use std::collections::BTreeMap;
 
 use osier_core::{EntryHash, NodeId};
 
-use super::{ADVICE_INDEX, TopicCheck};
-use crate::{error::Cause, key, row::HoleRow};
+use super::TopicCheck;
+use crate::{codec::Row, error::Result, hole, key, row::HoleRow, table::Scan};
 
 impl TopicCheck<'_> {
-    pub(super) fn check_holes(&mut self) -> Result<(), Cause> {
-        let missing = std::mem::take(&mut self.totals.missing);
-        let stored = self.stored_holes()?;
+    pub(super) fn check_holes(&mut self) -> Result<()> {
+        let mut missing = std::mem::take(&mut self.totals.missing).0;
+        let stored: Vec<(EntryHash, _)> = self
+            .tables
+            .hole
+            .rows(self.no, |hash, row| Ok((hash, HoleRow::decode(row)?)))?;
         let mut holes = 0;
         for (hash, row) in &stored {
             holes += u64::from(!row.boundary);
-            let counted: Vec<_> = missing
-                .get(hash)
-                .map_or(&[][..], Vec::as_slice)
-                .iter()
-                .filter(|(lsn, _)| *lsn >= row.since)
-                .collect();
-            self.compare(
-                &format!("referrers of {hash:?}"),
-                &row.refs,
-                &(counted.len() as u64),
-            );
-            let mut awaited: BTreeMap<NodeId, u64> = BTreeMap::new();
-            for author in counted.iter().filter_map(|(_, author)| *author) {
-                *awaited.entry(author).or_insert(0) += 1;
-            }
-            let kept = self.awaited(hash)?;
-            self.compare(&format!("authors who await {hash:?}"), &kept, &awaited);
+            let mut referrers = missing.remove(hash).unwrap_or_default();
+            referrers.retain(|referrer| referrer.lsn >= row.since);
+            let refs = referrers.len() as u64;
+            self.compare(&format!("referrers of {hash:?}"), row.refs, refs);
+            let (awaited, expected) = (self.awaited(*hash)?, hole::prev_links(&referrers));
+            self.compare(&format!("authors who await {hash:?}"), &awaited, &expected);
         }
-        let stats = self.stats;
-        self.compare("holes", &stats.holes, &holes);
-        self.compare("rows of hole", &stats.hole_rows, &(stored.len() as u64));
+        self.compare("holes", self.stats.holes, holes);
+        self.compare("rows of hole", self.stats.hole_rows, stored.len() as u64);
+        // In a ring, links to pruned entries are not holes.
         if self.stats.floor.is_none() {
-            // In a ring, what was dropped leaves names behind that are no holes.
-            for hash in missing.keys().filter(|hash| !stored.contains_key(hash)) {
-                self.add_finding(
-                    ADVICE_INDEX,
-                    format!("{hash:?} is named, not held and not a hole"),
-                );
+            for hash in missing.keys() {
+                self.inconsistent(format!("{hash:?} is missing but not recorded as a hole"));
             }
         }
         Ok(())
     }
 
-    fn stored_holes(&self) -> Result<BTreeMap<EntryHash, HoleRow>, Cause> {
-        let from = key::hole(self.no, &EntryHash::MIN);
-        let to = key::hole(self.no, &EntryHash::MAX);
-        let mut holes = BTreeMap::new();
-        for row in self.tables.hole.range::<&[u8; 36]>(&from..=&to)? {
-            let (key, row) = row?;
-            holes.insert(
-                key::hash_of_hole(key.value()),
-                HoleRow::decode(row.value())?,
-            );
-        }
-        Ok(holes)
-    }
-
-    fn awaited(&self, hash: &EntryHash) -> Result<BTreeMap<NodeId, u64>, Cause> {
-        let from = key::awaited(self.no, hash, &NodeId::NOBODY);
-        let to = key::awaited(self.no, hash, &NodeId::from_bytes([0xff; 32]));
+    fn awaited(&self, hash: EntryHash) -> Result<BTreeMap<NodeId, u64>> {
         let mut authors = BTreeMap::new();
-        for row in self.tables.awaited.range::<&[u8; 68]>(&from..=&to)? {
+        for row in self.tables.awaited.scan(key::prefix((self.no, hash)))? {
             let (key, count) = row?;
-            let count = u64::from_be_bytes(*count.value());
-            authors.insert(key::author_of_awaited(key.value()), count);
+            let (_, author): (EntryHash, _) = key::fields(key.value())?;
+            authors.insert(author, u64::from_be_bytes(*count.value()));
         }
         Ok(authors)
     }

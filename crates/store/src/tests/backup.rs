@@ -1,4 +1,4 @@
-//! Two backups to one file: whoever asked for the first may have gone, and asks again.
+//! Concurrent backups to one file, as when a caller disconnects and retries.
 
 use std::{
     path::Path,
@@ -79,7 +79,7 @@ fn a_second_backup_to_the_same_file_is_refused_and_harms_nothing() {
     holds_all(&to);
 }
 
-/// By another program, or another name of the folder: the first to end has it.
+/// The other backup may come from another process or use another path: the first to finish wins.
 #[test]
 fn a_backup_does_not_replace_one_that_was_faster() {
     let folder = tempfile::tempdir().unwrap();
@@ -87,7 +87,7 @@ fn a_backup_does_not_replace_one_that_was_faster() {
     let same = to.clone();
     let other = move |store: &Store| {
         let txn = store.begin_read().unwrap();
-        backup::copy(&txn, &[], &same, |_| Ok(())).unwrap();
+        backup::copy(&txn, &[], &same).unwrap();
     };
     let refused = back_up(&to, Box::new(other)).unwrap_err();
     assert!(refused.to_string().contains("a file of that name"));

@@ -77,7 +77,7 @@ fn examine(image: Vec<u8>, acknowledged: Option<&Acknowledged>) {
     let options = StoreOptions::new().cache_bytes(1 << 20);
     let store = match options.open_backend(backend, "crash image", ID) {
         Ok(store) => store,
-        // Torn while it was being made. A file is made under another name, so nobody opens it.
+        // Torn during creation. Real files are created under a temporary name and never opened.
         Err(error) if acknowledged.is_none() && error.is_refused_file() => return,
         Err(error) => panic!("{error}"),
     };
@@ -122,8 +122,7 @@ fn every_sync_point_and_torn_points_between() {
     }
 }
 
-/// A disk that fails: the batch is not acknowledged, and there whole or not at all; what was,
-/// stays; opening again goes on.
+/// After a disk failure, acknowledged batches survive and the failed one is atomic.
 #[test]
 fn a_failing_disk_loses_nothing_that_was_acknowledged() {
     for writes in 0..30 {

@@ -1,5 +1,4 @@
-//! What a store does when something fails: it says what, undoes what was under way, and goes on if
-//! it can.
+//! Failures are reported and rolled back, and the store continues if it can.
 
 use std::sync::{
     Arc,
@@ -47,7 +46,7 @@ fn a_nearly_full_disk_takes_no_entries_and_is_read() {
     assert!(store.remove_topic(topic()).unwrap(), "room can be made");
 }
 
-/// Whoever comes later hears of the failure, not of what came of it.
+/// Later callers see the original failure.
 #[test]
 fn a_store_that_has_failed_says_what_failed() {
     let disk = SimDisk::new();
@@ -56,6 +55,9 @@ fn a_store_that_has_failed_says_what_failed() {
     assert_eq!(store.failure(), None);
     disk.fail_after(0, DiskFault::Full);
     let first = store.commit(&batch(2, 3)).unwrap_err();
+    let source = std::error::Error::source(&first).unwrap();
+    let kind = source.downcast_ref().map(std::io::Error::kind);
+    assert_eq!(kind, Some(std::io::ErrorKind::StorageFull));
     disk.heal();
     let later = store.commit(&batch(2, 3)).unwrap_err();
     assert!(
@@ -65,7 +67,7 @@ fn a_store_that_has_failed_says_what_failed() {
     assert!(store.failure().unwrap().contains("free some space"));
 }
 
-/// A snapshot is read by whoever holds it: the store learns of a failure when it looks.
+/// Snapshot reads bypass the store, so it has to poll for their failures.
 #[test]
 fn a_read_that_fails_is_noticed_without_a_write() {
     let disk = SimDisk::new();
@@ -85,7 +87,7 @@ fn a_read_that_fails_is_noticed_without_a_write() {
     assert!(failure.contains("the disk failed"), "{failure}");
 }
 
-/// An index with a fault that comes once.
+/// A projection that panics once.
 #[derive(Default)]
 struct Faulty {
     panics: AtomicBool,

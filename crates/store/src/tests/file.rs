@@ -1,4 +1,4 @@
-//! Files: making, opening, and refusing what is not ours (`STO-7`).
+//! Creating, opening and refusing files (`STO-7`).
 
 use std::{fs, path::Path};
 
@@ -7,7 +7,10 @@ use osier_proto::{StoreId, View};
 use redb::{Database, TableDefinition};
 
 use super::history::chain;
-use crate::{Batch, Store, StoreError, StoreFault, migrate, open::FORMAT};
+use crate::{
+    Batch, Store, StoreError, StoreFault,
+    format::{self, FORMAT},
+};
 
 const ID: StoreId = StoreId::from_bytes([1; 16]);
 const OTHER: StoreId = StoreId::from_bytes([2; 16]);
@@ -112,7 +115,7 @@ fn a_newer_format_is_refused_untouched() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("osier.redb");
     drop(filled(&path));
-    set_meta(&path, FORMAT, &(migrate::VERSION + 1).to_be_bytes());
+    set_meta(&path, FORMAT, &(format::VERSION + 1).to_be_bytes());
     let error = refused(&path);
     assert!(
         matches!(error.fault(), StoreFault::Newer { found: 2, known: 1 }),

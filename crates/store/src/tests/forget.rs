@@ -40,8 +40,8 @@ fn is_clean(store: &Store) -> bool {
     store.check(&mut |_, _| {}).unwrap().is_clean()
 }
 
-/// At every sync of a removal, and torn between: the topic is there whole, or it is unknown and
-/// what is left of it goes later. Others are not touched.
+/// After a crash at any point, the topic is either intact, or unknown with its rows cleared later.
+/// Other topics are unaffected.
 #[test]
 fn an_interrupted_removal_resumes() {
     let disk = SimDisk::recording();
@@ -103,7 +103,7 @@ fn a_topic_can_be_rejoined_during_its_removal() {
     assert!(is_clean(&store));
 }
 
-/// Has somebody else write while the first step is under way.
+/// Starts another writer during the first step.
 #[derive(Default)]
 struct Crowd {
     store: OnceLock<Store>,

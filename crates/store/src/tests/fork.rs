@@ -12,7 +12,7 @@ use crate::{Batch, FORKS_SHOWN_MAX, Store, schema};
 const ID: StoreId = StoreId::from_bytes([3; 16]);
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);
 
-/// Authors from 1 on, each with two entries at its first place.
+/// Authors from 1 on, each with two entries at seq 1.
 fn commit_forks(store: &Store, topic: TopicId, authors: usize) {
     let mut batch = Batch::new();
     for author in 1..=authors as u64 {
@@ -66,7 +66,7 @@ fn forks_are_shown_after_a_restart_and_in_a_backup_and_go_with_the_topic() {
     }
 }
 
-/// A store of a release that kept no list has the proofs.
+/// A store from a release without the fork index still has the proofs.
 #[test]
 fn forks_of_an_older_release_are_listed_in_steps() {
     let folder = tempfile::tempdir().unwrap();
@@ -86,7 +86,7 @@ fn forks_of_an_older_release_are_listed_in_steps() {
     let store = Store::open(&path, ID).unwrap();
     assert_eq!(store.forks(topic()).unwrap(), Forks::default());
     assert!(is_clean(&store), "what is not listed yet is no damage");
-    // Who forks again meanwhile is counted once.
+    // An author who forks again during the backfill is counted once.
     commit_forks(&store, topic(), 1);
     assert_eq!(
         store.list_forks_of(3).unwrap().map(|found| found.len()),

@@ -1,5 +1,4 @@
-//! Granted topics: what counts is a function of the owner's words and of what came (`ENT-40` to
-//! `ENT-40`), in any order.
+//! Granted topics: the stored set does not depend on arrival order (`ENT-40`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +39,7 @@ fn granted(retention: Retention) -> Store {
         policy: Vec::new(),
     };
     store.set_topic(topic(), &record).unwrap();
-    // From here on a check misses any fork that is not listed.
+    // From here on, `check` reports unlisted forks.
     assert_eq!(store.list_forks().unwrap(), Some(Vec::new()));
     store
 }
@@ -118,7 +117,7 @@ fn chain(n: u64, length: usize) -> Vec<Verified<Entry>> {
     (0..length).map(|_| chain.next(b"x")).collect()
 }
 
-/// `ENT-40`: what comes before its grant waits and counts nowhere.
+/// `ENT-40`: an entry that precedes its grant is quarantined.
 #[test]
 fn an_entry_waits_for_its_grant() {
     let store = granted(Retention::All);
@@ -165,7 +164,7 @@ fn a_revocation_removes_later_entries_and_other_branches() {
     assert_eq!(held(&store, &entries), [true; 5]);
 }
 
-/// A node of whom nothing is left is no author; its number is given to another.
+/// An author without entries is removed, and its number is reused.
 #[test]
 fn a_revocation_of_everything_leaves_no_author() {
     let store = granted(Retention::All);
@@ -180,8 +179,7 @@ fn a_revocation_of_everything_leaves_no_author() {
     assert_eq!(done.summary.authors, 4);
 }
 
-/// `ENT-40`: an outsider's entries take no more than their room, and what was dropped is
-/// remembered as missed.
+/// `ENT-40`: quarantine is bounded and records an overflow.
 #[test]
 fn quarantine_is_bounded_and_reports_overflow() {
     let store = granted(Retention::All);
@@ -192,7 +190,7 @@ fn quarantine_is_bounded_and_reports_overflow() {
     assert_eq!((done.released.len(), done.missed), (most, true));
 }
 
-/// `ENT-33`, `STO-12`: a ring keeps the owner's words, for those who join through it.
+/// `ENT-33`, `STO-12`: a ring keeps control entries for nodes that join through it.
 #[test]
 fn a_ring_keeps_control_entries() {
     let store = granted(Retention::Newest { entries: 2 });
@@ -210,7 +208,7 @@ fn a_ring_keeps_control_entries() {
         [true; 3],
         "also when they are no tips"
     );
-    // One that joins what the ring holds knows them, too.
+    // A node that syncs from the ring learns them too.
     let joiner = granted(Retention::Newest { entries: 2 });
     let view = store.snapshot(topic()).unwrap();
     assert!(
@@ -225,7 +223,7 @@ fn a_ring_keeps_control_entries() {
     assert_eq!(joiner.control(topic()).unwrap().len(), 3);
 }
 
-/// What counts, by the rule and nothing else.
+/// The oracle for the permitted entries.
 fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
     let mut words: BTreeMap<NodeId, ((Seq, EntryHash), osier_core::Leave)> = BTreeMap::new();
     for entry in all.iter().filter(|entry| entry.signer() == node(OWNER)) {
@@ -262,8 +260,8 @@ fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
     all.iter().filter(counts).cloned().collect()
 }
 
-/// A word: on whom, and what: even is a grant, else a revocation after one of the node's entries,
-/// or of one that never was.
+/// A control record's target and kind: 0 to 3 is a grant, else a revocation after an existing or
+/// unknown entry.
 type Said = (u64, u8, prop::sample::Index);
 
 fn say(said: &[Said], entries: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
@@ -308,7 +306,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Words and entries in any order and any cut end in the set that the rule names.
+    /// Any order and batching gives the oracle's set.
     #[test]
     fn any_order_of_controls_and_entries_gives_the_same_set(
         steps in steps(30),

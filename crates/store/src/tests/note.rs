@@ -1,4 +1,4 @@
-//! What is kept of a topic besides its history (`STO-22`).
+//! Completeness records and known peers (`STO-22`).
 
 use osier_core::{
     CompletenessRecord, KnownPeer, NodeId, Note, Role, Timestamp, TopicNotes, testing::topic,
@@ -46,7 +46,7 @@ fn a_topic_that_is_made_has_everything_and_one_that_is_joined_nothing_yet() {
     store.create_topic(topic(), &made, at(5)).unwrap();
     assert!(has_everything(&store));
 
-    // Other settings do not change what it has; a topic that was left and joined anew is a new one.
+    // Changing settings keeps the record; leaving and rejoining resets it.
     store.set_topic(topic(), &record(Role::Peer)).unwrap();
     assert!(has_everything(&store));
     store.remove_topic(topic()).unwrap();
@@ -87,7 +87,7 @@ fn of_many_peers_those_that_were_reached_last_are_kept() {
     let count = KNOWN_PEERS_MAX as u64 + 3;
     for n in 0..count {
         let mut peer = peer(n, 1_000 + n);
-        // Whether history is complete may hang on it.
+        // Completion may depend on it.
         peer.in_sync_until = (n == 0).then_some(at(900));
         batch.keep_note(topic(), Note::Peer(peer));
     }

@@ -1,4 +1,4 @@
-//! Random histories, in any order and any cut, against the model.
+//! Random histories in any order and batching, against the model.
 
 use osier_core::testing::topic;
 use osier_proto::{StoreId, View};
@@ -49,7 +49,7 @@ fn store_all(
 proptest! {
     #![proptest_config(config())]
 
-    /// Everything that a view answers is what walking all entries answers (`STO-2`).
+    /// Every view method agrees with a full scan (`STO-2`).
     #[test]
     fn a_store_answers_as_the_model_does(
         steps in steps(70),
@@ -66,7 +66,6 @@ proptest! {
         prop_assert_eq!(report.entries, model.entries.len() as u64);
     }
 
-    /// The order and the cut of what comes does not matter.
     #[test]
     fn any_order_gives_the_same_state(
         steps in steps(60),

@@ -89,7 +89,7 @@ fn run(entries: &[Verified<Entry>], batches: &[Vec<Verified<Entry>>], keep: u64)
     (ring, archive)
 }
 
-/// STO-12: a clock that was years ahead for a while takes what it takes, and shuts nothing.
+/// STO-12: a clock that was years ahead prunes history but does not block later entries.
 #[test]
 fn a_ring_by_age_goes_on_after_its_clock_was_wrong() {
     let store = ring(Retention::Within { ms: 60_000 });
@@ -190,7 +190,7 @@ fn the_floor_is_exact_and_only_the_tip_stays_below() {
     clean(&ring);
 }
 
-/// `STO-12`: what nobody else has is kept, and what is above it, until that is too much.
+/// `STO-12`: unreplicated entries and everything above them are kept, up to a limit.
 #[test]
 fn own_entries_that_nobody_else_has_are_kept() {
     let me = chain(1, topic(), 100);
@@ -211,8 +211,8 @@ fn own_entries_that_nobody_else_has_are_kept() {
     clean(&store);
 }
 
-/// An own tip that stands below the floor, as after a restart when nothing is known to be heard,
-/// holds no floor back.
+/// After a restart all own entries count as unreplicated. A tip below the floor must not stop it
+/// from rising.
 #[test]
 fn an_own_tip_below_the_floor_holds_nothing_back() {
     let store = ring(Retention::Newest { entries: 10 });
@@ -235,7 +235,7 @@ fn an_own_tip_below_the_floor_holds_nothing_back() {
     clean(&store);
 }
 
-/// `STO-12`: a ring that never meets anybody keeps so many of its own entries and no more.
+/// `STO-12`: an isolated ring keeps a bounded number of its own entries.
 #[test]
 fn own_entries_that_nobody_else_has_have_a_bound() {
     let over = 500;
@@ -326,8 +326,8 @@ fn a_ring_of_time_drops_what_is_older() {
     clean(&ring);
 }
 
-/// A ring that was away has not seen what leads from a tip below its floor to what its author wrote
-/// since: the old tip is none any more, in whatever order things come (`STO-12`).
+/// A ring that was offline has a gap between an old tip and its author's later entries. The old tip
+/// is dropped in any arrival order (`STO-12`).
 #[test]
 fn a_superseded_tip_below_the_floor_is_removed() {
     let mut author = Chain::new(1);
@@ -364,7 +364,7 @@ fn a_superseded_tip_below_the_floor_is_removed() {
     }
 }
 
-/// An entry that names what lies below the floor makes no hole once that was refused.
+/// A link below the floor stops being a hole once its target is rejected.
 #[test]
 fn rejecting_an_entry_below_the_floor_closes_its_hole() {
     let ring = ring(Retention::Newest { entries: 2 });
@@ -415,7 +415,7 @@ fn an_author_of_many_forks_costs_no_more_than_its_row() {
     assert_eq!(heads[15].hash, sorted[16], "the next one moved up");
 }
 
-/// What a session serves is a snapshot: a ring that drops meanwhile takes nothing from it.
+/// Pruning does not affect a session's snapshot.
 #[test]
 fn pruning_during_a_session() {
     let store = ring(Retention::Newest { entries: 10 });

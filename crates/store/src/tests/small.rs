@@ -1,4 +1,4 @@
-//! The rows beside history, backups, projections, checks that find something.
+//! Metadata, backups, projections and the integrity check.
 
 use std::sync::{Arc, Mutex};
 
@@ -237,9 +237,8 @@ fn a_check_finds_what_was_changed() {
         let store = filled(&entries);
         assert!(store.check(&mut |_, _| {}).unwrap().is_clean());
         store
-            .write("damage", |writing| {
-                let mut tables = Tables::open(writing.txn)?;
-                damage(&mut tables);
+            .write("damage", |txn| {
+                damage(&mut txn.tables);
                 Ok(())
             })
             .unwrap();

@@ -14,12 +14,11 @@ use serde_json::{Value, json};
 
 use crate::{
     Retention, TopicRecord, TrustRow,
+    acl::{access::AccessRow, quarantine::QuarantineUsage},
+    codec::Row,
     frontier_tree::{Leaf, rows_of},
     key::{self, AuthorNo, TopicNo},
-    log, note,
-    quarantine::QuarantineUsage,
-    row, trust,
-    writer::AccessRow,
+    log, note, row, trust,
 };
 
 const NO: TopicNo = TopicNo(7);
@@ -217,7 +216,7 @@ fn vectors_of_keys_and_rows() {
     assert_eq!(read, made, "an encoding on disk has changed");
 }
 
-/// Rows come back as they were, and not with a byte less or more.
+/// Rows round-trip, and are refused with a byte missing or added.
 #[test]
 fn rows_round_trip_and_truncated_rows_are_refused() {
     for floor in [None, Some(place(5))] {

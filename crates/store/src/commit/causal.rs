@@ -1,37 +1,35 @@
-//! The order in which the entries of one transaction go into the log: what an entry names comes
-//! before it (`STO-2`). Otherwise they stay as they came.
+//! Topological order within a transaction: an entry follows the entries that it links to (`STO-2`).
+//! Otherwise batch order is kept.
 
 use osier_core::{Entry, Verified};
 
-use crate::commit::Positions;
+use super::pending::Positions;
 
-/// Places of `entries` named by `fresh`, which ascends, in causal order. `places` has them by hash.
-/// Hash links cannot form a circle.
+/// Sorts `new`, ascending indexes into `entries`, causally. Hash links cannot form a cycle.
 pub(crate) fn order(
     entries: &[Verified<Entry>],
     new: Vec<usize>,
     positions: &Positions,
 ) -> Vec<usize> {
-    // What takes no part counts as placed.
+    // Entries outside `new` impose no order.
     let mut emitted = vec![true; entries.len()];
     for &at in &new {
         emitted[at] = false;
     }
-    // What an entry names and is in the batch, the first named last.
     let links = |at: usize| {
-        let links = entries[at].header().links();
-        links.filter_map(|hash| positions.get(&hash).copied())
+        let hashes = entries[at].header().links();
+        hashes.filter_map(|hash| positions.get(&hash).copied())
     };
-    // Nearly every batch is in order: a sender goes by its own log, or by chains.
+    // Nearly every batch is already ordered, because senders follow their log or a chain.
     if new
         .iter()
-        .all(|&at| links(at).all(|links| links < at || emitted[links]))
+        .all(|&at| links(at).all(|link| link < at || emitted[link]))
     {
         return new;
     }
     let mut order = Vec::with_capacity(new.len());
     for &at in &new {
-        // Depth first without recursion: an entry is placed when all that it names has been.
+        // Iterative depth-first search: a long chain would overflow the stack.
         let mut path = vec![at];
         while let Some(&top) = path.last() {
             if emitted[top] {
@@ -39,7 +37,7 @@ pub(crate) fn order(
                 continue;
             }
             let before = path.len();
-            path.extend(links(top).filter(|&links| !emitted[links]));
+            path.extend(links(top).filter(|&link| !emitted[link]));
             if path.len() == before {
                 emitted[top] = true;
                 order.push(top);

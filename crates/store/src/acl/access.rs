@@ -1,0 +1,119 @@
+//! The `writer` table: each node's latest grant or revocation (`ENT-40`).
+
+use bytes::BufMut;
+use osier_core::{Control, EntryHash, Leave, NodeId, RevocationPoint, Seq, TopicId};
+
+use crate::{
+    codec::{Field, Row, fixed},
+    control::ControlRow,
+    error::{Result, StoreError},
+    key,
+    key::TopicNo,
+    schema::{TableSet, Tables, Transaction},
+    store::Store,
+    table::Scan,
+};
+
+/// The seq and hash of an entry.
+type ChainPosition = (u64, EntryHash);
+
+const NONE: ChainPosition = (0, EntryHash::MIN);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct AccessRow {
+    /// The control record in the owner's chain. A later one supersedes it.
+    pub(crate) record: ChainPosition,
+    /// How far the permitted chain has been followed, or `None` for a grant.
+    pub(crate) revoked: Option<RevocationPoint>,
+    /// See [`Store::cut_off_tip`].
+    pub(crate) last_withheld: ChainPosition,
+}
+
+impl Field for AccessRow {
+    fn write(&self, out: &mut impl BufMut) {
+        let granted = self.revoked.is_none();
+        let next = self.revoked.map_or(NONE, |point| point.next());
+        (granted, self.record, next, self.last_withheld).write(out);
+    }
+
+    fn read(bytes: &mut &[u8]) -> Option<Self> {
+        let (granted, record, next, last_withheld): (bool, _, ChainPosition, _) =
+            Field::read(bytes)?;
+        let revoked = (!granted).then(|| RevocationPoint::from_parts(next.0, next.1));
+        (!granted || next == NONE).then_some(Self {
+            record,
+            revoked,
+            last_withheld,
+        })
+    }
+}
+
+impl Row for AccessRow {
+    const NAME: &'static str = "writer row";
+}
+
+pub(crate) fn read(
+    tables: &TableSet<impl Transaction>,
+    no: TopicNo,
+    node: &NodeId,
+) -> Result<Option<AccessRow>> {
+    tables.writer.row(&key::node(no, node))
+}
+
+pub(super) fn write(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    node: &NodeId,
+    row: &AccessRow,
+) -> Result<()> {
+    tables.writer.insert(&key::node(no, node), &fixed(row))?;
+    Ok(())
+}
+
+/// The node and access that a control record sets, if it is a grant or revocation.
+pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
+    let (node, leave) = Control::parse(&control.bytes).ok()?.leave()?;
+    let row = AccessRow {
+        record: (control.seq.get(), control.hash),
+        revoked: match leave {
+            Leave::All => None,
+            Leave::UpTo(last) => Some(RevocationPoint::new(last)),
+        },
+        last_withheld: NONE,
+    };
+    Some((node, row))
+}
+
+/// Applies a control record and returns the node whose access changed.
+pub(super) fn apply_control(
+    tables: &mut Tables<'_>,
+    no: TopicNo,
+    control: &ControlRow,
+) -> Result<Option<NodeId>> {
+    let Some((node, mut row)) = parse(control) else {
+        return Ok(None);
+    };
+    if let Some(old) = read(tables, no, &node)? {
+        if old.record >= row.record {
+            return Ok(None);
+        }
+        row.last_withheld = old.last_withheld;
+    }
+    write(tables, no, &node, &row)?;
+    Ok(Some(node))
+}
+
+impl Store {
+    /// A node's latest known entry that a revocation excluded. If granted access again, the node
+    /// must continue after it to avoid a fork.
+    pub fn cut_off_tip(
+        &self,
+        topic: TopicId,
+        node: NodeId,
+    ) -> Result<Option<(Seq, EntryHash)>, StoreError> {
+        self.read_topic("read who may write in", topic, |tables, no| {
+            let (seq, hash) = read(tables, no, &node)?.map_or(NONE, |row| row.last_withheld);
+            Ok(Seq::new(seq).map(|seq| (seq, hash)))
+        })
+    }
+}

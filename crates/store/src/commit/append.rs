@@ -1,0 +1,41 @@
+//! Appends entries to the log. Each table is written in key order, for page locality.
+
+use std::ops::Bound;
+
+use super::Stored;
+use crate::{error::Result, key, log, topic_txn::TopicTxn};
+
+/// Writes `log`, `body`, `by_hash` and `chain`, then notifies the projections.
+pub(super) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let mut by_hash = Vec::with_capacity(stored.len());
+    let mut chain = Vec::with_capacity(stored.len());
+    let mut row = Vec::new();
+    // A cursor at the end of the topic's log fills pages instead of splitting them.
+    let end = key::log(no, topic.stats.last);
+    let mut cursor = tables.log.lower_bound_mut(Bound::Included(&end))?;
+    for &(lsn, entry) in stored {
+        if log::encode(entry, &mut row) {
+            log::write_body(&mut tables.body, no, lsn, entry)?;
+        }
+        cursor.insert_before(&key::log(no, lsn), row.as_slice())?;
+        let header = entry.header();
+        let author = topic.authors[&header.author()].row.number;
+        by_hash.push(key::by_hash(no, &entry.hash(), lsn));
+        chain.push(key::chain(no, author, header.seq().get(), lsn));
+        topic.stats.set.insert(&entry.hash());
+    }
+    cursor.close()?;
+    by_hash.sort_unstable();
+    chain.sort_unstable();
+    for key in &by_hash {
+        tables.by_hash.insert(key, ())?;
+    }
+    for key in &chain {
+        tables.chain.insert(key, ())?;
+    }
+    for projection in topic.store.projections() {
+        projection.stored(&topic.log_change(), stored)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! Crash-safe file operations.
+
+use std::{
+    fs,
+    fs::{File, OpenOptions},
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+use crate::{error::Result, format::foreign};
+
+/// Refuses anything but a non-empty regular file.
+pub(crate) fn check_kind(path: &Path) -> Result<()> {
+    let kind = fs::metadata(path)?;
+    if kind.is_dir() {
+        return Err(foreign("a directory"));
+    }
+    if !kind.is_file() {
+        return Err(foreign("not a regular file"));
+    }
+    if kind.len() == 0 {
+        return Err(foreign("an empty file"));
+    }
+    Ok(())
+}
+
+pub(crate) fn remove_if_exists(path: &Path) -> Result<()> {
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Options for a file that only its owner can read, because stores contain topic secrets.
+pub(crate) fn private() -> OpenOptions {
+    let mut options = File::options();
+    options.read(true).write(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options
+}
+
+pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(suffix);
+    PathBuf::from(name)
+}
+
+/// Durably renames a finished file. Returns false, changing nothing, if `path` exists.
+pub(crate) fn publish(temporary: &Path, path: &Path) -> Result<bool> {
+    let published = match fs::hard_link(temporary, path) {
+        Ok(()) => true,
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => false,
+        // A file system without hard links.
+        Err(_) => rename_new(temporary, path)?,
+    };
+    if published {
+        remove_if_exists(temporary)?;
+        sync_directory(path)?;
+    }
+    Ok(published)
+}
+
+/// Renames without overwriting, by first reserving the name with an empty file. A crash can leave
+/// that file, which is then refused as not a store.
+fn rename_new(from: &Path, to: &Path) -> Result<bool> {
+    match private().create_new(true).open(to) {
+        Ok(_) => {}
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
+        Err(error) => return Err(error.into()),
+    }
+    let renamed = fs::rename(from, to);
+    if renamed.is_err() {
+        remove_if_exists(to)?;
+    }
+    Ok(renamed.map(|()| true)?)
+}
+
+/// Makes the name of a new file durable.
+pub(crate) fn sync_directory(path: &Path) -> Result<()> {
+    let parent = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
+    let parent = parent.unwrap_or(Path::new("."));
+    if !cfg!(unix) {
+        return Ok(());
+    }
+    match File::open(parent)?.sync_all() {
+        // Some network file systems cannot sync a directory.
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::InvalidInput | ErrorKind::Unsupported
+            ) =>
+        {
+            Ok(())
+        }
+        synced => Ok(synced?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Also without hard links.
+    #[test]
+    fn publishing_never_overwrites() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name: &str| folder.path().join(name);
+        for rename in [publish, rename_new] {
+            let text = |name: &str| fs::read_to_string(path(name)).unwrap();
+            fs::write(path("old"), "old").unwrap();
+            fs::write(path("new"), "new").unwrap();
+            assert!(!rename(&path("new"), &path("old")).unwrap());
+            assert_eq!((text("old"), text("new")), ("old".into(), "new".into()));
+            fs::remove_file(path("old")).unwrap();
+            assert!(rename(&path("new"), &path("old")).unwrap());
+            assert_eq!(text("old"), "new");
+            assert!(!path("new").exists());
+        }
+    }
+}

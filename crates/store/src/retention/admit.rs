@@ -1,0 +1,75 @@
+//! Decides which entries of a batch a ring accepts (`STO-12`).
+
+use std::collections::BTreeSet;
+
+use osier_core::{ForkProof, OrderKey};
+
+use crate::{
+    commit::{chain, pending::Pending},
+    control,
+    error::{Cause, Result},
+    key,
+    topic_txn::TopicTxn,
+};
+
+/// The chain step of a commit, for a topic with a floor. Below the floor it rejects new entries
+/// that are not tips, and evicts stored entries that stop being tips.
+pub(crate) fn link_or_reject(
+    topic: &mut TopicTxn<'_, '_>,
+    pending: &mut Pending<'_>,
+    floor: OrderKey,
+) -> Result<Vec<ForkProof>> {
+    let controls = BTreeSet::from_iter(control::retained(topic.tables, topic.no)?);
+    let is_prunable = |key: OrderKey| key::clamp(&key) < floor && !controls.contains(&key.hash);
+
+    // These may have been pruned before, and must not come back as tips.
+    pending.reject_if(|_, entry| {
+        let header = entry.header();
+        is_prunable(entry.order_key())
+            && header.seq().get() <= topic.authors[&header.author()].row.dropped_seq
+    });
+    let mut superseded = chain::update_tips(topic, pending)?;
+    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
+    restore_last_tips(topic, pending)?;
+
+    // Forks come before gap tips, so that an author who forks in this batch keeps all tips.
+    let forked = chain::detect_forks(topic, pending)?;
+    // The entries in a gap are either below the floor and never arrive, or arrive and supersede the
+    // tip anyway.
+    for (id, author) in &mut topic.authors {
+        for (seq, hash) in author.gap_tips() {
+            author.remove_tip(&mut topic.tables.tip, &hash, Some(seq))?;
+            if let Some(&at) = pending.positions.get(&hash) {
+                superseded[at] = true;
+            } else {
+                pending.demoted.insert((*id, (seq, hash)));
+            }
+        }
+    }
+    pending.reject_if(|at, entry| superseded[at] && is_prunable(entry.order_key()));
+
+    for entry in pending.rejected() {
+        let (author, _) = topic.author(entry.header().author())?;
+        author.record_dropped(entry.header().seq());
+    }
+    for (_, (_, hash)) in &pending.demoted {
+        let lsn = topic.tables.lsn_of(topic.no, hash)?;
+        if is_prunable(topic.tables.order_key_at(topic.no, lsn)?) {
+            pending.evicted.push(lsn);
+        }
+    }
+    Ok(forked)
+}
+
+/// Every author needs a tip. If links don't follow seqs, a rejected entry can demote the last one.
+fn restore_last_tips(topic: &mut TopicTxn<'_, '_>, pending: &mut Pending<'_>) -> Result<()> {
+    for (id, author) in &mut topic.authors {
+        if author.row.tips.is_empty() {
+            let last = pending.demoted.iter().rfind(|(author, _)| author == id);
+            let (_, tip) = *last.ok_or(Cause::Damaged("an author without tips"))?;
+            pending.demoted.remove(&(*id, tip));
+            author.add_tip(&mut topic.tables.tip, tip)?;
+        }
+    }
+    Ok(())
+}
