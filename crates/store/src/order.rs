@@ -305,7 +305,12 @@ fn edit_chunk(
     } else {
         let items = located.items(tables.order, tables.no)?;
         ensure(items.len() as u64 == sum.count, "chunk row")?;
-        rechunk(&items, low, located.next.is_none())
+        // The first chunk may hold items below its bound. Lower the bound, or the pieces would sort
+        // before it.
+        if items[0] < low {
+            tables.chunk.remove(&key::item(tables.no, &low))?;
+        }
+        rechunk(&items, low.min(items[0]), located.next.is_none())
     };
     for chunk in &chunks {
         let key = key::item(tables.no, &chunk.low);

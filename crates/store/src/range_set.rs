@@ -176,6 +176,25 @@ mod tests {
         assert!(sets.edit(&txn, 0, 1, &[item(30)], &[item(31)]).is_err());
     }
 
+    /// Once the original first chunk is gone, its successor covers items below its own bound.
+    #[test]
+    fn the_first_chunk_can_split_below_its_bound() {
+        let db = Database::builder()
+            .create_with_backend(InMemoryBackend::new())
+            .unwrap();
+        let sets = RangeSets::new("order_x", "chunk_x");
+        let all: Vec<RangeItem> = (0..2000).map(item).collect();
+        let txn = db.begin_write().unwrap();
+        sets.edit(&txn, 0, 0, &all, &[]).unwrap();
+        sets.edit(&txn, 0, 1, &[], &all[..1500]).unwrap();
+        sets.edit(&txn, 0, 2, &all[..1500], &[]).unwrap();
+        txn.commit().unwrap();
+        for sets in [sets, RangeSets::new("order_x", "chunk_x")] {
+            let set = sets.open(&db.begin_read().unwrap(), 0, 3).unwrap();
+            osier_reconcile::testing::conform(&set, &all);
+        }
+    }
+
     proptest! {
         /// Edits and undone edits leave a set that answers like a sorted vector.
         #[test]
