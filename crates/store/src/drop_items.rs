@@ -106,8 +106,8 @@ mod tests {
         let topic = store.topic_number(&txn, &topic()).unwrap().unwrap();
         drop(txn);
         let (lsn, item) = (Lsn::new(lsn), 0);
-        let place = ItemPlace { topic, lsn, item };
-        let dropped = store.drop_items("drop items of", |_, _| Ok(vec![(place, reason)]));
+        let location = ItemPlace { topic, lsn, item };
+        let dropped = store.drop_items("drop items of", |_, _| Ok(vec![(location, reason)]));
         dropped.unwrap()
     }
 
@@ -158,11 +158,14 @@ mod tests {
         );
         let txn = store.begin_read().unwrap();
         let number = store.topic_number(&txn, &topic()).unwrap().unwrap();
-        let place = ItemPlace {
+        let location = ItemPlace {
             topic: number,
             lsn: Lsn::new(2),
             item: 0,
         };
-        assert_eq!(ItemReader::open(&txn).unwrap().item(place).unwrap(), None);
+        assert_eq!(
+            ItemReader::open(&txn).unwrap().item(location).unwrap(),
+            None
+        );
     }
 }

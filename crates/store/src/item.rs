@@ -42,7 +42,7 @@ pub struct ItemPlace {
 pub trait ItemSource {
     /// Returns an item's bytes if they are stored. Costs one lookup, or two for a large entry, and
     /// one copy.
-    fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error>;
+    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error>;
 }
 
 /// Items within a write transaction.
@@ -79,8 +79,8 @@ impl<'a> LogItems<'a> {
 }
 
 impl ItemSource for LogItems<'_> {
-    fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(self.log, self.body, place)?)
+    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
+        Ok(log::item(self.log, self.body, location)?)
     }
 }
 
@@ -124,8 +124,8 @@ impl ItemReader {
 }
 
 impl ItemSource for ItemReader {
-    fn item(&self, place: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(&self.log, &self.body, place)?)
+    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
+        Ok(log::item(&self.log, &self.body, location)?)
     }
 }
 

@@ -52,13 +52,6 @@ impl RangeSets {
         Ok(())
     }
 
-    /// Removes all sets. The caller must not reuse their version numbers.
-    pub fn clear(&self, txn: &WriteTransaction) -> Result<(), redb::Error> {
-        txn.delete_table(self.order)?;
-        txn.delete_table(self.chunk)?;
-        Ok(())
-    }
-
     /// Opens a set at the version that `txn` sees. A set that was never edited is empty.
     pub fn open(
         &self,

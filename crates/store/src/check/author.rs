@@ -83,10 +83,10 @@ impl TopicCheck<'_> {
         } else {
             // Pruning removes successors and fork evidence, so neither can be recomputed exactly.
             if !tips.is_subset(&chain.all) {
-                self.inconsistent(format!("{who} has a tip that is not held"));
+                self.inconsistent(format!("{who} has a tip that is not stored"));
             }
             if chain.forked && row.fork.is_none() {
-                self.inconsistent(format!("the fork of {who} is not noted"));
+                self.inconsistent(format!("the fork of {who} is not recorded"));
             }
         }
         let smallest: Vec<_> = tips.iter().take(AUTHOR_TIPS_MAX).copied().collect();
