@@ -1,23 +1,18 @@
-//! One-time links to the dashboard: a code in the link is changed once for the token.
+//! One-time dashboard links, whose code the page exchanges for the token.
 //!
-//! The code follows `#`, so a browser sends it to nobody by itself. The page sends it, keeps the
-//! token for its tab, and takes the code out of the address bar. A cookie would be sent to every
-//! other port of this machine, too.
+//! The code is in the URL fragment, which browsers never send. The page keeps the token per tab: a
+//! cookie would also go to every other port on this machine.
 
-use std::{
-    collections::VecDeque,
-    net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 
 use osier::Osier;
+use parking_lot::Mutex;
 use subtle::ConstantTimeEq;
 use tokio::time::Instant;
 
 use crate::limit;
 
-/// The links that were made and not used.
+/// The links that have not been used yet.
 #[derive(Clone)]
 pub(crate) struct LoginLinks {
     address: SocketAddr,
@@ -32,7 +27,7 @@ struct Code {
 
 impl std::fmt::Debug for LoginLinks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Doors({})", self.address)
+        write!(f, "LoginLinks({})", self.address)
     }
 }
 
@@ -49,12 +44,12 @@ impl LoginLinks {
         &self.token
     }
 
-    /// A new link. At the bound the oldest is not good any more.
+    /// Creates a link, evicting the oldest at [`limit::LINKS_MAX`].
     pub(crate) fn link(&self) -> osier::Result<String> {
         let text = Osier::random_text()?;
         let link = format!("http://{}/#{text}", self.address);
         let until = Instant::now() + Duration::from_secs(limit::LINK_LIFETIME_S);
-        let mut codes = self.lock();
+        let mut codes = self.codes.lock();
         if codes.len() >= limit::LINKS_MAX {
             codes.pop_front();
         }
@@ -62,18 +57,14 @@ impl LoginLinks {
         Ok(link)
     }
 
-    /// Whether this is the code of a link that can be used; from now on it cannot.
+    /// Consumes a code. Returns whether it was valid.
     pub(crate) fn redeem(&self, given: &str) -> bool {
         let now = Instant::now();
-        let mut codes = self.lock();
+        let mut codes = self.codes.lock();
         codes.retain(|code| now < code.until);
         let before = codes.len();
         codes.retain(|code| !bool::from(code.text.as_bytes().ct_eq(given.as_bytes())));
         codes.len() < before
-    }
-
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Code>> {
-        self.codes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -108,7 +99,7 @@ mod tests {
         }
         assert!(!login_links.redeem(code(&first)));
         let link = login_links.link().unwrap();
-        login_links.lock().back_mut().unwrap().until = Instant::now();
+        login_links.codes.lock().back_mut().unwrap().until = Instant::now();
         assert!(!login_links.redeem(code(&link)));
     }
 }

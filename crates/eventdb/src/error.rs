@@ -1,10 +1,9 @@
-//! What can go wrong: our own disk, or a question that costs too much.
+//! Errors of the event index.
 
 use osier_nostr::{Prefix, Reason};
 use osier_store::{StoreError, ViewError};
 
-/// A read or a write of the index that failed. Our disk is at fault, or a client has asked for too
-/// much ([`EventDbError::is_too_much`]); a peer never is.
+/// A storage failure, or a query that is too expensive ([`EventDbError::is_too_much`]).
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {doing} the event index: {cause}")]
 pub struct EventDbError {
@@ -21,27 +20,32 @@ pub(crate) enum Cause {
     #[error("{0}")]
     View(#[from] ViewError),
     #[error("too many events would have to be read")]
-    TooMuch,
+    TooExpensive,
+}
+
+/// Adds the failed operation to an error.
+pub(crate) trait Context<T> {
+    /// `doing` completes the sentence "cannot ... the event index".
+    fn context(self, doing: &'static str) -> Result<T, EventDbError>;
+}
+
+impl<T, E: Into<Cause>> Context<T> for Result<T, E> {
+    fn context(self, doing: &'static str) -> Result<T, EventDbError> {
+        self.map_err(E::into)
+            .map_err(|cause| EventDbError { doing, cause })
+    }
 }
 
 impl EventDbError {
-    pub(crate) fn new(doing: &'static str, cause: impl Into<Cause>) -> Self {
-        Self {
-            doing,
-            cause: cause.into(),
-        }
-    }
-
-    /// Whether the question was refused: for it, more events would have to be read than
-    /// [`crate::Settings::read_events_max`].
+    /// Whether the query exceeded [`crate::Settings::read_events_max`].
     pub fn is_too_much(&self) -> bool {
-        matches!(self.cause, Cause::TooMuch)
+        matches!(self.cause, Cause::TooExpensive)
     }
 
-    /// What the client who asked is told: of our own trouble no more than that it is ours.
+    /// The refusal for the client, without internal details.
     pub fn reason(&self) -> Reason {
         match self.cause {
-            Cause::TooMuch => Reason::new(
+            Cause::TooExpensive => Reason::new(
                 Prefix::Blocked,
                 "too many events would have to be read for this; ask for fewer conditions or a \
                  shorter time",
@@ -53,6 +57,12 @@ impl EventDbError {
 
 impl From<redb::StorageError> for Cause {
     fn from(error: redb::StorageError) -> Self {
+        Self::Redb(error.into())
+    }
+}
+
+impl From<redb::TableError> for Cause {
+    fn from(error: redb::TableError) -> Self {
         Self::Redb(error.into())
     }
 }

@@ -1,4 +1,4 @@
-//! Events that have expired and have not been purged: kept counts and sets still hold them.
+//! Expired events that are not purged yet, and so remain in cached counts and sets.
 
 use std::{collections::VecDeque, task::Poll};
 
@@ -7,11 +7,11 @@ use osier_nostr::{EventId, Seconds};
 use crate::{
     key, limit,
     row::{EventRow, damaged},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
-/// Reads them in the order in which they expired.
+/// A cursor in order of expiration.
 #[derive(Debug)]
 pub(crate) struct Expired {
     from: Option<[u8; 40]>,
@@ -20,7 +20,6 @@ pub(crate) struct Expired {
 }
 
 impl Expired {
-    /// Those that have by now.
     pub(crate) fn by(now: Seconds) -> Self {
         Self {
             from: Some([0; 40]),
@@ -29,40 +28,43 @@ impl Expired {
         }
     }
 
-    /// The next one; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<(EventId, EventRow)>, redb::Error>> {
-        if turn.is_over() {
+        if budget.is_exhausted() {
             return Poll::Pending;
         }
         if self.ahead.is_empty() {
-            self.read(inner, turn)?;
+            self.read(snapshot, budget)?;
         }
         let Some(id) = self.ahead.pop_front() else {
             return Poll::Ready(Ok(None));
         };
-        turn.rows(1);
-        let row = inner.row(&id)?;
+        budget.charge_rows(1);
+        let row = snapshot.row(&id)?;
         let row = row.ok_or_else(|| damaged("an event that expires"))?;
         Poll::Ready(Ok(Some((id, row))))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read(&mut self, snapshot: &Snapshot, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let Some(from) = self.from.take() else {
             return Ok(());
         };
-        for row in inner.tables.expiry.range::<&[u8; 40]>(&from..=&self.to)? {
-            let (key, ()) = row.map(|(key, row)| (key, row.value()))?;
+        for row in snapshot
+            .tables
+            .expiry
+            .range::<&[u8; 40]>(&from..=&self.to)?
+        {
+            let (key, _) = row?;
             if self.ahead.len() == limit::CURSOR_ROWS_MAX {
                 self.from = Some(*key.value());
                 break;
             }
-            self.ahead.push_back(key::of_expiry(key.value()));
+            self.ahead.push_back(key::decode_expiry(key.value()));
         }
-        turn.rows(self.ahead.len());
+        budget.charge_rows(self.ahead.len());
         Ok(())
     }
 }

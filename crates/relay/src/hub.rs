@@ -1,34 +1,21 @@
-//! Live fan-out: who is subscribed to what, and new events on their way to them.
+//! Live fan-out: the registry of connections and their subscriptions.
 //!
-//! The index is split into shards by connection, each behind a lock of its own, so that clients
-//! which subscribe again and again wait for a part of the others only. A long filter gives the lock
-//! back now and then, and new events are next at it.
+//! It is sharded by connection, so a client that keeps resubscribing contends with one shard only.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_nostr::{Commit, ConnectionId, Event, Fanout, Filter, Moving, RequestKey};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::{
     limit,
-    peer::{CloseReason, ConnectionEvent, Live, Peer},
+    peer::{ConnectionEvent, Live, Peer},
+    socket::CloseReason,
 };
 
-/// Everybody who is connected.
 #[derive(Debug)]
 pub(crate) struct Hub {
-    shards: Box<[InTurn]>,
-}
-
-/// A shard behind a lock that is taken in turn.
-#[derive(Debug, Default)]
-struct InTurn {
-    /// Whoever is next holds it. With the lock alone, a thread that gives it back and takes it
-    /// again at once would leave the others waiting.
-    next: Mutex<()>,
-    shard: Mutex<Shard>,
+    shards: Box<[Mutex<Shard>]>,
 }
 
 #[derive(Debug, Default)]
@@ -39,53 +26,55 @@ struct Shard {
 }
 
 impl Hub {
-    /// Nobody yet.
     pub(crate) fn new(shards: usize) -> Self {
         Self {
-            shards: (0..shards.max(1)).map(|_| InTurn::default()).collect(),
+            shards: (0..shards.max(1)).map(|_| Mutex::default()).collect(),
         }
     }
 
-    /// A connection has opened.
-    pub(crate) fn enter(&self, peer: &Arc<Peer>) {
+    pub(crate) fn register(&self, peer: &Arc<Peer>) {
         let mut shard = self.shard(peer.id);
         shard.peers.insert(peer.id, Arc::clone(peer));
         if shard.is_closed {
-            peer.post(ConnectionEvent::Close(CloseReason::Stopping));
+            peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
         }
     }
 
-    /// The relay stops: everybody is told so, and who comes later, too.
+    /// Closes all connections, including those that register later.
     pub(crate) fn close(&self) {
         for mut shard in self.all() {
             shard.is_closed = true;
             for peer in shard.peers.values() {
-                peer.post(ConnectionEvent::Close(CloseReason::Stopping));
+                peer.post(ConnectionEvent::Close(CloseReason::Shutdown));
             }
         }
     }
 
-    /// A connection has closed. Its subscriptions have been taken out before.
-    pub(crate) fn leave(&self, id: ConnectionId) {
+    /// The caller must unsubscribe first.
+    pub(crate) fn unregister(&self, id: ConnectionId) {
         self.shard(id).peers.remove(&id);
     }
 
-    /// How many are connected.
     pub(crate) fn connections(&self) -> usize {
         self.all().map(|shard| shard.peers.len()).sum()
     }
 
-    /// How many requests are open to new events.
     pub(crate) fn subscriptions(&self) -> usize {
         self.all().map(|shard| shard.index.len()).sum()
     }
 
-    /// Looks for silence at one of [`limit::LOOK_PARTS`] parts of the connections. Those that have
-    /// opened together would else be asked for a sign of life, and answer, all at once.
-    pub(crate) fn look(&self, part: u32, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
-        let is_due = |id: &ConnectionId| id.0 % u64::from(limit::LOOK_PARTS) == u64::from(part);
+    /// Checks one of [`limit::TIMEOUT_CHECK_GROUPS`] groups of connections, to spread pings over time.
+    pub(crate) fn check_timeouts(
+        &self,
+        group: u32,
+        now_ms: u64,
+        ping_after_ms: u64,
+        idle_timeout_ms: u64,
+    ) {
+        let is_due =
+            |id: &ConnectionId| id.0 % u64::from(limit::TIMEOUT_CHECK_GROUPS) == u64::from(group);
         for peer in self.peers(is_due) {
-            peer.look(now_ms, ping_after_ms, gone_after_ms);
+            peer.check_timeouts(now_ms, ping_after_ms, idle_timeout_ms);
         }
     }
 
@@ -98,46 +87,25 @@ impl Hub {
         peers
     }
 
-    /// When this returns, new events that match go to this request. Whoever takes a snapshot after
-    /// this call misses nothing; what came during the call may have been delivered, and is in it.
+    /// A snapshot taken after this call leaves no gap before the live events. An event published
+    /// during the call may appear in both.
     pub(crate) fn subscribe(&self, key: RequestKey, filters: &[Filter]) {
-        for filter in filters.iter().cloned() {
-            let mut shard = self.shard(key.connection);
-            let entering = shard.index.enter(key, filter);
-            self.move_on(shard, key.connection, entering);
+        let mut shard = self.shard(key.connection);
+        for filter in filters {
+            if let Some(filter) = shard.index.enter(key, filter.clone()) {
+                apply_in_steps(&mut shard, filter);
+            }
         }
     }
 
-    /// No more of them.
     pub(crate) fn unsubscribe(&self, key: RequestKey) {
         let mut shard = self.shard(key.connection);
-        let leaving = shard.index.leave(&key);
-        self.move_on(shard, key.connection, leaving.into_iter().flatten());
-    }
-
-    /// Registers or forgets filters to their end, and lets others at the shard in between: a short
-    /// one takes its lock once.
-    fn move_on<'a>(
-        &'a self,
-        mut shard: MutexGuard<'a, Shard>,
-        id: ConnectionId,
-        filters: impl IntoIterator<Item = Moving>,
-    ) {
-        let mut is_first = true;
-        for mut filter in filters {
-            if !std::mem::take(&mut is_first) {
-                drop(shard);
-                shard = self.shard(id);
-            }
-            while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
-                drop(shard);
-                shard = self.shard(id);
-            }
+        for filter in shard.index.leave(&key).into_iter().flatten() {
+            apply_in_steps(&mut shard, filter);
         }
     }
 
-    /// Gives a new event to every subscription that it matches and whose client may see it; how
-    /// many those are.
+    /// Delivers to all matching subscriptions that may see the event, and returns their number.
     pub(crate) fn publish(&self, event: Event, commit: Option<Commit>) -> usize {
         let live = Arc::new(Live { event, commit });
         let mut listeners = 0;
@@ -153,20 +121,20 @@ impl Hub {
         listeners
     }
 
-    /// Whether nobody is subscribed to anything.
+    /// Whether there are no subscriptions.
     pub(crate) fn is_idle(&self) -> bool {
         self.all().all(|shard| shard.index.is_empty())
     }
 
-    /// New events were lost: every subscription ends, and can be asked for again (`NOS-40`).
-    pub(crate) fn lose(&self) {
+    /// Closes all subscriptions after live events were lost (`NOS-40`).
+    pub(crate) fn close_subscriptions(&self) {
         for peer in self.peers(|_| true) {
             peer.post(ConnectionEvent::Lost);
         }
     }
 
     fn all(&self) -> impl Iterator<Item = MutexGuard<'_, Shard>> {
-        self.shards.iter().map(InTurn::lock)
+        self.shards.iter().map(Mutex::lock)
     }
 
     fn shard(&self, id: ConnectionId) -> MutexGuard<'_, Shard> {
@@ -176,11 +144,13 @@ impl Hub {
     }
 }
 
-impl InTurn {
-    fn lock(&self) -> MutexGuard<'_, Shard> {
-        let _next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
-        self.shard.lock().unwrap_or_else(PoisonError::into_inner)
+/// Adds or removes a filter in steps. `bump` hands the lock to a waiting thread after each, so that
+/// a long filter does not delay live events.
+fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: Moving) {
+    while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
+        MutexGuard::bump(shard);
     }
+    MutexGuard::bump(shard);
 }
 
 #[cfg(test)]
@@ -194,13 +164,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_goes_to_those_whom_it_matches_and_to_nobody_who_left() {
+    fn events_reach_only_open_matching_subscriptions() {
         let hub = Hub::new(3);
         let peers: Vec<Arc<Peer>> = (0..7)
             .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
         for peer in &peers {
-            hub.enter(peer);
+            hub.register(peer);
             let own = testing::pubkey(u8::try_from(peer.id.0 % 2 + 1).unwrap());
             let filter = format!("{{\"authors\":[\"{own}\"]}}");
             let key = RequestKey {
@@ -221,33 +191,33 @@ mod tests {
             generation: Generation(1),
         });
         assert_eq!(hub.subscriptions(), 6);
-        hub.leave(ConnectionId(4));
+        hub.unregister(ConnectionId(4));
         assert_eq!(hub.publish(event, None), 2);
     }
 
-    /// Each is looked at as often as all are, so the times that are promised hold.
+    /// Every connection is still checked once per interval, so the timeouts hold.
     #[test]
-    fn who_came_together_is_not_asked_together() {
+    fn pings_are_spread_over_time() {
         let hub = Hub::new(3);
         let peers: Vec<Arc<Peer>> = (0..1_000)
             .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
             .collect();
         for peer in &peers {
-            hub.enter(peer);
+            hub.register(peer);
         }
         let millis = |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap();
-        let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::GONE_AFTER));
-        let every = millis(limit::LOOK_EVERY);
+        let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::IDLE_TIMEOUT));
+        let every = millis(limit::TIMEOUT_CHECK_INTERVAL);
         let (mut asked, mut ended) = (0, 0);
         for tick in 0_u32.. {
-            let now = u64::from(tick) * every / u64::from(limit::LOOK_PARTS);
+            let now = u64::from(tick) * every / u64::from(limit::TIMEOUT_CHECK_GROUPS);
             if now > gone + every {
                 break;
             }
-            hub.look(tick % limit::LOOK_PARTS, now, ping, gone);
-            let mail = peers.iter().flat_map(|peer| peer.take_mail());
+            hub.check_timeouts(tick % limit::TIMEOUT_CHECK_GROUPS, now, ping, gone);
+            let events = peers.iter().flat_map(|peer| peer.take_events());
             let (pings, others): (Vec<_>, Vec<_>) =
-                mail.partition(|it| matches!(it, ConnectionEvent::Ping));
+                events.partition(|it| matches!(it, ConnectionEvent::Ping));
             assert!(pings.len() <= 20, "{} at once", pings.len());
             assert!(pings.is_empty() || now >= ping);
             assert!(others.is_empty() || now >= gone);
@@ -260,31 +230,31 @@ mod tests {
         assert!(ended >= 1_000);
     }
 
-    /// Whose handshake ends while the relay stops would hold it for ever otherwise.
+    /// Otherwise a handshake that finishes during shutdown would block it.
     #[test]
-    fn everybody_is_told_that_the_relay_stops() {
+    fn shutdown_closes_late_connections_too() {
         let hub = Hub::new(2);
         let peers = [1, 2, 3].map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)));
-        hub.enter(&peers[0]);
-        hub.enter(&peers[1]);
+        hub.register(&peers[0]);
+        hub.register(&peers[1]);
         hub.close();
-        hub.enter(&peers[2]);
+        hub.register(&peers[2]);
         for peer in &peers {
-            let mail = peer.take_mail();
+            let events = peer.take_events();
             assert!(
-                matches!(mail[0], ConnectionEvent::Close(CloseReason::Stopping)),
-                "{mail:?}"
+                matches!(events[0], ConnectionEvent::Close(CloseReason::Shutdown)),
+                "{events:?}"
             );
         }
     }
 
-    /// NOS-32: a client that may not see an event does not count among those who got it.
+    /// NOS-32.
     #[test]
-    fn who_may_not_see_an_event_is_no_listener() {
+    fn unauthorized_clients_do_not_count_as_listeners() {
         let hub = Hub::new(1);
         let peer = Peer::new(ConnectionId(1), Viewer::new(Gate::default()), 0);
         let peer = Arc::new(peer);
-        hub.enter(&peer);
+        hub.register(&peer);
         let key = RequestKey {
             connection: peer.id,
             generation: Generation(1),
@@ -295,7 +265,7 @@ mod tests {
         assert_eq!(hub.publish(wrap.clone(), None), 0);
         let mut viewer = Viewer::new(Gate::default());
         viewer.authenticate(testing::pubkey(2));
-        peer.speaks_for(&viewer);
+        peer.set_viewer(&viewer);
         assert_eq!(hub.publish(wrap, None), 1);
         assert_eq!(peer.take_live(usize::MAX).len(), 1);
     }

@@ -1,5 +1,4 @@
-//! Reverse proxies in front of the relay: whose word counts on where a client comes from
-//! (`NOS-47`).
+//! Finds a client's address behind trusted reverse proxies (`NOS-47`).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -7,21 +6,17 @@ use std::{
 };
 
 use hyper::header::{HeaderMap, HeaderValue};
+use ipnet::{IpNet, Ipv6Net};
 
-/// The header in which each proxy notes who connected to it, behind what was there.
+/// Each proxy appends the address of its own client.
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
-/// The proxies that are believed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Proxies(Vec<Network>);
 
-/// An address such as `127.0.0.1`, or all that begin alike, such as `10.0.0.0/8`.
+/// An address such as `127.0.0.1`, or a network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network {
-    /// IPv4 addresses are mapped into IPv6, so that one may be written either way.
-    first: u128,
-    bits: u32,
-}
+pub struct Network(Ipv6Net);
 
 impl FromIterator<Network> for Proxies {
     fn from_iter<I: IntoIterator<Item = Network>>(networks: I) -> Self {
@@ -30,22 +25,20 @@ impl FromIterator<Network> for Proxies {
 }
 
 impl Proxies {
-    /// Whether an address is that of a proxy which is believed.
-    pub(crate) fn has(&self, ip: IpAddr) -> bool {
-        self.0.iter().any(|network| network.has(ip))
+    pub(crate) fn contains(&self, ip: IpAddr) -> bool {
+        self.0.iter().any(|network| network.contains(ip))
     }
 
-    /// Where a request comes from that came over a connection from `from`: the last address in the
-    /// header that is none of these proxies. What stands before that anybody may have made up.
+    /// The last forwarded address that is not a trusted proxy. Earlier ones can be forged.
     pub(crate) fn client(&self, from: IpAddr, headers: &HeaderMap) -> IpAddr {
-        if !self.has(from) {
+        if !self.contains(from) {
             return from;
         }
         let lines = headers.get_all(FORWARDED_FOR).into_iter().rev();
         let hops = lines.flat_map(|line: &HeaderValue| line.to_str().unwrap_or("").rsplit(','));
-        // Behind what cannot be read nothing can be believed.
+        // Stop at a malformed hop: nothing before it can be trusted.
         let mut hops = hops.map_while(|hop| address(hop.trim()));
-        hops.find(|ip| !self.has(*ip)).unwrap_or(from)
+        hops.find(|ip| !self.contains(*ip)).unwrap_or(from)
     }
 }
 
@@ -56,10 +49,8 @@ fn address(text: &str) -> Option<IpAddr> {
 }
 
 impl Network {
-    fn has(&self, ip: IpAddr) -> bool {
-        let differs = number(ip) ^ self.first;
-        // All 128 bits may be free.
-        differs.checked_shr(u128::BITS - self.bits).unwrap_or(0) == 0
+    fn contains(&self, ip: IpAddr) -> bool {
+        self.0.contains(&mapped(ip.into()))
     }
 }
 
@@ -67,35 +58,23 @@ impl FromStr for Network {
     type Err = NotANetwork;
 
     fn from_str(text: &str) -> Result<Self, NotANetwork> {
-        let (ip, bits) = match text.split_once('/') {
-            Some((ip, bits)) => (ip, Some(bits)),
-            None => (text, None),
-        };
-        let ip: IpAddr = ip.parse().map_err(|_| NotANetwork)?;
-        let own = if ip.is_ipv4() { 32 } else { 128 };
-        let bits = match bits {
-            Some(bits) => bits.parse().map_err(|_| NotANetwork)?,
-            None => own,
-        };
-        if bits > own {
-            return Err(NotANetwork);
-        }
-        Ok(Self {
-            first: number(ip),
-            bits: u128::BITS - own + bits,
-        })
+        let network = text
+            .parse::<IpAddr>()
+            .map(IpNet::from)
+            .or_else(|_| text.parse());
+        network.map(mapped).map(Self).map_err(|_| NotANetwork)
     }
 }
 
-/// A text is neither an address nor a network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected an address such as 127.0.0.1, or a network such as 10.0.0.0/8")]
 pub struct NotANetwork;
 
-fn number(ip: IpAddr) -> u128 {
-    match ip {
-        IpAddr::V4(ip) => ip.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(ip) => ip.to_bits(),
+/// Maps IPv4 into IPv6, so that both spellings of an address match.
+fn mapped(network: IpNet) -> Ipv6Net {
+    match network {
+        IpNet::V4(v4) => Ipv6Net::new_assert(v4.addr().to_ipv6_mapped(), 96 + v4.prefix_len()),
+        IpNet::V6(v6) => v6,
     }
 }
 
@@ -123,7 +102,7 @@ mod tests {
 
     /// NOS-47.
     #[test]
-    fn only_a_proxy_that_is_named_is_believed() {
+    fn only_configured_proxies_are_trusted() {
         let header = ["203.0.113.5"];
         let none = Proxies::default();
         assert_eq!(client(&none, "127.0.0.1", &header), "127.0.0.1");
@@ -134,9 +113,9 @@ mod tests {
         assert_eq!(client(&near, "127.0.0.1", &[]), "127.0.0.1");
     }
 
-    /// NOS-47: a client may send the header, too; what the proxies say stands behind it.
+    /// NOS-47: a client may send the header too. Proxies append to it.
     #[test]
-    fn what_a_client_makes_up_is_not_believed() {
+    fn forged_hops_are_ignored() {
         let proxies = proxies(&["127.0.0.1", "10.0.0.0/8", "2001:db8:1::/48"]);
         let from = |lines: &[&'static str]| client(&proxies, "127.0.0.1", lines);
         assert_eq!(from(&["127.0.0.1, 192.0.2.1, 203.0.113.5"]), "203.0.113.5");
@@ -150,15 +129,15 @@ mod tests {
     }
 
     #[test]
-    fn a_network_is_all_that_begins_alike() {
-        let has = |network: &str, ip: &str| {
+    fn networks_match_by_prefix() {
+        let contains = |network: &str, ip: &str| {
             let network: Network = network.parse().unwrap();
-            network.has(ip.parse().unwrap())
+            network.contains(ip.parse().unwrap())
         };
-        assert!(has("10.0.0.0/8", "10.255.0.1") && !has("10.0.0.0/8", "11.0.0.1"));
-        assert!(has("10.1.2.3/8", "10.0.0.1") && !has("10.1.2.3", "10.1.2.4"));
-        assert!(has("0.0.0.0/0", "192.0.2.1") && !has("0.0.0.0/0", "2001:db8::1"));
-        assert!(has("::/0", "2001:db8::1") && has("fd00::/8", "fd12::1"));
+        assert!(contains("10.0.0.0/8", "10.255.0.1") && !contains("10.0.0.0/8", "11.0.0.1"));
+        assert!(contains("10.1.2.3/8", "10.0.0.1") && !contains("10.1.2.3", "10.1.2.4"));
+        assert!(contains("0.0.0.0/0", "192.0.2.1") && !contains("0.0.0.0/0", "2001:db8::1"));
+        assert!(contains("::/0", "2001:db8::1") && contains("fd00::/8", "fd12::1"));
         for text in [
             "",
             "localhost",

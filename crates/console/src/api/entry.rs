@@ -1,82 +1,44 @@
 //! `/v1/topics/{t}/entries`: read pages, append.
 
-#![expect(
-    unused_qualifications,
-    reason = "in what utoipa makes of the parameters"
-)]
-
 mod lines;
 
 use axum::{
     Json, RequestExt, body,
-    extract::{FromRequest, Path, Request, State},
+    extract::{FromRequest, Request, State},
     http::{StatusCode, header},
 };
 use bytes::Bytes;
 use osier::{CausalMark, Order, Position, TimeMark, Topic};
-use serde::Deserialize;
+use osier_api::{Draft, Entry, EntryPage, PageQuery, Publish, PublishQuery, Written, hex};
 use tokio::sync::{RwLock, RwLockReadGuard};
-use utoipa::IntoParams;
 
-use super::{Body, Params, resolve};
+use super::{Body, Params, TopicParam};
 use crate::{
-    error::{ApiError, ApiResult},
+    error::{ApiError, ApiResult, invalid},
     limit,
     server::Shared,
-    shape::{Draft, Entry, EntryPage, Publish, Written, hex},
 };
 
-/// Which entries.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Page {
-    /// The `next` of the page before; the first entry when left out.
-    after: Option<String>,
-    /// At most so many entries: 1 to 1000, 100 when left out.
-    limit: Option<usize>,
-    /// `arrival` as they came (when left out), `time` by the authors' clocks, or `causal`: each
-    /// after all that it names.
-    order: Option<String>,
-}
-
-/// What must be true for a write to happen.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OnlyIf {
-    /// Write only if this node has written so many entries to the topic so far.
-    own_seq: Option<u64>,
-}
-
-impl Draft {
-    fn bytes(self) -> ApiResult<Bytes> {
-        match self {
-            Self::Plain(text) | Self::Text { text } => Ok(Bytes::from(text)),
-            Self::Base64 { base64 } => {
-                let bytes = data_encoding::BASE64.decode(base64.as_bytes());
-                bytes.map(Bytes::from).map_err(|error| {
-                    ApiError::bad(
-                        format!("an entry is not base64: {error}"),
-                        "use {\"text\": ...}",
-                    )
-                })
-            }
-        }
+fn decode(draft: Draft) -> ApiResult<Bytes> {
+    match draft {
+        Draft::Plain(text) | Draft::Text { text } => Ok(text.into()),
+        Draft::Base64 { base64 } => data_encoding::BASE64
+            .decode(base64.as_bytes())
+            .map(Bytes::from)
+            .map_err(|error| {
+                ApiError::bad(format!("an entry is not base64: {error}"), "use `text`")
+            }),
     }
 }
 
 /// A page of history.
 #[utoipa::path(get, path = "/v1/topics/{t}/entries", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        Page),
+    params(PageQuery),
     responses((status = 200, body = EntryPage)))]
 pub(crate) async fn page(
-    State(shared): State<Shared>,
-    Path(named): Path<String>,
-    Params(page): Params<Page>,
+    TopicParam(topic): TopicParam,
+    Params(page): Params<PageQuery>,
 ) -> ApiResult<Json<EntryPage>> {
-    let topic = resolve::topic(&shared.osier, &named)?;
     let order = order(page.order.as_deref(), page.after.as_deref())?;
     let limit = page.limit.unwrap_or(limit::PAGE_ENTRIES_DEFAULT);
     let limit = limit.clamp(1, limit::PAGE_ENTRIES_MAX);
@@ -118,31 +80,29 @@ where
 {
     let hint = "use the `next` of the page before, or leave it out";
     let parsed = text.map_or(Ok(start), str::parse);
-    parsed.map_err(|error| ApiError::bad(error.to_string(), hint))
+    parsed.map_err(invalid(hint))
 }
 
-/// Appends, and answers when all of it is durable.
+/// Appends entries, and responds once they are durable.
 ///
-/// With `own_seq` it appends only if this node has written so many entries so far: a client that
-/// cannot know whether its last request arrived sends the same again, and nothing is written twice.
+/// `own_seq` makes the write conditional, and therefore safe to retry.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
-    params(("t" = String, Path, description = "A topic: its id, the start of one, or its name"),
-        OnlyIf),
+    params(PublishQuery),
     request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
         (String = "text/plain"), (Vec<u8> = "application/octet-stream"))),
     responses((status = 201, body = Written)))]
 pub(crate) async fn publish(
     State(shared): State<Shared>,
-    Path(named): Path<String>,
-    Params(only): Params<OnlyIf>,
+    TopicParam(topic): TopicParam,
+    Params(query): Params<PublishQuery>,
     request: Request,
 ) -> ApiResult<(StatusCode, Json<Written>)> {
-    let topic = resolve::topic(&shared.osier, &named)?;
-    // In a task of its own: a write goes on when its client goes away, and whoever writes next must
+    // Spawned so that the lock is held until the write is durable, even if the client
+    // disconnects.
     // wait until it is durable.
-    let writing = tokio::spawn(write(shared, topic, only.own_seq, request));
+    let writing = tokio::spawn(write(shared, topic, query.own_seq, request));
     let written = writing.await.unwrap_or_else(|_| {
-        let error = "the write came to no end";
+        let error = "the write was interrupted";
         let hint = "read the topic's entries to see what was written";
         Err(ApiError::new(
             StatusCode::INTERNAL_SERVER_ERROR,
@@ -159,12 +119,12 @@ async fn write(
     own_seq: Option<u64>,
     request: Request,
 ) -> ApiResult<Written> {
-    // All that is waited for comes before the lock: whoever sends slowly keeps nobody from writing.
+    // Read the body before locking, so that a slow client cannot block other writers.
     let content = Content::of(request).await?;
     let Some(expected) = own_seq else {
         return append(&topic, content, Some(&shared.writes)).await;
     };
-    let content = content.whole().await?;
+    let content = content.buffered().await?;
     let _writing = shared.writes.write().await;
     let found = topic.info().await?.own_seq;
     if found == expected {
@@ -175,7 +135,7 @@ async fn write(
     Err(ApiError::new(StatusCode::CONFLICT, error, hint))
 }
 
-/// `writes` is held while something is written, unless the caller has it.
+/// `writes` is `None` if the caller already holds the lock.
 async fn append(
     topic: &Topic,
     content: Content,
@@ -185,22 +145,20 @@ async fn append(
         Content::Lines(body) => return lines::append(topic, body, writes).await,
         Content::Entries(entries) => entries,
     };
-    let _writing = turn(writes).await;
+    let _writing = read_lock(writes).await;
     let hashes = topic.publish_many(entries).await?.iter().map(hex).collect();
     Ok(Written::Hashes { hashes })
 }
 
-/// Waits for those who write only if nobody else does.
-async fn turn(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
+async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()>> {
     match writes {
         Some(writes) => Some(writes.read().await),
         None => None,
     }
 }
 
-/// What is to be written.
 enum Content {
-    /// An entry a line, as they come.
+    /// One entry per line, streamed.
     Lines(body::Body),
     Entries(Vec<Bytes>),
 }
@@ -219,19 +177,18 @@ impl Content {
             }
             _ => {
                 let Body(Publish { entries }) = Body::from_request(request, &()).await?;
-                let entries = entries.into_iter().map(Draft::bytes);
+                let entries = entries.into_iter().map(decode);
                 Ok(Self::Entries(entries.collect::<ApiResult<_>>()?))
             }
         }
     }
 
-    /// The same once all of it has come.
-    async fn whole(self) -> ApiResult<Self> {
+    async fn buffered(self) -> ApiResult<Self> {
         match self {
             Self::Lines(body) => {
-                // It has a bound of its own.
+                // The body is already limited.
                 let all = body::to_bytes(body, usize::MAX).await;
-                let all = all.map_err(|error| lines::broken_off(0, &error))?;
+                let all = all.map_err(|error| lines::truncated_body(0, &error))?;
                 Ok(Self::Lines(all.into()))
             }
             entries @ Self::Entries(_) => Ok(entries),

@@ -1,22 +1,21 @@
-//! What the client sends: entries that the provider was found to lack (`SES-11`).
+//! Sends the entries that the provider lacks (`SES-11`).
 
 use osier_core::{EntryHash, SetSum};
 
 use crate::{
     heads::Tails,
     message::{Entries, Message, Mode},
-    transfer::{Shipment, Tally},
+    transfer::{SendQueue, Tally},
     view::{View, ViewError},
 };
 
-/// The client's uploads.
 #[derive(Debug)]
 pub(super) struct Upload {
-    shipment: Shipment,
-    /// Sum of all that was planned: what the provider's snapshot lacks of ours.
+    queue: SendQueue,
+    /// The sum of all planned entries, sent or not.
     planned: SetSum,
     sent: Tally,
-    /// Whether entries may go out: at once by ranges, after the provider's answer by heads.
+    /// Whether sending may start: at once with ranges, after `Expect` with heads.
     flowing: bool,
     /// Whether nothing more will be planned.
     complete: bool,
@@ -26,7 +25,7 @@ pub(super) struct Upload {
 impl Upload {
     pub(super) fn begin(mode: Mode) -> Self {
         Self {
-            shipment: Shipment::default(),
+            queue: SendQueue::default(),
             planned: SetSum::EMPTY,
             sent: Tally::default(),
             flowing: mode == Mode::Ranges,
@@ -35,7 +34,7 @@ impl Upload {
         }
     }
 
-    /// Ranges begin afresh: forgets what was planned by heads, of which nothing was sent.
+    /// Discards the plan on a fallback from heads to ranges.
     pub(super) fn restart(&mut self) {
         assert_eq!(
             self.sent.count(),
@@ -47,7 +46,7 @@ impl Upload {
 
     pub(super) fn plan_tails(&mut self, tails: Tails, view: &dyn View) -> Result<(), ViewError> {
         self.planned.add(&tails.sum);
-        self.shipment.plan_tails(tails, view)
+        self.queue.plan_tails(tails, view)
     }
 
     pub(super) fn plan_wanted(
@@ -58,16 +57,16 @@ impl Upload {
         for hash in &hashes {
             self.planned.insert(hash);
         }
-        self.shipment.plan(hashes, view)
+        self.queue.plan(hashes, view)
     }
 
-    /// All is planned, and may flow.
+    /// Marks the plan as final and starts sending.
     pub(super) fn open(&mut self) {
         self.flowing = true;
         self.complete = true;
     }
 
-    /// Whether the provider has said all that it lacks.
+    /// Whether the plan is final.
     pub(super) fn is_complete(&self) -> bool {
         self.complete
     }
@@ -76,9 +75,9 @@ impl Upload {
         self.planned.count()
     }
 
-    /// How many hashes are remembered.
+    /// The length of the send queue.
     pub(super) fn outstanding(&self) -> usize {
-        self.shipment.len()
+        self.queue.len()
     }
 
     pub(super) fn planned(&self) -> SetSum {
@@ -89,7 +88,7 @@ impl Upload {
         self.sent.count()
     }
 
-    /// Whether everything has been sent, and that has been said.
+    /// Whether everything is sent, including `UploadEnd` if needed.
     pub(super) fn is_done(&self) -> bool {
         self.complete && (self.ended || self.planned.is_empty())
     }
@@ -98,7 +97,7 @@ impl Upload {
         if !self.flowing || self.is_done() {
             return Ok(None);
         }
-        if let Some(entries) = self.shipment.next_batch(view, &mut self.sent)? {
+        if let Some(entries) = self.queue.next_batch(view, &mut self.sent)? {
             let token = None;
             return Ok(Some(Message::Entries(Entries { entries, token })));
         }

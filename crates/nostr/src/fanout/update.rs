@@ -1,0 +1,46 @@
+//! Incremental insertion and removal of a filter.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use super::{
+    Dimension,
+    bucket::{Bucket, Slot},
+};
+use crate::filter::Filter;
+
+/// An unfinished insertion or removal. A long filter takes milliseconds, so the owner of the index
+/// can release its lock between calls to [`super::Fanout::go_on`].
+#[derive(Debug)]
+pub struct Moving {
+    pub(super) slot: Slot,
+    pub(super) filter: Arc<Filter>,
+    pub(super) dimension: Dimension,
+    pub(super) is_removal: bool,
+    /// The number of values processed.
+    pub(super) done: usize,
+}
+
+impl Moving {
+    /// Processes up to `values_max` values and returns whether any remain.
+    pub(super) fn step<V: Ord + Clone>(
+        &mut self,
+        buckets: &mut BTreeMap<V, Bucket>,
+        values: &[V],
+        values_max: usize,
+    ) -> bool {
+        let left = values.get(self.done..).unwrap_or_default();
+        let (now, later) = left.split_at(values_max.min(left.len()));
+        for value in now {
+            if !self.is_removal {
+                buckets.entry(value.clone()).or_default().insert(self.slot);
+            } else if let Some(bucket) = buckets.get_mut(value) {
+                bucket.remove(&self.slot);
+                if bucket.is_empty() {
+                    buckets.remove(value);
+                }
+            }
+        }
+        self.done += now.len();
+        !later.is_empty()
+    }
+}

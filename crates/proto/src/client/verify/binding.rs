@@ -1,0 +1,114 @@
+//! Checks that a marker belongs to this session (`CMP-6`) and is consistent (`CMP-7`).
+
+use osier_core::{EntryHash, KeyCache, NodeId, RequestId, SessionId, Signed, TopicId};
+
+use super::super::{ClientConfig, Granted};
+use crate::{
+    fault::{Fault, Rule},
+    heads,
+    limit::{MARKER_HEADS_MAX, TOKEN_BYTES_MAX},
+    marker::{
+        FailureReason, HistorySyncComplete, HistorySyncFailed, SignedMarker, Vouched, holes_digest,
+        lists_holes,
+    },
+};
+
+impl Granted {
+    /// Returns the marker's content if it is validly signed and matches the handshake.
+    pub(in crate::client) fn open_marker(
+        &self,
+        signed: &SignedMarker,
+        config: &ClientConfig,
+    ) -> Result<HistorySyncComplete, Fault> {
+        let verified = signed.verify(&mut KeyCache::new());
+        let (signer, marker) = verified.map_err(|_| Rule::MarkerSignature)?;
+        let ids = (
+            marker.topic,
+            marker.session,
+            marker.requester,
+            marker.request,
+        );
+        self.check_binding(signer, ids, config)?;
+        let (covers, announced) = (&marker.covers, &self.ack.summary);
+        let same = covers.set == announced.set
+            && covers.state == announced.state
+            && covers.authors == announced.authors
+            && covers.coverage == announced.coverage
+            && covers.window == self.ack.window;
+        if !same {
+            return Err(Rule::MarkerSnapshot.into());
+        }
+        let listed = lists_holes(covers.hole_count, self.mode, &covers.coverage);
+        if !is_consistent(covers, &self.remote.holes, listed)
+            || !marker.completeness.is_well_formed()
+        {
+            return Err(Rule::MarkerContent.into());
+        }
+        if marker.resume.0.len() > TOKEN_BYTES_MAX {
+            return Err(Rule::TokenForm.into());
+        }
+        Ok(marker)
+    }
+
+    pub(in crate::client) fn open_failure(
+        &self,
+        signed: Signed<HistorySyncFailed>,
+        config: &ClientConfig,
+    ) -> Result<FailureReason, Fault> {
+        let verified = signed
+            .verify(&mut KeyCache::new())
+            .map_err(|_| Rule::MarkerSignature)?;
+        let ids = (
+            verified.topic,
+            verified.session,
+            verified.requester,
+            verified.request,
+        );
+        self.check_binding(verified.signer(), ids, config)?;
+        Ok(verified.reason)
+    }
+
+    fn check_binding(
+        &self,
+        signer: NodeId,
+        (topic, session, requester, request): (TopicId, SessionId, NodeId, RequestId),
+        config: &ClientConfig,
+    ) -> Result<(), Rule> {
+        if signer != config.provider {
+            Err(Rule::MarkerSigner)
+        } else if topic != config.topic {
+            Err(Rule::MarkerTopic)
+        } else if session != self.ack.session {
+            Err(Rule::MarkerSession)
+        } else if requester != config.me {
+            Err(Rule::MarkerRequester)
+        } else if request != config.request {
+            Err(Rule::MarkerRequest)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// Whether the marker's lists match its own digests (`CMP-7`).
+fn is_consistent(covers: &Vouched, holes_before: &[EntryHash], holes_listed: bool) -> bool {
+    let few = covers.heads.len() <= MARKER_HEADS_MAX && covers.holes.len() <= MARKER_HEADS_MAX;
+    if !few || heads::check_form(&covers.heads).is_err() {
+        return false;
+    }
+    let stated = (covers.state, covers.authors);
+    if !covers.heads.is_empty() && heads::state_of(&covers.heads) != stated {
+        return false;
+    }
+    if !holes_listed {
+        return covers.holes.is_empty() && holes_before.is_empty();
+    }
+    let holes = if covers.hole_count > MARKER_HEADS_MAX as u64 {
+        holes_before
+    } else {
+        &covers.holes
+    };
+    holes.len() as u64 == covers.hole_count
+        && holes.is_sorted_by(|a, b| a < b)
+        && holes_digest(holes) == covers.holes_digest
+}

@@ -1,0 +1,155 @@
+//! Proof that a provider was drained (`CMP-8`). Only marker verification can construct it.
+
+use osier_core::{Completeness, Coverage, SessionId, SetSum, StateHash};
+
+use super::super::Granted;
+use crate::{
+    marker::HistorySyncComplete,
+    message::{Mode, Window},
+    token::Token,
+};
+
+/// Witness that count, last entry and set sum match (`CMP-8`).
+#[derive(Debug, Clone, Copy)]
+pub(in crate::client) struct Counted(());
+
+impl Counted {
+    pub(super) fn new() -> Self {
+        Self(())
+    }
+}
+
+/// Witness that all of the provider's heads are stored (`CMP-8`).
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Covered(());
+
+impl Covered {
+    pub(super) fn new() -> Self {
+        Self(())
+    }
+}
+
+/// Witness that the provider shares all our holes (`CMP-8`).
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Closed {
+    dangling: u64,
+}
+
+impl Closed {
+    pub(super) fn new(dangling: u64) -> Self {
+        Self { dangling }
+    }
+}
+
+/// Proof that a provider's whole snapshot is stored locally.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Evidence {
+    session: SessionId,
+    mode: Mode,
+    coverage: Coverage,
+    set: SetSum,
+    state: StateHash,
+    own_state: StateHash,
+    received: u64,
+    surplus: u64,
+    dangling: u64,
+    resume: Token,
+    version: u16,
+    completeness: Completeness,
+}
+
+impl Evidence {
+    pub(super) fn new(
+        (Counted(()), Covered(()), closed): (Counted, Covered, Closed),
+        granted: &Granted,
+        marker: &HistorySyncComplete,
+        own_state: StateHash,
+    ) -> Self {
+        Self {
+            session: marker.session,
+            mode: granted.mode,
+            // Nothing is known about entries below the window.
+            coverage: match granted.compared() {
+                None => marker.covers.coverage,
+                Some(Window { floor, .. }) => Coverage::From { floor },
+            },
+            set: marker.covers.set,
+            state: marker.covers.state,
+            own_state,
+            received: granted.intake.arrived().count(),
+            surplus: granted.upload.wanted(),
+            dangling: closed.dangling,
+            resume: marker.resume.clone(),
+            version: granted.ack.version,
+            completeness: marker.completeness.clone(),
+        }
+    }
+
+    pub fn session(&self) -> SessionId {
+        self.session
+    }
+
+    pub fn mode(&self) -> Mode {
+        self.mode
+    }
+
+    /// The provider's statement about its own history; always `Partial` in wire version 1.
+    pub fn completeness(&self) -> &Completeness {
+        &self.completeness
+    }
+
+    /// The wire version of the session.
+    pub fn version(&self) -> u16 {
+        self.version
+    }
+
+    /// The provider's coverage, narrowed to the window if one was compared.
+    pub fn coverage(&self) -> Coverage {
+        self.coverage
+    }
+
+    /// Entries that the provider's snapshot held.
+    pub fn entries(&self) -> u64 {
+        self.set.count()
+    }
+
+    /// The provider's set.
+    pub fn set(&self) -> SetSum {
+        self.set
+    }
+
+    /// The provider's state.
+    pub fn state(&self) -> StateHash {
+        self.state
+    }
+
+    /// The local state at verification.
+    pub fn own_state(&self) -> StateHash {
+        self.own_state
+    }
+
+    /// Whether both states are equal, which they are not while there is a surplus.
+    pub fn is_converged(&self) -> bool {
+        self.state == self.own_state
+    }
+
+    /// Entries received in the session.
+    pub fn received(&self) -> u64 {
+        self.received
+    }
+
+    /// Entries that the provider's snapshot lacked, and that are being sent to it.
+    pub fn surplus(&self) -> u64 {
+        self.surplus
+    }
+
+    /// The number of holes that both sides have. They do not block completion.
+    pub fn dangling(&self) -> u64 {
+        self.dangling
+    }
+
+    /// The token to keep for the next session with this provider.
+    pub fn resume(&self) -> &Token {
+        &self.resume
+    }
+}
