@@ -22,7 +22,7 @@ fn notes(key: u8) -> Vec<Event> {
     let texts = [
         "plain",
         "two\nlines",
-        "\"quoted\" {[",
+        "\"quoted,]\" {[",
         r"\\server",
         "\u{1f33f}",
     ];
@@ -105,6 +105,7 @@ fn events_are_served_from_any_layout() {
                 .flat_map(u16::to_le_bytes)
                 .collect()
         },
+        |lines| lines.replace("}\n", ", }\n").into(),
         gzip,
     ];
     let node = Node::start();

@@ -7,6 +7,7 @@ mod checkpoint;
 mod decode;
 mod events;
 mod record;
+mod repair;
 mod report;
 mod scan;
 mod text;

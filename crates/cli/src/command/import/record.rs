@@ -4,6 +4,8 @@ use osier::Kind;
 use osier_api::Entry;
 use serde_json::{Deserializer, Value};
 
+use super::repair::{Damage, repair};
+
 /// The most that an entry holds. A longer line or event is reported and skipped.
 pub(super) const ITEM_BYTES_MAX: usize = 1024 * 1024;
 
@@ -58,17 +60,24 @@ pub(super) fn recognise(input: &[u8]) -> Option<(Vec<Content>, usize)> {
     let mut values = Deserializer::from_slice(input).into_iter::<Value>();
     let value = values.next()?;
     let length = values.byte_offset();
+    let repaired = |damage| {
+        repair(input, damage).map(|(json, length)| (Content::event(json.as_bytes()), length))
+    };
     let (content, length) = match value {
         Ok(value) if resembles_event(&value) => {
             let json = &input[..length];
-            let unescaped = json.contains(&b'\\').then(|| copy_escaped(json)).flatten();
-            unescaped.unwrap_or_else(|| (Content::event(json), length))
+            // A doubled backslash is often still valid JSON.
+            let is_suspect = json.windows(2).any(|pair| pair == br"\\");
+            is_suspect
+                .then_some(Damage::DoubledBackslashes)
+                .and_then(repaired)
+                .unwrap_or_else(|| (Content::event(json), length))
         }
         Ok(value) => return Some((items(&serde_json::from_value(value).ok()?), length)),
-        // Its end is unknown, and the next event may start anywhere: skip only the brace.
-        Err(error) if starts_like_event(input) => {
-            copy_escaped(input).unwrap_or_else(|| (malformed(&error, input.len()), 1))
-        }
+        Err(error) if starts_like_event(input) => repaired(Damage::DoubledBackslashes)
+            .or_else(|| repaired(Damage::TrailingCommas))
+            // Its end is unknown, and the next event may start anywhere: skip only the brace.
+            .unwrap_or_else(|| (malformed(&error, input.len()), 1)),
         Err(_) => return None,
     };
     Some((vec![content], length))
@@ -95,38 +104,6 @@ fn malformed(error: &serde_json::Error, available: usize) -> Content {
     let error = error.to_string();
     let cause = error.split(" at line ").next().unwrap_or_default();
     Content::Invalid(format!("the JSON is damaged or cut off ({cause})"))
-}
-
-/// Reads an event whose backslashes were doubled by SQL's `COPY ... TO`. Only a valid signature
-/// can tell this from an event that has two backslashes in its text.
-fn copy_escaped(input: &[u8]) -> Option<(Content, usize)> {
-    let mut reader = Unescape(input);
-    let value: Value = Deserializer::from_reader(&mut reader)
-        .into_iter()
-        .next()?
-        .ok()?;
-    let length = input.len() - reader.0.len();
-    let json = value.to_string();
-    osier_relay::is_authentic(&json).then(|| (Content::event(json.as_bytes()), length))
-}
-
-/// Halves pairs of backslashes, and ends at a single one. Yields one byte per read, so that the
-/// rest of the slice starts exactly where the parser stopped.
-struct Unescape<'a>(&'a [u8]);
-
-impl std::io::Read for Unescape<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
-        let (byte, rest) = match self.0 {
-            [b'\\', b'\\', rest @ ..] => (b'\\', rest),
-            [] | [b'\\', ..] => return Ok(0),
-            [byte, rest @ ..] => (*byte, rest),
-        };
-        let Some(first) = buffer.first_mut() else {
-            return Ok(0);
-        };
-        (*first, self.0) = (byte, rest);
-        Ok(1)
-    }
 }
 
 /// Control records belong to their topic's owner and mean nothing in another topic.
