@@ -7,7 +7,7 @@ use clap::{Parser, ValueEnum};
 
 use crate::relay::Peers;
 
-/// Measures Osier against limits of the same machine in the same run.
+/// Measures Osier against baselines from the same machine and run.
 #[derive(Debug, Parser)]
 #[command(name = "bench")]
 pub(crate) struct Args {
@@ -26,7 +26,7 @@ pub(crate) struct Args {
     /// Figures of an earlier run to compare with.
     #[arg(long)]
     pub(crate) baseline: Option<PathBuf>,
-    /// End with an error when a row misses what it must reach.
+    /// Fail if a row misses its target.
     #[arg(long)]
     pub(crate) strict: bool,
     /// Another relay for the rows B1 to B7, as `name=ws://address`; it should be empty.
@@ -35,12 +35,11 @@ pub(crate) struct Args {
     /// Leave out the peer that was built from `tests/interop/rust`.
     #[arg(long)]
     pub(crate) alone: bool,
-    /// The other process of a row that needs two; started by the row itself.
+    /// Run as the server process of a row.
     #[arg(long, hide = true)]
     pub(crate) child: Option<String>,
 }
 
-/// A row of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Row {
     /// Cold join: archive to empty client, two processes.
@@ -49,32 +48,31 @@ pub(crate) enum Row {
     P2,
     /// Resume: the client lacks the last k.
     P3,
-    /// From last entry durable to the word in the application.
+    /// Latency from the last entry to the synced event.
     P4,
     /// The order index.
     P5,
     /// Restart after a kill.
     P7,
-    /// Relay: events are published.
+    /// Relay: publishing.
     B1,
     /// Relay: pages of 500.
     B2,
-    /// Relay: live events to many.
+    /// Relay: live fan-out.
     B3,
-    /// Relay: quiet connections.
+    /// Relay: idle connections.
     B4,
     /// Relay: counts.
     B5,
-    /// Relay: sets are compared.
+    /// Relay: NIP-77 reconciliation.
     B6,
-    /// Relay: live events beside subscriptions that come and go.
+    /// Relay: fan-out under subscription churn.
     B7,
-    /// A simulated swarm: what completion costs a node, in nodes.
+    /// Traffic per node in a simulated swarm.
     S1,
 }
 
 impl Args {
-    /// The rows to run, in order.
     pub(crate) fn rows(&self) -> Vec<Row> {
         if self.rows.is_empty() {
             Row::value_variants().to_vec()
@@ -83,12 +81,10 @@ impl Args {
         }
     }
 
-    /// The relays beside ours.
     pub(crate) fn peers(&self) -> Result<Peers> {
         Peers::new(&self.peer, self.alone)
     }
 
-    /// The sizes to run a row at.
     pub(crate) fn sizes(&self, default: &[u64]) -> Vec<u64> {
         if self.sizes.is_empty() {
             default.to_vec()

@@ -1,4 +1,4 @@
-//! The same history each time: many authors writing in turn, bodies of 300 bytes.
+//! A deterministic history, written round-robin by many authors.
 
 use bytes::Bytes;
 use osier_core::{
@@ -6,9 +6,7 @@ use osier_core::{
     Verified,
 };
 
-/// Bytes of each body.
 pub(crate) const BODY_BYTES: usize = 300;
-/// Entries in each batch that a builder gives.
 pub(crate) const BATCH: usize = 10_000;
 
 /// The ticket of the benchmark topic; its owner is author 0.
@@ -17,14 +15,12 @@ pub(crate) fn ticket() -> Ticket {
     Ticket::new(owner, TopicSecret::from_bytes([5; 32]), "bench").expect("a legal name")
 }
 
-/// The key of author `n`.
 pub(crate) fn secret(n: u64) -> NodeSecret {
     let mut bytes = [0x42; 32];
     bytes[..8].copy_from_slice(&n.to_le_bytes());
     NodeSecret::from_bytes(&bytes)
 }
 
-/// Writes history entry by entry; authors take turns.
 #[derive(Debug)]
 pub(crate) struct Writer {
     topic: TopicId,
@@ -42,7 +38,6 @@ impl Writer {
         }
     }
 
-    /// The next entry.
     pub(crate) fn entry(&mut self) -> Verified<Entry> {
         let count = self.authors.len() as u64;
         let at = usize::try_from(self.written % count).expect("fewer authors than memory");
@@ -64,7 +59,6 @@ impl Writer {
         entry
     }
 
-    /// The next entries.
     pub(crate) fn batch(&mut self, count: usize) -> Vec<Verified<Entry>> {
         (0..count).map(|_| self.entry()).collect()
     }

@@ -1,4 +1,4 @@
-//! Limits of this machine, measured in the same run: what a figure is a ratio of.
+//! Baselines: raw signature and redb performance, measured in the same run as each row.
 
 use std::{
     path::Path,
@@ -10,10 +10,9 @@ use anyhow::Result;
 use osier_core::{Entry, KeyCache, SignedEntry, Verified, authenticate};
 use redb::{Database, TableDefinition};
 
-/// Entries that the crypto limits are measured on.
 const SAMPLE: usize = 5_000;
 
-/// Entries per second that one core verifies one by one, keys decompressed.
+/// Entries per second on one core, verifying every signature.
 pub(crate) fn strict_verifications(entries: &[Verified<Entry>]) -> f64 {
     let signed: Vec<SignedEntry> = entries.iter().take(SAMPLE).map(parsed).collect();
     let count = signed.len();
@@ -25,7 +24,7 @@ pub(crate) fn strict_verifications(entries: &[Verified<Entry>]) -> f64 {
     count as f64 / start.elapsed().as_secs_f64()
 }
 
-/// Entries per second of one core by rule V, as one batch.
+/// Entries per second on one core, authenticating a batch through its hash links.
 pub(crate) fn rule_v(entries: &[Verified<Entry>]) -> f64 {
     let wire: Vec<_> = entries.iter().map(|entry| entry.to_wire()).collect();
     let count = wire.len();
@@ -52,8 +51,8 @@ const BY_HASH: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("by_hash
 const CHAIN: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("chain");
 const ORDER: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("order");
 
-/// Entries per second that redb takes as plain rows of the same sizes in the same number of
-/// tables, sorted in each batch, one durable commit a batch.
+/// Entries per second for plain redb: the store's row sizes and table count, sorted inserts, and
+/// one durable commit per batch.
 pub(crate) fn redb_rows(folder: &Path, batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
     let database = Database::create(folder.join("limit.redb"))?;
     let start = Instant::now();
@@ -68,8 +67,7 @@ pub(crate) fn redb_rows(folder: &Path, batches: &[Vec<Verified<Entry>>]) -> Resu
     Ok(entries as f64 / start.elapsed().as_secs_f64())
 }
 
-/// Seconds of each durable commit of one entry, as plain rows and with a pause after each;
-/// ascending. Whoever waits until something is on disk waits for as long.
+/// Sorted durations, in seconds, of paced single-entry commits: the floor for any durable write.
 pub(crate) fn commits(
     folder: &Path,
     entries: &[Verified<Entry>],

@@ -1,8 +1,7 @@
-//! Benchmarks: every figure is a ratio against a limit measured in the same run, and every row
-//! checks its own answer.
+//! The benchmarks of `docs/performance.md`: `cargo xtask bench [ROW...]`.
 //!
-//! `cargo xtask bench [ROW...]` runs the rows of `docs/performance.md` at several sizes, prints a
-//! table and how the cost grows, and can write JSON and compare with an earlier run.
+//! Each row runs at several sizes, checks its own result and is compared with a baseline from the
+//! same run.
 #![expect(clippy::print_stdout, reason = "the table is the product")]
 #![expect(clippy::print_stderr, reason = "progress goes beside the table")]
 #![expect(

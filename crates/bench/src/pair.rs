@@ -1,5 +1,4 @@
-//! Two real session machines over two real stores, without a network between: what a session
-//! costs in round trips, bytes and CPU, and nothing else.
+//! Runs a session between two real stores without a network, to count round trips, bytes and CPU.
 
 use std::{
     sync::Arc,
@@ -16,7 +15,6 @@ use osier_store::{Batch, Store};
 
 use crate::dataset::{secret, ticket};
 
-/// What one session cost.
 #[derive(Debug, Default)]
 pub(crate) struct Cost {
     pub(crate) mode: Option<Mode>,
@@ -25,21 +23,16 @@ pub(crate) struct Cost {
     pub(crate) bytes: u64,
     /// Bytes of frames that carry entries, both ways.
     pub(crate) entry_bytes: u64,
-    /// Time spent in the client's machine, without its disk.
+    /// Time in each session machine, excluding commits.
     pub(crate) client: Duration,
-    /// Time spent in the provider's machine, without its disk.
     pub(crate) provider: Duration,
-    /// Entries that the client received.
     pub(crate) received: u64,
-    /// From the first word to the client's verdict, disks included.
     pub(crate) total: Duration,
 }
 
-/// One end: its machine, its store, and what it has cost.
 struct End<'a> {
     session: Box<dyn Session + 'a>,
     store: &'a Store,
-    /// The client keeps tokens of its provider.
     is_client: bool,
     spent: Duration,
     ended: Option<ClientEnd>,
@@ -97,7 +90,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
             .map(|session| Box::new(session) as Box<dyn Session>)
             .map_err(|refuse| anyhow::anyhow!("refused: {refuse:?}"))
     })?;
-    // Uploads follow the verdict: both ends go on until neither has anything to say.
+    // Uploads follow the verdict, so continue until both ends are silent.
     let mut silent = 0;
     while silent < 2 {
         let to_client = provider_end.drain(&mut cost, now())?;
@@ -119,7 +112,6 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     }
 }
 
-/// Gives the client what the provider said; a round trip counts until the verdict.
 fn exchange(
     client: &mut End<'_>,
     messages: Vec<Message>,
@@ -159,7 +151,7 @@ impl<'a> End<'a> {
         self.spent += begun.elapsed();
     }
 
-    /// Everything that the machine has to say until it waits for the other end.
+    /// Steps the session until it waits for its peer.
     fn drain(&mut self, cost: &mut Cost, now: Instant) -> Result<Vec<Message>> {
         let mut messages = Vec::new();
         loop {
@@ -202,7 +194,6 @@ impl<'a> End<'a> {
         Ok(messages)
     }
 
-    /// Puts a batch on disk at once and says so.
     fn ingest(&mut self, ingest: osier_proto::Ingest, now: Instant) -> Result<()> {
         let mut batch = Batch::new();
         batch.extend(ingest.entries);

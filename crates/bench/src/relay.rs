@@ -1,4 +1,4 @@
-//! Relays under load: ours in a process of its own, and any other that is named by its URL.
+//! The relays under test, and a WebSocket client for them.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -18,50 +18,42 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungsten
 
 use crate::{process, report::Must};
 
-/// Marks the argument of the relay's process.
+/// Prefix of the `--child` argument that starts a relay.
 pub(crate) const CHILD: &str = "relay:";
 
-/// The binary of the peer that `tests/interop/rust` builds.
 const BUILDER: &str = "builder-relay";
 
-/// Keys that events are signed with.
 pub(crate) const AUTHORS: u8 = 200;
 
-/// No answer takes longer, or something is wrong.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// A relay that is measured.
 #[derive(Debug)]
 pub(crate) struct Target {
-    /// Its name in the table.
     pub(crate) name: String,
     url: String,
     started: Option<Started>,
     is_ours: bool,
 }
 
-/// A relay's process and folder; ended when dropped.
 #[derive(Debug)]
 struct Started {
     child: Child,
     _folder: tempfile::TempDir,
 }
 
-/// Which relays are measured beside ours.
+/// Other relays to compare with.
 #[derive(Debug)]
 pub(crate) struct Peers {
-    /// As `name=ws://address`.
+    /// Each as `name=ws://address`.
     named: Vec<String>,
-    /// The relay that `tests/interop/rust` builds, if it is to be started.
+    /// The relay from `tests/interop/rust`, if it is built and wanted.
     builder: Option<PathBuf>,
 }
 
 impl Peers {
-    /// Those that are named; and the one that we can start, if it was built and nobody says
-    /// `alone`.
     pub(crate) fn new(named: &[String], alone: bool) -> Result<Self> {
         let bench = std::env::current_exe()?;
-        // Built with the same profile: another would not be fair.
+        // Only a build with the same profile is a fair comparison.
         let profile = bench.parent().context("a binary lies in a folder")?;
         let name = profile.file_name().context("the folder of a profile")?;
         let target = profile.parent().context("the target folder")?;
@@ -82,7 +74,7 @@ impl Drop for Started {
 }
 
 impl Target {
-    /// Ours, empty, and the peers.
+    /// Starts an empty Osier relay, followed by the peers.
     pub(crate) fn all(peers: &Peers) -> Result<Vec<Self>> {
         let mut all = vec![Self::own()?];
         if let Some(path) = &peers.builder {
@@ -120,7 +112,6 @@ impl Target {
         Self::start("builder", command, folder, false)
     }
 
-    /// A process that says where it listens and serves until its standard input closes.
     fn start(
         name: &str,
         mut command: Command,
@@ -150,23 +141,22 @@ impl Target {
         })
     }
 
-    /// Whether it is Osier.
     pub(crate) fn is_ours(&self) -> bool {
         self.is_ours
     }
 
-    /// What a figure must reach: a peer's need reach nothing.
+    /// Thresholds apply only to Osier.
     pub(crate) fn must(&self, must: Must) -> Must {
         if self.is_ours { must } else { Must::BeShown }
     }
 
-    /// CPU time of the relay's process; none of one that was started by hand.
+    /// `None` for a relay that was started externally.
     pub(crate) fn cpu(&self) -> Option<Duration> {
         let started = self.started.as_ref()?;
         Some(process::cpu_time_of(&started.child.id().to_string()))
     }
 
-    /// Anonymous memory of the relay's process in bytes, as for [`Self::cpu`].
+    /// Anonymous memory in bytes, or `None` as for [`Self::cpu`].
     pub(crate) fn memory(&self) -> Option<u64> {
         let started = self.started.as_ref()?;
         Some(process::anonymous_bytes_of(&started.child.id().to_string()))
@@ -183,19 +173,17 @@ impl Target {
     }
 }
 
-/// A connection to a relay.
 #[derive(Debug)]
 pub(crate) struct Client(pub(crate) WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl Client {
-    /// Sends a frame.
     pub(crate) async fn say(&mut self, text: String) -> Result<()> {
         Ok(self.0.send(Message::text(text)).await?)
     }
 
     /// The next text frame.
     pub(crate) async fn next(&mut self) -> Result<Message> {
-        // Pings of the relay are no answer.
+        // Pings do not reset the timeout.
         let text = async {
             loop {
                 let frame = self.0.next().await;
@@ -209,7 +197,7 @@ impl Client {
         text.context("the relay has said nothing for a minute")?
     }
 
-    /// The next frame that starts so; others are passed over.
+    /// Skips to the next frame with the given prefix.
     pub(crate) async fn until(&mut self, start: &str) -> Result<Message> {
         loop {
             let frame = self.next().await?;
@@ -220,13 +208,12 @@ impl Client {
     }
 }
 
-/// Signed notes of 200 authors in turn, one second apart, the last one now; their contents begin
-/// with their number.
+/// Numbered notes, one second apart and ending now, signed round-robin.
 pub(crate) fn notes(count: u64) -> Vec<Event> {
     notes_of(count, 0..count)
 }
 
-/// Some of so many notes, by their numbers.
+/// A slice of [`notes`].
 pub(crate) fn notes_of(count: u64, part: Range<u64>) -> Vec<Event> {
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -239,7 +226,7 @@ pub(crate) fn notes_of(count: u64, part: Range<u64>) -> Vec<Event> {
     part.map(note).collect()
 }
 
-/// The relay's process: serves until its standard input closes.
+/// Serves a relay until standard input closes.
 pub(crate) fn child(folder: &str) -> Result<()> {
     Runtime::new()?.block_on(async {
         let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));

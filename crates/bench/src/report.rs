@@ -1,16 +1,14 @@
-//! The table: what was measured, against what, and whether that is enough.
+//! Collects measurements, prints them and checks their thresholds.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
-/// What a figure must reach.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Must {
     AtLeast(f64),
     AtMost(f64),
-    /// Nothing: it is there to be seen.
     BeShown,
 }
 
@@ -47,7 +45,6 @@ struct Saved {
     figures: BTreeMap<String, f64>,
 }
 
-/// Everything measured in one run.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     lines: Vec<Line>,
@@ -58,7 +55,6 @@ impl Report {
         Self::default()
     }
 
-    /// Adds a figure and shows it at once on standard error: rows take minutes.
     pub(crate) fn figure(
         &mut self,
         row: &'static str,
@@ -103,7 +99,7 @@ impl Report {
         self.print_growth();
     }
 
-    /// How each figure grows with size: the exponent of a power law through first and last size.
+    /// Prints the exponent of a power law through each figure's first and last size.
     fn print_growth(&self) {
         let mut series: BTreeMap<(&str, &str), Vec<(f64, f64)>> = BTreeMap::new();
         for line in &self.lines {
@@ -153,8 +149,6 @@ impl Report {
         Ok(())
     }
 
-    /// # Errors
-    /// When `strict` and a figure misses its bound.
     pub(crate) fn verdict(&self, strict: bool) -> Result<()> {
         let missed = self
             .lines
@@ -168,7 +162,7 @@ impl Report {
     }
 }
 
-/// Four significant digits are more than a shared machine can honestly give.
+/// Rounds to four significant digits.
 fn number(value: f64) -> String {
     if value == 0.0 {
         return "0".to_owned();

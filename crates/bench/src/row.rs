@@ -1,4 +1,4 @@
-//! The rows of the table, one file a row.
+//! The benchmark rows.
 
 pub(crate) mod p1;
 mod p2;
@@ -22,10 +22,6 @@ use crate::{
 };
 
 impl Row {
-    /// Measures the row at each of its sizes.
-    ///
-    /// # Errors
-    /// When it cannot be measured, or its answer is wrong.
     pub(crate) fn run(self, args: &Args, report: &mut Report) -> Result<()> {
         match self {
             Self::P1 => p1::run(&args.sizes(&[20_000, 200_000, 1_000_000]), report),
@@ -46,13 +42,12 @@ impl Row {
     }
 }
 
-/// A new store in a folder; `n` tells stores of one row apart.
+/// Creates store number `n` in `folder`.
 pub(crate) fn store(folder: &Path, n: u8) -> Result<Store> {
     let path = folder.join(format!("store-{n}.redb"));
     Ok(Store::open(&path, StoreId::from_bytes([n; 16]))?)
 }
 
-/// Stores entries in one transaction.
 pub(crate) fn put(store: &Store, entries: Vec<Verified<Entry>>) -> Result<()> {
     let mut batch = Batch::new();
     batch.extend(entries);

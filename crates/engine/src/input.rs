@@ -1,4 +1,4 @@
-//! What reaches the engine: commands, peers, sessions, the disk.
+//! Inputs to the engine: commands and events from peers, sessions and the disk.
 
 use bytes::Bytes;
 use osier_core::{
@@ -10,129 +10,120 @@ use osier_proto::{
     ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, StorePoint, Summary, Token,
 };
 
-/// Names a command whose answer comes later as [`crate::Output::Reply`].
+/// Matches a command with its [`crate::Output::Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommandId(pub u64);
 
-/// Names a session on this node, client's or provider's, before and after it has a wire name.
+/// The local id of a session. Unlike the wire id, it exists before the session is granted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionKey(pub u64);
 
-/// Names a group of rows handed to the disk.
+/// Matches a commit with its [`Input::Durable`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BatchId(pub u64);
 
-/// Names a stream on which a peer has asked for a session; the driver's number.
+/// The driver's id for an incoming session request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AskId(pub u64);
 
-/// Everything that can happen to a node.
 #[derive(Debug)]
 pub enum Input {
-    /// Take part in a topic: at start for each stored one, later when joined or made. One that was
-    /// closed must not be opened again before what it had on its way to disk is there.
+    /// Opens a topic. A closed topic must not be reopened until its pending commits are durable.
     Open(Box<TopicSetup>),
-    /// Stop taking part. Stored history stays.
+    /// Closes a topic and keeps its history.
     Close { topic: TopicId },
-    /// Write entries under the node's key. Answered when they are durable.
+    /// Writes entries under the node's key. Answered once they are durable.
     Publish {
         command: CommandId,
         topic: TopicId,
         kind: Kind,
-        /// One list of items for each entry, in order.
+        /// The items of each entry.
         entries: Vec<Vec<Bytes>>,
     },
-    /// Pass an ephemeral item on to who listens now (`GOS-10`).
+    /// Sends an ephemeral item to current listeners (`GOS-10`).
     PassOn {
         command: CommandId,
         topic: TopicId,
         kind: Kind,
         item: Bytes,
     },
-    /// Change the node's own trust list. Durable before it is answered.
+    /// Edits the node's trust list. Answered once durable.
     Trust {
         command: CommandId,
         topic: TopicId,
         node: NodeId,
-        /// Rank and role, or none to take the node off the list.
+        /// `None` distrusts the node.
         entry: Option<(Rank, Role)>,
     },
     /// Choose the completion rule of a topic.
     SetRule { topic: TopicId, rule: Rule },
-    /// A gossip neighbour of a topic has come or gone.
+    /// A gossip neighbour connected or disconnected.
     Neighbor {
         topic: TopicId,
         peer: NodeId,
         up: bool,
     },
-    /// A connection for sessions has closed; every session on it has ended or will say so.
+    /// A connection closed. Each of its sessions reports its own end.
     PeerLost { peer: NodeId },
-    /// A member of a topic was reached at this address, whichever side dialled.
+    /// A member is reachable at this address, whichever side dialled.
     Reached {
         topic: TopicId,
         peer: NodeId,
         address: String,
     },
-    /// Bytes from the topic's gossip.
     Gossip {
         topic: TopicId,
-        /// As sent; not verified.
+        /// Not yet verified.
         bytes: Bytes,
     },
     /// Gossip of this topic has dropped messages.
     GossipLagged { topic: TopicId },
-    /// A peer asks for a session.
+    /// A peer requests a session.
     SessionAsked {
         ask: AskId,
-        /// Who, as the connection has proven.
+        /// Authenticated by the connection.
         peer: NodeId,
-        /// Bytes exported from the connection's key exchange, the same at both ends.
+        /// The connection's channel binding, equal at both ends.
         binding: [u8; 32],
         hello: Box<Hello>,
     },
-    /// Something came of a session that this node opened or granted.
     Session {
         key: SessionKey,
         event: SessionEvent,
     },
-    /// A batch is on disk, or could not be put there.
+    /// A commit succeeded or failed.
     Durable {
         batch: BatchId,
         result: Result<Vec<TopicReport>, DiskError>,
     },
-    /// A ring has dropped more of what it does not keep, after the commits that were answered.
+    /// A ring pruned more entries after its last reported commit.
     Pruned(RingReport),
-    /// Who has forked in a topic, whenever that has changed.
+    /// The set of forked authors changed.
     Forks { topic: TopicId, forks: Forks },
-    /// A check has found that entries of a topic may be lost: this node does not have everything any
-    /// more.
+    /// An integrity check found possible data loss, so the node is no longer complete.
     LossFound { topic: TopicId },
-    /// A person declares that what this node holds of a topic is all there is: whoever held more is
-    /// gone for good. Durable before it is answered.
+    /// The operator declares the local history complete, because any node that held more is gone.
+    /// Answered once durable.
     DeclareComplete { command: CommandId, topic: TopicId },
-    /// The node stops: no session begins any more, and nobody is blamed for those that end.
+    /// Shutdown has begun: no new sessions, and no peer is blamed for those that end.
     Stop,
-    /// Nothing but time has passed.
+    /// A deadline may have passed.
     Tick,
 }
 
-/// What a topic starts from: its record and O(1) readings of its store.
+/// A topic's initial state, read from the store in constant time.
 #[derive(Debug, Clone)]
 pub struct TopicSetup {
     pub ticket: Ticket,
-    /// In what role this node takes part.
     pub role: Role,
-    /// When history counts as complete.
     pub rule: Rule,
-    /// The node's own trust list: rank and role, or none for a node that is distrusted.
+    /// The node's trust list. `None` marks a distrusted node.
     pub trust: Vec<(NodeId, Option<(Rank, Role)>)>,
     /// Tokens of last sessions, by provider.
     pub tokens: Vec<(NodeId, Token)>,
-    /// What the owner has said, as far as this node knows (`ENT-33`).
+    /// The owner's control records known so far (`ENT-33`).
     pub words: AccessList,
-    /// What the store holds.
     pub summary: Summary,
-    /// Where the log stands.
     pub point: StorePoint,
     pub holes: u64,
     /// The newest entry held, in range order.
@@ -143,38 +134,34 @@ pub struct TopicSetup {
     pub forks: Forks,
 }
 
-/// What a session tells the engine.
 #[derive(Debug)]
 pub enum SessionEvent {
-    /// The provider has granted it.
+    /// The provider granted the session.
     Started {
-        /// The provider's name for it.
         session: SessionId,
-        /// How the difference is found.
         mode: Mode,
-        /// What the provider holds.
+        /// The provider's snapshot.
         summary: Summary,
-        /// The provider's own word on its role: shown, never trusted.
+        /// The role that the provider claims: displayed, never trusted.
         role: Role,
-        /// The provider could not serve the token that was shown.
+        /// The provider could not resume from our token.
         token_unserviceable: bool,
     },
-    /// It is moving.
     Progress {
         /// Entries received so far.
         received: u64,
         /// Entries expected in all, once known.
         expected: Option<u64>,
     },
-    /// Authentic entries to store.
+    /// Authenticated entries to store.
     Ingest {
-        /// The session's number for them, answered by [`crate::Output::SessionDurable`].
+        /// Echoed by [`crate::Output::SessionDurable`].
         batch: u64,
         entries: Vec<Verified<Entry>>,
-        /// A token to store with them.
+        /// Stored atomically with the entries.
         token: Option<Token>,
     },
-    /// The other side knows of these nodes of the topic.
+    /// Other members that the peer knows.
     Peers(Vec<PeerAddress>),
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
@@ -184,43 +171,37 @@ pub enum SessionEvent {
     Unreachable { cause: String },
 }
 
-/// What one batch did to one topic.
+/// The effect of one commit, and the topic's state after it.
 #[derive(Debug, Clone)]
 pub struct TopicReport {
     pub topic: TopicId,
-    /// Entries that were new, in log order, with the places that they got.
+    /// New entries, in log order.
     pub appended: Vec<(Lsn, EntryHash)>,
-    /// How many of the new ones opened a hole: a `prev` or `dep` that is not held (`STO-2`).
+    /// New entries with a missing `prev` or `dep` (`STO-2`).
     pub holes_opened: u64,
-    /// Authors found to have forked.
     pub forked: Vec<ForkProof>,
-    /// The topic's state after it.
     pub summary: Summary,
-    /// The last place in its log.
     pub last: Lsn,
-    /// Number of holes after it.
     pub holes: u64,
-    /// Entries of the batch that do not count in this granted topic, or not yet (`ENT-40`).
+    /// Entries whose authors lack write access, at least for now (`ENT-40`).
     pub withheld: Vec<EntryHash>,
-    /// Entries that were held and that a revocation has cut off.
+    /// Entries removed by a revocation.
     pub removed: Vec<EntryHash>,
-    /// The owner has spoken of an author, and entries that might count now were dropped before.
+    /// An author's access changed, and entries that may now be valid were dropped earlier.
     pub missed: bool,
 }
 
-/// What a ring holds after it has dropped some of its history.
+/// A ring's state after pruning.
 #[derive(Debug, Clone, Copy)]
 pub struct RingReport {
     pub topic: TopicId,
-    /// The topic's state after it.
     pub summary: Summary,
-    /// The last place in its log: as the last commit before it has left it.
+    /// The end of the log as of the preceding commit.
     pub last: Lsn,
-    /// Number of holes after it.
     pub holes: u64,
 }
 
-/// A batch that is not on disk. Nothing of it has been acknowledged.
+/// A failed commit. None of it was acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct DiskError(pub String);

@@ -1,4 +1,4 @@
-//! Hostile authors: signers whose messages reach the swarm, not nodes.
+//! Hostile authors. They are not nodes: they only inject signed gossip.
 
 use osier_core::{
     EntryHash, NodeId, SignedEntry, TopicId, WireEntry,
@@ -12,28 +12,26 @@ use crate::{
     swarm::Knobs,
 };
 
-/// A hostile author: not a node, but a signer whose messages reach the swarm.
 #[derive(Debug)]
 pub(crate) struct Author {
     topic: TopicId,
     kind: Hostility,
     chain: Chain,
-    /// The same chain one entry ago: what a fork continues.
+    /// The chain as it was one entry ago, where a fork branches off.
     before: Chain,
     sequence: u64,
     key: u64,
 }
 
-/// What a hostile author does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hostility {
     /// Signs two entries at one position.
     Forks,
-    /// Signs badly and links to it well.
+    /// Follows a badly signed entry with a valid one that links to it.
     SignsBadly,
-    /// Names entries that never existed.
+    /// Depends on entries that never existed.
     Invents,
-    /// Has a clock far in the future.
+    /// Uses extreme timestamps.
     ComesFromTheFuture,
 }
 
@@ -50,12 +48,10 @@ impl Author {
         }
     }
 
-    /// Who signs.
     pub(crate) fn id(&self) -> NodeId {
         secret(self.key).node_id()
     }
 
-    /// The author's next messages.
     pub(crate) fn act(&mut self, dice: &mut Dice) -> Vec<Rumour> {
         let body = dice.bytes::<8>();
         let entries = match self.kind {
@@ -77,7 +73,7 @@ impl Author {
             .collect()
     }
 
-    /// An entry that is badly signed, and that nothing will ever link to.
+    /// A badly signed entry that no later entry authenticates.
     pub(crate) fn orphan(&mut self) -> Rumour {
         let bad = with_bad_signature(self.chain.signed(b"orphan"));
         self.gossip(bad.trust_stored().to_wire())
@@ -111,7 +107,6 @@ impl Author {
     }
 }
 
-/// The hostile authors of a run.
 pub(crate) fn hostile_authors(knobs: &Knobs, topics: &[TopicId]) -> Vec<Author> {
     let kinds = [
         (knobs.forkers, Hostility::Forks),

@@ -1,6 +1,6 @@
-//! Checkers: they know what the world did and hold every node's words against it.
+//! Checkers compare what nodes report with an independent record of what happened.
 //!
-//! `safety` is asked at every step, `liveness` and `agreement` once the faults have stopped.
+//! `liveness` and `agreement` apply once the faults have stopped, all others at every step.
 
 pub(crate) mod agreement;
 mod doubt;
@@ -30,16 +30,14 @@ use crate::{
     swarm::Knobs,
 };
 
-/// What must never happen has happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// When, in virtual time.
     pub at: Time,
     pub what: String,
 }
 
 impl Violation {
-    /// What kind of violation it is: its text without names and numbers.
+    /// The message without ids and numbers, so that shrinking can recognise the same failure.
     pub fn kind(&self) -> String {
         let words = self.what.split(|c: char| !c.is_ascii_alphabetic());
         let words = words.filter(|word| word.len() > 2 && !word.starts_with("Node"));
@@ -47,17 +45,17 @@ impl Violation {
     }
 }
 
-/// Everything that a node's disk has ever taken of a topic, noted beside the store.
+/// Everything a node ever stored in one topic, recorded independently of its store.
 #[derive(Debug, Default)]
 pub(crate) struct Holdings {
     log: Vec<(EntryHash, OrderKey)>,
     at: BTreeMap<EntryHash, Lsn>,
-    /// Below it a ring may have dropped entries.
+    /// A ring may have pruned entries below this key.
     floor: Option<OrderKey>,
     last: Lsn,
 }
 
-/// What a provider's snapshot held when a session was granted.
+/// A prefix of a provider's log, such as the snapshot of a session.
 #[derive(Debug, Clone, Copy)]
 struct Vouch {
     provider: NodeIndex,
@@ -67,20 +65,18 @@ struct Vouch {
     floor: Option<OrderKey>,
 }
 
-/// All checkers of one run.
 #[derive(Debug)]
 pub struct Checks {
     violation: Option<Violation>,
     lies: Vec<Option<Lie>>,
     outsiders: Vec<bool>,
     history: History,
-    /// Granted topics with their owners.
+    /// The owner of each granted topic.
     owners: BTreeMap<TopicId, NodeId>,
-    /// The owners' words that each node has on its disk.
     words: BTreeMap<(NodeIndex, TopicId), Words>,
-    /// Every entry that some node was given to store.
+    /// Every entry that any node tried to commit.
     known: BTreeMap<EntryHash, Known>,
-    /// Entries that a revocation has cut off somewhere.
+    /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,
     disks: Vec<u32>,
@@ -88,26 +84,25 @@ pub struct Checks {
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
     acknowledged: BTreeMap<(NodeIndex, TopicId), BTreeSet<EntryHash>>,
     watches: BTreeMap<(NodeIndex, TopicId), Watch>,
-    /// Every event of every node, for scenarios.
     pub(crate) told: Vec<(Time, NodeIndex, TopicId, SyncEvent)>,
-    /// Sessions that ended as drained, and others.
+    /// Client sessions, by outcome.
     pub(crate) drained: u64,
     pub(crate) undrained: u64,
     slack: Time,
     has_bad_signers: bool,
 }
 
-/// What one application has been told of one topic in one life of its node.
+/// Checks the event stream of one topic during one run of a node.
 #[derive(Debug, Default)]
 pub(crate) struct Watch {
-    /// The last place in the log that it was shown.
+    /// The last log position delivered.
     shown: Lsn,
-    /// Sessions that have begun and not ended, with the entries received.
+    /// Open sessions and the number of entries each has received.
     begun: BTreeMap<SessionId, u64>,
     ended: BTreeSet<SessionId>,
-    /// When it must have been told something; none while nothing is awaited.
+    /// Deadline for the next event, while the application is waiting.
     due: Option<Time>,
-    /// The latest that `due` may move to without a word that answers.
+    /// Opening further sessions cannot extend `due` beyond this.
     due_max: Time,
     forked: BTreeSet<NodeId>,
     failed: bool,
@@ -148,12 +143,11 @@ impl Checks {
         self.disks.push(0);
     }
 
-    /// Notes a violation; the first one stands.
+    /// Records a violation. Only the first is kept.
     pub(crate) fn fail(&mut self, at: Time, what: String) {
         self.violation.get_or_insert(Violation { at, what });
     }
 
-    /// The first violation.
     pub(crate) fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
@@ -162,13 +156,12 @@ impl Checks {
         self.lies[node].is_some()
     }
 
-    /// Whether a node's disk has taken an entry.
     pub(crate) fn has(&self, node: NodeIndex, topic: TopicId, hash: &EntryHash) -> bool {
         let holdings = self.holdings.get(&(node, topic));
         holdings.is_some_and(|holdings| holdings.at.contains_key(hash))
     }
 
-    /// Entries that a node's disk holds of a topic: what a ring dropped is left out.
+    /// The entries a node holds now, excluding pruned and revoked ones.
     pub(crate) fn held(&self, node: NodeIndex, topic: TopicId) -> BTreeSet<(OrderKey, EntryHash)> {
         let Some(holdings) = self.holdings.get(&(node, topic)) else {
             return BTreeSet::new();
@@ -181,7 +174,6 @@ impl Checks {
         held.map(|(hash, key)| (*key, *hash)).collect()
     }
 
-    /// The newest entry that a node holds, in range order.
     pub(crate) fn newest(&self, node: NodeIndex, topic: TopicId) -> Option<OrderKey> {
         let holdings = self.holdings.get(&(node, topic))?;
         let held = holdings
@@ -191,19 +183,18 @@ impl Checks {
         held.map(|(_, key)| *key).max()
     }
 
-    /// Where a node's ring begins.
     pub(crate) fn floor(&self, node: NodeIndex, topic: TopicId) -> Option<OrderKey> {
         self.holdings.get(&(node, topic))?.floor
     }
 
-    /// How many entries a node's disk has taken of a topic.
+    /// How many entries a node ever stored, including those removed since.
     pub(crate) fn taken(&self, node: NodeIndex, topic: TopicId) -> usize {
         self.holdings
             .get(&(node, topic))
             .map_or(0, |holdings| holdings.log.len())
     }
 
-    /// A provider session has taken its snapshot.
+    /// Records the snapshot that a provider session serves.
     pub(crate) fn granted(&mut self, provider: NodeIndex, topic: TopicId, session: SessionId) {
         let holdings = self.holdings.get(&(provider, topic));
         let vouch = Vouch {
@@ -216,24 +207,21 @@ impl Checks {
         self.vouches.insert(session, vouch);
     }
 
-    /// Whether a node has ever lost its disk.
     pub(crate) fn has_lost_disk(&self, node: NodeIndex) -> bool {
         self.disks[node] > 0
     }
 
-    /// A node has lost its disk.
     pub(crate) fn wiped(&mut self, node: NodeIndex) {
         self.disks[node] += 1;
         self.history.wiped(node);
         self.holdings.retain(|(of, _), _| *of != node);
         self.acknowledged.retain(|(of, _), _| *of != node);
         self.words.retain(|(of, _), _| *of != node);
-        // What its snapshots held is not known any more.
+        // Its snapshots point into the log that was just discarded.
         self.vouches.retain(|_, vouch| vouch.provider != node);
     }
 }
 
-/// Who takes part in a session that ends.
 pub(crate) fn marker_parties(node: NodeIndex, id: NodeId, peer: NodeId) -> Parties {
     Parties { node, id, peer }
 }

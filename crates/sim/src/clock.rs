@@ -1,4 +1,4 @@
-//! Clocks: the world's virtual time, and what each node takes for the time.
+//! Virtual time, and each node's skewed view of it.
 
 use osier_core::{Instant, Timestamp};
 use osier_engine::Now;
@@ -6,17 +6,15 @@ use osier_engine::Now;
 /// Nanoseconds of virtual time since the world began.
 pub type Time = u64;
 
-/// A millisecond of virtual time.
 pub const MS: Time = 1_000_000;
 
-/// A second of virtual time.
 pub const SEC: Time = 1_000 * MS;
 
-/// The wall clock at the world's beginning, in milliseconds of the Unix epoch.
+/// Unix time at the start of a run.
 const WALL_START_MS: i64 = 1_700_000_000_000;
 
-/// One node's clocks. The monotonic one starts with the process and runs a little fast or slow;
-/// the wall clock is off by seconds or hours and may jump either way.
+/// One node's clocks. The monotonic clock starts at boot and drifts. The wall clock has an offset
+/// and can jump either way.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     booted: Time,
@@ -26,7 +24,6 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// The clocks of a process that starts now.
     pub fn new(booted: Time, drift_ppm: i64, wall_off_ms: i64) -> Self {
         assert!(drift_ppm.abs() < 100_000, "a clock is at most a tenth off");
         Self {
@@ -36,7 +33,6 @@ impl Clock {
         }
     }
 
-    /// What the node reads now.
     pub fn read(&self, now: Time) -> Now {
         let run = i128::from(now - self.booted);
         let at = run + run * i128::from(self.drift_ppm) / 1_000_000;
@@ -48,7 +44,7 @@ impl Clock {
         }
     }
 
-    /// When the node's monotonic clock reads `at`, or a moment after.
+    /// The virtual time at which the monotonic clock reaches `at`, rounded up.
     pub fn when(&self, at: Instant) -> Time {
         let local = i128::from(at.as_nanos());
         let run = local * 1_000_000 / i128::from(1_000_000 + self.drift_ppm) + 1;
@@ -56,12 +52,10 @@ impl Clock {
             .saturating_add(u64::try_from(run).unwrap_or(u64::MAX))
     }
 
-    /// Moves the wall clock.
     pub fn jump_wall(&mut self, by_ms: i64) {
         self.wall_off_ms = self.wall_off_ms.saturating_add(by_ms);
     }
 
-    /// The same machine after a restart: the monotonic clock starts afresh.
     #[must_use]
     pub fn rebooted(&self, now: Time) -> Self {
         Self {

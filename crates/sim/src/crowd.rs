@@ -1,10 +1,7 @@
-//! A crowd: thousands of light nodes of one topic, a network that delays and loses nothing, and a
-//! swarm.
+//! Measures load and traffic with thousands of nodes in one topic.
 //!
-//! [`World`](crate::World) asks whether all is well when things go wrong, with a dozen nodes. A
-//! crowd asks what things cost when there are many: how often a provider is asked, how many
-//! sessions it serves at once, how long the last one waits, how many bytes a node hears. Nodes are
-//! engines and machines that ship (`lean`); disks write at once.
+//! Unlike [`World`](crate::World), a crowd has no faults except restarts. It runs real engines and
+//! sessions on in-memory stores, over a network that only adds latency.
 
 mod carry;
 mod cost;
@@ -36,54 +33,44 @@ use crate::{
     lean::{Lean, LeanSpec, instant},
 };
 
-/// Delay of a message, one way: from this to twice this.
+/// One-way latency is between this and twice this.
 const DELAY: Time = 20 * MS;
 
-/// Time for a dial; as in the node.
 const DIAL_WITHIN: Time = 5 * SEC;
 
-/// Time between two tries of one dial.
 const DIAL_STEP: Time = 500 * MS;
 
-/// Lateness of a word that is no fault: nothing here takes time but messages.
+/// Tolerance on event deadlines.
 const SLACK: Time = SEC;
 
-/// What a crowd is made of.
 #[derive(Debug, Clone)]
 pub struct CrowdSpec {
-    /// All draws follow from it.
     pub seed: u64,
-    /// Archives; the first owns the topic. Everybody trusts them all.
+    /// The first archive owns the topic. Every node trusts all archives.
     pub archives: usize,
-    /// Nodes that are none.
     pub clients: usize,
-    /// Entries that archives hold at first.
+    /// Entries that each archive starts with.
     pub entries: usize,
-    /// Whether the clients hold them, too.
+    /// Whether clients start with those entries too.
     pub equal: bool,
-    /// Whether there is a swarm; without one only sessions bring anything.
+    /// Whether nodes gossip.
     pub swarm: bool,
 }
 
-/// One thing that will happen.
 #[derive(Debug)]
 enum Event {
-    /// A node wants to be called.
     Wake(NodeIndex, u32),
-    /// A dial has come to its end, this long after it began.
+    /// A connection attempt, with the time spent dialing so far.
     Dialed(NodeIndex, u32, Box<OpenSession>, Time),
-    /// A message of a stream arrives at one of its ends.
+    /// A message arrives at one end of a stream.
     Arrive(u64, usize, Box<Message>),
-    /// A stream ends for one of its ends.
     Fin(u64, usize),
-    /// A node learns that the connection with another is gone.
+    /// The first node notices that its connection to the second is gone.
     Lost(NodeIndex, NodeIndex),
-    /// Gossip goes one hop.
     Hop(Hop),
     Start(NodeIndex),
 }
 
-/// An event in the queue: by time, then by the order in which it was put in.
 #[derive(Debug)]
 struct Planned(Time, u64, Event);
 
@@ -107,38 +94,34 @@ impl Ord for Planned {
     }
 }
 
-/// One end of a stream: whose, in which of its lives, and the session when there is one.
+/// One end of a stream.
 #[derive(Debug, Clone, Copy)]
 struct Seat {
     node: NodeIndex,
     life: u32,
     key: Option<SessionKey>,
-    /// When the last message to it arrives: streams keep their order.
+    /// Arrival time of the last message, to keep the stream in order.
     last: Time,
 }
 
-/// One node and what the crowd knows of it.
 #[derive(Debug)]
 struct Member {
     spec: LeanSpec,
     source: Arc<MemorySource>,
-    /// None until its first start.
+    /// `None` until the first start.
     lean: Option<Lean>,
     up: bool,
     life: u32,
-    /// When its next wake-up is planned.
     wake: Option<Time>,
     watch: Watch,
-    /// When its application was last told that it is synced.
     synced: Option<Time>,
-    /// Sessions begun as client in this life.
+    /// Client sessions since the last start.
     begun: u64,
     connected: BTreeSet<NodeIndex>,
     dials: BTreeSet<SessionKey>,
     streams: BTreeMap<SessionKey, (u64, usize)>,
 }
 
-/// A crowd.
 #[derive(Debug)]
 pub struct Crowd {
     spec: CrowdSpec,
@@ -157,10 +140,7 @@ pub struct Crowd {
 }
 
 impl Crowd {
-    /// A crowd in which nobody runs yet.
-    ///
-    /// # Panics
-    /// Without an archive.
+    /// Creates the nodes without starting them.
     pub fn new(spec: CrowdSpec) -> Self {
         assert!(spec.archives > 0, "somebody owns the topic");
         let secret = TopicSecret::from_bytes([4; 32]);
@@ -192,7 +172,6 @@ impl Crowd {
         crowd
     }
 
-    /// Adds a node that does not run yet.
     pub fn add_client(&mut self) -> NodeIndex {
         self.add(Role::Peer, false)
     }
@@ -235,48 +214,40 @@ impl Crowd {
         index
     }
 
-    /// The virtual time.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// What was counted so far.
     pub fn figures(&self) -> &Figures {
         &self.figures
     }
 
-    /// Begins to count afresh.
     pub fn count_afresh(&mut self) {
         self.figures.forget();
     }
 
-    /// When a node was last told that it is synced, if that still stands.
     pub fn synced_at(&self, node: NodeIndex) -> Option<Time> {
         self.members[node].synced
     }
 
-    /// Sessions that a node has begun as client in its present life.
     pub fn sessions_of(&self, node: NodeIndex) -> u64 {
         self.members[node].begun
     }
 
-    /// How many nodes run and are not synced.
+    /// The number of running nodes that are not synced.
     pub fn unsynced(&self) -> usize {
         let running = self.members.iter().filter(|member| member.up);
         running.filter(|member| member.synced.is_none()).count()
     }
 
-    /// Nodes, archives first.
     pub fn len(&self) -> usize {
         self.members.len()
     }
 
-    /// Whether there is nobody.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
 
-    /// Plans the start of a node.
     pub fn start_at(&mut self, node: NodeIndex, at: Time) {
         self.plan(at, Event::Start(node));
     }
@@ -298,7 +269,7 @@ impl Crowd {
         self.carry(node);
     }
 
-    /// Stops a node in order: its peers learn within a round trip that its connections are gone.
+    /// Stops a node gracefully: its peers notice within a round trip.
     pub fn stop(&mut self, node: NodeIndex) {
         let member = &mut self.members[node];
         member.up = false;
@@ -320,7 +291,6 @@ impl Crowd {
         }
     }
 
-    /// A node writes an entry of so many bytes.
     pub fn publish(&mut self, node: NodeIndex, bytes: usize) {
         let input = osier_engine::Input::Publish {
             command: osier_engine::CommandId(self.next),
@@ -332,10 +302,7 @@ impl Crowd {
         self.tell(node, input);
     }
 
-    /// Lets time pass.
-    ///
-    /// # Panics
-    /// If an application waits past its deadline without a word, or a session has not its one end.
+    /// Panics if a node misses an event deadline or a session does not end exactly once.
     pub fn run_until(&mut self, until: Time) {
         while self.queue.peek().is_some_and(|next| next.0.0 <= until) {
             let Some(Reverse(Planned(at, _, event))) = self.queue.pop() else {
@@ -351,7 +318,7 @@ impl Crowd {
         self.look(until);
     }
 
-    /// Nobody waits past its deadline (`POL-17`).
+    /// No application waits past its deadline (`POL-17`).
     fn look(&mut self, at: Time) {
         self.looked = at;
         let late = self.members.iter().position(|member| {
@@ -365,7 +332,6 @@ impl Crowd {
         );
     }
 
-    /// Lets so much time pass.
     pub fn run_for(&mut self, span: Time) {
         self.run_until(self.now + span);
     }

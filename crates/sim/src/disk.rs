@@ -1,6 +1,5 @@
-//! A node's disk: what waits is merged into one transaction, as by the node's disk thread; time
-//! passes between a commit and its being durable, and again until the engine knows. A crash in
-//! between loses what was not durable.
+//! A node's disk. Queued commits are merged into one transaction, as in the real node. Both the
+//! write and its report to the engine take time, so a crash can fall before or between them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -19,29 +18,26 @@ use osier_store::{
 
 use crate::{clock::Time, relay};
 
-/// Pages that a store keeps in memory: far more than a run writes.
+/// Far more than a run writes.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
-/// Commits that go into one transaction at most; the node merges by size, too.
+/// Commits per transaction. The real node also limits their size.
 const MERGE_MAX: usize = 256;
 
-/// What came of each commit of a transaction.
 pub(crate) type Outcomes = Vec<(BatchId, Result<Vec<TopicReport>, DiskError>)>;
 
-/// What a crash leaves.
+/// The state that survives a crash.
 #[derive(Debug)]
 pub(crate) struct Vault {
     pub(crate) store: Store,
-    /// The event index in the same file, if the node is a relay.
+    /// Present if the node is a relay.
     pub(crate) index: Option<EventIndex>,
     image: SimDisk,
-    /// A copy from earlier.
     backup: Option<SimDisk>,
-    /// The node's own trust list by topic.
+    /// Edits to the node's trust list.
     pub(crate) trust: BTreeMap<(TopicId, NodeId), Option<(Rank, Role)>>,
 }
 
-/// Writes on their way.
 #[derive(Debug, Default)]
 pub(crate) struct Disk {
     waiting: VecDeque<Commit>,
@@ -49,12 +45,11 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
-    /// Puts a commit behind those that wait.
     pub(crate) fn push(&mut self, commit: Commit) {
         self.waiting.push_back(commit);
     }
 
-    /// Starts the next transaction; false when one is under way or nothing waits.
+    /// Starts the next transaction, unless one is in progress or the queue is empty.
     pub(crate) fn start(&mut self) -> bool {
         if !self.writing.is_empty() || self.waiting.is_empty() {
             return false;
@@ -64,19 +59,16 @@ impl Disk {
         true
     }
 
-    /// The transaction under way is over.
     pub(crate) fn finish(&mut self) -> Vec<Commit> {
         std::mem::take(&mut self.writing)
     }
 
-    /// Commits that wait or are under way.
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.writing.len()
     }
 }
 
 impl Vault {
-    /// An empty disk.
     pub(crate) fn new(id: StoreId, is_relay: bool) -> Self {
         let image = SimDisk::new();
         let (store, index) = open(&image, id, is_relay);
@@ -89,8 +81,8 @@ impl Vault {
         }
     }
 
-    /// The power goes: what was synced stays, and any sectors of what came after. `torn` was being
-    /// written, and got so many writes far.
+    /// Simulates power loss after `writes` writes of the transaction `torn`. Synced data survives,
+    /// along with a random subset of later sectors.
     pub(crate) fn crash(&mut self, torn: &[Commit], writes: u64, seed: u64) {
         if !torn.is_empty() {
             self.image.fail_after(writes, DiskFault::Broken);
@@ -102,12 +94,11 @@ impl Vault {
         (self.store, self.index) = open(&self.image, self.store.id(), self.index.is_some());
     }
 
-    /// Copies what is on the disk now.
     pub(crate) fn back_up(&mut self, seed: u64) {
         self.backup = Some(self.image.crash(seed));
     }
 
-    /// Puts the copy back, if there is one. What has come since is lost, and the store knows that.
+    /// Restores the backup, if there is one, and marks its topics incomplete.
     pub(crate) fn restore(&mut self, id: StoreId, is_relay: bool) -> bool {
         let Some(backup) = self.backup.take() else {
             return false;
@@ -121,17 +112,15 @@ impl Vault {
         true
     }
 
-    /// Where sessions take their snapshots.
     pub(crate) fn source(&self) -> Arc<dyn Source> {
         Arc::new(self.store.clone())
     }
 
-    /// Writes what nobody has asked for, and what nobody is told of.
+    /// Writes directly, bypassing engine and checkers.
     pub(crate) fn put(&mut self, batch: &Batch) {
         self.store.commit(batch).expect("memory can be written");
     }
 
-    /// Writes a merge in one transaction.
     pub(crate) fn write(&mut self, commits: &[Commit]) -> Outcomes {
         let mut batch = Batch::new();
         for commit in commits {
@@ -219,7 +208,7 @@ impl Vault {
         }
     }
 
-    /// New entries that name something that is not held.
+    /// Counts new entries that link to a missing one.
     fn holes_opened(&self, commit: &Commit, new: &BTreeSet<EntryHash>) -> u64 {
         let view = self.store.view(commit.topic).expect("memory can be read");
         let open = |entry: &&Verified<Entry>| {
@@ -230,7 +219,7 @@ impl Vault {
     }
 }
 
-/// A crash must never leave a store that does not open, or an index that cannot be brought up.
+/// Panics if a crash left the store or index unable to open.
 fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventIndex>) {
     let db = is_relay.then(relay::index);
     let mut options = StoreOptions::new().cache_bytes(CACHE_BYTES);
@@ -246,7 +235,6 @@ fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventInd
     (store.clone(), index.expect("memory is written"))
 }
 
-/// Every commit has failed alike.
 pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
     let error = || Err(DiskError(cause.to_owned()));
     commits
@@ -255,11 +243,10 @@ pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
         .collect()
 }
 
-/// A disk's temper in one run.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Temper {
-    /// Until when every write fails.
+    /// Every write fails until this time.
     pub(crate) full_until: Time,
-    /// When the engine learns of the last transaction.
+    /// When the last transaction is reported to the engine.
     pub(crate) reported_at: Time,
 }

@@ -1,6 +1,6 @@
-//! Gossip: a broadcast that loses, doubles, reorders and delays, through an overlay of neighbours.
-//! Late joiners get no past. A member whose last neighbour is gone joins again through those it
-//! remembers, as the node's swarm task does; nothing else mends the overlay.
+//! The gossip overlay of a world. Broadcasts can be lost, duplicated, reordered and delayed. As in
+//! the real node, an isolated member rejoins through peers it remembers, and nothing else repairs a
+//! partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,21 +12,17 @@ use crate::{
     event::{Life, NodeIndex},
 };
 
-/// Neighbours that a member keeps; HyParView's active view.
+/// The size of HyParView's active view.
 pub(crate) const NEIGHBORS_MAX: usize = 5;
 
-/// First wait of a member without neighbours before it joins again; doubles up to
-/// [`REJOIN_WAIT_MAX`]. As in the node.
+/// An isolated member's first rejoin delay. It doubles on each attempt, as in the real node.
 pub(crate) const REJOIN_WAIT_MIN: Time = SEC;
 
-/// The longest wait.
 pub(crate) const REJOIN_WAIT_MAX: Time = 16 * SEC;
 
-/// Time between a link's end and its end being noticed by both neighbours when a node stops in
-/// order.
+/// How long neighbours take to notice a graceful leave.
 pub(crate) const GOODBYE: Time = 20 * MS;
 
-/// A message under way.
 #[derive(Debug, Clone)]
 pub(crate) struct Rumour {
     pub(crate) topic: TopicId,
@@ -34,27 +30,24 @@ pub(crate) struct Rumour {
     pub(crate) bytes: Bytes,
 }
 
-/// One node in one topic's swarm.
 #[derive(Debug, Default)]
 pub(crate) struct Member {
     pub(crate) life: Life,
     pub(crate) neighbors: BTreeSet<NodeIndex>,
-    /// Nodes to join through.
+    /// Peers to rejoin through.
     pub(crate) remembered: BTreeSet<NodeIndex>,
-    /// Messages that have come this way.
     pub(crate) seen: BTreeSet<u64>,
-    /// Whether it will look whether it is alone.
+    /// Whether a rejoin timer is pending.
     pub(crate) lonely: bool,
 }
 
-/// All swarms.
 #[derive(Debug, Default)]
 pub(crate) struct Overlay {
     members: BTreeMap<(TopicId, NodeIndex), Member>,
 }
 
 impl Overlay {
-    /// Takes part, with nodes to join through; a member that takes part already learns of more.
+    /// Adds a member, or gives an existing one more bootstrap peers.
     pub(crate) fn join(
         &mut self,
         topic: TopicId,
@@ -73,18 +66,16 @@ impl Overlay {
         self.members.get_mut(&(topic, node))
     }
 
-    /// Takes part no more. The others still count it as their neighbour until they notice.
+    /// Removes a member. Its neighbours keep their links until they notice.
     pub(crate) fn leave(&mut self, topic: TopicId, node: NodeIndex) -> Option<Member> {
         self.members.remove(&(topic, node))
     }
 
-    /// The topics that a node takes part in.
     pub(crate) fn topics_of(&self, node: NodeIndex) -> Vec<TopicId> {
         let mine = self.members.keys().filter(|(_, member)| *member == node);
         mine.map(|(topic, _)| *topic).collect()
     }
 
-    /// Members that count a node as their neighbour.
     pub(crate) fn neighbors_of(&self, topic: TopicId, node: NodeIndex) -> Vec<NodeIndex> {
         let members = self.members.iter().filter(|((t, _), _)| *t == topic);
         members
@@ -93,7 +84,7 @@ impl Overlay {
             .collect()
     }
 
-    /// Makes two members neighbours; false if they are already.
+    /// Links two members and returns whether the link is new.
     pub(crate) fn befriend(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) -> bool {
         let both = [(one, other), (other, one)];
         if one == other
@@ -112,7 +103,6 @@ impl Overlay {
         new
     }
 
-    /// All links, each once.
     pub(crate) fn links(&self) -> Vec<(TopicId, NodeIndex, NodeIndex)> {
         let mut links = BTreeSet::new();
         for ((topic, node), member) in &self.members {
@@ -124,7 +114,7 @@ impl Overlay {
     }
 }
 
-/// A message's name: its hash, for members do not pass on what they have seen.
+/// The id by which members detect duplicates.
 pub(crate) fn name_of(bytes: &Bytes) -> u64 {
     let hash = blake3::hash(bytes);
     let first = hash
@@ -134,7 +124,6 @@ pub(crate) fn name_of(bytes: &Bytes) -> u64 {
     u64::from_le_bytes(*first)
 }
 
-/// Bytes shared by all hops.
 pub(crate) fn rumour(topic: TopicId, bytes: Bytes) -> Rumour {
     Rumour {
         topic,

@@ -1,8 +1,6 @@
-//! Byzantine providers: an honest session machine behind a wrapper that bends what it sends.
+//! Byzantine providers: an honest session machine behind a filter that corrupts its messages.
 //!
-//! A liar holds its own key and its own snapshot, so it can sign anything about them; it cannot
-//! sign for others. `marker` bends what is signed at the end, `stream` bends what comes before,
-//! `shown` leaves a part of the history out of the snapshot.
+//! A liar can sign anything with its own key, but cannot sign for others.
 
 mod marker;
 mod shown;
@@ -15,7 +13,6 @@ pub(crate) use shown::shown;
 
 use crate::{clock::Time, dice::Dice};
 
-/// What a byzantine provider does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Lie {
     /// Sends its marker before its entries.
@@ -28,33 +25,28 @@ pub enum Lie {
     CountsOneMore,
     /// Counts one entry less than it sent; the last one is right.
     CountsOneLess,
-    /// Names another last entry; the count is right.
+    /// Names the wrong last entry; the count is right.
     WrongLast,
     /// Vouches for heads that it does not hold.
     WrongHeads,
-    /// Vouches for another state than it announced.
+    /// Vouches for a different state hash than it announced.
     WrongState,
-    /// Shows the marker of an earlier session.
+    /// Sends the marker of an earlier session.
     Replays,
-    /// Shows a marker for another request.
     OtherRequest,
-    /// Shows a marker for another requester.
     OtherRequester,
-    /// Shows a marker of another session.
     OtherSession,
-    /// Shows a marker that someone else signed.
     OtherSigner,
-    /// Shows a marker for another topic.
     OtherTopic,
     /// Takes the request and never answers.
     NeverAnswers,
-    /// Grants, sends a little and stalls.
+    /// Sends half a batch, then nothing.
     Stalls,
-    /// Sends half and says that this is complete.
+    /// Sends half a batch and a marker that counts it.
     Truncates,
-    /// Sends bytes that are no frames.
+    /// Sends malformed frames.
     Garbage,
-    /// Sends entries that nobody signed.
+    /// Sends entries with invalid signatures.
     BentEntries,
     /// Sends its marker twice.
     MarkerTwice,
@@ -62,25 +54,23 @@ pub enum Lie {
     Drips,
     /// Sends its marker eight seconds late.
     LateMarker,
-    /// Sends everything and never a marker.
     NoMarker,
     /// Leaves a whole batch out and vouches for it.
     DropsBatch,
-    /// Goes on with entries that it makes up, and does not come to an end.
+    /// Streams fabricated entries instead of a marker.
     NeverEnds,
-    /// Sends its marker hundreds of times, in many versions.
+    /// Sends hundreds of markers, in many versions.
     FloodsMarkers,
-    /// Serves the first half of its history as if it were all; what it signs is true of that.
+    /// Serves only the first half of its history, with a matching marker.
     Stale,
-    /// Hides one author from everybody; what it signs is true of the rest.
+    /// Hides one author, with a matching marker.
     HidesAuthor,
     /// Hides another author from each client.
     Equivocates,
-    /// Sends everything, and instead of its marker signs of life, many at a time.
+    /// Sends a flood of keep-alives instead of a marker.
     Murmurs,
 }
 
-/// All of them, in the order of the knob `lie`.
 pub const ALL_LIES: [Lie; LIES] = [
     Lie::EarlyMarker,
     Lie::Withholds,
@@ -114,34 +104,30 @@ pub const ALL_LIES: [Lie; LIES] = [
     Lie::Murmurs,
 ];
 
-/// How many there are.
 pub const LIES: usize = 30;
 
-/// Seeds draw from the first so many: more would change what a known seed draws.
 pub(crate) const DRAWN_LIES: usize = 29;
 
-/// What goes on the wire.
 #[derive(Debug)]
 pub(crate) enum Said {
     Message(Message),
-    /// Bytes that are none.
     Raw(Bytes),
-    /// A message, so much later.
+    /// A message with an extra delay.
     Later(Message, Time),
 }
 
-/// What a liar remembers between its sessions.
+/// State that a liar keeps across sessions.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     marker: Option<Signed<HistorySyncComplete>>,
 }
 
-/// One session's lie.
+/// Applies a lie to one session.
 #[derive(Debug)]
 pub(crate) struct Telling {
     lie: Lie,
     secret: NodeSecret,
-    /// What is held back to be sent later.
+    /// Messages held back until after the marker.
     held: Vec<Message>,
     /// Entries sent so far.
     sent: u64,
@@ -163,7 +149,7 @@ impl Telling {
         }
     }
 
-    /// What is said in place of what the honest machine says.
+    /// Returns what to send instead of the honest `message`.
     pub(crate) fn say(
         &mut self,
         message: Message,

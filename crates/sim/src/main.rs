@@ -16,7 +16,7 @@ use args::Args;
 use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink};
 use report::Totals;
 
-/// One seed in so many is run twice and its traces are compared.
+/// One seed in this many runs twice, to check determinism.
 const TWICE_EVERY: u64 = 25;
 
 fn main() -> ExitCode {
@@ -31,7 +31,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    // A panic in a run is a violation with a seed; its text is reported with it.
+    // Panics are reported as violations, with their seed.
     if !args.trace {
         std::panic::set_hook(Box::new(|_| {}));
     }

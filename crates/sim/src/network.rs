@@ -1,6 +1,5 @@
-//! The network under sessions: links between nodes, connections over links, streams in
-//! connections. A stream keeps order and loses nothing until its connection breaks; a cut link
-//! holds everything back until it heals or the connection is given up.
+//! Links, connections and streams. A stream is ordered and reliable until its connection breaks. A
+//! cut link holds data back until it heals or the connection times out.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -17,67 +16,57 @@ use crate::{
 /// One direction between two nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
-    /// How many cuts hold it down.
+    /// The number of overlapping partitions that cut this link.
     pub(crate) cuts: u32,
-    /// Since when it is cut.
     pub(crate) cut_at: Time,
-    /// Until when it delivers nothing.
     pub(crate) clogged_until: Time,
 }
 
-/// A connection for sessions between two nodes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Connection {
     pub(crate) id: u64,
-    /// Exported from its key exchange: the same at both ends, new for each connection.
+    /// The channel binding: equal at both ends, unique per connection.
     pub(crate) binding: [u8; 32],
-    /// Both ends with the life that each was in.
     pub(crate) ends: [(NodeIndex, Life); 2],
 }
 
-/// Who reads one end of a stream.
 #[derive(Debug)]
 pub(crate) enum Reader {
-    /// Nobody yet: the hello is awaited.
+    /// Waiting for `Hello`.
     Door(FrameDecoder),
-    /// The engine has been asked; what came after the hello waits.
+    /// Waiting for the engine's decision, with any bytes that followed `Hello`.
     Asked(FrameDecoder),
     Session(osier_engine::SessionKey),
-    /// Nobody any more.
     Gone,
 }
 
-/// One end of a stream and what is on its way to it.
+/// One end of a stream, with the data in flight towards it.
 #[derive(Debug)]
 pub(crate) struct End {
     pub(crate) node: NodeIndex,
     pub(crate) life: Life,
     pub(crate) reader: Reader,
     pub(crate) pieces: VecDeque<(Time, Piece)>,
-    /// Bytes written to this end and not read by it.
     pub(crate) unread_bytes: usize,
     last: Time,
-    /// Until when the way to it is busy with bytes sent before. Each stream has its own: those of a
-    /// link take turns, so a long message on one holds up no other.
+    /// When earlier bytes finish transmitting. Tracked per stream, because QUIC interleaves
+    /// streams.
     busy_until: Time,
 }
 
-/// What travels on a stream.
 #[derive(Debug)]
 pub(crate) enum Piece {
     Bytes(Bytes),
-    /// The other end will write nothing more.
     Fin,
 }
 
-/// A stream: end 0 has opened it.
+/// End 0 is the client, end 1 the provider.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) connection: u64,
     pub(crate) ends: [End; 2],
 }
 
-/// Everything between the nodes but gossip.
 #[derive(Debug)]
 pub(crate) struct Network {
     links: Vec<Vec<Link>>,
@@ -110,7 +99,6 @@ impl Network {
         }
     }
 
-    /// Makes room for one more node.
     pub(crate) fn add_node(&mut self) {
         let nodes = self.links.len() + 1;
         self.links.push(Vec::new());
@@ -123,17 +111,15 @@ impl Network {
         &mut self.links[from][to]
     }
 
-    /// Whether something sent now would arrive, both ways.
+    /// Whether the link is up in both directions.
     pub(crate) fn connects(&self, one: NodeIndex, other: NodeIndex) -> bool {
         self.links[one][other].cuts == 0 && self.links[other][one].cuts == 0
     }
 
-    /// Whether something sent now would arrive.
     pub(crate) fn passes(&self, from: NodeIndex, to: NodeIndex) -> bool {
         self.links[from][to].cuts == 0
     }
 
-    /// A delay one way, drawn afresh.
     pub(crate) fn draw_delay(&mut self) -> Time {
         self.delay + self.dice.range(0, self.jitter_ms) * MS + self.dice.below(MS / 4)
     }
@@ -143,7 +129,6 @@ impl Network {
         self.next
     }
 
-    /// Opens a stream.
     pub(crate) fn open(
         &mut self,
         connection: &Connection,
@@ -175,7 +160,7 @@ impl Network {
         id
     }
 
-    /// Writes on a stream towards one of its ends; gives the times at which pieces arrive.
+    /// Writes towards one end and returns the arrival time of each chunk.
     pub(crate) fn write(
         &mut self,
         now: Time,
@@ -185,7 +170,7 @@ impl Network {
     ) -> Vec<Time> {
         let mut times = Vec::new();
         let piece = match piece {
-            // On a slow link a frame comes bit by bit: a tenth of a second's worth at a time.
+            // A slow link delivers a frame in chunks of 100 ms.
             Piece::Bytes(mut bytes) if self.bytes_per_s > 0 => {
                 let most = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
                 while bytes.len() > most {
@@ -238,7 +223,7 @@ impl Network {
         Some(at)
     }
 
-    /// What is written next towards an end does not arrive before a time.
+    /// Delays subsequent writes to `until` or later.
     pub(crate) fn hold_back(&mut self, stream: u64, to_end: usize, until: Time) {
         if let Some(stream) = self.streams.get_mut(&stream) {
             let end = &mut stream.ends[to_end];
@@ -246,7 +231,7 @@ impl Network {
         }
     }
 
-    /// Whether a piece that is due may be read now; otherwise when to look again, if that is known.
+    /// If the link is blocked, returns when to retry, if that is known.
     pub(crate) fn may_read(
         &self,
         now: Time,
@@ -263,7 +248,7 @@ impl Network {
         }
     }
 
-    /// Streams on which something waits that goes from one node to another.
+    /// Stream ends with data in flight on a link.
     pub(crate) fn waiting(&self, from: NodeIndex, to: NodeIndex) -> Vec<(u64, usize)> {
         let ends = |(id, stream): (&u64, &Stream)| {
             let to_end = |end: &usize| {
@@ -276,7 +261,7 @@ impl Network {
         self.streams.iter().filter_map(ends).collect()
     }
 
-    /// Forgets streams that nobody reads at either end.
+    /// Removes a stream once both ends have closed.
     pub(crate) fn sweep(&mut self, id: u64) {
         let gone = |end: &End| matches!(end.reader, Reader::Gone);
         if self
@@ -289,7 +274,6 @@ impl Network {
     }
 }
 
-/// The key of a connection between two nodes.
 pub(crate) fn pair(one: NodeIndex, other: NodeIndex) -> (NodeIndex, NodeIndex) {
     (one.min(other), one.max(other))
 }

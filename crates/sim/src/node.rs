@@ -1,4 +1,4 @@
-//! One node: the production engine, session machines and store, with the simulator as driver.
+//! The configuration and state of a node in a world.
 
 use std::collections::BTreeMap;
 
@@ -18,31 +18,24 @@ use crate::{
     liar::{Lie, Memory, Telling},
 };
 
-/// What a node is.
 #[derive(Debug, Clone)]
 pub struct NodeSpec {
-    /// In what role it takes part in every topic.
     pub role: Role,
-    /// Entries that it keeps when its role is replay.
+    /// Entries to keep in the replay role.
     pub ring: u64,
-    /// When its topics count as complete.
     pub rule: Rule,
-    /// Its own trust list.
     pub trust: Vec<(NodeIndex, Rank, Role)>,
-    /// Which topics it takes part in, by their place in the world.
+    /// Indexes of the topics to join.
     pub topics: Vec<usize>,
-    /// What it does as a provider; none for an honest one.
     pub lie: Option<Lie>,
-    /// It writes in granted topics without a grant, and keeps and serves what anybody writes.
+    /// Ignores write access: writes without a grant, and stores and serves any author.
     pub outsider: bool,
-    /// How far its monotonic clock runs fast.
     pub drift_ppm: i64,
-    /// How far its wall clock is off.
     pub wall_off_ms: i64,
 }
 
 impl NodeSpec {
-    /// An honest peer with the default rule that trusts only the owner.
+    /// An honest peer that trusts only the owner.
     pub fn peer() -> Self {
         Self {
             role: Role::Peer,
@@ -57,7 +50,6 @@ impl NodeSpec {
         }
     }
 
-    /// An honest archive.
     pub fn archive() -> Self {
         Self {
             role: Role::Archive,
@@ -65,7 +57,6 @@ impl NodeSpec {
         }
     }
 
-    /// An honest ring of so many entries.
     pub fn replay(ring: u64) -> Self {
         Self {
             role: Role::Replay,
@@ -74,14 +65,12 @@ impl NodeSpec {
         }
     }
 
-    /// The same with one more node on its trust list.
     #[must_use]
     pub fn trusting(mut self, node: NodeIndex, rank: u16, role: Role) -> Self {
         self.trust.push((node, Rank::new(rank), role));
         self
     }
 
-    /// An archive that heeds no grants and has none.
     pub fn outsider() -> Self {
         Self {
             outsider: true,
@@ -89,7 +78,6 @@ impl NodeSpec {
         }
     }
 
-    /// The same as a liar.
     #[must_use]
     pub fn lying(mut self, lie: Lie) -> Self {
         self.lie = Some(lie);
@@ -97,7 +85,6 @@ impl NodeSpec {
     }
 }
 
-/// A node, running or not.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) secret: NodeSecret,
@@ -105,15 +92,13 @@ pub(crate) struct Node {
     pub(crate) spec: NodeSpec,
     pub(crate) clock: Clock,
     pub(crate) life: Life,
-    /// What survives a crash.
     pub(crate) vault: Vault,
     pub(crate) up: Option<Running>,
     pub(crate) memory: Memory,
 }
 
 impl Node {
-    /// A node that has never run. Its key follows from its place, so that the trace of a seed can
-    /// be read beside another's.
+    /// The key derives from `index`, so traces of different seeds are comparable.
     pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, dice: &mut Dice) -> Self {
         let secret = osier_core::testing::secret(index as u64 + 1);
         Self {
@@ -129,22 +114,19 @@ impl Node {
     }
 }
 
-/// What a crash loses.
+/// The state that a crash loses.
 #[derive(Debug)]
 pub(crate) struct Running {
     pub(crate) engine: Engine,
     pub(crate) disk: Disk,
     pub(crate) sessions: BTreeMap<SessionKey, Live>,
-    /// Streams on which a peer has asked, until the engine has decided.
     pub(crate) asks: BTreeMap<AskId, Asked>,
-    /// Sessions whose provider is being dialed.
     pub(crate) dials: BTreeMap<SessionKey, NodeId>,
-    /// When the engine's next wake-up is planned.
+    /// The next scheduled tick.
     pub(crate) wake: Option<Time>,
     pub(crate) next_ask: u64,
 }
 
-/// A request that the engine has been asked about.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub(crate) stream: u64,
@@ -153,12 +135,12 @@ pub(crate) struct Asked {
     pub(crate) hello: Hello,
 }
 
-/// A session being driven.
+/// The transport state of a session.
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) topic: TopicId,
     pub(crate) stream: u64,
-    /// Which end of the stream is this node's.
+    /// This node's end of the stream.
     pub(crate) end: usize,
     pub(crate) peer: NodeIndex,
     pub(crate) machine: Machine,
@@ -167,11 +149,10 @@ pub(crate) struct Live {
     pub(crate) telling: Option<Telling>,
     pub(crate) heard: Heard,
     pub(crate) wake: Option<Time>,
-    /// When the slice of work that it is at will be done.
+    /// When the current slice of CPU work completes.
     pub(crate) works_till: Option<Time>,
 }
 
-/// Either machine.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "a few sessions a node")]
 pub(crate) enum Machine {
@@ -191,7 +172,6 @@ impl Machine {
         matches!(self, Self::Client(_))
     }
 
-    /// When it wants to be called.
     pub(crate) fn deadline(&self) -> Option<osier_core::Instant> {
         match self {
             Self::Client(machine) => machine.deadline(),
@@ -200,17 +180,16 @@ impl Machine {
     }
 }
 
-/// What the world itself has seen come to a client session: the checker's own notes.
+/// The checker's own record of what a client session received.
 #[derive(Debug, Default)]
 pub(crate) struct Heard {
     pub(crate) request: Option<RequestId>,
     pub(crate) ack: Option<HelloAck>,
-    /// Entries that came, and the last of them.
     pub(crate) count: u64,
     pub(crate) last: Option<osier_core::EntryHash>,
-    /// Whether the client has asked for what was missing after the marker.
+    /// Whether the client requested missing entries after the marker.
     pub(crate) repaired: bool,
-    /// Markers with their signers, in the order in which they came.
+    /// Markers and their signers, in arrival order.
     pub(crate) markers: Vec<(NodeId, HistorySyncComplete)>,
 }
 

@@ -1,4 +1,4 @@
-//! What the owner of a granted topic says in a run: grants, revocations, grants again.
+//! Random grants and revocations by the owner of a granted topic.
 
 use osier_core::{Control, EntryHash, KeyCache, NodeId, Role, Seq, SignedEntry};
 use osier_proto::Source;
@@ -11,16 +11,14 @@ use crate::{
     world::World,
 };
 
-/// A word, as it is planned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Word {
-    /// The node may write.
     Grant,
-    /// It may no more: all but the last so many entries that the owner holds of it count.
+    /// Also invalidates the author's last `back` entries that the owner holds.
     Revoke { back: usize },
 }
 
-/// When whom is granted and revoked: honest nodes, and some hostile authors, in each topic.
+/// Alternates grants and revocations for most honest nodes and hostile authors.
 pub(crate) fn plan_words(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time, Action)> {
     let mut plan = Vec::new();
     if knobs.granted == 0 {
@@ -52,7 +50,6 @@ pub(crate) fn plan_words(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time,
 }
 
 impl World {
-    /// The owner says something of an honest node, or of a hostile author counted after them.
     pub(crate) fn speak(&mut self, topic: usize, who: usize, word: Word) {
         let nodes = self.nodes_honest();
         let node = match who.checked_sub(nodes) {
@@ -78,7 +75,7 @@ impl World {
         }
     }
 
-    /// The last entry of an author but so many that the owner holds and that proves itself.
+    /// The owner's newest validly signed entry of `author`, skipping the last `back`.
     pub fn last_but(&self, topic: usize, author: NodeId, back: usize) -> Option<(Seq, EntryHash)> {
         let store = &self.nodes[0].vault.store;
         let view = store.view(self.topic(topic)).expect("memory is read");

@@ -1,8 +1,7 @@
-//! The bridge to Nostr: events that entries carry, and the event index over a node's own store.
+//! The Nostr workload and its oracle.
 //!
-//! Every node of such a run is a relay. Authors reply to, replace, delete and make vanish what
-//! others wrote; the same event is accepted at several nodes; some items are no events at all. The
-//! index that ships is on the disk of the log, in the same transactions, under the same faults.
+//! Users react to, replace and delete events, and request to vanish. Some events reach several
+//! nodes, and some items are invalid. The real index shares the log's transactions and faults.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -19,26 +18,24 @@ use osier_store::Store;
 
 use crate::dice::{Dice, Purpose};
 
-/// Users who sign events.
 const USERS: u8 = 4;
 
-/// Seconds in which events are made: few, so that versions meet.
+/// Distinct timestamps: few, so that versions of an event collide.
 const TIMES: u64 = 12;
 
-/// When what expires does so. All of it is over when nodes are compared, whatever their clocks say.
+/// The expiration time of events, in the past on every node's clock.
 const EXPIRES: u64 = 500;
 
-/// When nodes are compared.
+/// The time at which relays are queried.
 const COMPARED: u64 = 1_000;
 
-/// Memory for the texts of events: more than a run has.
+/// More than a run needs.
 const CACHE_BYTES: usize = 1 << 20;
 
-/// What users of all nodes publish.
 #[derive(Debug)]
 pub(crate) struct Events {
     dice: Dice,
-    /// Every event that was ever put into an entry, by its text.
+    /// Every valid event generated, by its JSON.
     known: BTreeMap<Bytes, Event>,
     order: Vec<Event>,
 }
@@ -52,7 +49,7 @@ impl Events {
         }
     }
 
-    /// The items of one entry.
+    /// Generates the items of one entry.
     pub(crate) fn items(&mut self) -> Vec<Bytes> {
         (0..self.dice.range(1, 3)).map(|_| self.item()).collect()
     }
@@ -106,11 +103,11 @@ impl Events {
         }
     }
 
-    /// What an entry of this kind may hold as well, and what every node must pass over alike.
+    /// An invalid item, which every node must skip.
     fn no_event(&mut self) -> Bytes {
         let event = self.event();
         match self.dice.below(3) {
-            // Signed for another content.
+            // The signature does not match.
             0 => Bytes::from(
                 event
                     .json()
@@ -123,7 +120,7 @@ impl Events {
     }
 }
 
-/// A deletion of an event, or of its address; by its author or by somebody else.
+/// Deletes an event or its address, as its author or another user.
 fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     let own = (0..=USERS).find(|user| testing::pubkey(*user) == target.pubkey());
     let user = own.filter(|_| is_own).unwrap_or(user);
@@ -136,7 +133,6 @@ fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     }
 }
 
-/// An index of no store yet.
 pub(crate) fn index() -> Arc<EventDb> {
     let kinds = |text| Filter::parse(text).expect("a filter of ours");
     EventDb::new(Settings {
@@ -146,7 +142,7 @@ pub(crate) fn index() -> Arc<EventDb> {
     })
 }
 
-/// What is wrong with an index, held against the log of its store.
+/// Describes how the index differs from its log.
 pub(crate) fn wrong(index: &EventIndex) -> Option<String> {
     let report = index.check(&mut |_, _| {}).expect("memory can be read");
     let first = report.findings.first()?;
@@ -157,12 +153,12 @@ pub(crate) fn wrong(index: &EventIndex) -> Option<String> {
     ))
 }
 
-/// Takes out what has expired; whatever that is, it was hidden before.
+/// Purges expired events, which must not change query results.
 pub(crate) fn purge(index: &EventIndex) {
     index.purge(seconds(COMPARED)).expect("memory is written");
 }
 
-/// The events that the relay of a store shows to one who may see all, newest first.
+/// The events served to a fully authenticated client, newest first.
 pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
     let view = index.view().expect("memory can be read");
     let page = Page {
@@ -181,7 +177,7 @@ pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
     }
 }
 
-/// The same by the slow oracle, from the logs of some topics alone.
+/// The same, computed from the logs by the oracle.
 pub(crate) fn should_show(events: &Events, store: &Store, topics: &[TopicId]) -> Vec<EventId> {
     let mut oracle = Oracle::default();
     for topic in topics {
@@ -220,7 +216,6 @@ mod tests {
 
     use super::*;
 
-    /// A run has deletions, versions and repetitions, and not only notes.
     #[test]
     fn events_of_a_seed_have_something_to_do_with_each_other() {
         let mut events = Events::new(3);

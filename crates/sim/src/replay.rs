@@ -1,4 +1,4 @@
-//! Replay: a seed run twice gives the same trace, byte for byte.
+//! The determinism check.
 
 use crate::{
     run::{Outcome, run_knobs},
@@ -6,8 +6,7 @@ use crate::{
     trace::TraceMode,
 };
 
-/// Runs twice and compares the traces. The outcome of the first run, with a violation if the two
-/// differ.
+/// Returns the first run's outcome, with a violation if the second run's trace differs.
 pub fn run_twice(seed: u64, knobs: &Knobs) -> Outcome {
     let mut first = run_knobs(seed, knobs, TraceMode::Hash);
     let second = run_knobs(seed, knobs, TraceMode::Hash);

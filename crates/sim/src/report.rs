@@ -1,10 +1,9 @@
-//! What is printed.
+//! Prints results.
 
 use std::{fmt, time::Duration};
 
 use osier_sim::{Knobs, Outcome, SEC, Shrunk, command};
 
-/// Sums over all seeds of a call.
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     seeds: u64,
@@ -60,7 +59,6 @@ impl fmt::Display for Totals {
     }
 }
 
-/// A seed that failed, and how to see it again.
 pub(crate) fn failure(seed: u64, knobs: &Knobs, outcome: &Outcome) {
     if let Some(violation) = &outcome.violation {
         say(&format!("seed {seed} fails {violation}"));
@@ -68,7 +66,6 @@ pub(crate) fn failure(seed: u64, knobs: &Knobs, outcome: &Outcome) {
     say(&format!("replay: {}", command(seed, knobs)));
 }
 
-/// The smallest failing run that was found.
 pub(crate) fn shrunk(seed: u64, shrunk: &Shrunk) {
     say(&format!(
         "after {} runs it fails {}",
@@ -86,13 +83,11 @@ pub(crate) fn shrunk(seed: u64, shrunk: &Shrunk) {
     say(&format!("replay: {}", command(seed, &shrunk.knobs)));
 }
 
-/// One line for people.
 #[expect(clippy::print_stdout, reason = "this is what the program is for")]
 pub(crate) fn say(line: &str) {
     println!("{line}");
 }
 
-/// One line about a wrong call.
 #[expect(
     clippy::print_stderr,
     reason = "a wrong call is told apart from results"

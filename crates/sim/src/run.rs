@@ -1,4 +1,4 @@
-//! One run of one seed: build a world, let it suffer, let it heal, and hold it to its promises.
+//! Runs one seed: builds a world, injects faults, heals them and checks convergence.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -23,27 +23,22 @@ use crate::{
     world::World,
 };
 
-/// What came of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
-    /// The first violation; none if all went well.
     pub violation: Option<Violation>,
-    /// Virtual time that passed.
     pub virtual_time: Time,
-    /// Events handled.
     pub events: u64,
-    /// Lines of the trace and the hash over them; zeros when nothing was traced.
+    /// Line count and hash of the trace.
     pub digest: (u64, [u8; 32]),
-    /// Client sessions that drained, and that ended otherwise.
+    /// Client sessions that drained, and those that did not.
     pub sessions: (u64, u64),
 }
 
-/// Runs a seed with its own parameters.
 pub fn run_seed(seed: u64, mode: TraceMode) -> Outcome {
     run_knobs(seed, &Knobs::draw(seed), mode)
 }
 
-/// Runs a seed with these parameters. A panic anywhere is a violation like any other.
+/// A panic during the run counts as a violation.
 pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
     let mut world = World::new(seed, knobs.clone(), mode);
     let ran = catch_unwind(AssertUnwindSafe(|| whole_run(&mut world)));
@@ -73,7 +68,7 @@ fn whole_run(world: &mut World) {
     }
 }
 
-/// Nodes, topics and plans of a run; gives its honest nodes.
+/// Adds nodes and topics, schedules the workload and faults, and returns the honest nodes.
 fn build(world: &mut World) -> Vec<NodeIndex> {
     let knobs = world.knobs.clone();
     let mut dice = Dice::new(world.seed, Purpose::Fault);
@@ -107,7 +102,7 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
     for (at, action) in plan.into_iter().chain(plan_faults(&knobs, &mut dice)) {
         world.plan(at + SEC, action);
     }
-    // Late ones are those of the end, so the owner and the first archives are there.
+    // The last nodes start late, so the owner and first archives are normally up.
     let late = usize::try_from(knobs.late).expect("few nodes");
     let archives = usize::try_from(knobs.archives).expect("few nodes");
     for node in 0..all {
@@ -127,7 +122,6 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
     (0..honest).collect()
 }
 
-/// Outsiders run from the start and write now and then, until the liars stop, too.
 fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
     for node in first..world.node_count() {
         world.plan(100 * MS, Action::Start { node });
@@ -142,7 +136,7 @@ fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
     }
 }
 
-/// Node 0 owns the topics. Archives come first, then peers, then rings, then liars.
+/// Node 0 owns the topics. Archives come first, then peers, rings and liars.
 fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
     let number = index as u64;
     let is_liar = number >= knobs.nodes;
@@ -183,8 +177,7 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
     spec
 }
 
-/// Whom a node has on its trust list: archives and rings of the run, the liars, and with `mutual`
-/// everyone.
+/// A node trusts all archives, rings and liars, and with `mutual` everyone.
 fn trusted_by(index: u64, knobs: &Knobs) -> Vec<u64> {
     let first_ring = knobs.nodes - knobs.replays.min(knobs.nodes - 1);
     let all = 0..knobs.nodes + knobs.liars;
@@ -200,7 +193,7 @@ fn suffer(world: &mut World) {
     let deaf = (world.knobs.final_lag == 1).then(|| world.nodes_honest() - 1);
     world.run_until(end);
     if let Some(node) = deaf.filter(|_| world.violation().is_none()) {
-        // It hears nothing of the last writes, and then only that it has missed something.
+        // It misses the final writes and gets only a lag notice.
         world.deafen(node, true);
     }
 }
@@ -218,7 +211,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         }
     }
     world.run_for(5 * SEC);
-    // Written after all is well: it must reach everyone, and not only what sessions carry.
+    // Writes after healing must spread too, without the sessions that recovery triggers.
     for writer in [0, core.len() / 2] {
         world.publish(writer, 0, 1);
         world.run_for(500 * MS);
@@ -255,7 +248,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         world.run_for(500 * MS);
     }
     world.run_for(2 * SEC);
-    // What was commanded at the very end is answered when it is on disk.
+    // The last commands may still be waiting for the disk.
     world.run_while(2 * SEC, |world| world.is_answering(core));
     if let Some(what) = world.shows_unlike(core) {
         let now = world.now();

@@ -1,26 +1,20 @@
-//! Shrinking: from a failing run to a smaller one that still fails.
+//! Minimises a failing run.
 
 use std::fmt::Write;
 
 use crate::{check::Violation, run::run_knobs, swarm::Knobs, trace::TraceMode};
 
-/// Runs at most so often.
 const RUNS_MAX: u32 = 400;
 
-/// A smaller failing configuration of a seed.
 #[derive(Debug, Clone)]
 pub struct Shrunk {
-    /// The parameters that are left.
     pub knobs: Knobs,
-    /// How it fails.
     pub violation: Violation,
-    /// Runs that it took to find.
     pub runs: u32,
 }
 
-/// Takes faults, writes and nodes away, one parameter at a time, as long as the run still fails.
-/// Each parameter is first set to its calm value, then halved towards it. None if the seed does
-/// not fail with these parameters.
+/// Moves one knob at a time towards its calm value while the same violation persists. Returns
+/// `None` if the run does not fail.
 pub fn shrink(seed: u64, from: &Knobs) -> Option<Shrunk> {
     let mut violation = run_knobs(seed, from, TraceMode::Off).violation?;
     let (calm, mut knobs, mut runs) = (Knobs::calm(), from.clone(), 1);
@@ -53,7 +47,7 @@ pub fn shrink(seed: u64, from: &Knobs) -> Option<Shrunk> {
     }
 }
 
-/// Values between the present one and the calm one, the calmest first.
+/// Values to try, calmest first.
 fn candidates(now: u64, calm: u64) -> Vec<u64> {
     let halfway = u64::midpoint(now, calm);
     let step = if now > calm { now - 1 } else { now + 1 };
@@ -63,7 +57,7 @@ fn candidates(now: u64, calm: u64) -> Vec<u64> {
     if now == calm { Vec::new() } else { values }
 }
 
-/// The one command that replays a run with these parameters.
+/// The command that replays a run.
 pub fn command(seed: u64, knobs: &Knobs) -> String {
     let own = Knobs::draw(seed);
     let mut words = format!("cargo xtask sim --seeds 1 --from {seed}");

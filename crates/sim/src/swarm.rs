@@ -1,18 +1,16 @@
-//! Parameters of a run, drawn from its seed (swarm testing): most runs have few kinds of faults, so
-//! that each kind is also met alone.
+//! The parameters of a run, drawn from its seed. Most runs enable only a few kinds of fault, so
+//! that one kind cannot mask another (swarm testing).
 
 use crate::dice::{Dice, Purpose};
 
-/// Honest nodes of the largest run.
 const NODES_MAX: u64 = 40;
 
-/// One run in so many has many nodes: it takes as long as some thirty others.
+/// One run in this many is large, and costs about as much as thirty others.
 const CROWD_EVERY: u64 = 200;
 
 macro_rules! knobs {
     ($($(#[$doc:meta])* $name:ident: $calm:literal,)*) => {
-        /// Every parameter of a run, by name. All are plain numbers, so a failing run can be
-        /// shrunk one number at a time and replayed with `--set name=value`.
+        /// All knobs are integers, so they can be shrunk uniformly and set with `--set name=value`.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub struct Knobs {
             $($(#[$doc])* pub $name: u64,)*
@@ -22,12 +20,11 @@ macro_rules! knobs {
             /// Names, in the order in which they are shrunk.
             pub const NAMES: &'static [&'static str] = &[$(stringify!($name),)*];
 
-            /// Two nodes and nothing that goes wrong.
+            /// Two nodes and no faults.
             pub const fn calm() -> Self {
                 Self { $($name: $calm,)* }
             }
 
-            /// The value of a parameter; none if there is none of this name.
             pub fn get(&self, name: &str) -> Option<u64> {
                 match name {
                     $(stringify!($name) => Some(self.$name),)*
@@ -35,7 +32,7 @@ macro_rules! knobs {
                 }
             }
 
-            /// Sets a parameter; false if there is none of this name.
+            /// Returns false for an unknown name.
             pub fn set(&mut self, name: &str, value: u64) -> bool {
                 match name {
                     $(stringify!($name) => self.$name = value,)*
@@ -48,115 +45,106 @@ macro_rules! knobs {
 }
 
 knobs! {
-    /// Byzantine providers, after the honest nodes.
+    /// Byzantine providers, in addition to `nodes`.
     liars: 0,
-    /// Which lie the first of them tells; the next ones tell the next lies. See [`crate::Lie`].
+    /// Offset into the list of [`crate::Lie`]s, from which liars take consecutive ones.
     lie: 0,
-    /// Crashes in all, each followed by a restart.
+    /// Crashes, each followed by a restart.
     crashes: 0,
-    /// Of those, crashes that also lose the disk.
+    /// How many of the crashes lose the disk.
     wipes: 0,
-    /// Orderly stops, each followed by a start.
+    /// Graceful restarts.
     churns: 0,
-    /// Archives that are off for a good part of the time of faults, the owner first. The others start
-    /// late: some never meet it.
+    /// Archives that are offline for long, starting with the owner. The others start late and may
+    /// never meet it.
     absent: 0,
-    /// Nodes that are put back to an earlier copy of their disk.
+    /// Restores from an earlier backup.
     restores: 0,
-    /// Cuts of a random half of the nodes from the rest.
     partitions: 0,
     /// Whether a cut works one way only.
     asymmetric: 0,
-    /// Links that deliver nothing for a while and then everything.
+    /// Links that stall, then deliver their backlog.
     clogs: 0,
-    /// Connections that break at once.
+    /// Connection resets.
     breaks: 0,
-    /// Times that gossip drops a node's messages and says so.
+    /// Periods in which a node loses gossip, followed by a lag notice.
     lags: 0,
-    /// Whether one node hears no gossip from before the last writes to the end, but for a lag
-    /// notice.
+    /// Whether one node loses all gossip from the final writes on, and gets only a lag notice.
     final_lag: 0,
-    /// Writes of a disk that fail, a hundred thousandth of all.
+    /// Failed disk writes per 100,000.
     disk_fail_pcm: 0,
-    /// Times that a disk is full for a while.
+    /// Periods in which a disk is full.
     disk_full: 0,
-    /// Wall clocks that jump.
     wall_jumps: 0,
     /// Authors that sign two entries at one position.
     forkers: 0,
-    /// Authors that sign badly but link well.
+    /// Authors that link to their own badly signed entries.
     bad_signers: 0,
-    /// Authors that name entries that never existed.
+    /// Authors that depend on nonexistent entries.
     inventors: 0,
-    /// Authors with a clock far in the future.
+    /// Authors with extreme timestamps.
     futurists: 0,
-    /// Gossip messages lost on each hop, a hundredth of all.
+    /// Per hop, like the next two.
     gossip_loss_pct: 0,
-    /// Gossip messages doubled on each hop, a hundredth of all.
     gossip_double_pct: 0,
-    /// Greatest extra delay of a gossip hop in milliseconds: reorders.
     gossip_jitter_ms: 0,
     /// Nodes that start late.
     late: 0,
-    /// Nodes that keep a ring.
+    /// Nodes in the replay role.
     replays: 0,
     /// Entries that a ring keeps.
     ring: 30,
-    /// Nodes with the role archive, the owner's among them.
+    /// Including the owner.
     archives: 1,
-    /// Topics.
     topics: 1,
     /// Honest nodes.
     nodes: 2,
-    /// Publish commands in all.
+    /// Publish commands.
     writes: 8,
     /// Most entries in one command.
     burst: 3,
-    /// Entries held by the owner before anything starts.
+    /// Entries that the owner starts with.
     backlog: 0,
     /// Delay of a link in milliseconds, one way.
     delay_ms: 10,
-    /// Greatest extra delay in milliseconds; streams keep their order.
+    /// Maximum extra delay. Streams stay ordered.
     jitter_ms: 0,
-    /// Bandwidth of a link in KiB a second; 0 is without bound.
+    /// Per second; 0 is unlimited.
     bandwidth_kib: 0,
-    /// Stream window in KiB.
+    /// Flow control window of a stream.
     window_kib: 256,
-    /// Frames that arrive in pieces, a hundredth of all.
+    /// Frames that arrive in two chunks.
     split_pct: 0,
-    /// Greatest time of a disk write in milliseconds.
+    /// Maximum duration of a write.
     disk_ms: 1,
-    /// Greatest time in milliseconds between a write being on disk and the engine knowing it.
+    /// Maximum delay between a durable write and its report to the engine.
     report_ms: 0,
-    /// Time in milliseconds that a machine needs for a slice of comparing heads.
+    /// Duration of one slice of a session's CPU work.
     work_ms: 0,
-    /// Silence in seconds after which a connection is given up.
+    /// Idle timeout of a connection.
     idle_s: 10,
-    /// Greatest drift of a monotonic clock in parts per million.
+    /// Maximum drift of a monotonic clock.
     drift_ppm: 0,
     /// Greatest error of a wall clock in seconds.
     wall_skew_s: 0,
-    /// Length of the time of faults in seconds.
+    /// Duration of the fault phase.
     fault_s: 10,
-    /// Rule of completion: 0 storage first, 1 first trusted, 2 strict majority.
+    /// 0 is storage-first, 1 first-trusted, 2 strict-majority.
     rule: 0,
-    /// Whether the archives trust the honest nodes, too.
+    /// Whether every node trusts every other.
     mutual: 0,
-    /// Whether every node is a Nostr relay: entries carry events, and each disk their index.
+    /// Whether entries carry Nostr events, and nodes index them.
     relays: 0,
-    /// Whether the topics are granted: only the owner, and whom it grants, may write.
+    /// Whether writing needs a grant.
     granted: 0,
-    /// Nodes that have the tickets of granted topics and no grant, and write, gossip and serve as
-    /// if they had one; after the liars.
+    /// Additional nodes that write, gossip and serve without a grant.
     outsiders: 0,
-    /// A bug on purpose. 1: sessions are told that entries are on disk before they are. 2: every
-    /// provider that has dropped nothing says that it is complete. Never drawn: a test sets it and
-    /// expects it to be found.
+    /// A deliberate bug for testing the checkers, never drawn. 1 acknowledges batches before they
+    /// are durable. 2 makes every provider that pruned nothing claim to be complete.
     canary: 0,
 }
 
 impl Knobs {
-    /// The parameters of a seed.
     pub fn draw(seed: u64) -> Self {
         let mut dice = Dice::new(seed, Purpose::Swarm);
         let mut knobs = Self::calm();
@@ -173,7 +161,7 @@ impl Knobs {
         if dice.chance(15) {
             knobs.granted = 1;
             knobs.outsiders = u64::from(dice.chance(60));
-            // What an index should show is not told for entries that are taken out again.
+            // The relay oracle does not model revoked entries.
             knobs.relays = 0;
         }
         draw_losses(&mut knobs, &mut Dice::new(seed, Purpose::Loss));
@@ -257,15 +245,14 @@ fn draw_hostile(knobs: &mut Knobs, dice: &mut Dice) {
     knobs.futurists = some(15);
 }
 
-/// A ring may hold other tips of a hostile author for good, so only where there is none must a
-/// majority come to agree.
+/// Not with rings: they can disagree permanently on a hostile author's tips.
 fn draw_majority(knobs: &mut Knobs, dice: &mut Dice) {
     if knobs.replays == 0 && dice.chance(8) {
         knobs.rule = 2;
     }
 }
 
-/// Archives that were never filled, are switched off, lose their disk or get an old one back.
+/// Archives that never synced, go offline, lose their disk or restore a backup.
 fn draw_losses(knobs: &mut Knobs, dice: &mut Dice) {
     if !dice.chance(30) {
         return;
@@ -280,7 +267,6 @@ fn draw_losses(knobs: &mut Knobs, dice: &mut Dice) {
     }
 }
 
-/// Many nodes, and as many faults.
 fn draw_crowd(knobs: &mut Knobs, dice: &mut Dice) {
     if dice.below(CROWD_EVERY) > 0 {
         return;
@@ -289,7 +275,7 @@ fn draw_crowd(knobs: &mut Knobs, dice: &mut Dice) {
     knobs.archives = dice.range(1, 4);
     knobs.liars = dice.range(0, knobs.archives.div_ceil(2));
     knobs.late = knobs.late.min(knobs.nodes / 3);
-    // Everybody asks whom it trusts: all of all would be a matter of sessions alone.
+    // With mutual trust, all-to-all sessions would dominate the run.
     knobs.mutual = 0;
     knobs.crashes = knobs.crashes.min(1) * dice.range(2, 10);
     knobs.churns = knobs.churns.min(1) * dice.range(2, 8);

@@ -1,21 +1,17 @@
-//! The trace of a run: one line a transition. Two runs of one seed give the same bytes.
+//! The trace of a run, one line per transition. A seed always produces the same bytes.
 
 use std::fmt::{self, Write};
 
 use crate::clock::Time;
 
-/// What to do with the lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TraceMode {
-    /// Nothing: lines are not even made.
     Off,
-    /// Hash them, to compare two runs.
+    /// Only hash the lines, to compare two runs.
     Hash,
-    /// Hash and print them.
     Print,
 }
 
-/// Takes the lines of one run.
 #[derive(Debug)]
 pub(crate) struct Trace {
     mode: TraceMode,
@@ -25,7 +21,6 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
-    /// An empty trace.
     pub(crate) fn new(mode: TraceMode) -> Self {
         Self {
             mode,
@@ -35,7 +30,6 @@ impl Trace {
         }
     }
 
-    /// One transition.
     pub(crate) fn note(&mut self, now: Time, node: usize, what: fmt::Arguments<'_>) {
         if self.mode == TraceMode::Off {
             return;
@@ -50,7 +44,7 @@ impl Trace {
         }
     }
 
-    /// Number of lines, and the hash over all of them.
+    /// Line count and hash.
     pub(crate) fn digest(&self) -> (u64, [u8; 32]) {
         (self.lines, *self.hasher.finalize().as_bytes())
     }

@@ -1,4 +1,4 @@
-//! What a run has planned: who writes when, honest or hostile; which fault happens when.
+//! Schedules the writes and faults of a run.
 
 use crate::{
     clock::{MS, SEC, Time},
@@ -8,90 +8,70 @@ use crate::{
     swarm::Knobs,
 };
 
-/// Something planned.
+/// A scheduled write or fault. `span` is the duration of the fault or downtime.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// A node writes.
     Publish {
         node: NodeIndex,
-        /// Where, by place.
         topic: usize,
         entries: u64,
     },
-    /// The owner of a granted topic says something, if it runs.
     Decree {
-        /// Where, by place.
         topic: usize,
-        /// Of whom: an honest node, or a hostile author counted after them.
+        /// Index into the honest nodes followed by the hostile authors.
         who: usize,
         word: Word,
     },
-    /// A hostile author gossips something.
+    /// A hostile author gossips to a node.
     Hostile {
-        /// Which of the world's hostile authors.
         author: usize,
-        /// Whom it tells.
         to: NodeIndex,
     },
-    /// A node starts, if it does not run.
     Start { node: NodeIndex },
-    /// A node crashes, if it runs, and starts again after a while.
     Crash {
         node: NodeIndex,
-        /// Whether its disk is lost.
+        /// Whether the disk is lost.
         wipe: bool,
-        /// How long it is gone.
         span: Time,
     },
-    /// The disk of a node is copied.
     BackUp { node: NodeIndex },
-    /// A node stops in order, if it runs, and starts after a while on that copy.
+    /// Stops gracefully and restarts from the last backup.
     Restore {
         node: NodeIndex,
-        /// How long it is gone.
         span: Time,
     },
-    /// A node stops in order, if it runs, and starts again after a while.
+    /// Stops gracefully and restarts.
     Stop {
         node: NodeIndex,
-        /// How long it is gone.
         span: Time,
     },
-    /// Nothing passes from one node to another.
+    /// Blocks one direction of a link.
     Cut {
         from: NodeIndex,
         to: NodeIndex,
         span: Time,
     },
-    /// A cut is over.
     Heal { from: NodeIndex, to: NodeIndex },
-    /// A link delivers nothing for a while, then everything.
+    /// Stalls a link, then delivers its backlog.
     Clog {
         from: NodeIndex,
         to: NodeIndex,
         span: Time,
     },
-    /// The connection between two nodes breaks.
     Snap {
-        /// One of them.
         one: NodeIndex,
         other: NodeIndex,
     },
-    /// A node hears no gossip for a while, and is told that it missed some.
+    /// Drops a node's gossip, then sends it a lag notice.
     Lag { node: NodeIndex, span: Time },
-    /// That while is over.
     LagOver { node: NodeIndex },
-    /// A disk is full for a while.
     DiskFull { node: NodeIndex, span: Time },
-    /// A wall clock jumps.
     WallJump {
         node: NodeIndex,
-        /// How far.
         by_ms: i64,
     },
 }
 
-/// Writes in the time of faults.
 pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, dice: &mut Dice) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let span = knobs.fault_s * SEC;
@@ -113,7 +93,7 @@ pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, dice: &mut Dice) -> Vec
     plan
 }
 
-/// Faults in their time. Node 0 is as exposed as any.
+/// The owner is as exposed to faults as any other node.
 pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
@@ -182,7 +162,7 @@ pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)>
     plan
 }
 
-/// Archives that are off for long, the owner first, and nodes that are put back to a backup.
+/// Long archive outages, starting with the owner, and restores from backups.
 fn plan_losses(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
     let end = knobs.fault_s * SEC;
     let mut plan = Vec::new();

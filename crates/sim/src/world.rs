@@ -1,8 +1,6 @@
-//! The world: nodes, network, gossip, disks and clocks under one queue of events.
+//! The fault simulator: nodes, network, gossip, disks and clocks on one event queue.
 //!
-//! Each node is the production engine, store and session machines; the world is their driver. One
-//! event is taken at a time, and what it sets off at once is done before the next; nothing else
-//! moves. So a run is a function of its seed.
+//! Each event and its immediate effects finish before the next, so the seed determines the run.
 
 mod carry;
 mod disk;
@@ -40,27 +38,22 @@ use crate::{
     trace::{Trace, TraceMode},
 };
 
-/// Things set off by an event, done before the next event.
+/// An immediate effect, processed before the next event.
 #[derive(Debug)]
 pub(crate) enum Work {
-    /// The engine is told.
     Tell(NodeIndex, Box<Input>),
-    /// A session may go on: it has room, input or time.
+    /// A session may be able to make progress.
     Drive(NodeIndex, SessionKey),
-    /// A batch of a session is durable, or is not.
     Durable(NodeIndex, SessionKey, u64, bool, Vec<EntryHash>),
-    /// A session is to end.
     Cancel(NodeIndex, SessionKey, FailureReason),
 }
 
-/// Events in one run at most for each of its nodes, of which some count: a run that needs more
-/// spins.
+/// Events per node above which a run counts as a livelock.
 const EVENTS_MAX: u64 = 40_000;
 
-/// Nodes that count at least.
+/// Smaller worlds get the event budget of this many nodes.
 const NODES_MIN: u64 = 5;
 
-/// Draws for what is not in a module of its own.
 #[derive(Debug)]
 pub(crate) struct AllDice {
     pub(crate) node: Dice,
@@ -69,7 +62,6 @@ pub(crate) struct AllDice {
     pub(crate) fault: Dice,
 }
 
-/// A simulated world.
 #[derive(Debug)]
 pub struct World {
     pub(crate) knobs: Knobs,
@@ -86,23 +78,22 @@ pub struct World {
     pub(crate) trace: Trace,
     pub(crate) checks: Checks,
     pub(crate) gossip_deaf: Vec<bool>,
-    /// Whether a member keeps what is said in the swarms, and what it has.
+    /// Whether broadcasts are recorded for a replay attack.
     pub(crate) overhears: bool,
     pub(crate) overheard: Vec<Rumour>,
     pub(crate) authors: Vec<Author>,
     pub(crate) meter: meter::Meter,
-    /// Ephemeral items that nodes have heard, in order.
+    /// Ephemeral items received, in order.
     pub(crate) passed: Vec<(NodeIndex, Bytes)>,
-    /// What users have published, where nodes are relays.
+    /// Present if the nodes are relays.
     pub(crate) events_published: Option<Events>,
-    /// Whether faults are over.
+    /// Whether the fault phase is over.
     pub(crate) calm: bool,
     pub(crate) next_command: u64,
     events: u64,
 }
 
 impl World {
-    /// An empty world with these parameters; everything random in it follows from the seed.
     pub fn new(seed: u64, knobs: Knobs, mode: TraceMode) -> Self {
         let dice = |purpose| Dice::new(seed, purpose);
         Self {
@@ -150,7 +141,7 @@ impl World {
         index
     }
 
-    /// Adds a topic owned by node 0, whose ticket names nodes to join through.
+    /// Adds a topic whose ticket lists the `bootstrap` nodes.
     pub fn add_topic(&mut self, bootstrap: &[NodeIndex]) -> usize {
         let index = self.topics.len();
         let secret = TopicSecret::from_bytes(self.dice.node.bytes());
@@ -171,7 +162,6 @@ impl World {
         index
     }
 
-    /// The id of a topic by its place.
     pub fn topic(&self, index: usize) -> TopicId {
         self.topics[index].topic()
     }
@@ -180,27 +170,23 @@ impl World {
         self.nodes.iter().position(|node| node.id == id)
     }
 
-    /// The virtual time.
     pub fn now(&self) -> Time {
         self.now
     }
 
-    /// What has gone wrong so far; a run stops at the first.
     pub fn violation(&self) -> Option<&Violation> {
         self.checks.violation()
     }
 
-    /// Number of lines of the trace, and the hash over them.
     pub fn digest(&self) -> (u64, [u8; 32]) {
         self.trace.digest()
     }
 
-    /// Events handled so far.
     pub fn events(&self) -> u64 {
         self.events
     }
 
-    /// Lets time pass up to an instant, or to the first violation.
+    /// Runs until the given time or the first violation.
     pub fn run_until(&mut self, until: Time) {
         self.settle();
         while self.checks.violation().is_none() {
@@ -223,12 +209,11 @@ impl World {
         self.probe();
     }
 
-    /// Lets so much time pass.
     pub fn run_for(&mut self, span: Time) {
         self.run_until(self.now + span);
     }
 
-    /// Lets time pass until something holds; false if it does not within the span.
+    /// Runs while the condition holds. Returns false if it still holds after `span`.
     pub fn run_while(&mut self, span: Time, mut goes_on: impl FnMut(&mut Self) -> bool) -> bool {
         let until = self.now + span;
         while self.now < until && self.checks.violation().is_none() {
@@ -282,7 +267,7 @@ impl World {
         }
     }
 
-    /// Does all that has been set off.
+    /// Processes all immediate effects.
     pub(crate) fn settle(&mut self) {
         let mut steps = 0_u32;
         while let Some(work) = self.work.pop_front() {

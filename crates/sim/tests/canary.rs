@@ -1,8 +1,8 @@
-//! A bug put in on purpose must be found: it shows that the checkers look.
+//! The checkers must find deliberate bugs.
 
 use osier_sim::{Knobs, TraceMode, run_knobs};
 
-/// What the first seed finds that has a violation with this bug and none without it.
+/// The violation of the first seed that fails only with the bug.
 fn found(canary: u64, seeds: u64) -> Option<String> {
     let violation = |seed, canary| {
         let mut knobs = Knobs::draw(seed);
@@ -13,7 +13,7 @@ fn found(canary: u64, seeds: u64) -> Option<String> {
     (1..=seeds).find_map(only_with_it).map(|it| it.what)
 }
 
-/// Sessions judge and vouch for what a crash can still take away.
+/// Sessions vouch for entries that a crash can still lose.
 #[test]
 fn acknowledging_before_durable_is_found() {
     assert!(found(1, 400).is_some());

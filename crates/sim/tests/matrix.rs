@@ -1,5 +1,4 @@
-//! The matrix of the promise: every row as a scenario on the simulator and as one short test. This
-//! list is the matrix; a row cannot vanish, for each test that it names must be there.
+//! Every way for history to be incomplete, each with a scenario and a unit test that must exist.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -397,7 +396,6 @@ fn every_row_has_a_scenario_and_a_short_test() {
     );
 }
 
-/// Every lie that a simulated provider can tell is told in some scenario by its name.
 #[test]
 fn every_lie_is_told_in_a_scenario() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");

@@ -13,13 +13,12 @@ use osier_sim::{
 
 const CLIENTS: usize = 1_000;
 
-/// Within this all are synced again.
 const SYNCED_WITHIN: Time = 15 * SEC;
 
-/// Requests for sessions that the archive gets in the worst minute: two and a half a client.
+/// Session requests to the archive in the worst minute: 2.5 per client.
 const ASKED_A_MINUTE_MAX: u64 = 2_500;
 
-/// Clients that are synced by token with one archive, no swarm.
+/// Clients that hold a token of the only archive, without gossip.
 fn settled() -> Crowd {
     let mut crowd = Crowd::new(CrowdSpec {
         seed: 7,
@@ -38,8 +37,7 @@ fn settled() -> Crowd {
     crowd
 }
 
-/// These stop at once and start again after a while; the figures until a minute after all are
-/// synced. Nobody waits past its deadline without a word, or the crowd would say so.
+/// Restarts the given nodes together and checks the load until a minute after all have synced.
 fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     let mut crowd = settled();
     crowd.count_afresh();
@@ -71,19 +69,18 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     assert_eq!(by_token, Some(CLIENTS as u64), "{:?}", figures.sessions);
 }
 
-/// `POL-17`: those who lost their archive ask again spread, and as it tells them.
+/// `POL-17`: clients spread their retries and honour the archive's retry delay.
 #[test]
 fn the_archive_restarts() {
     storm("the archive restarts", 0..=0, 3 * SEC);
 }
 
-/// `POL-17`: those who start again ask spread, by token.
+/// `POL-17`: restarted clients spread their requests and resume by token.
 #[test]
 fn all_clients_restart() {
     storm("all clients restart", 1..=CLIENTS, 2 * SEC);
 }
 
-/// All of it together.
 #[test]
 fn all_restart() {
     storm("all restart", 0..=CLIENTS, 2 * SEC);

@@ -1,5 +1,4 @@
-//! P1: cold join. An archive serves everything to an empty client, two processes on loopback,
-//! every entry verified by rule V, durable, and the marker judged.
+//! P1: an empty client syncs, verifies and stores an archive's history over loopback.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -19,9 +18,7 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Authors of the joined history.
 const AUTHORS: u64 = 1_000;
-/// No join takes longer, or something is wrong.
 const PATIENCE: Duration = Duration::from_mins(10);
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
@@ -93,7 +90,7 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-/// Fills an archive's store and returns a sample of what is in it, as the batches that redb gets.
+/// Fills an archive's store and returns the first batches, for the baselines.
 fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_core::Entry>>>> {
     std::fs::create_dir_all(folder)?;
     let home = Home::at(folder);
@@ -113,7 +110,7 @@ fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_c
     Ok(sample)
 }
 
-/// The archive is the topic's owner: its key is the one that the ticket names.
+/// Gives the archive the topic owner's key.
 fn write_key(home: &Home) -> Result<()> {
     let digits = secret(0)
         .to_bytes()
@@ -133,11 +130,10 @@ fn store_in(home: &Home) -> Result<osier_store::Store> {
     Ok(osier_store::Store::open(&home.store_path(), id)?)
 }
 
-/// How long a join took.
 pub(super) struct Joined {
-    /// From the join to `HistorySynced` in the application.
+    /// From the join to `HistorySynced`.
     pub(super) total: Duration,
-    /// From the last entry in the application to `HistorySynced`.
+    /// From the last entry to `HistorySynced`.
     pub(super) word: Duration,
 }
 
@@ -175,7 +171,6 @@ pub(super) async fn join(folder: &Path, provider: &Provider, size: u64) -> Resul
     Ok(Joined { total, word })
 }
 
-/// The archive's process; ended when dropped.
 pub(super) struct Provider {
     child: Child,
     pub(super) address: String,
@@ -212,7 +207,7 @@ impl Drop for Provider {
     }
 }
 
-/// The archive: serves until its standard input closes.
+/// Serves the archive until standard input closes.
 pub(crate) fn child(folder: &str) -> Result<()> {
     Runtime::new()?.block_on(async {
         let folder = PathBuf::from(folder);
@@ -233,7 +228,6 @@ pub(crate) fn child(folder: &str) -> Result<()> {
     })
 }
 
-/// An archive of its own for another row.
 pub(super) fn archive(folder: &Path, size: u64) -> Result<Provider> {
     fill(folder, size)?;
     Provider::start(folder)

@@ -1,4 +1,4 @@
-//! P2: n entries on each side, ten missing on each. Finding ten in n must not cost n.
+//! P2: each side lacks ten of n entries. The cost must not grow with n.
 
 use anyhow::{Result, ensure};
 use osier_proto::View;
@@ -11,9 +11,8 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Missing on each side.
 const MISSING: u64 = 10;
-/// Authors: more than a frontier exchange would be cheap for.
+/// Too many authors for a cheap exchange of heads.
 const AUTHORS: u64 = 1_000;
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
@@ -27,7 +26,7 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (ours, theirs) = (store(folder.path(), 1)?, store(folder.path(), 2)?);
     let mut writer = Writer::new(AUTHORS);
-    // Spread over history, every second one on either side.
+    // The gaps are evenly spread and alternate between the sides.
     let each = size / (2 * MISSING);
     let mut at = 0;
     while at < size {

@@ -1,4 +1,4 @@
-//! P3: the client lacks the last k and shows its token. Cost must follow k, not n.
+//! P3: the client resumes by token and lacks the last k of n entries. The cost must follow k.
 
 use anyhow::{Context, Result, ensure};
 use osier_proto::Mode;
@@ -10,7 +10,6 @@ use crate::{
     report::{Must, Report},
 };
 
-/// What the client lacks.
 const LACKS: [u64; 3] = [0, 100, 10_000];
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {

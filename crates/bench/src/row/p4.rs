@@ -1,4 +1,4 @@
-//! P4: from the last entry in the application to the word that history is complete.
+//! P4: latency from the last entry to `HistorySynced`.
 
 use anyhow::Result;
 use tokio::runtime::Runtime;
@@ -6,9 +6,7 @@ use tokio::runtime::Runtime;
 use super::p1::{archive, join};
 use crate::report::{Must, Report};
 
-/// Joins; the median is shown.
 const ROUNDS: usize = 9;
-/// Entries of each join.
 const SIZE: u64 = 1_000;
 
 pub(super) fn run(report: &mut Report) -> Result<()> {

@@ -1,4 +1,4 @@
-//! P5: the order index: what it adds to an insert, and a fingerprint of any span of history.
+//! P5: the order index's insert overhead and range fingerprint time.
 
 use std::time::Instant;
 
@@ -12,7 +12,6 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Spans that are fingerprinted.
 const SPANS: u64 = 1_000;
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
@@ -22,7 +21,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let mut writer = Writer::new(1_000);
         let mut spent = 0.0;
         let mut at = 0;
-        // Plain redb gets the first batches of the same entries, at the same time.
+        // The baseline inserts the first batches of the same entries.
         let mut sample = Vec::new();
         while at < size {
             let batch = writer.batch(usize::try_from((size - at).min(BATCH as u64))?);

@@ -1,4 +1,4 @@
-//! P7: a provider's store is opened and its first answer given; nothing that grows is read.
+//! P7: opening a store after a kill must take constant time.
 
 use std::time::Instant;
 
@@ -27,8 +27,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         // A copy of the file while it is open is what a kill leaves behind.
         let crashed = folder.path().join("crashed.redb");
         std::fs::copy(&path, &crashed)?;
-        // What was committed before a kill is on disk; a fresh copy is not, and the first sync of
-        // an open would pay for it.
+        // Flush the copy, or the first sync of the measured open would pay for it.
         std::fs::File::open(&crashed)?.sync_all()?;
         let begun = Instant::now();
         let store = Store::open(&crashed, StoreId::from_bytes([9; 16]))?;

@@ -1,5 +1,5 @@
-//! B1 to B7: what a Nostr relay does, over real sockets, on ours and on every peer that is named.
-//! CPU time of the relay's process stands beside every rate: wall clock moves with the machine.
+//! B1 to B7: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
+//! depends on the machine's load.
 
 mod compare;
 mod listen;
@@ -25,12 +25,11 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Unanswered events of one connection.
+/// Unacknowledged events per connection.
 const WINDOW: usize = 500;
-/// Events of a page.
 const PAGE: u64 = 500;
 
-/// One figure of each relay, ours first.
+/// One measurement per relay, Osier first.
 #[derive(Debug, Default)]
 struct Race(Vec<(String, f64)>);
 
@@ -39,12 +38,12 @@ impl Race {
         self.0.push((target.name.clone(), value));
     }
 
-    /// Ours over each peer's: how many times as much. Greater is better.
+    /// Reports Osier's advantage where higher is better.
     fn rates(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
         self.ratios(report, (row, size), what, |own, peer| own / peer);
     }
 
-    /// Each peer's over ours: how many times as long. Greater is better.
+    /// Reports Osier's advantage where lower is better.
     fn times(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
         self.ratios(report, (row, size), what, |own, peer| peer / own);
     }
@@ -66,7 +65,7 @@ impl Race {
     }
 }
 
-/// B1: events are published, each acknowledged when it is durable.
+/// B1: durable publishing.
 pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         for connections in [1, 10] {
@@ -94,7 +93,7 @@ pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resul
     Ok(())
 }
 
-/// B2: the newest 500 of a kind, again and again over one connection.
+/// B2: repeated queries for the newest 500 events of a kind.
 pub(super) fn request(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         let mut race = Race::default();
@@ -121,7 +120,7 @@ pub(super) fn request(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resu
     Ok(())
 }
 
-/// B5: how many of a kind, and of one author.
+/// B5: `COUNT` by kind and by author.
 pub(super) fn count(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         let targets = filled(size, peers)?;
@@ -151,7 +150,6 @@ fn frames(events: &[Event]) -> Vec<String> {
     events.iter().map(frame).collect()
 }
 
-/// Targets that hold so many notes.
 fn filled(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     let targets = Target::all(peers)?;
     let runtime = Runtime::new()?;
@@ -161,13 +159,13 @@ fn filled(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     Ok(targets)
 }
 
-/// Microseconds of CPU for each of `count`.
+/// Microseconds of CPU per operation.
 fn spent(before: Option<Duration>, after: Option<Duration>, count: u64) -> Option<f64> {
     let spent = after?.saturating_sub(before?);
     Some(spent.as_secs_f64() * 1e6 / count as f64)
 }
 
-/// Publishes over so many connections; every event must be accepted.
+/// Fails unless every event is accepted.
 async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Result<()> {
     let mut tasks = JoinSet::new();
     let share = frames.len().div_ceil(connections);
@@ -181,7 +179,6 @@ async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Re
     Ok(())
 }
 
-/// Publishes with at most `window` events unanswered.
 async fn publish_part<S>(socket: S, frames: Vec<String>, window: usize) -> Result<()>
 where
     S: futures_util::Stream<Item = Result<Message, tokio_tungstenite::tungstenite::Error>>
@@ -215,7 +212,7 @@ where
     answers.await?
 }
 
-/// Seconds of each page.
+/// Returns each query's duration in seconds.
 async fn ask(target: &Target, times: u32) -> Result<Vec<f64>> {
     let mut client = target.connect().await?;
     let mut spent = Vec::new();

@@ -1,5 +1,5 @@
-//! What the driver hears of one session: everything in order, and exactly one end, also when the
-//! session's task panics.
+//! Reports a session's events to the driver: in order, with exactly one end, even if its task
+//! panics.
 
 use std::{
     collections::VecDeque,
@@ -16,16 +16,13 @@ use osier_proto::{ClientEnd, FailureReason, Fault, ProviderEnd};
 
 use crate::{driver_event::DriverEvent, shared::Shared};
 
-/// Which end a session has when its machine gives none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
-    /// Opened from here.
     Client,
-    /// Granted from here.
     Provider,
 }
 
-/// Tells the driver what comes of one session, and that it has ended, once.
+/// Ignores every end after the first.
 #[derive(Debug, Clone)]
 pub(crate) struct SessionReporter {
     key: SessionKey,
@@ -35,7 +32,6 @@ pub(crate) struct SessionReporter {
 }
 
 impl SessionReporter {
-    /// The reporter of a session that has not ended.
     pub(crate) fn new(key: SessionKey, side: Side, net: Arc<Shared>) -> Self {
         Self {
             key,
@@ -45,7 +41,6 @@ impl SessionReporter {
         }
     }
 
-    /// Tells; an end only once.
     async fn tell(&self, event: SessionEvent) {
         if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
             return;
@@ -54,11 +49,11 @@ impl SessionReporter {
             key: self.key,
             event,
         };
-        // A driver that is gone has no more need of it.
+        // Fails only after the driver has stopped.
         let _ = self.net.arrivals.send(arrival).await;
     }
 
-    /// Tells the oldest; cancel-safe: it leaves the queue only when there is room for it.
+    /// Sends the oldest event. Cancel-safe: it is dequeued only once the channel has room.
     pub(super) async fn tell_next(&self, told: &mut VecDeque<SessionEvent>) {
         let Ok(permit) = self.net.arrivals.reserve().await else {
             told.clear();
@@ -76,17 +71,15 @@ impl SessionReporter {
         });
     }
 
-    /// Whether the driver has been told of the end.
     pub(super) fn has_ended(&self) -> bool {
         self.ended.load(Ordering::Relaxed)
     }
 
-    /// What the session's task shares with all others.
     pub(super) fn net(&self) -> &Arc<Shared> {
         &self.net
     }
 
-    /// Ends the session without a machine's word, unless it has ended.
+    /// Ends the session because its connection or task failed.
     pub(crate) async fn fail(&self, cause: &str) {
         let end = match self.side {
             Side::Client => SessionEvent::Unreachable {
@@ -97,7 +90,7 @@ impl SessionReporter {
         self.tell(end).await;
     }
 
-    /// Ends the session as failed for a reason of this side, unless it has ended.
+    /// Ends the session for a local reason.
     pub(crate) async fn failed(&self, reason: FailureReason) {
         let end = match self.side {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Failed(reason)),
@@ -106,7 +99,6 @@ impl SessionReporter {
         self.tell(end).await;
     }
 
-    /// Ends the session at fault, unless it has ended.
     pub(crate) async fn faulty(&self, fault: Fault) {
         let end = match self.side {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Fault(fault)),
@@ -115,7 +107,7 @@ impl SessionReporter {
         self.tell(end).await;
     }
 
-    /// Runs a session's task; whatever becomes of it, the session has an end.
+    /// Runs a session's task and reports an end if the task did not.
     pub(crate) async fn supervise(self, task: impl Future<Output = ()>) {
         if AssertUnwindSafe(task).catch_unwind().await.is_err() {
             self.net.counters.sessions_crashed.one();

@@ -1,5 +1,4 @@
-//! One session: moves messages between a stream and its machine, and tells the driver what comes
-//! of it.
+//! Runs one session over a QUIC stream and reports its events to the driver.
 
 use std::{collections::VecDeque, future::ready, sync::Arc};
 
@@ -18,42 +17,34 @@ use super::{
 };
 use crate::{limit::OUTBOX_BYTES_MAX, shared::Shared};
 
-/// What the driver tells a session.
 #[derive(Debug, Clone)]
 pub(crate) enum SessionCommand {
-    /// A batch is on disk, or is not.
     Durable {
-        /// The session's number for it.
         batch: u64,
-        /// Whether it is.
         ok: bool,
-        /// Those of its entries that do not count.
         withheld: Vec<EntryHash>,
     },
-    /// End.
     Cancel(FailureReason),
 }
 
-/// A machine as the tasks hold it.
 pub(crate) type Machine = Box<dyn Session + Send>;
 
-/// Drives one machine over one stream.
 pub(crate) struct Runner {
     machine: Machine,
     wire: Wire,
     orders: mpsc::Receiver<SessionCommand>,
     reporter: SessionReporter,
     net: Arc<Shared>,
-    /// For the driver, oldest first. While any wait, the stream is not read.
+    /// Events waiting for the driver. The stream is not read until they are sent.
     told: VecDeque<SessionEvent>,
     code: CloseCode,
-    /// Whether a whole message may be waiting in what was read.
+    /// Whether the read buffer may hold a complete message.
     unread: bool,
     told_closed: bool,
 }
 
 impl Runner {
-    /// A session at its start; `wire` may already hold what followed the hello.
+    /// `wire` may already hold bytes that followed `Hello`.
     pub(crate) fn new(
         machine: Machine,
         wire: Wire,
@@ -73,7 +64,7 @@ impl Runner {
         }
     }
 
-    /// Runs to the machine's end and closes the stream.
+    /// Runs the session to its end and closes the stream.
     pub(crate) async fn run(mut self) {
         let mut orders_open = true;
         loop {
@@ -112,7 +103,7 @@ impl Runner {
         self.wire.close(self.code).await;
     }
 
-    /// Bytes have moved: the machine counts them, for a large message may take its time.
+    /// Partial transfers count as progress, because a large message can take long.
     fn exchanged(&mut self, exchanged: Exchanged) {
         match exchanged {
             Exchanged::Read => self.unread = true,
@@ -125,8 +116,7 @@ impl Runner {
         }
     }
 
-    /// Whether the stream should be read: not while what was read waits for the disk, for the
-    /// driver, or for the peer to take answers.
+    /// Backpressure: stops reading while the disk, the driver or the peer is behind.
     fn reads(&self) -> bool {
         !self.unread && !self.wire.has_ended() && self.takes_more()
     }
@@ -137,7 +127,7 @@ impl Runner {
             && self.wire.waiting_bytes() < OUTBOX_BYTES_MAX
     }
 
-    /// Whether a turn would do more than take what the machine says.
+    /// Whether `turn` has anything to do.
     fn has_work(&self) -> bool {
         let feeds = self.unread && self.takes_more();
         let closes = self.wire.has_ended() && !self.told_closed;
@@ -145,8 +135,8 @@ impl Runner {
         feeds || closes || pulls
     }
 
-    /// Feeds the machine with what was read, takes what it says, and pulls bulk when nothing else
-    /// waits to be written. May verify signatures and read the disk.
+    /// Handles received messages, and pulls bulk data once the write buffer is empty. May verify
+    /// signatures and read the disk.
     fn turn(&mut self) {
         self.drain();
         while self.unread && self.takes_more() {
@@ -178,8 +168,7 @@ impl Runner {
         }
     }
 
-    /// Does as told. Without orders to come, the driver has seen the end or has given the session
-    /// up.
+    /// A closed channel means that the driver saw the session end or abandoned it.
     fn obey(&mut self, order: Option<SessionCommand>) {
         let now = self.net.clock.at();
         match order {
@@ -230,7 +219,7 @@ impl Runner {
     }
 }
 
-/// Runs what may read the disk or verify thousands of signatures without holding up other tasks.
+/// Runs disk reads or signature checks without stalling other tasks.
 pub(crate) fn blocking<T>(work: impl FnOnce() -> T) -> T {
     match Handle::current().runtime_flavor() {
         RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),

@@ -1,5 +1,5 @@
-//! Agreement: equal state hashes exactly where tips are equal, and the same set whatever the order
-//! in which it came.
+//! Agreement: converged nodes hold the same entries, and their state hashes are equal exactly when
+//! their tips are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use osier_proto::Source;
 use super::lost;
 use crate::{event::NodeIndex, world::World};
 
-/// How nodes of a core differ; none if they do not.
+/// Describes the first difference between `members`.
 pub(crate) fn differ(world: &World, members: &[NodeIndex], topic: usize) -> Option<String> {
     let (first, rest) = members.split_first()?;
     let id = world.topic(topic);
@@ -22,7 +22,7 @@ pub(crate) fn differ(world: &World, members: &[NodeIndex], topic: usize) -> Opti
             ));
         }
         let mut unlike = unlike(&tips, &their_tips);
-        // A ring may keep another branch of a forked author for good.
+        // A ring may permanently keep a different branch of a forked chain.
         let rings = [*first, *node].map(|n| world.checks.floor(n, id).is_some());
         if rings.contains(&true) {
             let both = [*first, *node];
@@ -57,14 +57,12 @@ pub(crate) fn differ(world: &World, members: &[NodeIndex], topic: usize) -> Opti
     None
 }
 
-/// Authors of whom two nodes have other tips.
 fn unlike(ours: &[Head], theirs: &[Head]) -> BTreeSet<NodeId> {
     let ours_only = ours.iter().filter(|tip| !theirs.contains(tip));
     let theirs_only = theirs.iter().filter(|tip| !ours.contains(tip));
     ours_only.chain(theirs_only).map(|tip| tip.author).collect()
 }
 
-/// Where an author's tips stand at either node, for messages.
 fn seqs(author: &NodeId, ours: &[Head], theirs: &[Head]) -> String {
     let of = |tips: &[Head]| -> Vec<u64> {
         let own = tips.iter().filter(|tip| tip.author == *author);
@@ -73,7 +71,7 @@ fn seqs(author: &NodeId, ours: &[Head], theirs: &[Head]) -> String {
     format!("{} {:?} {:?}", author.short(), of(ours), of(theirs))
 }
 
-/// A node's state hash, and its tips; the hash is made again from the tips the slow way.
+/// A node's state hash and tips. Asserts that the hash can be recomputed from the tips.
 fn standing(world: &World, node: NodeIndex, topic: usize) -> (StateHash, Vec<Head>) {
     let view = world.nodes[node]
         .vault

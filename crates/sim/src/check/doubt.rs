@@ -1,24 +1,23 @@
-//! What is in doubt stays so until somebody has been asked again (`CMP-33`).
+//! After `Behind`, only a session that starts later can make a topic synced again (`CMP-33`).
 
 use std::collections::BTreeSet;
 
 use osier_core::SessionId;
 use osier_engine::SyncEvent;
 
-/// What an application knows of a topic that has fallen behind.
 #[derive(Debug, Default)]
 pub(super) struct Doubt {
-    /// Sessions under way, and whether each began after the last reason to be behind.
+    /// Open sessions, and whether each started after the last `Behind`.
     begun: BTreeSet<(SessionId, bool)>,
     behind: bool,
-    /// A session that began since has drained.
+    /// A session that started after the last `Behind` has drained.
     asked: bool,
-    /// "Caught up" has been told, and not yet by whom.
+    /// `CaughtUp` was emitted, so `HistorySynced` must follow.
     unvouched: bool,
 }
 
 impl Doubt {
-    /// Takes an event in; gives what is wrong with it.
+    /// Returns the violation that `event` commits, if any.
     pub(super) fn tell(&mut self, event: &SyncEvent) -> Option<&'static str> {
         let said = matches!(
             event,

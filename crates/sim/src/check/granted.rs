@@ -1,6 +1,5 @@
-//! Granted topics: no honest node counts, and so serves or shows, what its author may not write as
-//! far as the node knows the owner's words (`ENT-40`). Made of the words and the entries alone,
-//! not of what the store says of them.
+//! In a granted topic, an honest node accepts only entries that its control records allow
+//! (`ENT-40`). The check derives access from those records and ignores the store's decisions.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +10,10 @@ use osier_proto::Source;
 use super::Checks;
 use crate::{clock::Time, disk::Vault, event::NodeIndex};
 
-/// Where a word stands in the owner's chain.
+/// The position of a control record in the owner's chain.
 type Place = (Seq, EntryHash);
 
-/// The last words of an owner, as far as one node has them on its disk.
+/// The latest control record per author on one node's disk.
 #[derive(Debug, Default)]
 pub(crate) struct Words(BTreeMap<NodeId, (Place, Leave)>);
 
@@ -27,8 +26,7 @@ impl Words {
         }
     }
 
-    /// Whether an entry can count. What lies in the middle of a chain is left to the comparison of
-    /// nodes.
+    /// Ancestry of the revocation point is not checked here; the agreement check covers it.
     fn allow(&self, hash: &EntryHash, entry: &Known) -> bool {
         match self.0.get(&entry.author).map(|(_, leave)| *leave) {
             Some(Leave::All) => true,
@@ -40,7 +38,6 @@ impl Words {
     }
 }
 
-/// What is known of an entry that some node was given.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Known {
     pub(crate) key: OrderKey,
@@ -59,12 +56,10 @@ impl Known {
 }
 
 impl Checks {
-    /// In this topic only the owner, and whom it grants, may write.
     pub(crate) fn grants_in(&mut self, topic: TopicId, owner: NodeId) {
         self.owners.insert(topic, owner);
     }
 
-    /// Takes in what is being stored.
     pub(crate) fn note_commits(&mut self, node: NodeIndex, commits: &[Commit], kept: bool) {
         for commit in commits {
             for entry in &commit.entries {
@@ -79,7 +74,7 @@ impl Checks {
         }
     }
 
-    /// What a node has on its disk when it starts: a write that a crash tore may be among it.
+    /// Reloads control records at startup: a write interrupted by a crash may have survived.
     pub(crate) fn read_words(&mut self, node: NodeIndex, vault: &Vault, topic: TopicId) {
         if !self.owners.contains_key(&topic) {
             return;
@@ -106,7 +101,7 @@ impl Checks {
         self.withdraw(node, topic, &gone);
     }
 
-    /// Entries that a revocation has cut off at a node.
+    /// Forgets entries that a revocation removed.
     pub(crate) fn withdraw(&mut self, node: NodeIndex, topic: TopicId, gone: &[EntryHash]) {
         let holdings = self.holdings.entry((node, topic)).or_default();
         for hash in gone {
@@ -118,7 +113,6 @@ impl Checks {
         self.withdrawn.extend(gone);
     }
 
-    /// Everything that an honest node counts must be allowed by the words that it has.
     pub(crate) fn check_writers(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let Some(owner) = self.owners.get(&topic).copied() else {
             return;
@@ -131,7 +125,7 @@ impl Checks {
         };
         let none = Words::default();
         let words = self.words.get(&(node, topic)).unwrap_or(&none);
-        // What lies below a ring's floor it has dropped, but for tips.
+        // Below its floor, a ring holds only tips.
         let floor = holdings.floor.unwrap_or(OrderKey::MIN);
         let wrong = holdings.at.keys().find(|hash| {
             let entry = self.known.get(hash);

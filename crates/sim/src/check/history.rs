@@ -1,10 +1,10 @@
-//! "Complete" against the global history: what is on the disks of all honest archives, whoever
-//! vouches for it. Two bounds hold.
+//! Checks "complete" against the disks of all honest archives, whichever provider vouched. A
+//! complete node must hold:
 //!
-//! - Under every rule: all that any archive held long enough for the others to know of it, reachable
-//!   or not. Nobody can know what an archive wrote just before it left, or behind a broken link.
-//! - Under `storage-first`, whatever the network does: all that a trusted archive held when the
-//!   application began to wait, unless the application was told that this archive does not answer.
+//! - Under every rule, all entries that any archive held long enough for others to learn of them.
+//!   This exempts entries written just before an archive left, or behind a broken link.
+//! - Under `storage-first`, whatever the network does, all that a trusted archive held when the
+//!   application began to wait, unless that archive was reported as degraded or down.
 
 use std::collections::BTreeMap;
 
@@ -19,27 +19,25 @@ use crate::{
     node::NodeSpec,
 };
 
-/// When nothing else goes wrong, all that an archive has taken is known to the others after so long.
+/// On a healthy network, other nodes learn of an archive's entries within this time.
 const KNOWN_AFTER: Time = 20 * SEC;
 
-/// A node, a topic, and up to where its application has been shown the log.
+/// A node, a topic, and the last log position delivered to its application.
 type Shown = (NodeIndex, TopicId, Lsn);
 
-/// What is known of all archives together.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// Honest archives, and the owner, with the times at which each started and stopped.
+    /// Start and stop times of the owner and each honest archive.
     archives: BTreeMap<NodeIndex, Vec<(Time, Option<Time>)>>,
-    /// How long each archive's log was when.
+    /// Each archive's log length over time.
     grown: BTreeMap<(NodeIndex, TopicId), Vec<(Time, usize)>>,
-    /// When a second node started: what the owner held before, everybody has to have.
+    /// When a second node first started. Every node needs what the owner held by then.
     met: Option<Time>,
-    /// When messages first went astray.
+    /// When the network first became unreliable.
     troubled: Option<Time>,
 }
 
 impl History {
-    /// With gossip that loses messages they go astray from the start.
     pub(super) fn new(is_lossy: bool) -> Self {
         Self {
             troubled: is_lossy.then_some(0),
@@ -81,7 +79,7 @@ impl History {
         }
     }
 
-    /// Up to when the others know what an archive holds.
+    /// The latest time for which other nodes must know the archive's content.
     fn known_until(&self, now: Time, lives: &[(Time, Option<Time>)]) -> Time {
         let seen = |(start, end): &(Time, Option<Time>)| {
             let end = end.unwrap_or(now);
@@ -91,7 +89,7 @@ impl History {
         known.min(self.troubled.unwrap_or(Time::MAX))
     }
 
-    /// How long an archive's log was just before a time.
+    /// An archive's log length just before `time`.
     fn len_at(&self, archive: NodeIndex, topic: TopicId, time: Time) -> usize {
         let grown = self.grown.get(&(archive, topic)).into_iter().flatten();
         let last = grown.take_while(|(at, _)| *at < time).last();
@@ -100,12 +98,11 @@ impl History {
 }
 
 impl Checks {
-    /// Messages go astray from now on.
     pub(crate) fn is_troubled(&mut self, now: Time) {
         self.history.troubled.get_or_insert(now);
     }
 
-    /// What a node lacks of the global history. Where somebody lies, nobody can know.
+    /// Checks the first bound, which cannot hold in runs with liars.
     pub(super) fn lacks_history(
         &self,
         now: Time,
@@ -123,7 +120,7 @@ impl Checks {
         })
     }
 
-    /// What a node lacks of a trusted archive of which its application has heard nothing bad.
+    /// Checks the second bound for one trusted archive.
     pub(crate) fn lacks_reachable(
         &self,
         (archive, id): (NodeIndex, NodeId),

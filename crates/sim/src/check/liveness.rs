@@ -1,5 +1,4 @@
-//! Liveness: once the faults have stopped, a core of honest nodes that can reach each other comes
-//! to hold the same, and every one of them says so, within a stated time.
+//! Liveness: once the faults stop, the honest nodes converge and report it in bounded time.
 
 use std::collections::BTreeSet;
 
@@ -13,11 +12,11 @@ use crate::{
     world::World,
 };
 
-/// Within this much virtual time after the faults stop (and the last write): the longest wait
-/// between two tries (a minute), with jitter, for each of two hops; and a margin.
+/// Counted from the last fault and write. Covers the longest retry backoff (a minute plus jitter)
+/// on each of two hops, with a margin.
 pub(crate) const CONVERGED_WITHIN: Time = 600 * SEC;
 
-/// The nodes that must converge, and in which topic.
+/// The nodes that must converge on a topic.
 #[derive(Debug, Clone)]
 pub(crate) struct Core {
     pub(crate) nodes: Vec<NodeIndex>,
@@ -25,7 +24,7 @@ pub(crate) struct Core {
 }
 
 impl World {
-    /// Why the core has not converged; none when it has.
+    /// Explains why `core` has not converged yet.
     pub(crate) fn unconverged(&self, core: &Core) -> Option<String> {
         let members = core
             .nodes
@@ -59,12 +58,15 @@ impl World {
         Some(format!("n{node} is {:?} with {providers:?}", state.phase))
     }
 
-    /// Whether a node is complete, or trusts one that is. Where the last that was is gone, a person
-    /// has to decide, see [`World::decide`].
+    /// Whether a node is a complete archive or trusts one. If none is left, an operator must step
+    /// in: see [`World::decide`].
+    ///
+    /// This deliberately avoids `osier_policy`. A verdict judges the sessions that took place, so
+    /// it would excuse an engine that never opens the one it needs.
     fn can_be_synced(&self, node: NodeIndex, topic: usize) -> bool {
         let trusted = self.archives_trusted_by(node);
         let spec = &self.nodes[node].spec;
-        // A majority needs others, as soon as anybody is trusted or granted (`POL-5`).
+        // A majority needs other nodes once any is trusted or granted (`POL-5`).
         let knows_nobody = trusted.is_empty() && spec.trust.is_empty() && self.knobs.granted == 0;
         let by_itself =
             spec.role == Role::Archive && (spec.rule != Rule::StrictMajority || knows_nobody);
@@ -72,8 +74,8 @@ impl World {
         may_say.any(|archive| self.is_complete_archive(archive, topic))
     }
 
-    /// Whether an archive has everything, as it has noted itself, and nobody whom it trusts may hold
-    /// more and is gone.
+    /// Whether an archive records itself as complete, and no absent archive it trusts may hold
+    /// more.
     fn is_complete_archive(&self, node: NodeIndex, topic: usize) -> bool {
         let notes = self.nodes[node].vault.store.notes(self.topic(topic));
         let notes = notes.expect("memory can be read");
@@ -87,7 +89,6 @@ impl World {
         self.is_up(node) && has_everything && others.all(|it| self.is_up(it) || left_in_sync(&it))
     }
 
-    /// The owner, and whom a node has on its list as an archive.
     fn archives_trusted_by(&self, node: NodeIndex) -> BTreeSet<NodeIndex> {
         let listed = self.nodes[node].spec.trust.iter();
         let archives = listed.filter(|(_, _, role)| *role == Role::Archive);
@@ -95,7 +96,7 @@ impl World {
         archives.filter(|archive| *archive != node).collect()
     }
 
-    /// If no archive of a core can say that it is complete, a person declares that the first one is.
+    /// Plays the operator: declares the first full node complete if no archive is.
     pub(crate) fn decide(&mut self, core: &Core) {
         let is_whole = |node: &NodeIndex| self.nodes[*node].spec.role != Role::Replay;
         let mut whole = core.nodes.iter().copied().filter(is_whole);
@@ -110,12 +111,11 @@ impl World {
         }
     }
 
-    /// Whether some command has no answer yet.
     pub(crate) fn is_answering(&self, core: &[NodeIndex]) -> bool {
         core.iter().any(|node| self.checks.unanswered(*node) > 0)
     }
 
-    /// What is wrong at the end of a run, however well it has converged.
+    /// Finds lost writes, unanswered commands and unfinished event streams at the end of a run.
     pub(crate) fn loose_ends(&self, core: &Core) -> Option<String> {
         core.nodes.iter().find_map(|node| {
             if let Some(hash) = self.checks.acknowledged_lost(*node) {
@@ -131,7 +131,7 @@ impl World {
         })
     }
 
-    /// An application must have been shown everything, and no session may be open for ever.
+    /// The application must have received every entry, and the end of every finished session.
     fn untold(&self, node: NodeIndex, topic: usize) -> Option<String> {
         let watch = self.checks.watches.get(&(node, self.topic(topic)))?;
         let state = self.state(node, topic)?;

@@ -1,14 +1,12 @@
-//! What a disk that was lost, or a liar that has left, excuses where there are rings: what only it
-//! held is nowhere else, or its author began anew.
+//! Exemptions from the agreement check for rings, after a disk was lost or a liar left.
 
 use osier_core::{EntryHash, NodeId};
 use osier_proto::{Source, View};
 
 use crate::{event::NodeIndex, world::World};
 
-/// Whether an author is a node that has lost its disk, of whom one of two nodes holds two entries
-/// at one place: it has written before it learnt what it had written before, and a ring that has
-/// dropped the one cannot tell that the other is a fork (`STO-12`).
+/// Whether `author` lost its disk and forked its chain by writing before it had resynced. A ring
+/// that pruned one branch cannot detect the fork (`STO-12`).
 pub(super) fn has_forked(
     world: &World,
     nodes: [NodeIndex; 2],
@@ -24,8 +22,8 @@ pub(super) fn has_forked(
         })
 }
 
-/// Whether some disk was lost or some liar has left, and an entry of an author is gone for good:
-/// one that keeps everything names it, and nobody holds it.
+/// Whether an entry of `author` vanished with a lost disk or a liar: a full node links to it, and
+/// no member holds it.
 pub(super) fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) -> bool {
     let is_held = |hash: &EntryHash| {
         let mut views = members.iter().map(|node| view(world, *node, topic));

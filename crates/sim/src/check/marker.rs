@@ -1,5 +1,4 @@
-//! The ends of sessions, judged a second time: by what the world itself saw on the wire, and by
-//! who is known to be honest.
+//! Checks each session's outcome against the messages on the wire and the known liars.
 
 use osier_core::{NodeId, OrderKey};
 use osier_proto::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
@@ -7,18 +6,14 @@ use osier_proto::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
 use super::Checks;
 use crate::{clock::Time, event::NodeIndex, node::Live};
 
-/// Who took part in a session.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Parties {
-    /// The node whose session ends.
     pub(crate) node: NodeIndex,
     pub(crate) id: NodeId,
-    /// The other node's id.
     pub(crate) peer: NodeId,
 }
 
 impl Checks {
-    /// A client session has its end.
     pub(crate) fn client_ended(
         &mut self,
         now: Time,
@@ -54,17 +49,17 @@ impl Checks {
         self.undrained += 1;
     }
 
-    /// A hostile author can make more wait for proof than fits.
+    /// Whether a session with an honest provider may end incomplete. A hostile author can overflow
+    /// the buffer of unauthenticated entries.
     fn may_be_cut(&self, reason: CutReason) -> bool {
         match reason {
             CutReason::Unauthentic => self.has_bad_signers,
-            // One side does not know all of the owner's words yet.
+            // One side may not have all control records yet.
             CutReason::Withheld | CutReason::Head => !self.owners.is_empty(),
             _ => false,
         }
     }
 
-    /// A provider session has its end.
     pub(crate) fn provider_ended(
         &mut self,
         now: Time,
@@ -84,7 +79,7 @@ impl Checks {
         }
     }
 
-    /// Why a session must not have drained: the marker's bindings, its count, and the store.
+    /// Verifies a drained session again: the marker's bindings, its count, and the store.
     fn drained_wrongly(&self, parties: Parties, live: &Live) -> Option<String> {
         let heard = &live.heard;
         let Some(ack) = &heard.ack else {

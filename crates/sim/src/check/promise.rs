@@ -1,4 +1,4 @@
-//! The promise to applications: complete only when it is, and never left waiting without a word.
+//! The promise to applications: never "complete" when it is not, never waiting without saying why.
 
 use osier_core::{Coverage, OrderKey, SessionId, TopicId};
 use osier_engine::{BehindCause, SyncEvent, Synced};
@@ -10,32 +10,28 @@ use crate::{
     event::NodeIndex,
 };
 
-/// A provider's silence at the start of a session, and the search for a provider (`POL-17`,
-/// `POL-17`).
+/// Allowed silence while searching for a provider or starting a session (`POL-17`).
 const START: Time = 5 * SEC;
 
-/// A provider's silence after progress.
+/// Allowed silence after progress.
 const PROGRESS: Time = 500 * MS;
 
-/// Without a word that answers, at most so long: a search, then one provider after another that is
-/// asked and says nothing of use.
+/// Allowed silence in total, across a search and several unhelpful providers.
 const ANSWER: Time = 20 * SEC;
 
 impl Checks {
-    /// An application opens a topic.
     pub(crate) fn opened(&mut self, now: Time, node: NodeIndex, topic: TopicId, shown: Lsn) {
         let watch = Watch::opened(now, self.slack, shown);
         self.watches.insert((node, topic), watch);
     }
 
-    /// A node does not run any more: its applications are gone with it.
     pub(crate) fn stopped(&mut self, now: Time, node: NodeIndex) {
         self.history.stopped(now, node);
         self.watches.retain(|(of, _), _| *of != node);
         self.published.retain(|(of, _), _| *of != node);
     }
 
-    /// A session has been opened: it has a deadline of its own.
+    /// Extends the deadline for a new session or provider search (`POL-17`).
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let slack = self.slack;
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
@@ -43,12 +39,10 @@ impl Checks {
         }
     }
 
-    /// The owner has said whose word counts: the search for a provider may begin afresh (`POL-17`).
     pub(crate) fn heeded(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         self.asked(now, node, topic);
     }
 
-    /// Somebody has waited too long.
     pub(crate) fn overdue(&mut self, now: Time) {
         let late = self
             .watches
@@ -60,8 +54,8 @@ impl Checks {
         }
     }
 
-    /// Gossip has dropped messages at a node that was synced: it must doubt that at once (`GOS-8`).
-    /// Later it may be roused by others, which would hide that it did not.
+    /// A synced node must report gossip lag immediately (`GOS-8`). Checking later would miss the
+    /// bug, because a peer's session can repair the loss.
     pub(crate) fn lagged(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let cause = BehindCause::GossipLagged;
         let latest = self.told.iter().rev().take_while(|(at, ..)| *at == now);
@@ -73,7 +67,6 @@ impl Checks {
         }
     }
 
-    /// An application has been told something.
     pub(crate) fn emitted(
         &mut self,
         now: Time,
@@ -99,7 +92,7 @@ impl Checks {
         self.told.push((now, node, topic, event));
     }
 
-    /// `HistorySynced` is true to the extent stated.
+    /// Checks that the node holds everything in the reported coverage.
     fn check_synced(
         &mut self,
         now: Time,
@@ -128,7 +121,7 @@ impl Checks {
         }
     }
 
-    /// What a node lacks of the snapshot that a session's provider had.
+    /// Finds an entry of the session's snapshot that `node` lacks.
     pub(super) fn lacks(
         &self,
         node: NodeIndex,
@@ -144,7 +137,6 @@ impl Checks {
         self.lacks_of(vouch, node, floor, upto)
     }
 
-    /// What a node lacks of what another had taken.
     pub(super) fn lacks_of(
         &self,
         vouch: &Vouch,
@@ -176,7 +168,6 @@ impl Checks {
 }
 
 impl Watch {
-    /// An application opens a topic and is shown its log up to there.
     pub(crate) fn opened(now: Time, slack: Time, shown: Lsn) -> Self {
         Self {
             shown,
@@ -186,12 +177,10 @@ impl Watch {
         }
     }
 
-    /// When it must have been told something; none while nothing is awaited.
     pub(crate) fn due(&self) -> Option<Time> {
         self.due
     }
 
-    /// A session has been opened: it has a deadline of its own.
     pub(crate) fn asked(&mut self, now: Time, slack: Time) {
         self.put_off(now + START + slack);
     }
@@ -207,7 +196,7 @@ impl Watch {
         self.due_max = now + ANSWER;
     }
 
-    /// Takes an event in; gives what is wrong with it.
+    /// Returns the violation that `event` commits, if any.
     pub(crate) fn tell(
         &mut self,
         now: Time,
@@ -252,7 +241,7 @@ impl Watch {
             SyncEvent::SyncEnded {
                 session, outcome, ..
             } => {
-                // That provider was of use, and the other archives are still to be asked (`POL-6`).
+                // That was progress, and the other archives are still to be asked (`POL-6`).
                 if *outcome == "drained" {
                     self.due_max = now + ANSWER;
                 }
@@ -279,7 +268,7 @@ impl Watch {
                     return Some(format!("{author:?} is told to have forked twice"));
                 }
             }
-            // What is taken out, and let in again, is told anew.
+            // A fork is reported again if its author is revoked and granted again.
             SyncEvent::Withdrawn { .. } => self.forked.clear(),
             SyncEvent::State(_)
             | SyncEvent::HistorySyncDegraded { .. }
@@ -291,19 +280,17 @@ impl Watch {
         None
     }
 
-    /// A session moves: its provider has half a second more, however long it has taken.
+    /// Progress extends the deadline even beyond `due_max`.
     fn progress(&mut self, now: Time, slack: Time) {
         if let Some(due) = self.due {
             self.due = Some(due.max(now + PROGRESS + slack));
         }
     }
 
-    /// The last place shown.
     pub(super) fn shown(&self) -> Lsn {
         self.shown
     }
 
-    /// Sessions that have begun and not ended.
     pub(crate) fn open_sessions(&self) -> usize {
         self.begun.len()
     }

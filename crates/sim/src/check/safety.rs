@@ -1,4 +1,4 @@
-//! Safety of the disk: what was acknowledged stays, logs only grow, queues are bounded.
+//! Disk safety: acknowledged writes survive, logs only grow, and queues are bounded.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,10 @@ use crate::{
     event::NodeIndex,
 };
 
-/// Commits that may wait for a disk: far more means that something spins.
+/// A longer commit queue indicates a livelock.
 const DISK_QUEUE_MAX: usize = 20_000;
 
 impl Checks {
-    /// A transaction is on disk.
     pub(crate) fn stored(&mut self, now: Time, node: NodeIndex, results: &Outcomes) {
         let reports = results
             .iter()
@@ -36,7 +35,7 @@ impl Checks {
         for (topic, mut new) in appended {
             new.sort_unstable();
             let holdings = self.holdings.entry((node, topic)).or_default();
-            // A ring takes again what it has dropped when a revocation makes it a tip.
+            // A ring stores a pruned entry again when a revocation makes it a tip.
             let may_return = holdings.floor.is_some() && self.owners.contains_key(&topic);
             let mut wrong = None;
             for (lsn, hash) in &new {
@@ -56,19 +55,17 @@ impl Checks {
         }
     }
 
-    /// A ring has dropped what it does not keep.
     pub(crate) fn pruned(&mut self, node: NodeIndex, topic: TopicId, summary: &Summary) {
         if let osier_core::Coverage::From { floor } = summary.coverage {
             self.holdings.entry((node, topic)).or_default().floor = Some(floor);
         }
     }
 
-    /// A command was given.
     pub(crate) fn publishes(&mut self, node: NodeIndex, topic: TopicId, command: CommandId) {
         self.published.insert((node, command), topic);
     }
 
-    /// A command was answered: what it acknowledges is on disk, now and for good.
+    /// A command is answered once, and only after its entries are durable.
     pub(crate) fn replied(
         &mut self,
         now: Time,
@@ -97,13 +94,11 @@ impl Checks {
             .extend(hashes.iter().filter(|hash| !withdrawn.contains(hash)));
     }
 
-    /// Commands of a node that have had no answer.
     pub(crate) fn unanswered(&self, node: NodeIndex) -> usize {
         self.published.keys().filter(|(of, _)| *of == node).count()
     }
 
-    /// A node starts: its disk must hold what it took before. What was being written when it
-    /// crashed may be there, too.
+    /// A restart must preserve everything stored. A write interrupted by a crash may survive too.
     pub(crate) fn started(
         &mut self,
         now: Time,
@@ -144,14 +139,12 @@ impl Checks {
         }
     }
 
-    /// So many commits wait for a disk.
     pub(crate) fn disk_queue(&mut self, now: Time, node: NodeIndex, len: usize) {
         if len > DISK_QUEUE_MAX {
             self.fail(now, format!("n{node}: {len} commits wait for the disk"));
         }
     }
 
-    /// Every entry acknowledged at a node must be in its log.
     pub(crate) fn acknowledged_lost(&self, node: NodeIndex) -> Option<EntryHash> {
         let mine = self.acknowledged.iter().filter(|((of, _), _)| *of == node);
         mine.flat_map(|((_, topic), hashes)| hashes.iter().map(move |hash| (*topic, hash)))

@@ -1,4 +1,4 @@
-//! What nodes want, carried out; what arrives, handed over.
+//! Delivers events to the nodes of a crowd and executes their effects.
 
 use osier_core::NodeId;
 use osier_engine::{AskId, Input, SessionKey, SyncEvent};
@@ -11,7 +11,6 @@ use crate::{
     lean::{Act, Lean, instant},
 };
 
-/// What streams are bound to: no two connections are told apart here.
 const BINDING: [u8; 32] = [5; 32];
 
 impl Crowd {
@@ -44,13 +43,12 @@ impl Crowd {
         self.members[node].spec.secret.node_id()
     }
 
-    /// Tells a node's engine something.
     pub(super) fn tell(&mut self, node: NodeIndex, input: Input) {
         let now = instant(self.now);
         self.with(node, |lean| lean.tell(input, now));
     }
 
-    /// Does something with a running node and carries out what it wants then.
+    /// Applies `act` to a node if it is running, and executes the resulting effects.
     fn with(&mut self, node: NodeIndex, act: impl FnOnce(&mut Lean)) {
         let member = &mut self.members[node];
         if let Some(lean) = member.lean.as_mut().filter(|_| member.up) {
@@ -171,7 +169,6 @@ impl Crowd {
         self.figures.serves(node, serving);
     }
 
-    /// Sends to one end of a stream.
     fn send(&mut self, stream: u64, to: usize, message: Message) {
         let delay = self.delay();
         let Some(seats) = self.streams.get_mut(&stream) else {
@@ -185,7 +182,7 @@ impl Crowd {
         self.plan(at, Event::Arrive(stream, to, Box::new(message)));
     }
 
-    /// One end of a stream hears nothing more after what is on its way.
+    /// Closes a stream towards one end, after the messages in flight.
     fn end(&mut self, stream: u64, for_end: usize) {
         let Some(seats) = self.streams.get(&stream) else {
             return;

@@ -1,61 +1,49 @@
-//! What a swarm pays for knowing that it is complete, and what a joiner waits for.
+//! Measures the traffic that completion tracking adds to a swarm, and the cost of joining it.
 
 #![expect(clippy::cast_precision_loss, reason = "figures have three digits")]
 
 use super::{Crowd, CrowdSpec};
 use crate::clock::{MS, SEC, Time};
 
-/// Archives of the measured swarm.
 pub const ARCHIVES: usize = 3;
 
-/// Bytes of an entry's body.
 const BODY_BYTES: usize = 200;
 
-/// How long all nodes take to start.
+/// Node starts are spread over this time.
 const START: Time = 200 * MS;
 
-/// Time until all are synced and intervals have grown.
+/// Long enough for all nodes to sync and their Trickle intervals to grow.
 pub(super) const SETTLE: Time = 15 * 60 * SEC;
 
-/// Time without entries.
 pub(super) const QUIET: Time = 10 * 60 * SEC;
 
-/// Entries written after that, each by another node.
 pub(super) const WRITES: u64 = 5;
 
-/// Time between two of them.
 pub(super) const EVERY: Time = 30 * SEC;
 
-/// The figures of one swarm.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cost {
     pub nodes: usize,
-    /// Bytes of watermarks and roles that a node receives in a minute in which nothing is written.
+    /// Bytes of watermarks and role announcements received per node and minute while idle.
     pub quiet: f64,
-    /// The same while an entry is written each half minute.
+    /// The same with an entry every 30 s.
     pub busy: f64,
-    /// Watermarks sent to the swarm for each entry written.
+    /// Watermark broadcasts per entry.
     pub watermarks: f64,
-    /// Hops of a message to the node farthest away.
     pub hops_max: u32,
-    /// Hops of a message to a node, on average.
     pub hops_mean: f64,
-    /// What only engines show; none of a model.
     pub engines: Option<Engines>,
 }
 
-/// What only a swarm of engines shows.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Engines {
-    /// Bytes of sessions that a node sends in a minute in which nothing is written: audits.
+    /// Session bytes per node and minute while idle.
     pub audits: f64,
-    /// Milliseconds from a joiner's start until it is synced.
+    /// Time until a new, empty node is synced.
     pub join_ms: f64,
-    /// The joiner's sessions till then.
     pub join_sessions: u64,
 }
 
-/// Measures a swarm of so many nodes, all of them engines that ship.
 pub fn measure(nodes: usize, seed: u64) -> Cost {
     let mut crowd = Crowd::new(CrowdSpec {
         seed,
@@ -100,7 +88,7 @@ pub fn measure(nodes: usize, seed: u64) -> Cost {
     }
 }
 
-/// Who writes which entry: none of the archives.
+/// Spreads the writes over the clients.
 pub(super) fn writer(write: u64, nodes: usize) -> usize {
     let write = usize::try_from(write).expect("few writes");
     ARCHIVES + (7919 * (write + 1)) % (nodes - ARCHIVES)
@@ -111,7 +99,6 @@ pub(super) fn per_minute(bytes: u64, nodes: usize, span: Time) -> f64 {
     bytes as f64 / nodes as f64 / minutes
 }
 
-/// A node that holds nothing joins.
 fn join(crowd: &mut Crowd) -> (f64, u64) {
     let joiner = crowd.add_client();
     let begun = crowd.now();

@@ -1,7 +1,6 @@
-//! The swarm of a crowd: a random overlay as HyParView keeps it, and broadcasts as PlumTree sends
-//! them. Messages go whole along a tree and by name along all other links; a link that brings what
-//! is known is taken off the tree, and a node that hears a name and not the message puts the link
-//! that named it on.
+//! Gossip in a crowd: a HyParView overlay with PlumTree broadcast. Payloads travel over eager links
+//! and message ids over lazy ones. A duplicate prunes its link, and an id whose payload does not
+//! arrive grafts it.
 
 use std::collections::BTreeMap;
 
@@ -17,22 +16,21 @@ use crate::{
     gossip::NEIGHBORS_MAX,
 };
 
-/// Links that a newcomer asks for.
+/// Links that a joining node requests.
 const LINKS_NEW: usize = 4;
 
-/// Links below which a member looks for another.
+/// A member with fewer links looks for another.
 const LINKS_MIN: usize = 3;
 
-/// How long a node waits for a message that it has heard named; iroh-gossip's.
+/// The graft timeout of iroh-gossip.
 const GRAFT_AFTER: Time = 80 * MS;
 
-/// Bytes of the library around a message.
+/// The framing that iroh-gossip adds to a payload.
 pub(super) const HEADER_BYTES: u64 = 39;
 
-/// Bytes of a message's name, a graft or a prune: 32 of a hash and some framing.
+/// Size of a message id, graft or prune: a hash plus framing.
 pub(super) const CONTROL_BYTES: u64 = 40;
 
-/// What a message says, for the figures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sort {
     Watermark,
@@ -40,14 +38,13 @@ pub(super) enum Sort {
     Entry,
 }
 
-/// One hop of a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Hop {
     message: u64,
     from: NodeIndex,
     to: NodeIndex,
     depth: u32,
-    /// Whether the message itself arrives; otherwise its name did, some time ago.
+    /// Whether the payload arrives. Otherwise this is the graft timeout after its id.
     whole: bool,
 }
 
@@ -56,18 +53,17 @@ struct Rumour {
     bytes: Bytes,
     sort: Sort,
     seen: Vec<u64>,
-    /// Hops under way: at none the message is forgotten.
+    /// Hops in flight. The message is dropped at zero.
     under_way: u64,
 }
 
 #[derive(Debug, Default)]
 struct Place {
     up: bool,
-    /// Neighbours, and whether messages go to them whole.
+    /// Neighbours, and whether each link is eager.
     links: Vec<(NodeIndex, bool)>,
 }
 
-/// All members and messages.
 #[derive(Debug, Default)]
 pub(super) struct Swarm {
     places: Vec<Place>,
@@ -100,7 +96,7 @@ impl Swarm {
         }
     }
 
-    /// A member goes; gives who has lost it.
+    /// Removes a member and returns its links.
     pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<(NodeIndex, NodeIndex)> {
         self.places[node].up = false;
         self.members.retain(|member| *member != node);
@@ -113,7 +109,7 @@ impl Swarm {
 }
 
 impl Rumour {
-    /// Notes that a node has it; false if it had it before.
+    /// Returns false for a duplicate.
     fn see(&mut self, node: NodeIndex) -> bool {
         let (word, bit) = (node / 64, 1 << (node % 64));
         let new = self.seen[word] & bit == 0;
@@ -127,7 +123,6 @@ impl Rumour {
 }
 
 impl Crowd {
-    /// A node takes part, once in a life; what more it learns of the others is not needed here.
     pub(super) fn join(&mut self, node: NodeIndex) {
         if !self.spec.swarm || self.swarm.places[node].up {
             return;
@@ -139,7 +134,6 @@ impl Crowd {
         self.swarm.members.push(node);
     }
 
-    /// Makes a node the neighbour of a random member.
     fn link_someone(&mut self, node: NodeIndex) {
         for _ in 0..8 {
             let members = self.swarm.members.len() as u64;
@@ -182,7 +176,6 @@ impl Crowd {
         self.tell(node, Input::Neighbor { topic, peer, up });
     }
 
-    /// A node sends to the swarm.
     pub(super) fn broadcast(&mut self, node: NodeIndex, bytes: Bytes) {
         let message = decode_gossip(&bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
         let sort = match message.expect("own gossip decodes").into_inner().body {
@@ -207,7 +200,7 @@ impl Crowd {
         self.pass_on(name, node, node, 0);
     }
 
-    /// A node passes a message on to all but the one that it had it from.
+    /// Forwards a message to every neighbour except `from`.
     fn pass_on(&mut self, message: u64, node: NodeIndex, from: NodeIndex, depth: u32) {
         let links = self.swarm.places[node].links.clone();
         for (to, eager) in links.into_iter().filter(|(to, _)| *to != from) {
@@ -242,7 +235,6 @@ impl Crowd {
         self.plan(self.now + wait, Event::Hop(hop));
     }
 
-    /// A message, or the end of the wait after its name, has come to a node.
     pub(super) fn hop(&mut self, hop: &Hop) {
         let linked = self.swarm.linked(hop.from, hop.to);
         let is_up = self.swarm.places[hop.to].up;

@@ -1,11 +1,9 @@
-//! The store of a light node: the obvious one of `osier_proto::testing`, with the report that an
-//! engine waits for.
+//! Commits and startup reads on an in-memory store.
 
 use osier_core::{EntryHash, NodeId, OrderKey, Seq, SignedEntry, TopicId};
 use osier_engine::{Commit, TopicReport};
 use osier_proto::{View, testing::MemorySource};
 
-/// Writes a commit and says what it did.
 pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
     let before = source.snapshot(commit.topic);
     for entry in &commit.entries {
@@ -35,14 +33,14 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         summary: view.summary(),
         last: view.point().last,
         holes: view.hole_count(),
-        // The small world's topics are open.
+        // In-memory nodes use only open topics.
         withheld: Vec::new(),
         removed: Vec::new(),
         missed: false,
     }
 }
 
-/// The newest entry held and the last of an author's own: what a node reads when it starts.
+/// The newest entry, and the tip of `author`.
 pub(super) fn newest(
     source: &MemorySource,
     topic: TopicId,

@@ -8,11 +8,9 @@ use osier_proto::{HistorySyncComplete, Message, Streamed, Token};
 use super::{Lie, Memory, Telling};
 use crate::dice::Dice;
 
-/// Markers in a flood, of either kind.
 const FLOOD: usize = 150;
 
 impl Telling {
-    /// The marker as this liar shows it; other messages as they are.
     pub(super) fn bend_marker(
         &self,
         message: Message,
@@ -38,7 +36,7 @@ impl Telling {
         vec![Message::Complete(shown)]
     }
 
-    /// The same marker many times, then as many that differ.
+    /// Repeats the marker, then sends as many variants of it.
     fn flood(&self, marker: &Signed<HistorySyncComplete>, dice: &mut Dice) -> Vec<Message> {
         let mut all = vec![Message::Complete(marker.clone()); FLOOD];
         for _ in 0..FLOOD {
@@ -85,7 +83,7 @@ impl Telling {
 fn recount(marker: &mut HistorySyncComplete, change: impl Fn(u64) -> u64) {
     match &mut marker.streamed {
         Streamed::Entries { count, .. } => *count = change(*count),
-        // "Nothing" can only be claimed to be more.
+        // A count of zero can only be overstated.
         Streamed::Nothing => {
             marker.streamed = Streamed::Entries {
                 count: 1,
@@ -95,7 +93,6 @@ fn recount(marker: &mut HistorySyncComplete, change: impl Fn(u64) -> u64) {
     }
 }
 
-/// The marker with something changed, signed afresh.
 fn resigned(
     marker: &Signed<HistorySyncComplete>,
     secret: &NodeSecret,

@@ -1,5 +1,5 @@
-//! Lies in what is served: a liar that keeps a part of its history out of its snapshot. What it
-//! then signs is true of what it shows, so only other providers can tell.
+//! Lies of omission. The marker matches the censored snapshot, so only another provider can expose
+//! them.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -11,13 +11,13 @@ use super::Lie;
 use crate::disk::Vault;
 
 impl Lie {
-    /// Whether it shows clients a part of its history as if that were all.
+    /// Whether the liar serves part of its history as the whole.
     pub const fn omits(self) -> bool {
         matches!(self, Self::Stale | Self::HidesAuthor | Self::Equivocates)
     }
 }
 
-/// What a client is shown of a topic, as a store of its own.
+/// Builds a separate store with the entries that `client` is allowed to see.
 pub(crate) fn shown(
     lie: Lie,
     store: &Store,

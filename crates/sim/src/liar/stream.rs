@@ -1,4 +1,4 @@
-//! Lies in what comes before the marker.
+//! Lies in the messages before the marker.
 
 use bytes::Bytes;
 use osier_core::{KeyCache, SetSum, TopicId, WireEntry, testing::Chain};
@@ -10,14 +10,13 @@ use crate::{
     dice::Dice,
 };
 
-/// Who signs what a liar makes up: no node and no other author of a run.
+/// The key that signs fabricated entries. No other author uses it.
 const MAKER: u64 = 3_000;
 
-/// Entries that it makes up in a session: two minutes' worth, longer than a run looks on.
+/// Fabricated entries per session: two minutes' worth, which outlasts a run's faults.
 const MADE_UP: u64 = 400;
 
 impl Telling {
-    /// Holds entries back until the marker has gone.
     pub(super) fn marker_first(&mut self, message: Message) -> Vec<Message> {
         match message {
             Message::Entries(_) => {
@@ -62,7 +61,6 @@ impl Telling {
         }
     }
 
-    /// Entries one by one, each a while after the one before.
     pub(super) fn drip(message: Message) -> Vec<Said> {
         let Message::Entries(batch) = message else {
             return vec![Said::Message(message)];
@@ -75,7 +73,6 @@ impl Telling {
         batch.entries.into_iter().enumerate().map(one).collect()
     }
 
-    /// The marker comes when nobody waits for it any more.
     pub(super) fn late(message: Message) -> Vec<Said> {
         match message {
             Message::Complete(_) => vec![Said::Later(message, 8 * SEC)],
@@ -83,7 +80,7 @@ impl Telling {
         }
     }
 
-    /// Signs of life for half a minute, each half second more bytes than progress has at least.
+    /// Sends keep-alives for 30 s, fast enough that their bytes would pass for progress.
     pub(super) fn murmur(message: Message) -> Vec<Said> {
         let Message::Complete(_) = message else {
             return vec![Said::Message(message)];
@@ -96,8 +93,7 @@ impl Telling {
         (1..=7_500).map(one).collect()
     }
 
-    /// To a client that has nothing it announces more entries than there are, and instead of a
-    /// marker it sends one that it has made up every now and then.
+    /// Announces a huge history to an empty client, then trickles fabricated entries.
     pub(super) fn never_ends(&mut self, message: Message) -> Vec<Said> {
         match message {
             Message::HelloAck(mut ack) if ack.mode == Mode::Empty => {
@@ -114,7 +110,7 @@ impl Telling {
         }
     }
 
-    /// The grant is honest; then bytes that are no frame.
+    /// Grants the session honestly, then sends a malformed frame.
     pub(super) fn garbage(&mut self, message: Message, dice: &mut Dice) -> Vec<Said> {
         if matches!(message, Message::HelloAck(_)) {
             return vec![Said::Message(message)];
@@ -134,13 +130,11 @@ impl Telling {
     }
 }
 
-/// The first of so many parts of a batch; none if that is nothing.
 fn first_part(mut entries: Entries, parts: usize) -> Option<Message> {
     entries.entries.truncate(entries.entries.len() / parts);
     (!entries.entries.is_empty()).then_some(Message::Entries(entries))
 }
 
-/// Entries without end, as far as a run goes.
 fn made_up(topic: TopicId) -> Vec<Said> {
     let mut chain = Chain::in_topic(MAKER, topic);
     let one = |at: u64| {
@@ -157,7 +151,7 @@ fn without_some(mut entries: Entries, dice: &mut Dice) -> Option<Message> {
     (!entries.entries.is_empty()).then_some(Message::Entries(entries))
 }
 
-/// One entry of the batch gets a signature that its author never made.
+/// Corrupts the signature of the last entry.
 fn bent(mut entries: Entries) -> Message {
     if let Some(entry) = entries.entries.pop() {
         let parsed = osier_core::SignedEntry::parse(entry).expect("an own entry parses");

@@ -1,11 +1,10 @@
-//! A stream between the client and an archive, as a bag of messages each way.
+//! A stream between the client and an archive, whose messages the search can reorder.
 
 use osier_engine::SessionKey;
 use osier_proto::{Message, encode_frame};
 
 use super::End;
 
-/// One message on its way.
 #[derive(Debug, Clone)]
 #[expect(
     clippy::large_enum_variant,
@@ -13,7 +12,6 @@ use super::End;
 )]
 pub(super) enum Item {
     Message(Message),
-    /// Nothing comes after this.
     Fin,
 }
 
@@ -25,7 +23,6 @@ impl Item {
         }
     }
 
-    /// Its bytes, which tell it from all others.
     pub(super) fn hash(&self) -> [u8; 32] {
         match self {
             Self::Message(message) => *blake3::hash(&encode_frame(message)).as_bytes(),
@@ -34,13 +31,11 @@ impl Item {
     }
 }
 
-/// One stream.
 #[derive(Debug)]
 pub(super) struct Line {
     pub(super) server: usize,
-    /// The client's session.
     pub(super) key: SessionKey,
-    /// The archive's, once it has granted.
+    /// The archive's session, once granted.
     pub(super) session: Option<u64>,
     to: [Vec<Item>; 2],
     gone: [bool; 2],
@@ -57,13 +52,13 @@ impl Line {
         }
     }
 
-    /// On their way to an end, oldest first.
+    /// Messages in flight, oldest first.
     pub(super) fn items(&self, to: End) -> &[Item] {
         &self.to[to as usize]
     }
 
-    /// Sends to an end. What goes to one that is gone is gone, too, and so is a sign of life: time
-    /// only passes when nothing else happens.
+    /// Drops messages to a closed end. Also drops keep-alives: time only advances while nothing
+    /// arrives.
     pub(super) fn send(&mut self, to: End, item: Item) {
         let idle = matches!(item, Item::Message(Message::Alive(_)));
         if !idle && !self.gone[to as usize] {
@@ -71,18 +66,16 @@ impl Line {
         }
     }
 
-    /// Takes a message off.
     pub(super) fn take(&mut self, to: End, at: usize) -> Item {
         self.to[to as usize].remove(at)
     }
 
-    /// Makes a message arrive twice, the second time after all that is on its way now.
     pub(super) fn double(&mut self, to: End, at: usize) {
         let copy = self.to[to as usize][at].clone();
         self.to[to as usize].push(copy);
     }
 
-    /// An end is done: it hears nothing more, and the other end is told so.
+    /// Closes one end gracefully.
     pub(super) fn leave(&mut self, end: End) {
         if !self.is_gone(end) {
             self.gone[end as usize] = true;
@@ -91,7 +84,7 @@ impl Line {
         }
     }
 
-    /// An end dies: what it has sent and has not arrived is lost with it.
+    /// Closes one end and discards the messages it has in flight.
     pub(super) fn die(&mut self, end: End) {
         self.to[end.other() as usize].clear();
         self.leave(end);

@@ -1,5 +1,4 @@
-//! One path: the actors, what is on its way between them, and what the client's application has
-//! been told.
+//! The model's state and transitions.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -22,37 +21,32 @@ use crate::{
     lean::{Act, Canary, Lean, LeanSpec, instant},
 };
 
-/// How late a word may be in virtual time: nothing here takes any.
+/// Tolerance on event deadlines.
 const SLACK: Time = SEC;
 
-/// Calls at deadlines in one wait at most; half an hour of signs of life.
+/// Timer wake-ups per wait: half an hour of keep-alives.
 const WAKES_MAX: u32 = 4096;
 
-/// What must never happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Broken {
-    /// `HistorySynced`, and the client lacks what the provider's snapshot held (`CMP-8`).
+    /// `HistorySynced` while the client lacks part of the provider's snapshot (`CMP-8`).
     FalseComplete(String),
     /// The application waits past its deadline (`POL-17`).
     Overdue(String),
-    /// A session has no end, or two (`CMP-30`).
+    /// A session does not end exactly once (`CMP-30`).
     Ends(String),
 }
 
-/// What a search asks of a state.
+/// The properties that the search checks. Each flag says that its event was emitted at least once.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Facts {
-    /// What is broken; nothing happens after it.
+    /// A violation ends the path.
     pub broken: Option<Broken>,
-    /// Whether complete was ever said.
     pub synced: bool,
-    /// Whether it was ever said that nobody is left.
     pub failed: bool,
-    /// Whether it was ever said of a provider that it cannot be counted on.
     pub degraded: bool,
 }
 
-/// The client, the archives and all between them.
 #[derive(Debug)]
 pub struct Scene {
     cast: Arc<Cast>,
@@ -61,22 +55,22 @@ pub struct Scene {
     client: Lean,
     servers: Vec<Server>,
     lines: Vec<Line>,
-    /// Writes that wait for the client's disk.
+    /// The client's pending writes.
     disk: VecDeque<Commit>,
     on_disk: BTreeSet<EntryHash>,
     canary: Option<Canary>,
     written: usize,
     watch: Watch,
     facts: Facts,
-    /// All that each actor was given so far: the client, then the archives.
+    /// A hash of each actor's inputs: the client, then the archives.
     histories: [[u8; 32]; 1 + SERVERS],
-    /// Things that happened and are no signs of life.
+    /// Counts effects other than keep-alives. A wait ends when it grows.
     news: u64,
     pub(super) note: Note,
 }
 
 impl Scene {
-    /// The beginning: the client has opened the topic.
+    /// The state after the client opens the topic.
     pub fn new(setup: &Setup, cast: &Arc<Cast>) -> Self {
         let servers: Vec<Server> = (0..SERVERS)
             .map(|server| Server::new(server, setup, cast))
@@ -113,12 +107,11 @@ impl Scene {
         scene
     }
 
-    /// What a search asks of this state.
     pub fn facts(&self) -> &Facts {
         &self.facts
     }
 
-    /// All that can happen next.
+    /// The steps enabled in this state.
     pub fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         if self.facts.broken.is_some() {
@@ -151,7 +144,6 @@ impl Scene {
         steps
     }
 
-    /// Whether messages or writes are under way.
     fn is_busy(&self) -> bool {
         let on_its_way = |line: &Line| {
             let ends = [End::Client, End::Server];
@@ -183,10 +175,7 @@ impl Scene {
         }
     }
 
-    /// One thing happens, and what follows from it at once.
-    ///
-    /// # Panics
-    /// If it is none of [`Scene::steps`].
+    /// Applies one of [`Scene::steps`] and its immediate effects.
     pub fn take(&mut self, step: Step) {
         self.note.begin(self.now, self.words(step));
         match step {
@@ -252,7 +241,7 @@ impl Scene {
                     }
                 }
             }
-            // Nobody is asked by anything else.
+            // A stream must begin with `Hello`.
             (None, _) => self.lines[place.line].leave(End::Server),
         }
     }
@@ -278,7 +267,6 @@ impl Scene {
         }
     }
 
-    /// Nothing arrives and nothing is written until somebody does something; or nobody ever will.
     fn wait(&mut self) {
         if self.is_busy() {
             self.left.waits -= 1;
@@ -314,7 +302,7 @@ impl Scene {
         self.note.until(self.now);
     }
 
-    /// Carries what the actors say until nobody says anything.
+    /// Executes effects until all actors are idle.
     fn settle(&mut self) {
         loop {
             while let Some(act) = self.client.poll() {
@@ -336,7 +324,7 @@ impl Scene {
     fn say(&mut self, server: usize, session: u64, item: Item) {
         let lines = self.lines.iter_mut();
         let mut mine = lines.filter(|line| line.server == server);
-        // What a grant says at once, it says before the session has a line.
+        // A session's first messages can precede its assignment to a stream.
         let newest = |line: &&mut Line| line.session.is_none_or(|of| of == session);
         let Some(line) = mine.find(|line| line.session == Some(session) || newest(line)) else {
             return;
@@ -351,8 +339,7 @@ impl Scene {
 
     fn carry_out(&mut self, act: Act) {
         match act {
-            // The client never restarts here, so the moment at which a note is durable would only
-            // multiply the paths.
+            // The client never restarts, so delaying metadata writes would only multiply paths.
             Act::Commit(commit) if commit.entries.is_empty() => {
                 self.client.stored(&commit, true, instant(self.now));
             }
@@ -375,7 +362,7 @@ impl Scene {
                 }
             }
             Act::Told(upto, event) => self.told(upto, &event),
-            // The client serves nobody, and there is no swarm.
+            // The client serves no sessions and does not gossip.
             Act::Undial(_) | Act::Grant(..) | Act::Refuse(..) | Act::Join | Act::Broadcast(_) => {}
         }
     }
@@ -415,7 +402,7 @@ impl Scene {
         }
     }
 
-    /// What the client lacks of the snapshot on whose word it says that it is synced.
+    /// Explains why `synced` is false, if it is.
     fn lacking(&self, synced: &osier_engine::Synced) -> Option<String> {
         if synced.coverage != Coverage::Complete {
             return Some("no archive here is a ring".to_owned());
@@ -435,7 +422,7 @@ impl Scene {
         (missing > 0).then(|| format!("{missing} of {} entries are not on disk", vouched.len()))
     }
 
-    /// A session whose machine is done has had its end, once all is on disk that it waits for.
+    /// A finished session must have emitted `SyncEnded` once its writes are durable.
     fn look_for_ends(&mut self) {
         let open = self.lines.iter().filter(|line| !line.is_gone(End::Client));
         let begun = self.watch.open_sessions();
@@ -450,7 +437,6 @@ impl Scene {
         self.facts.broken.get_or_insert(broken);
     }
 
-    /// An actor is given something.
     fn heard(&mut self, actor: usize, what: &[u8], of: &[u8]) {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.histories[actor]);
@@ -460,7 +446,7 @@ impl Scene {
         self.histories[actor] = *hasher.finalize().as_bytes();
     }
 
-    /// Names the state: see [`crate::model`].
+    /// Identifies the state: see [`crate::model`].
     pub fn key(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
         self.histories.iter().for_each(|history| {
@@ -483,12 +469,10 @@ impl Scene {
         *hasher.finalize().as_bytes()
     }
 
-    /// The message at a place.
     pub(super) fn item(&self, place: Place) -> &'static str {
         self.lines[place.line].items(place.to)[place.at].name()
     }
 
-    /// Which archive a line leads to.
     pub(super) fn server_at(&self, line: usize) -> usize {
         self.lines[line].server
     }

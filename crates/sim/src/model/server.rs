@@ -1,5 +1,4 @@
-//! An archive: its session machines, its store, and its lie, if it has one. It has no engine: it
-//! grants what is asked, and asks nothing itself.
+//! An archive in the model. It has no engine: it grants every request and makes none.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,26 +19,22 @@ use crate::{
     node::Machine,
 };
 
-/// What streams are bound to: the same at both ends, and no two connections are told apart here.
 pub(super) const BINDING: [u8; 32] = [5; 32];
 
-/// An archive.
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) id: NodeId,
     pub(super) up: bool,
     secret: NodeSecret,
     source: Arc<MemorySource>,
-    /// What it says of its history.
     pub(super) completeness: Completeness,
     lie: Option<Lie>,
     memory: Memory,
     dice: Dice,
     sessions: BTreeMap<u64, (Machine, Option<Telling>)>,
     next: u64,
-    /// What its snapshot held when it granted a session.
+    /// The snapshot of each granted session.
     pub(super) vouched: BTreeMap<SessionId, BTreeSet<EntryHash>>,
-    /// Said and not yet on its way, by session.
     said: Vec<(u64, Item)>,
 }
 
@@ -69,7 +64,6 @@ impl Server {
         }
     }
 
-    /// Grants a session, or says why not.
     #[expect(
         clippy::result_large_err,
         reason = "a refusal is a message like others"
@@ -107,7 +101,6 @@ impl Server {
         }
     }
 
-    /// Something has come for a session.
     pub(super) fn hear(&mut self, session: u64, item: Item, now: Instant) {
         self.drive(session, now, |machine| match item {
             Item::Message(message) => machine.session().handle(message, now),
@@ -115,12 +108,10 @@ impl Server {
         });
     }
 
-    /// Gets one more entry.
     pub(super) fn write(&self, entry: &osier_core::Verified<osier_core::Entry>) {
         self.source.insert(entry);
     }
 
-    /// Dies: only what is stored stays.
     pub(super) fn crash(&mut self) {
         self.up = false;
         self.sessions.clear();
@@ -139,7 +130,6 @@ impl Server {
         }
     }
 
-    /// What it has said since the last call: by session, in order.
     pub(super) fn take_said(&mut self) -> Vec<(u64, Item)> {
         std::mem::take(&mut self.said)
     }
@@ -181,11 +171,11 @@ impl Server {
         };
         for said in telling.say(message, &mut self.memory, &mut self.dice) {
             match said {
-                // When it comes is the search's choice.
+                // The search chooses the delay.
                 Said::Message(message) | Said::Later(message, _) => {
                     self.said.push((key, Item::Message(message)));
                 }
-                // What cannot be read ends the stream.
+                // A malformed frame ends the stream.
                 Said::Raw(_) => self.said.push((key, Item::Fin)),
             }
         }

@@ -1,4 +1,4 @@
-//! A path as text: one line a step.
+//! Renders a counterexample, one line per step.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,6 @@ use osier_engine::SyncEvent;
 use super::{Broken, Cast, End, Place, Scene, Setup, Step, name_of};
 use crate::clock::{MS, Time};
 
-/// What happened in the last step.
 #[derive(Debug, Default)]
 pub(super) struct Note {
     from: Time,
@@ -57,7 +56,7 @@ impl Note {
 }
 
 impl Scene {
-    /// A step in words, before it is taken.
+    /// Must be called before the step is taken.
     pub(super) fn words(&self, step: Step) -> String {
         let place = |place: Place| (self.item(place), self.way(place), place.at);
         match step {
@@ -85,7 +84,7 @@ impl Scene {
     }
 }
 
-/// Tells a path: one line a step, and what is broken at its end.
+/// Replays `path` and describes each step and the final violation.
 pub fn tell(setup: &Setup, cast: &std::sync::Arc<Cast>, path: &[Step]) -> String {
     let mut scene = Scene::new(setup, cast);
     scene.note.begin(0, "the client opens the topic".to_owned());

@@ -1,4 +1,4 @@
-//! Carrying out what an engine wants.
+//! Feeds engines and executes their outputs.
 
 use std::fmt;
 
@@ -104,13 +104,12 @@ impl World {
         self.queue.put(self.now + wait, event);
     }
 
-    /// What the checker knows of a session from its start.
     pub(super) fn heard_of(open: &OpenSession) -> Heard {
         Heard::of(open)
     }
 }
 
-/// An input in a few words, for the trace.
+/// Abbreviates an input for the trace.
 pub(super) struct Brief<'a>(pub(super) &'a Input);
 
 impl fmt::Display for Brief<'_> {

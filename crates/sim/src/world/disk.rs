@@ -1,4 +1,4 @@
-//! Commits on their way to disk, and back.
+//! Executes commits and reports their results.
 
 use osier_core::Role;
 use osier_engine::{BatchId, Commit, DiskError, Input, TopicReport};
@@ -51,7 +51,7 @@ impl World {
         }
         let results = self.write_group(index);
         let late = self.dice.disk.range(0, self.knobs.report_ms) * MS;
-        // The engine learns of transactions in their order.
+        // Reports keep the order of their transactions.
         let temper = &mut self.tempers[index];
         temper.reported_at = temper.reported_at.max(self.now + late);
         let at = temper.reported_at;
@@ -93,7 +93,7 @@ impl World {
         results
     }
 
-    /// A ring drops what it does not keep, as part of the same write.
+    /// Prunes a ring as part of the same write.
     fn prune(
         &mut self,
         index: NodeIndex,
@@ -140,7 +140,7 @@ impl World {
         }
     }
 
-    /// Writes all that waits at once, as an orderly stop does.
+    /// Writes all queued commits immediately, for a graceful stop.
     pub(super) fn flush(&mut self, index: NodeIndex) {
         let life = self.nodes[index].life;
         loop {

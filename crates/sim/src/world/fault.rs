@@ -1,4 +1,4 @@
-//! Carrying out what a run has planned.
+//! The writes, commands and faults that runs and scenarios inject.
 
 use bytes::Bytes;
 use osier_core::{Control, Entry, Kind, NodeId, Role, TopicId, Verified, testing::secret};
@@ -18,11 +18,10 @@ use crate::{
     workload::Action,
 };
 
-/// Who signs the messages of entries that are delivered by hand.
+/// The key that signs the gossip envelopes of [`World::deliver`].
 const CARRIER: u64 = 2_001;
 
 impl World {
-    /// Plans something.
     pub fn plan(&mut self, at: Time, action: Action) {
         self.queue.put(at, Event::Act(action));
     }
@@ -31,7 +30,6 @@ impl World {
         self.authors = authors;
     }
 
-    /// Does something now.
     pub fn act(&mut self, action: &Action) {
         self.trace.note(self.now, 0, format_args!("** {action:?}"));
         match *action {
@@ -87,7 +85,7 @@ impl World {
         }
     }
 
-    /// A node writes so many entries in one command.
+    /// Publishes `entries` entries in one command.
     pub fn publish(&mut self, index: NodeIndex, topic: usize, entries: u64) -> Option<CommandId> {
         let next = CommandId(self.next_command + 1);
         if let Some(events) = &mut self.events_published {
@@ -99,7 +97,7 @@ impl World {
         self.write(index, topic, Kind::APPLICATION, entries)
     }
 
-    /// The same with bodies of so many bytes: a few make a batch.
+    /// Like [`World::publish`], with bodies padded to `bytes`.
     pub fn publish_large(
         &mut self,
         index: NodeIndex,
@@ -117,7 +115,7 @@ impl World {
         self.write(index, topic, Kind::APPLICATION, entries)
     }
 
-    /// A node passes an ephemeral item on (`GOS-10`).
+    /// Sends an ephemeral item (`GOS-10`).
     pub fn pass_on(&mut self, index: NodeIndex, topic: usize, item: &[u8]) {
         self.next_command += 1;
         let (topic, command) = (self.topic(topic), CommandId(self.next_command));
@@ -132,7 +130,6 @@ impl World {
         self.settle();
     }
 
-    /// How many ephemeral items a node has heard.
     pub fn heard_in_passing(&self, index: NodeIndex) -> usize {
         let heard = self.passed.iter();
         heard.filter(|(node, _)| *node == index).count()
@@ -161,7 +158,7 @@ impl World {
         Some(command)
     }
 
-    /// A node writes a control entry; it has an effect if the node owns the topic.
+    /// Publishes a control entry, which takes effect only if the node owns the topic.
     pub fn decree(
         &mut self,
         index: NodeIndex,
@@ -172,7 +169,7 @@ impl World {
         self.write(index, topic, Kind::CONTROL, vec![items])
     }
 
-    /// A node's own trust list is edited: a rank and a role for another node, or distrust.
+    /// Sets the rank and role of `other` in a node's trust list. `None` distrusts it.
     pub fn trust(
         &mut self,
         index: NodeIndex,
@@ -194,7 +191,7 @@ impl World {
         self.settle();
     }
 
-    /// A watermark in a node's name reaches another: what the first holds, after a change.
+    /// Delivers a watermark signed by `from`, with its summary altered by `change`.
     pub fn tell_watermark(
         &mut self,
         from: NodeIndex,
@@ -205,7 +202,7 @@ impl World {
         let view = self.nodes[from].vault.store.view(topic);
         let mut summary = view.expect("memory can be read").summary();
         change(&mut summary);
-        // Later than all that the node has said so far (GOS-4).
+        // The sequence number must exceed all that the node has used (`GOS-4`).
         let wall = self.nodes[from].clock.read(self.now).wall;
         self.next_command += 1;
         let message = GossipMessage {
@@ -222,7 +219,6 @@ impl World {
         self.settle();
     }
 
-    /// Whether an author is a hostile one.
     pub(crate) fn is_hostile(&self, author: &NodeId) -> bool {
         self.authors.iter().any(|hostile| hostile.id() == *author)
     }
@@ -244,13 +240,13 @@ impl World {
         }
     }
 
-    /// Makes the hostile authors that the parameters ask for, in the first topic.
+    /// Adds the hostile authors that the knobs specify to the first topic.
     pub fn add_hostile_authors(&mut self) {
         let topics = [self.topic(0)];
         self.authors = hostile_authors(&self.knobs, &topics);
     }
 
-    /// One author gossips so many entries that nobody can tell to be its own.
+    /// Gossips entries of one author that can never be authenticated.
     pub fn flood_with_orphans(&mut self, to: NodeIndex, entries: u64) {
         let mut author = Author::new(self.topic(0), Hostility::SignsBadly, 2_000);
         for _ in 0..entries {
@@ -260,7 +256,7 @@ impl World {
         self.settle();
     }
 
-    /// Entries of whomever reach a node by gossip, in this order, and nobody else.
+    /// Gossips entries to a single node, in order.
     pub fn deliver(&mut self, to: NodeIndex, entries: impl IntoIterator<Item = Verified<Entry>>) {
         let topic = self.topic(0);
         for entry in entries {
@@ -276,12 +272,11 @@ impl World {
         self.settle();
     }
 
-    /// A member keeps what is said from now on, or no more of it.
     pub fn overhear(&mut self, keeps: bool) {
         self.overhears = keeps;
     }
 
-    /// It plays all of that again, to these nodes: swarms know a message for 90 s only.
+    /// Replays the recorded gossip. A real swarm filters duplicates for only 90 s.
     pub fn play_again(&mut self, to: &[NodeIndex]) {
         for rumour in self.overheard.clone() {
             for node in to {
@@ -299,13 +294,13 @@ impl World {
         self.work.push_back(Work::Tell(to, Box::new(input)));
     }
 
-    /// Gossip tells a node, for each of its topics, that it has dropped messages.
+    /// Restores a node's gossip and sends it a lag notice.
     pub fn lag_over(&mut self, index: NodeIndex) {
         self.gossip_deaf[index] = false;
         self.tell_lagged(index);
     }
 
-    /// The notice alone: a node that hears nothing goes on hearing nothing.
+    /// Sends a lag notice for each topic, without restoring gossip.
     pub fn tell_lagged(&mut self, index: NodeIndex) {
         let topics = self.overlay.topics_of(index);
         let doubted: Vec<TopicId> = topics
@@ -323,7 +318,7 @@ impl World {
         }
     }
 
-    /// Whether a node is synced on the word of another.
+    /// Whether a node is synced on another node's evidence.
     fn goes_by_another(&self, index: NodeIndex, topic: TopicId) -> bool {
         let node = &self.nodes[index];
         let up = node.up.as_ref();
@@ -332,13 +327,13 @@ impl World {
         synced.is_some_and(|synced| synced.session.is_some())
     }
 
-    /// From now on gossip reaches a node no more, or does again.
+    /// Sets whether gossip to a node is dropped.
     pub fn deafen(&mut self, index: NodeIndex, deaf: bool) {
         self.gossip_deaf[index] = deaf;
         self.checks.is_troubled(self.now);
     }
 
-    /// No fault that is planned happens any more, and those under way end.
+    /// Ends all current faults and disables scheduled ones.
     pub(crate) fn end_faults(&mut self) {
         self.calm = true;
         let nodes = self.nodes.len();

@@ -1,4 +1,4 @@
-//! Nodes start, stop in order, crash, lose their disks.
+//! Node lifecycle: start, graceful stop, crash and disk loss.
 
 use osier_core::{
     CompletenessRecord, Control, Entry, EntryHash, Note, Role, Seq, Ticket, Timestamp, TopicId,
@@ -17,7 +17,6 @@ use crate::{
 };
 
 impl World {
-    /// Starts a node: a new life of the same key on what its disk holds.
     pub fn start(&mut self, index: NodeIndex) {
         assert!(self.nodes[index].up.is_none(), "a node runs once");
         let node = &mut self.nodes[index];
@@ -66,7 +65,7 @@ impl World {
             .push_back(Work::Tell(index, Box::new(Input::Open(Box::new(setup)))));
     }
 
-    /// What the node's start reads of its store.
+    /// Reads a topic's initial state from the store.
     fn setup(&mut self, index: NodeIndex, topic: usize) -> TopicSetup {
         let ticket = self.topics[topic].clone();
         let id = ticket.topic();
@@ -98,7 +97,7 @@ impl World {
         let words = words.iter().map(ControlRow::said);
         let mut words = AccessList::read(words);
         if spec.outsider {
-            // It tells itself that it is granted, after all that the owner will ever say.
+            // An outsider forges its own grant, newer than any record of the owner.
             let last = Seq::new(u64::MAX).expect("not zero");
             let (node, rank, role) = (node.id, 1, spec.role);
             words.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
@@ -120,7 +119,7 @@ impl World {
         }
     }
 
-    /// Peers that still hold a connection with an earlier life learn soon that it is gone.
+    /// Peers soon notice that their connections from before the restart are dead.
     fn wake_old_peers(&mut self, index: NodeIndex) {
         let life = self.nodes[index].life;
         let old: Vec<u64> = self
@@ -140,11 +139,11 @@ impl World {
         }
     }
 
-    /// A node dies: what was not on disk is lost, and nobody is told.
+    /// Kills a node. Peers notice only by timeout.
     pub fn crash(&mut self, index: NodeIndex) {
         self.trace.note(self.now, index, format_args!("crashes"));
         let up = self.nodes[index].up.take();
-        // Half of the crashes fall into a write.
+        // Half of the crashes interrupt a write.
         let mut torn = up.map(|mut up| up.disk.finish()).unwrap_or_default();
         if self.dice.disk.chance(50) {
             torn.clear();
@@ -171,7 +170,7 @@ impl World {
         }
     }
 
-    /// A node stops in order: what waits is written, sessions and connections end at once.
+    /// Stops gracefully: flushes writes, then closes sessions and connections.
     pub fn stop(&mut self, index: NodeIndex) {
         self.trace.note(self.now, index, format_args!("stops"));
         let topics: Vec<TopicId> = self.nodes[index]
@@ -200,7 +199,7 @@ impl World {
         self.checks.stopped(self.now, index);
     }
 
-    /// A node that is not running loses its disk.
+    /// Replaces a stopped node's disk with an empty one.
     pub fn wipe(&mut self, index: NodeIndex) {
         assert!(
             self.nodes[index].up.is_none(),
@@ -214,8 +213,7 @@ impl World {
         self.checks.wiped(index);
     }
 
-    /// Puts entries on the disk of a node that is not running: all that it will have when it has
-    /// finished its sync with the owner.
+    /// Fills a stopped node's store and marks it complete, as if it had synced with the owner.
     pub fn preload(&mut self, index: NodeIndex, entries: Vec<Verified<Entry>>) {
         assert!(
             self.nodes[index].up.is_none(),
@@ -228,8 +226,6 @@ impl World {
         self.nodes[index].vault.put(&batch);
     }
 
-    /// The disk of a node that is not running is as it was at an earlier moment: a backup has been
-    /// restored.
     pub(super) fn restore(&mut self, index: NodeIndex) {
         let is_relay = self.events_published.is_some();
         let id = StoreId::from_bytes(self.dice.node.bytes());
@@ -240,7 +236,6 @@ impl World {
         }
     }
 
-    /// A person declares that what a node holds of a topic is all there is.
     pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
         let topic = self.topic(topic);
         self.next_command += 1;
@@ -251,7 +246,7 @@ impl World {
         self.settle();
     }
 
-    /// Crashes and starts again after a while.
+    /// Crashes a node and schedules its restart.
     pub fn restart_in(&mut self, index: NodeIndex, span: u64) {
         self.crash(index);
         let action = crate::workload::Action::Start { node: index };
@@ -259,13 +254,12 @@ impl World {
             .put(self.now + span.min(600 * SEC), Event::Act(action));
     }
 
-    /// Whether a node runs.
     pub fn is_up(&self, index: NodeIndex) -> bool {
         self.nodes[index].up.is_some()
     }
 }
 
-/// The store's own record of a topic: how much it keeps.
+/// Creates the store's record of a topic on the first start.
 fn keep_record(vault: &Vault, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
     let topic = ticket.topic();
     let known = vault.store.topic(topic).expect("memory can be read");
@@ -278,7 +272,7 @@ fn keep_record(vault: &Vault, ticket: &Ticket, spec: &NodeSpec, is_made_here: bo
         Role::Archive | Role::Peer => Retention::All,
     };
     let record = TopicRecord {
-        // Without its ticket a store takes every topic for an open one.
+        // Without a ticket, the store treats the topic as open.
         ticket: if spec.outsider {
             Vec::new()
         } else {

@@ -1,4 +1,4 @@
-//! Dialing, connections that break, links that are cut, clogged and healed.
+//! Dialing, connection loss and link faults.
 
 use osier_engine::{Input, OpenSession, SessionEvent};
 
@@ -9,14 +9,11 @@ use crate::{
     network::{Connection, Reader, pair},
 };
 
-/// Time for a dial; as in the node.
 const DIAL_WITHIN: Time = 5 * SEC;
 
-/// Time between two tries of one dial.
 const DIAL_STEP: Time = 500 * MS;
 
 impl World {
-    /// A dial may have come through.
     pub(super) fn dialed(
         &mut self,
         index: NodeIndex,
@@ -56,7 +53,7 @@ impl World {
         up.dials.remove(&key);
     }
 
-    /// The connection with a peer: the present one as far as this node knows, or a new one.
+    /// Reuses the node's connection to `peer`, even if it is silently dead, or opens one.
     fn connect(&mut self, index: NodeIndex, peer: NodeIndex) -> Option<Connection> {
         let ends = [
             (index, self.nodes[index].life),
@@ -70,7 +67,7 @@ impl World {
             return None;
         }
         if let Some(stale) = known {
-            // A newer connection with the same node replaces the one of its earlier life.
+            // A new connection replaces the one from before the restart.
             self.break_connection(stale.id, false);
         }
         let connection = Connection {
@@ -84,7 +81,7 @@ impl World {
         Some(connection)
     }
 
-    /// Nothing was heard on a connection for long enough, if that is still so.
+    /// Breaks a connection if it is still dead at its idle timeout.
     pub(super) fn idle_out(&mut self, id: u64) {
         let found = self.network.connections.values().find(|c| c.id == id);
         let Some(connection) = found.copied() else {
@@ -100,7 +97,7 @@ impl World {
         }
     }
 
-    /// Whether nothing has come through between two nodes for the idle time.
+    /// Whether the link has been cut for the idle timeout.
     pub(super) fn cut_for_long(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
         let (now, idle) = (self.now, self.network.idle);
         [(one, other), (other, one)].into_iter().any(|(from, to)| {
@@ -109,7 +106,7 @@ impl World {
         })
     }
 
-    /// A connection is over: its streams end at both ends, and both sides are told.
+    /// Ends a connection and its streams, and optionally notifies both engines.
     pub(crate) fn break_connection(&mut self, id: u64, tell: bool) {
         let found = self.network.connections.iter().find(|(_, c)| c.id == id);
         let Some((pair, connection)) = found.map(|(pair, c)| (*pair, *c)) else {
@@ -148,7 +145,7 @@ impl World {
         }
     }
 
-    /// Nothing passes from one node to another until it is healed as often as it was cut.
+    /// Blocks one direction of a link. Each cut needs its own [`World::heal`].
     pub fn cut(&mut self, from: NodeIndex, to: NodeIndex) {
         let now = self.now;
         self.checks.is_troubled(now);
@@ -169,7 +166,6 @@ impl World {
         }
     }
 
-    /// Takes one cut away; what waited comes through.
     pub fn heal(&mut self, from: NodeIndex, to: NodeIndex) {
         let link = self.network.link(from, to);
         assert!(link.cuts > 0, "only what is cut can heal");
@@ -179,7 +175,7 @@ impl World {
         }
     }
 
-    /// Delivers nothing from one node to another for a while, then everything.
+    /// Stalls one direction of a link, then delivers its backlog.
     pub fn clog(&mut self, from: NodeIndex, to: NodeIndex, span: Time) {
         let until = self.now + span;
         self.checks.is_troubled(self.now);
@@ -194,7 +190,7 @@ impl World {
         }
     }
 
-    /// Cuts both ways between two groups.
+    /// Cuts all links between two groups.
     pub fn part(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.cut(one, other);
@@ -202,7 +198,6 @@ impl World {
         }
     }
 
-    /// Heals both ways between two groups.
     pub fn join(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.heal(one, other);
@@ -210,7 +205,7 @@ impl World {
         }
     }
 
-    /// Breaks the connection between two nodes at once, if there is one.
+    /// Returns whether there was a connection to break.
     pub fn snap(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
         self.checks.is_troubled(self.now);
         let found = self

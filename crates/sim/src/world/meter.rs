@@ -1,4 +1,4 @@
-//! What sessions have moved, for those who count it.
+//! Session traffic counters for scenarios.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use osier_proto::Entries;
 use super::World;
 use crate::event::NodeIndex;
 
-/// Bytes and entries by who sent them and to whom they went.
+/// Pairs are (sender, receiver).
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     bytes: BTreeMap<(NodeIndex, NodeIndex), u64>,
@@ -18,12 +18,10 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    /// So many bytes have been put on a stream.
     pub(crate) fn wrote(&mut self, from: NodeIndex, to: NodeIndex, bytes: usize) {
         *self.bytes.entry((from, to)).or_default() += bytes as u64;
     }
 
-    /// A session has read a batch.
     pub(crate) fn read(
         &mut self,
         (from, to): (NodeIndex, NodeIndex),
@@ -40,17 +38,15 @@ impl Meter {
 }
 
 impl World {
-    /// Bytes that one node has put on its streams towards another.
     pub fn bytes_sent(&self, from: NodeIndex, to: NodeIndex) -> u64 {
         self.meter.bytes.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Entries that a node has read of another in sessions.
     pub fn entries_sent(&self, from: NodeIndex, to: NodeIndex) -> u64 {
         self.meter.entries.get(&(from, to)).copied().unwrap_or(0)
     }
 
-    /// Entries that sessions have brought to a node that an earlier one had brought already.
+    /// Entries that sessions delivered to a node more than once.
     pub fn came_twice(&self, node: NodeIndex) -> u64 {
         self.meter.doubles.get(&node).copied().unwrap_or(0)
     }

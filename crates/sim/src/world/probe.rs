@@ -1,4 +1,4 @@
-//! What the checkers are shown as the world goes on.
+//! Inspects a running world, for checkers and scenarios.
 
 use osier_core::{EntryHash, NodeId, Role, SignedEntry, Timestamp, TopicId};
 use osier_engine::{Rule, SyncEvent, Synced, TopicState};
@@ -7,11 +7,11 @@ use osier_proto::{ClientEnd, Lsn, ProviderEnd, Source};
 use super::World;
 use crate::{check::marker_parties, clock::Time, event::NodeIndex, node::Live};
 
-/// Bytes on the way to one end of a stream beyond its window: one batch and a few small messages.
+/// A stream may exceed its window by one batch and a few small messages.
 const STREAM_SLACK_BYTES: usize = 4 * 1024 * 1024;
 
 impl World {
-    /// Safety at every step.
+    /// Runs after every event.
     pub(super) fn probe(&mut self) {
         self.checks.overdue(self.now);
         if self.events().is_multiple_of(64) {
@@ -67,7 +67,7 @@ impl World {
         self.checks.emitted(self.now, index, topic, upto, event);
     }
 
-    /// `POL-6`: no archive that answers is passed over.
+    /// No reachable archive is skipped (`POL-6`).
     fn check_reachable_archives(&mut self, index: NodeIndex, topic: TopicId, upto: Lsn) {
         let node = &self.nodes[index];
         let up = node.up.as_ref().expect("a running engine speaks");
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// Nobody says that more is complete here than this node itself holds (`CMP-30`).
+    /// Reported coverage never exceeds what the node itself holds (`CMP-30`).
     fn check_own_extent(&mut self, index: NodeIndex, topic: TopicId, synced: &Synced) {
         let node = &self.nodes[index];
         let up = node.up.as_ref().expect("a running engine speaks");
@@ -107,7 +107,7 @@ impl World {
         self.checks.provider_ended(self.now, parties, live, end);
     }
 
-    /// Everything that applications of a node have been told of a topic, with the time.
+    /// All events that a node emitted for a topic.
     pub fn told(&self, index: NodeIndex, topic: usize) -> Vec<(Time, &SyncEvent)> {
         let topic = self.topic(topic);
         let all = self.checks.told.iter();
@@ -115,7 +115,7 @@ impl World {
         mine.map(|(at, _, _, event)| (*at, event)).collect()
     }
 
-    /// Where a topic stands at a node; none when it does not run.
+    /// `None` while the node is down.
     pub fn state(&self, index: NodeIndex, topic: usize) -> Option<TopicState> {
         let node = &self.nodes[index];
         let up = node.up.as_ref()?;
@@ -123,7 +123,6 @@ impl World {
             .state(self.topic(topic), node.clock.read(self.now))
     }
 
-    /// What a node's log holds of a topic after a place: what an application reads.
     pub fn read_log(&self, index: NodeIndex, topic: usize, after: Lsn) -> Vec<(Lsn, EntryHash)> {
         let view = self.nodes[index].vault.store.view(self.topic(topic));
         let page = view.expect("memory can be read");
@@ -132,7 +131,7 @@ impl World {
         entries.map(|(at, entry)| (at, entry.hash())).collect()
     }
 
-    /// Who signed each entry of a node's log of a topic, and the stamp that it bears.
+    /// The author and timestamp of each entry in a node's log.
     pub fn stamps(&self, index: NodeIndex, topic: usize) -> Vec<(NodeId, Timestamp)> {
         let view = self.nodes[index].vault.store.view(self.topic(topic));
         let page = view.expect("memory can be read");
@@ -146,12 +145,10 @@ impl World {
         entries.map(|(_, wire)| stamp(wire)).collect()
     }
 
-    /// How many nodes there are.
     pub fn node_count(&self) -> usize {
         self.nodes.len()
     }
 
-    /// How many of them are honest.
     pub fn nodes_honest(&self) -> usize {
         self.nodes
             .iter()
@@ -159,7 +156,7 @@ impl World {
             .count()
     }
 
-    /// How many entries a node's disk has taken of a topic.
+    /// How many entries a node ever stored, including those removed since.
     pub fn taken(&self, index: NodeIndex, topic: usize) -> usize {
         self.checks.taken(index, self.topic(topic))
     }

@@ -1,4 +1,4 @@
-//! Bytes that arrive: at the door, or at a session.
+//! The receiving side of streams.
 
 use osier_core::KeyCache;
 use osier_engine::{AskId, Input, SessionKey};
@@ -12,14 +12,13 @@ use crate::{
 };
 
 impl World {
-    /// Something of a stream may be there.
     pub(super) fn arrive(&mut self, id: u64, end: usize) {
         let Some(stream) = self.network.streams.get_mut(&id) else {
             return;
         };
         let (node, life) = (stream.ends[end].node, stream.ends[end].life);
         if self.nodes[node].life != life || self.nodes[node].up.is_none() {
-            // Nobody is there; the sender learns it when the connection is given up.
+            // The node is gone. The sender finds out at the idle timeout.
             return;
         }
         match &stream.ends[end].reader {
@@ -29,7 +28,7 @@ impl World {
         }
     }
 
-    /// The next piece that is due and may be read.
+    /// Takes the next chunk if it is due and the link is open.
     fn next_piece(&mut self, id: u64, end: usize) -> Option<Piece> {
         let stream = self.network.streams.get(&id)?;
         let (due, _) = stream.ends[end].pieces.front()?;
@@ -60,7 +59,7 @@ impl World {
         Some(piece)
     }
 
-    /// The writer of a full stream learns that there is room.
+    /// Sends a window update to the blocked writer.
     fn grant_room(&mut self, id: u64, end: usize, delay: u64) {
         let Some(stream) = self.network.streams.get(&id) else {
             return;
@@ -129,7 +128,6 @@ impl World {
         self.work.push_back(Work::Tell(node, Box::new(input)));
     }
 
-    /// Feeds a session's machine with what has come, as far as it wants input.
     pub(super) fn read_stream(&mut self, index: NodeIndex, key: SessionKey, live: &mut Live) {
         let now = self.nodes[index].clock.read(self.now).at;
         let mut came = false;
@@ -185,7 +183,6 @@ impl World {
     }
 }
 
-/// The checker's own notes of what comes to a client.
 fn note_heard(heard: &mut Heard, message: &Message, is_client: bool) {
     if !is_client {
         return;

@@ -1,4 +1,4 @@
-//! What the relays of a run must agree on.
+//! Checks the event indexes of relays.
 
 use osier_core::TopicId;
 
@@ -6,7 +6,7 @@ use super::World;
 use crate::{event::NodeIndex, relay};
 
 impl World {
-    /// A node starts: whatever its last life left, its event index must be that of its log.
+    /// After any restart, the index must match the log.
     pub(super) fn check_index(&mut self, node: NodeIndex) {
         let Some(index) = &self.nodes[node].vault.index else {
             return;
@@ -19,8 +19,8 @@ impl World {
         }
     }
 
-    /// How relays differ in what they show, or from what their logs say; none if they do not. A
-    /// ring does not hold all that deletes and replaces, so it is held against its own log alone.
+    /// Describes how relays differ from each other or the oracle. A ring may have pruned deletions
+    /// and replacements, so it is checked only against its own log.
     pub fn shows_unlike(&self, core: &[NodeIndex]) -> Option<String> {
         let events = self.events_published.as_ref()?;
         let mut first = None;

@@ -1,4 +1,4 @@
-//! Gossip as the node drives it: joining, meeting, spreading, losing neighbours.
+//! Gossip membership and forwarding.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl World {
-    /// Where a node is, the world knows: of the addresses to join through only the nodes count.
+    /// Addresses are ignored: the simulator routes by node id.
     pub(super) fn join_swarm(
         &mut self,
         index: NodeIndex,
@@ -42,7 +42,6 @@ impl World {
         self.queue.put(at, event);
     }
 
-    /// A member without neighbours joins again after a while.
     fn plan_lonely(&mut self, index: NodeIndex, topic: TopicId) {
         let life = self.nodes[index].life;
         let Some(member) = self.overlay.member(topic, index) else {
@@ -98,7 +97,7 @@ impl World {
         for node in [index, with] {
             self.drop_crowd(node, topic, &[index, with]);
         }
-        // A newcomer is passed on to neighbours of whom it met.
+        // Forward the join to a neighbour, as HyParView does.
         let met = self
             .overlay
             .member(topic, with)
@@ -118,7 +117,7 @@ impl World {
         }
     }
 
-    /// A member with too many neighbours parts with one, but not with one that just came.
+    /// Evicts a random neighbour, other than `keep`, if the active view is over its limit.
     fn drop_crowd(&mut self, index: NodeIndex, topic: TopicId, keep: &[NodeIndex]) {
         let Some(member) = self.overlay.member(topic, index) else {
             return;
@@ -146,7 +145,7 @@ impl World {
         }
     }
 
-    /// A lost neighbour is replaced by one who is remembered, if few are left.
+    /// Replaces a lost neighbour if few remain.
     fn after_loss(&mut self, index: NodeIndex, topic: TopicId, lost: NodeIndex) {
         self.plan_lonely(index, topic);
         let Some(member) = self
@@ -168,8 +167,7 @@ impl World {
         }
     }
 
-    /// The swarm falls into two, each whole: everybody is everybody's neighbour on either side, and
-    /// nobody remembers the other side. Sessions go on as they were.
+    /// Splits the overlay into two cliques that forget each other. Sessions are unaffected.
     pub fn split_swarm(&mut self, topic: usize, some: &[NodeIndex], others: &[NodeIndex]) {
         self.checks.is_troubled(self.now);
         let topic = self.topic(topic);
@@ -203,7 +201,7 @@ impl World {
         self.work.push_back(Work::Tell(index, Box::new(input)));
     }
 
-    /// Neighbours who cannot hear each other any more notice it.
+    /// Unlinks two neighbours if one has left or their link timed out.
     pub(super) fn part_ways(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) {
         let present = |world: &mut Self, node: NodeIndex, with: NodeIndex| {
             let up = world.nodes[node].up.is_some();
@@ -229,7 +227,6 @@ impl World {
         }
     }
 
-    /// A member sends to its neighbours what they have not sent to it.
     pub(crate) fn spread(&mut self, index: NodeIndex, rumour: &Rumour) {
         let Some(member) = self.overlay.member(rumour.topic, index) else {
             return;

@@ -1,4 +1,4 @@
-//! What sessions put on their streams, and what liars make of it.
+//! The sending side of streams.
 
 use osier_proto::{Message, encode_frame};
 
@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl World {
-    /// Puts a message on the wire, or what a liar makes of it.
+    /// Sends a message, through the node's lie if it has one.
     pub(super) fn say(&mut self, index: NodeIndex, live: &mut Live, message: Message) {
         if matches!(message, Message::Want(_)) && !live.heard.markers.is_empty() {
             live.heard.repaired = true;
@@ -63,7 +63,6 @@ impl World {
         }
     }
 
-    /// This end reads and writes nothing more.
     pub(super) fn close_end(&mut self, stream: u64, end: usize) {
         self.write_piece(stream, 1 - end, Piece::Fin);
         if let Some(open) = self.network.streams.get_mut(&stream) {

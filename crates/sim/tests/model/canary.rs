@@ -1,5 +1,4 @@
-//! The search finds bugs: three are kept in the light node, one for each promise, and the path that
-//! it prints to the first is asserted word by word.
+//! The search must find one deliberate bug per property.
 
 use osier_sim::model::{Broken, Budget, Canary, Setup};
 
@@ -15,7 +14,7 @@ fn found(canary: Canary, budget: Budget) -> Found {
     found
 }
 
-/// `CMP-8`: a disk that forgets makes complete what is not.
+/// `CMP-8`: a disk that loses writes causes a false completion.
 #[test]
 fn finds_a_false_complete() {
     let budget = Budget {
@@ -40,7 +39,7 @@ fn finds_a_false_complete() {
     assert_eq!(found.trace(), told.join("\n"));
 }
 
-/// `POL-17`: an engine that nobody wakes leaves its application without a word.
+/// `POL-17`: an engine without ticks misses its deadline.
 #[test]
 fn finds_a_wait_without_a_word() {
     let budget = Budget {
@@ -52,7 +51,7 @@ fn finds_a_wait_without_a_word() {
     assert!(matches!(found.broken, Some((Broken::Overdue(_), _))));
 }
 
-/// `CMP-30`: a session whose end is not told.
+/// `CMP-30`: a session's end is never reported.
 #[test]
 fn finds_a_session_without_an_end() {
     let found = found(Canary::LostEnd, Budget::default());

@@ -1,12 +1,8 @@
-//! Every path of a small world, tried: one client, two archives, a network that loses, doubles and
-//! reorders, archives that lie or die, a disk that fails. See `osier_sim::model` for what a state
-//! is and why the search is sound.
+//! Model checking of `osier_sim::model`. On every path within a fault budget, "complete" is true
+//! (`CMP-8`), deadlines hold (`POL-17`) and each session ends once (`CMP-30`). "Complete" must also
+//! be reachable.
 //!
-//! Each search has a budget of things that go wrong and ends when all paths within it are tried. In
-//! all of them nothing is complete that is not (`CMP-8`), nobody waits past its deadline without a
-//! word (`POL-17`), each start has one end (`CMP-30`), and complete can be reached.
-//!
-//! `OSIER_MODEL_DEEP=1` lets one thing more of each kind go wrong; that takes minutes to hours.
+//! `OSIER_MODEL_DEEP=1` allows one more fault of each kind, and takes minutes to hours.
 
 #![expect(
     clippy::print_stdout,
@@ -31,7 +27,7 @@ fn clean(name: &str, setup: Setup) {
     assert!(found.synced, "{name}: complete is never reached");
 }
 
-/// One thing more of each kind that may go wrong at all, if that is asked for.
+/// Applies `OSIER_MODEL_DEEP`.
 fn deep(budget: Budget) -> Budget {
     let more = u8::from(std::env::var_os("OSIER_MODEL_DEEP").is_some());
     let raise = |n: u8| if n > 0 { n + more } else { 0 };
@@ -67,7 +63,7 @@ fn a_bad_network() {
     clean("a bad network", calm_with(budget));
 }
 
-/// All that is under way waits while time passes, then arrives.
+/// Messages and writes are delayed past timeouts.
 #[test]
 fn a_slow_network() {
     let budget = Budget {
@@ -118,7 +114,7 @@ fn the_disk_fails() {
     clean("the disk fails", calm_with(budget));
 }
 
-/// An archive gets an entry at any moment: a marker speaks of what was there before.
+/// An archive gains an entry at any moment. Its marker covers only the snapshot.
 #[test]
 fn an_archive_writes() {
     let budget = Budget {
@@ -130,8 +126,8 @@ fn an_archive_writes() {
     clean("an archive writes", calm_with(budget));
 }
 
-/// All three hold something else, and the client has an entry of its own. Who asks for agreement
-/// asks those who differ once more, which makes paths longer and more: there nothing is lost.
+/// All three nodes hold different entries. Rules that need agreement ask twice, which multiplies
+/// paths, so they run without message loss.
 #[test]
 fn three_histories() {
     let rules = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
@@ -150,8 +146,7 @@ fn three_histories() {
     }
 }
 
-/// An archive tells any of the lies. Those that are messages without end, or hundreds of them, have
-/// no end of paths either; scenarios show them.
+/// Every lie except floods and endless streams, which have too many paths. Scenarios cover those.
 fn every_lie_of(liar: usize) {
     let endless = |lie: &Lie| matches!(lie, Lie::NeverEnds | Lie::FloodsMarkers | Lie::Murmurs);
     for lie in ALL_LIES.into_iter().filter(|lie| !endless(lie)) {

@@ -15,7 +15,7 @@ pub(crate) struct State {
     key: [u8; 32],
     facts: Facts,
     steps: Vec<Step>,
-    /// The scene that the path led to, for the first that goes on from it; the others make it anew.
+    /// Cached for the first successor. The others replay the path.
     live: Mutex<Option<Box<Scene>>>,
 }
 
@@ -43,7 +43,6 @@ impl PartialEq for State {
     }
 }
 
-/// What is searched.
 pub(crate) struct World {
     setup: Setup,
     cast: Arc<Cast>,
@@ -108,12 +107,11 @@ impl Model for World {
     }
 }
 
-/// What a search found.
 pub(crate) struct Found {
     pub(crate) states: usize,
     pub(crate) steps: usize,
     pub(crate) synced: bool,
-    /// What is broken first, and the path to it.
+    /// The first violation and its path.
     pub(crate) broken: Option<(Broken, Vec<Step>)>,
     setup: Setup,
     cast: Arc<Cast>,
@@ -134,7 +132,7 @@ pub(crate) fn search(setup: Setup) -> Found {
         setup: setup.clone(),
         cast: Arc::clone(&cast),
     };
-    // Which of several paths is found first depends on the threads: a bug on purpose has one.
+    // Canaries use one thread, so that the counterexample is deterministic.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = if setup.canary.is_some() { 1 } else { cores };
     let done = world.checker().threads(threads).spawn_bfs().join();

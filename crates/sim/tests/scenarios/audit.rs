@@ -1,4 +1,4 @@
-//! Asking again when nothing hints at it (`GOS-8`).
+//! Audits: periodic sessions without a hint (`GOS-8`).
 
 use osier_core::Role;
 use osier_engine::SyncEvent;
@@ -6,8 +6,8 @@ use osier_sim::{NodeSpec, SEC};
 
 use crate::support::{entries, no_violation, reaches, sessions_begun, start_all, world};
 
-/// GOS-8: a swarm that has fallen into two, each of which agrees with itself. Nothing lags, nobody
-/// loses a link to a provider, no hint crosses: an audit finds it within a minute.
+/// GOS-8: the swarm splits without any lag, lost provider or hint. An audit notices within a
+/// minute.
 #[test]
 fn islands_of_gossip_are_joined_by_an_audit() {
     for writer in [1, 4] {
@@ -30,7 +30,7 @@ fn islands_of_gossip_are_joined_by_an_audit() {
     }
 }
 
-/// An audit is silent while all agree, and where gossip shows that they do there is none.
+/// Audits emit no events while nodes agree, and are skipped if gossip shows agreement.
 #[test]
 fn an_idle_topic_costs_no_sessions() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -46,7 +46,7 @@ fn an_idle_topic_costs_no_sessions() {
     }
 }
 
-/// Where gossip does not reach, half an hour of agreement costs a few round trips and no word.
+/// Without gossip, half an hour of agreement costs a few round trips and no events.
 #[test]
 fn a_deaf_client_audits_ever_less_often() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
@@ -71,8 +71,7 @@ fn a_deaf_client_audits_ever_less_often() {
     assert_eq!(news.collect::<Vec<_>>(), []);
 }
 
-/// `GOS-4`: a member of both islands tells one what the other said before it went on. Nobody else
-/// can say otherwise there, and an audit finds it all the same.
+/// `GOS-4`: replaying one island's old gossip to the other does not suppress the audit.
 #[test]
 fn what_was_said_before_joins_no_islands() {
     let mut specs = vec![NodeSpec::peer(); 6];
@@ -94,7 +93,7 @@ fn what_was_said_before_joins_no_islands() {
     }
 }
 
-/// A writer whom gossip carries gives nobody a reason to doubt, however much he writes.
+/// No write rate causes a resync while gossip keeps up.
 #[test]
 fn a_busy_topic_is_not_doubted() {
     let mut world = world(vec![

@@ -1,4 +1,4 @@
-//! Faults that others had in public, each as a story that must end well here.
+//! Publicly reported faults of other systems.
 
 use std::collections::BTreeMap;
 
@@ -22,8 +22,7 @@ fn pair() -> World {
     world(vec![NodeSpec::archive(), NodeSpec::peer()])
 }
 
-/// case IR-06: what is written while a node joins is not lost to it, whether its session or gossip
-/// has to bring it, however messages race.
+/// case IR-06: entries written during a join arrive, however session and gossip race.
 #[test]
 fn case_ir_06_what_is_written_during_a_join_arrives() {
     for seed in 0..20 {
@@ -45,7 +44,7 @@ fn case_ir_06_what_is_written_during_a_join_arrives() {
     }
 }
 
-/// case IR-09: no stamp is refused, none drags another clock along, none before 1970 is a panic.
+/// case IR-09: no timestamp is refused, affects another clock or panics, even before 1970.
 #[test]
 fn case_ir_09_a_wrong_clock_shuts_nobody_out() {
     let day_ms = 86_400_000_i64;
@@ -62,7 +61,7 @@ fn case_ir_09_a_wrong_clock_shuts_nobody_out() {
     }
 }
 
-/// case IR-09: nor does the last stamp that there is.
+/// case IR-09: the same for the maximum timestamp.
 #[test]
 fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
     let mut world = pair();
@@ -76,8 +75,7 @@ fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
     stamps_stay_right(&mut world, 2, None);
 }
 
-/// Node 0, whose clock is right and which wrote the first entry, writes on in order and by its own
-/// clock, though entries with other stamps came between; node 1 by its own, which is off by that.
+/// Each node keeps stamping entries by its own clock. Node 0's is right, node 1's is off.
 fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     let (right, wrong) = (world.node_id(0), world.node_id(1));
     let (_, first) = world.stamps(0, 0)[0];
@@ -107,7 +105,7 @@ fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     assert_eq!(states.map(|state| state.holes), [0, 0]);
 }
 
-/// case PL-01: "synced" is no final word: who was away is behind, asks again and is complete.
+/// case PL-01: a synced node that was offline falls behind and syncs again.
 #[test]
 fn case_pl_01_who_was_away_is_behind_and_then_complete() {
     let mut world = pair();
@@ -133,8 +131,8 @@ fn case_pl_01_who_was_away_is_behind_and_then_complete() {
     assert!(behind.is_some() && behind < synced, "{told:?}");
 }
 
-/// case PL-02: a session that breaks each time is tried with growing pauses, each end is told, and
-/// what one brought the next does not bring again.
+/// case PL-02: a session that keeps breaking is retried with backoff, reports each end and
+/// transfers nothing twice.
 #[test]
 fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     let slow = |knobs: &mut Knobs| {
@@ -169,8 +167,8 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     assert!(world.came_twice(1) <= 5 * broken as u64, "it resumes");
 }
 
-/// case PL-05: both entries of a fork are at everybody and told as such, before anything that holds
-/// both is called complete; what others wrote comes meanwhile.
+/// case PL-05: every node stores and reports a fork before it is complete. Other authors are
+/// unaffected.
 #[test]
 fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     let mut world = world(vec![
@@ -219,8 +217,8 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     assert!(states.iter().all(|state| *state == states[0]));
 }
 
-/// case PL-06: a provider that has just started serves what it holds, never an empty view, whoever
-/// of the two is there first and whatever the disk takes for its time.
+/// case PL-06: a provider never serves an empty view at startup, whatever the start order and disk
+/// latency.
 #[test]
 fn case_pl_06_a_provider_that_starts_never_serves_nothing() {
     for (first, then) in [(0, 1), (1, 0)] {
@@ -248,7 +246,7 @@ fn case_pl_06_a_provider_that_starts_never_serves_nothing() {
     }
 }
 
-/// case PL-10: a token that was just given means "wait": an idle topic costs no sessions.
+/// case PL-10: a fresh token triggers no further session.
 #[test]
 fn case_pl_10_a_token_that_was_just_given_is_not_shown_at_once() {
     let mut world = pair();
@@ -350,8 +348,8 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     assert!(reached.iter().any(|(received, _)| *received >= 40));
 }
 
-/// case WI-01: the owner serves and counts without any grant. A plain member serves as well, and
-/// its word does not count: what it sends is held and nothing is vouched for.
+/// case WI-01: the owner is trusted without a grant. A plain member's entries are stored, but its
+/// marker does not count.
 #[test]
 fn case_wi_01_an_owner_needs_no_grant() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -386,7 +384,7 @@ fn case_wi_01_an_owner_needs_no_grant() {
     assert!(vouchers(&world, 2).iter().all(|voucher| *voucher == owner));
 }
 
-/// case WI-02: whatever the way in which a difference was found, there is a word at its end.
+/// case WI-02: every sync mode ends with an event.
 #[test]
 fn case_wi_02_every_way_ends_with_a_word() {
     // Nothing on either side; everything on one; the same; a little more; some on each side.
@@ -412,7 +410,7 @@ fn case_wi_02_every_way_ends_with_a_word() {
     reaches(&mut world, 0, 27, 90 * SEC);
 }
 
-/// case WI-09: a joiner with nothing, and one with half, reach all, however much that is.
+/// case WI-09: empty and half-filled joiners get a history of any size.
 #[test]
 fn case_wi_09_more_than_one_page_is_reached() {
     let mut world = world(vec![
@@ -434,7 +432,7 @@ fn case_wi_09_more_than_one_page_is_reached() {
     assert_eq!(entries(&world, 2), 1_200);
 }
 
-/// A chain of so many badly signed entries, each vouched for by the next, and the last signed well.
+/// Badly signed entries, authenticated only by a valid one at the end of the chain.
 fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> {
     let mut chain = Chain::in_topic(author, world.topic(0));
     let mut entries = Vec::new();
@@ -447,8 +445,7 @@ fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> 
     entries
 }
 
-/// case WI-10: thousands of orphans by one author take no other author's place: what must wait for
-/// its successor waits, and what comes out of order is taken in.
+/// case WI-10: one author's orphans do not evict another's pending or out-of-order entries.
 #[test]
 fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     let mut world = pair();
@@ -471,8 +468,7 @@ fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     reaches(&mut world, 1, 7, 60 * SEC);
 }
 
-/// case WI-12: a long chain that comes in reverse, genesis last, and then again: all of it is held,
-/// linked, and there once.
+/// case WI-12: a long chain delivered twice in reverse is stored once, fully linked.
 #[test]
 fn case_wi_12_a_chain_in_reverse_is_taken_in_once() {
     let mut world = pair();
@@ -491,8 +487,8 @@ fn case_wi_12_a_chain_in_reverse_is_taken_in_once() {
     }
 }
 
-/// case WI-12: as many badly signed entries as may wait are taken in with the one that vouches for
-/// them. One more is dropped, known to be missing, and fetched again.
+/// case WI-12: a full buffer of badly signed entries is accepted with its valid successor. One more
+/// is dropped and fetched again.
 #[test]
 fn case_wi_12_what_may_not_wait_is_fetched_again() {
     let share = limit::GOSSIP_UNAUTHENTIC_PER_AUTHOR_MAX;

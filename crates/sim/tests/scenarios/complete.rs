@@ -13,7 +13,7 @@ const OWNER: usize = 0;
 const HOME: usize = 1;
 const CLIENT: usize = 2;
 
-/// An owner with so many entries, an archive at home and a client that prefers it. Only the owner runs.
+/// An owner with a history, a home archive and a client that prefers it. Only the owner runs.
 fn owner_with(count: u64) -> World {
     let owner = NodeSpec::archive();
     let client = NodeSpec::peer().trusting(HOME, 1, Role::Archive);
@@ -45,7 +45,7 @@ fn home_outdated() -> World {
     world
 }
 
-/// The client starts and is never told "synced". The reason that it is given for the home archive.
+/// Starts the client, expects it to fail and returns the reason for the home archive.
 fn client_fails(world: &mut World) -> String {
     world.start(CLIENT);
     world.run_for(60 * SEC);
@@ -63,7 +63,6 @@ fn client_fails(world: &mut World) -> String {
     }
 }
 
-/// What a node says now, if it says "complete".
 fn complete(world: &World, node: usize) -> Option<Synced> {
     no_violation(world);
     let said = world.state(node, 0)?.synced;

@@ -1,4 +1,4 @@
-//! What an owner says of whom to trust, on the simulator.
+//! Trust granted by the owner.
 
 use osier_core::{Control, Coverage, Role};
 use osier_engine::{SyncEvent, TopicPhase};
@@ -78,7 +78,7 @@ fn an_archive_without_a_grant_is_a_stranger() {
     assert!(world.told(2, 0).iter().any(|(_, event)| failed(event)));
 }
 
-/// What was taken back no longer counts, though the provider has drained (`POL-6`).
+/// A revoked provider no longer counts, even after it drained (`POL-6`).
 #[test]
 fn a_revoked_archive_no_longer_counts() {
     let mut world = three();
@@ -102,8 +102,7 @@ fn a_revoked_archive_no_longer_counts() {
     assert!(standing.is_some_and(|provider| !provider.trusted));
 }
 
-/// A grant outlives the node's restart, and the ring that dropped the entry that said it
-/// (`ENT-33`).
+/// A grant survives a restart, and the pruning of its entry (`ENT-33`).
 #[test]
 fn a_ring_that_restarts_still_knows_the_grant() {
     let specs = vec![

@@ -1,5 +1,5 @@
-//! Granted topics on the simulator (`ENT-40`): what nobody let a node write is counted,
-//! served and shown nowhere, and all come to hold the same after late words.
+//! Granted topics (`ENT-40`): unauthorised entries are rejected everywhere, and nodes agree even if
+//! control records arrive late.
 
 use osier_core::{Control, EntryHash, Role, Seq};
 use osier_engine::{SyncEvent, TopicPhase};
@@ -28,7 +28,7 @@ fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
     world.decree(0, 0, &control).expect("the owner runs");
 }
 
-/// All of these hold so many entries, in one state, and say that they are synced.
+/// Expects the nodes to sync to the same state and entry count.
 fn agree(world: &mut World, nodes: &[usize], count: u64) {
     let agreed = world.run_while(90 * SEC, |world| {
         let states = nodes.iter().map(|node| {
@@ -90,7 +90,7 @@ fn an_outsider_is_counted_nowhere() {
     );
 }
 
-/// Who may not write is refused; with a grant it may, also what came before the grant was known.
+/// A write is refused until the node is granted.
 #[test]
 fn a_grant_lets_a_node_write() {
     let mut world = granted(vec![
@@ -134,8 +134,7 @@ fn an_entry_that_overtakes_its_grant_waits() {
     agree(&mut world, &[0, 1, 2], 6);
 }
 
-/// `ENT-40`: a revocation that comes late cuts off what was counted before, everywhere, and a later
-/// grant gives it back.
+/// `ENT-40`: a late revocation removes accepted entries everywhere, and a new grant restores them.
 #[test]
 fn a_late_revocation_leaves_the_same_everywhere() {
     let mut world = granted(vec![
@@ -163,7 +162,7 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     assert_eq!(withdrawn(&world, 3), 4);
     grant(&mut world, 2);
     agree(&mut world, &[0, 1, 2, 3], 9);
-    // The chain goes on where it was: nobody takes the writer for one who forks.
+    // The writer continues its chain without forking.
     world.publish(2, 0, 2);
     agree(&mut world, &[0, 1, 2, 3], 11);
     let forked = |event: &SyncEvent| matches!(event, SyncEvent::AuthorForked { .. });
@@ -192,7 +191,7 @@ fn a_writer_that_restarts_between_goes_on() {
     agree(&mut world, &[0, 1], 8);
 }
 
-/// `ENT-33`: who knows only a ring, which has dropped what was said long ago, learns the grants.
+/// `ENT-33`: a ring serves grants that are older than its floor.
 #[test]
 fn a_joiner_learns_the_grants_from_a_ring() {
     let ring = NodeSpec::replay(5);

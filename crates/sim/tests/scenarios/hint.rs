@@ -45,7 +45,7 @@ fn watermark_ahead() {
     assert!(is_behind_by_a_watermark(&world, 1));
 }
 
-/// Who holds less is not asked: it hears of more from this node, and asks.
+/// A peer that holds less is not asked: it learns of the difference and asks.
 #[test]
 fn watermark_behind() {
     let mut world = three();
@@ -61,8 +61,7 @@ fn watermark_behind() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Synced));
 }
 
-/// What a stranger claims costs a session with the stranger at most; what a trusted one claims and
-/// does not hold is asked for, and the topic is synced again.
+/// A stranger's false claim costs at most one session. A trusted peer's causes a resync.
 #[test]
 fn watermark_forged() {
     let mut world = three();
@@ -88,8 +87,7 @@ fn watermark_forged() {
     assert!(is_behind_by_a_watermark(&world, 1));
 }
 
-/// GOS-8: a node that gossip does not reach any more is heard to stay behind: the archive asks it
-/// once it has spoken, before its next audit would.
+/// GOS-8: the archive syncs with a node whose watermarks stay stale, ahead of the next audit.
 #[test]
 fn who_stays_behind_is_roused() {
     let mut world = three();
@@ -112,7 +110,7 @@ fn who_stays_behind_is_roused() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Synced));
 }
 
-/// Who hears is left alone: a busy topic costs no session because of a watermark from a moment ago.
+/// A slightly outdated watermark in a busy topic causes no session.
 #[test]
 fn who_comes_along_is_not_roused() {
     let mut world = three();

@@ -1,4 +1,4 @@
-//! The scenarios of the promise, each as one readable story on the simulator.
+//! Scripted simulator runs.
 
 mod audit;
 mod case;
@@ -38,7 +38,7 @@ fn two_nodes_share_history() {
     assert!(coverages(&world, 1).iter().all(Coverage::is_complete));
 }
 
-/// PL-07: who has an author's entries serves them, long after the author has gone.
+/// PL-07: any holder serves an author's entries after the author has left.
 #[test]
 fn chain_of_four_where_the_writer_leaves() {
     let passing = |from| NodeSpec::peer().trusting(from, 10, Role::Peer);
@@ -92,7 +92,7 @@ fn replay_first_then_the_archive_appears() {
     reaches(&mut world, 2, 41, SEC);
 }
 
-/// What came is kept, the application is told, the rest comes from the next provider.
+/// The client keeps what arrived, reports the failure and gets the rest from the next provider.
 #[test]
 fn provider_dies_at_400_of_1000() {
     let second = NodeSpec::archive().trusting(0, 10, Role::Archive);
@@ -125,8 +125,8 @@ fn every_liar_is_seen_through_and_the_honest_provider_is_asked() {
     }
 }
 
-/// case IR-04: two islands that both write become one again, and each node says anew that it is
-/// complete; a newcomer finds them although a node to join through is gone.
+/// case IR-04: two partitions that both write merge and report completion again. A newcomer finds
+/// them although a bootstrap node is gone.
 #[test]
 fn case_ir_04_two_islands_become_one() {
     let archive = NodeSpec::archive().trusting(3, 20, Role::Archive);
@@ -166,8 +166,7 @@ fn case_ir_04_two_islands_become_one() {
     reaches(&mut world, 6, 30, 20 * SEC);
 }
 
-/// CMP-30: a ring that an archive vouches for says no more than it holds itself, and blames nobody
-/// for its own floor.
+/// CMP-30: a ring reports only its own coverage, and blames no provider for its floor.
 #[test]
 fn a_ring_says_no_more_than_it_holds() {
     let ring = NodeSpec::replay(10).trusting(0, 10, Role::Archive);
@@ -229,7 +228,7 @@ fn both_dial_at_once() {
     reaches(&mut world, 1, 12, 20 * SEC);
 }
 
-/// case PL-05: a fork is told once, and others' entries still come.
+/// case PL-05: a fork is reported once, and other authors' entries still arrive.
 #[test]
 fn case_pl_05_a_forked_author_stops_nobody() {
     let mut world = tuned(
@@ -287,8 +286,7 @@ fn gossip_lag_leads_to_a_session() {
     assert!(has_told(&world, 1, behind));
 }
 
-/// GOS-10: what is of the moment reaches who is there, leaves no trace in anybody's state, and is
-/// not there for who comes later.
+/// GOS-10: ephemeral items reach current members and are never stored.
 #[test]
 fn ephemeral_items_reach_who_is_there_and_stay_nowhere() {
     let specs = (0..5).map(|node| match node {
@@ -345,8 +343,7 @@ fn no_network_then_network() {
     reaches(&mut world, 1, 9, 70 * SEC);
 }
 
-/// case PL-02: a session that breaks half-way on a link that is fine is told, tried again, and goes
-/// on from what is stored.
+/// case PL-02: a broken session is reported and resumes from the stored entries.
 #[test]
 fn case_pl_02_a_session_that_breaks_half_way_goes_on() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer()];

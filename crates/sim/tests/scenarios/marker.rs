@@ -8,8 +8,8 @@ use crate::support::{
     vouchers, with_liar, world,
 };
 
-/// The joiner ranks the liar first, and is complete on the honest provider's word. It says why the
-/// liar does not count. Later the liar may have nothing to send, and so no lie to tell.
+/// The joiner ranks the liar first, reports why it does not count and completes through the honest
+/// provider. In later sessions the liar may have nothing to lie about.
 fn never_counts(lie: Lie) -> World {
     let mut world = with_liar(lie);
     world.start(2);
@@ -22,7 +22,7 @@ fn never_counts(lie: Lie) -> World {
     world
 }
 
-/// The liar's marker is true in the end: it counts, and everything is here when it does.
+/// The liar's marker counts once all its entries have arrived.
 fn counts_when_all_is_here(lie: Lie) -> World {
     let mut world = with_liar(lie);
     world.start(2);
@@ -55,7 +55,7 @@ fn marker_after_all() {
     assert!(came.is_some() && came < said, "{told:?}");
 }
 
-/// "Nothing" is a statement: a provider without entries says it, and that completes.
+/// An empty provider's marker completes the topic.
 #[test]
 fn marker_with_no_entries() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
@@ -146,7 +146,7 @@ fn wrong_state_hash() {
     never_counts(Lie::WrongState);
 }
 
-/// case WI-07: what came of the other batches stays, what is missing comes from elsewhere.
+/// case WI-07: the other batches are kept, and another provider fills the gap.
 #[test]
 fn case_wi_07_dropped_batch_in_the_middle() {
     let mut world = with_liar(Lie::DropsBatch);
@@ -161,7 +161,7 @@ fn case_wi_07_dropped_batch_in_the_middle() {
     assert!(world.entries_sent(0, 2) < 12, "and the other the rest");
 }
 
-/// Its marker vouches for what it leaves out: never "synced" on its word while that is missing.
+/// A marker does not count while entries it covers are missing.
 #[test]
 fn withheld_entries() {
     for lie in [Lie::Withholds, Lie::WithholdsAndCounts] {
@@ -178,7 +178,7 @@ fn truncated_as_complete() {
     never_counts(Lie::Truncates);
 }
 
-/// CMP-8, POL-17: a marker that comes when nobody waits any more is welcome.
+/// CMP-8, POL-17: a marker still counts after the deadline.
 #[test]
 fn marker_that_is_late() {
     let mut world = alone_with_liar(Lie::LateMarker, |_| {});
@@ -202,7 +202,7 @@ fn marker_that_never_comes() {
     )));
 }
 
-/// SES-13: signs of life are no progress, however many come in place of the marker.
+/// SES-13: keep-alives are not progress.
 #[test]
 fn marker_that_gives_way_to_signs_of_life() {
     let mut world = alone_with_liar(Lie::Murmurs, |_| {});
@@ -218,7 +218,7 @@ fn flood_of_markers() {
     assert!(world.bytes_sent(1, 2) < 1_000_000, "a session ends at once");
 }
 
-/// Bytes that are no frames, entries that nobody signed, and half of a history as if it were all.
+/// Malformed frames and invalid signatures.
 #[test]
 fn garbage_and_bent_entries_blame_the_liar() {
     for lie in [Lie::Garbage, Lie::BentEntries] {
@@ -226,7 +226,7 @@ fn garbage_and_bent_entries_blame_the_liar() {
     }
 }
 
-/// What it signs is true of the half that it shows: only the next provider can tell, and does.
+/// The marker matches the half served, so only the next provider exposes the lie.
 #[test]
 fn half_of_a_history_as_if_it_were_all() {
     let mut world = with_liar(Lie::Stale);

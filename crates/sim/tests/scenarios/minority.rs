@@ -68,7 +68,7 @@ fn minority(seed: u64, rule: Rule) -> Minority {
 }
 
 impl Minority {
-    /// Liars whose word is true of what they show, and false of what they hold.
+    /// Liars by omission.
     fn omitting(&self) -> Vec<usize> {
         let omitting = self.liars.iter().filter(|(_, lie)| lie.omits());
         omitting.map(|(node, _)| *node).collect()
@@ -90,7 +90,7 @@ impl Minority {
         );
     }
 
-    /// Whoever leaves something out is named, and apart from those who do not.
+    /// The report separates them from the other providers.
     fn names_those_who_omit(&self, seed: u64) {
         let camps = self.world.state(self.joiner, 0).expect("it runs").camps;
         for node in self.omitting() {
@@ -104,7 +104,7 @@ impl Minority {
     }
 }
 
-/// POL-6: whatever fewer than half of them do, what the majority's word completes is complete.
+/// POL-6: no lying minority causes a false completion.
 #[test]
 fn strict_majority_is_never_wrong() {
     for seed in 0..58 {
@@ -121,9 +121,8 @@ fn strict_majority_is_never_wrong() {
     }
 }
 
-/// POL-6: no lie about what was sent completes anything. One that leaves something out and
-/// signs truly for the rest cannot be told from an honest provider by itself: its word stands until
-/// the next one has been asked, and then it is named.
+/// POL-6: lies about the transfer never complete a topic. A lie of omission holds only until the
+/// next provider is asked.
 #[test]
 fn storage_first_is_wrong_only_until_the_next_is_asked() {
     for seed in 0..58 {

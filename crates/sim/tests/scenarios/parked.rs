@@ -7,8 +7,8 @@ use osier_sim::{MS, NodeSpec, SEC, Time, World};
 
 use crate::support::{entries, joined_through, no_violation, phase};
 
-/// The owner, an archive that nobody has granted, and a joiner that distrusts the owner: both are
-/// strangers to it, and the owner's words count all the same.
+/// The owner, an ungranted archive and a joiner that trusts neither as a provider. The owner's
+/// control records still apply.
 fn strangers() -> World {
     let specs = vec![NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()];
     let mut world = joined_through(&[0, 1], specs);
@@ -30,7 +30,7 @@ fn grant(world: &mut World, node: usize) {
     world.decree(0, 0, &control).expect("the owner runs");
 }
 
-/// Sessions of a node with a provider that were told to have begun, with their times.
+/// The sessions a node started with a provider.
 fn sessions(world: &World, node: usize, provider: NodeId) -> Vec<(Time, SessionId)> {
     let told = world.told(node, 0);
     let begun = told.into_iter().filter_map(|(at, event)| match event {
@@ -146,7 +146,7 @@ fn a_client_restarts_with_a_parked_marker() {
     assert_eq!(entries(&world, 2), 9);
 }
 
-/// A long session, and what is told of its provider when trust changes in the middle of it.
+/// Starts a long session, so that trust can change during it.
 fn under_way() -> World {
     let specs = vec![NodeSpec::archive(), NodeSpec::archive(), NodeSpec::peer()];
     let mut world = crate::support::tuned(specs, |knobs| knobs.bandwidth_kib = 64);
@@ -173,8 +173,7 @@ fn a_grant_during_a_session_counts() {
     assert_eq!(vouched(&world, 2).map(|(by, _)| by), Some(archive));
 }
 
-/// `POL-6`: what is taken back in the middle of a session does not count at its end; the same by
-/// the node's own list, edited twice.
+/// `POL-6`: a session does not count if trust is revoked during it, by the owner or locally.
 #[test]
 fn trust_taken_back_during_a_session_does_not_count() {
     for by_owner in [true, false] {

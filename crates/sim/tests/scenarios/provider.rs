@@ -15,7 +15,7 @@ pub(crate) fn slow(knobs: &mut Knobs) {
     knobs.window_kib = 64;
 }
 
-/// What came stays, the application is told, and the same provider's next life sends the rest.
+/// The client keeps what arrived, reports the failure and gets the rest after the restart.
 #[test]
 fn provider_restarts_mid_stream() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], slow);
@@ -34,8 +34,8 @@ fn provider_restarts_mid_stream() {
     assert_eq!(world.came_twice(1), 0);
 }
 
-/// Entries that a liar makes up are progress, and never the end of it: nothing is called complete,
-/// nobody is left without a word, and memory does not grow with what is announced.
+/// Endless fabricated entries count as progress but never complete. Memory does not grow with the
+/// announced size.
 #[test]
 fn never_ending_stream() {
     let mut world = alone_with_liar(Lie::NeverEnds, |_| {});
@@ -51,8 +51,7 @@ fn never_ending_stream() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Syncing));
 }
 
-/// POL-17: a stream that does not end keeps nobody from an honest provider for ever, and a drip
-/// that does not end for hours neither.
+/// POL-17: an endless or dripping stream does not block an honest provider.
 #[test]
 fn one_that_never_ends_does_not_keep_others_away() {
     for lie in [Lie::NeverEnds, Lie::Drips] {
@@ -171,7 +170,7 @@ fn replay_only() {
     )));
 }
 
-/// The archive completed the joiner; when it dies, the ring's word reaches back to what was held.
+/// After the archive dies, the ring's coverage connects to what the joiner already holds.
 #[test]
 fn archive_dies_replay_remains() {
     let mut world = with_ring();
@@ -213,8 +212,7 @@ fn equal_topic() {
     assert!(bytes < 4_096, "{bytes}");
 }
 
-/// A ring drops while it serves: its snapshot does not, and the joiner is told the floor that held
-/// when it asked.
+/// Pruning does not affect a session's snapshot or its reported floor.
 #[test]
 fn pruning_during_a_session() {
     let ring = NodeSpec::replay(40).trusting(0, 10, Role::Archive);
@@ -249,7 +247,7 @@ fn pruning_during_a_session() {
     assert_eq!(synced(&world, 2)[0].1.coverage, before);
 }
 
-/// An author names what never was: listed, blocking nobody, the same everywhere.
+/// Links to nonexistent entries are listed as the same holes everywhere and block nothing.
 #[test]
 fn author_with_a_dep_or_prev_that_never_existed() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -279,7 +277,7 @@ fn author_with_a_dep_or_prev_that_never_existed() {
     assert_eq!(Some(said.dangling), holes(2));
 }
 
-/// POL-6: what was written between two sessions is no disagreement: who is asked again agrees.
+/// POL-6: a write between two sessions is not a divergence.
 #[test]
 fn writes_during_a_join_are_no_disagreement() {
     for rule in [Rule::StrictMajority, Rule::StorageFirst] {

@@ -1,4 +1,4 @@
-//! Nodes that are Nostr relays: what one accepts all show, and each index is that of its log.
+//! Nostr relays serve the same events, and each index matches its log.
 
 use osier_core::Role;
 use osier_sim::{Knobs, NodeSpec, SEC, TraceMode, World, run_knobs};
@@ -9,8 +9,7 @@ fn relays(specs: Vec<NodeSpec>) -> World {
     tuned(specs, |knobs| knobs.relays = 1)
 }
 
-/// Events come to both nodes, one of which crashes between, and in a write; they show the same, and
-/// neither index disagrees with its log at any start.
+/// One relay crashes during a write. Both indexes must match their logs at every start.
 #[test]
 fn relays_show_the_same_after_crashes() {
     let mut world = relays(vec![NodeSpec::archive(), NodeSpec::peer()]);
@@ -31,8 +30,7 @@ fn relays_show_the_same_after_crashes() {
     assert_eq!(world.shows_unlike(&[0, 1]), None);
 }
 
-/// A ring drops the oldest entries, and its index what only they held; what they did to others
-/// lasts. A node that joins late shows what the archive shows.
+/// Pruning removes events from a ring's index, but their effects on other events persist.
 #[test]
 fn a_ring_drops_events_and_a_late_relay_shows_all() {
     let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
@@ -51,8 +49,7 @@ fn a_ring_drops_events_and_a_late_relay_shows_all() {
     assert_eq!(world.shows_unlike(&[0, 1, 2]), None);
 }
 
-/// Bytes that it costs a relay to look six times, every 10 s, whether it has all of another's
-/// history of so many entries. Some of their items are no events.
+/// Bytes for six comparisons, 10 s apart, of a history that includes invalid items.
 fn bytes_to_look_again(written: u64) -> u64 {
     let mut world = relays(vec![NodeSpec::archive(), NodeSpec::peer()]);
     world.start(0);
@@ -76,15 +73,15 @@ fn bytes_to_look_again(written: u64) -> u64 {
     moved(&world) - before
 }
 
-/// case PL-14: an item that cannot be read is passed over, holds nobody up, and is not fetched a
-/// second time; and looking whether all is there costs the same, however long the history is.
+/// case PL-14: an invalid item is skipped and never refetched. Comparing costs the same for any
+/// history size.
 #[test]
 fn case_pl_14_a_bad_item_is_passed_over_and_not_fetched_again() {
     let (few, many) = (bytes_to_look_again(50), bytes_to_look_again(1_500));
     assert!(many < few + 100, "{few} and {many} bytes");
 }
 
-/// Whatever else goes wrong in a seed.
+/// Relays under random faults.
 #[test]
 fn seeds_with_relays_have_no_violation() {
     for seed in 1..=6 {

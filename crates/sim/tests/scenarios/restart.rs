@@ -38,7 +38,7 @@ fn client_restarts_with_parked_marker() {
     reaches(&mut world, 1, 160, 60 * SEC);
 }
 
-/// A ring has gone past what a token stands for: it says so, and the client is told the floor.
+/// A token below a ring's floor is refused, and the client reports the floor.
 #[test]
 fn token_older_than_the_floor() {
     let ring = NodeSpec::replay(20).trusting(0, 10, Role::Archive);

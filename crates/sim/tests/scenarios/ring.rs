@@ -5,7 +5,6 @@ use osier_sim::{MS, NodeSpec, SEC, World};
 
 use crate::support::{entries, joined_through, no_violation, reaches, world};
 
-/// Writes two entries at a time, so many times.
 fn write(world: &mut World, node: usize, times: usize) {
     for _ in 0..times {
         world.publish(node, 0, 2);
@@ -13,8 +12,7 @@ fn write(world: &mut World, node: usize, times: usize) {
     }
 }
 
-/// A ring that is alone keeps what it has written, over a restart as well, until one that keeps
-/// everything has it; then it drops what is old.
+/// A ring keeps its own entries, across restarts, until a full node has them.
 #[test]
 fn what_a_ring_writes_alone_reaches_the_archive_whole() {
     let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
@@ -35,7 +33,7 @@ fn what_a_ring_writes_alone_reaches_the_archive_whole() {
     assert!(kept <= 12, "{kept} entries in a ring of 6");
 }
 
-/// Another ring drops, too: that it has something saves nothing.
+/// A copy on another ring does not count as replicated.
 #[test]
 fn another_ring_is_not_enough() {
     let ring = || NodeSpec::replay(6).trusting(0, 10, Role::Archive);
@@ -57,8 +55,7 @@ fn another_ring_is_not_enough() {
     no_violation(&world);
 }
 
-/// A ring that goes on writing is heard again and again, by audits if nobody asks it, and stays as
-/// small as it should be.
+/// Audits confirm a writing ring's entries as replicated, so it can prune them.
 #[test]
 fn a_ring_that_writes_on_stays_small() {
     let ring = NodeSpec::replay(6).trusting(0, 10, Role::Archive);
@@ -77,7 +74,7 @@ fn a_ring_that_writes_on_stays_small() {
     assert_eq!(entries(&world, 0), 3 * 42);
 }
 
-/// Two rings that have dropped nothing yet look like archives to each other, and are none.
+/// A ring that has not pruned yet must not be mistaken for an archive.
 #[test]
 fn young_rings_are_not_enough() {
     let ring = || NodeSpec::replay(30).trusting(0, 10, Role::Archive);

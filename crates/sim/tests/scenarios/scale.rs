@@ -39,7 +39,7 @@ fn start_both(world: &mut World) {
     world.start(1);
 }
 
-/// What a space's facts are at a node: topic 0 says which topics there are.
+/// A node's facts about the space whose manifest is topic 0.
 fn space(world: &World, node: usize, manifest: &SpaceManifest) -> SpaceVerdict {
     let of = |topic: usize| match world.state(node, topic).map(|state| state.phase) {
         Some(TopicPhase::Synced) => TopicState::Synced,
@@ -56,7 +56,7 @@ fn space(world: &World, node: usize, manifest: &SpaceManifest) -> SpaceVerdict {
     })
 }
 
-/// POL-6: "space synced" is of one manifest; when that grows it is taken back, and said again.
+/// POL-6: "space synced" is withdrawn and repeated when the manifest grows.
 #[test]
 fn manifest_grows_while_joining() {
     let mut owner = NodeSpec::archive();
@@ -144,11 +144,10 @@ fn cold_join(ranked: [usize; 3], lies: [Option<Lie>; 2], tune: impl FnOnce(&mut 
 const ENTRIES: u64 = 100;
 const BODY_BYTES: usize = 20_000;
 
-/// What a session costs that finds the same on both sides.
+/// The cost of a session between equal stores.
 const EQUAL_BYTES: u64 = 2_048;
 
-/// Entries that may come twice when a second provider is asked because the first is slow: what the
-/// first had sent and this node had not stored, a stream window and a batch.
+/// Hedging may duplicate the entries in flight: a stream window plus a batch.
 const TWICE_MAX: u64 = (64 * 1024 + 256 * 1024) / BODY_BYTES as u64 + 1;
 
 /// POL-17: the best one carries the bulk. The others verify by equal summaries, the liar too.
@@ -164,8 +163,7 @@ fn best_provider_carries_the_bulk() {
     }
 }
 
-/// The best one stalls for a while half-way: the next one brings the rest, the liar nothing, and
-/// what the first sends when it wakes is little.
+/// The best provider stalls half-way, and the next sends the rest with little duplication.
 #[test]
 fn a_slow_provider_is_hedged() {
     let world = cold_join([0, 1, 2], [None, Some(Lie::Withholds)], |world| {
@@ -181,7 +179,7 @@ fn a_slow_provider_is_hedged() {
     );
 }
 
-/// The best one lies: what came of it stays, and the rest comes from the next.
+/// The best provider lies. Its valid entries are kept, and the next sends the rest.
 #[test]
 fn a_lying_provider_is_hedged() {
     for lie in [Lie::Truncates, Lie::Stalls, Lie::DropsBatch] {

@@ -6,7 +6,7 @@ use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC};
 
 use crate::support::{alone_with_liar, entries, has_told, no_violation, reaches, start_all, tuned};
 
-/// A provider that never answers is given up after five seconds, with a word.
+/// A silent provider is reported and abandoned after five seconds.
 #[test]
 fn provider_never_answers() {
     let mut world = alone_with_liar(Lie::NeverAnswers, |_| {});
@@ -25,7 +25,7 @@ fn provider_never_answers() {
     )));
 }
 
-/// One that answers and then stalls keeps nobody waiting either; what came stays.
+/// The same after a partial transfer, whose entries are kept.
 #[test]
 fn provider_answers_then_stalls() {
     let mut world = alone_with_liar(Lie::Stalls, |_| {});
@@ -51,8 +51,7 @@ fn one_entry_each_400_ms() {
     )));
 }
 
-/// SES-13: a whole batch in one frame takes longer than a provider may be silent. Its bytes move,
-/// so it is not.
+/// SES-13: a partly received frame counts as progress.
 #[test]
 fn a_batch_on_a_slow_link_is_no_silence() {
     let slow = |knobs: &mut Knobs| {
@@ -72,8 +71,8 @@ fn a_batch_on_a_slow_link_is_no_silence() {
     )));
 }
 
-/// SES-13: comparing heads takes longer than a provider may be silent, on either side. Who compares
-/// says so, and nobody is given up. Takes seconds: a long comparison needs a long history.
+/// SES-13: keep-alives cover a slow comparison on either side. Takes seconds, because it needs a
+/// long history.
 #[test]
 fn a_slow_comparison_is_no_silence() {
     for writer in [0, 1] {
@@ -114,8 +113,7 @@ fn a_slow_comparison_is_no_silence() {
     }
 }
 
-/// `CMP-33`: a writer whom gossip cannot follow, for 20 s. The other says that it is behind, and so
-/// again after each time that it has caught up, but not ten times a second; and it has all soon
+/// `CMP-33`: during a 20 s burst that gossip cannot follow, resyncs are backed off, and finish soon
 /// after the last entry.
 #[test]
 fn a_long_burst_is_caught_up_on_now_and_then() {

@@ -1,4 +1,4 @@
-//! What was told stands while its voucher does, and is in doubt only for a reason (`CMP-33`).
+//! A synced topic falls behind only for a reason (`CMP-33`).
 
 use osier_core::Role;
 use osier_engine::SyncEvent;
@@ -6,8 +6,7 @@ use osier_sim::{Lie, NodeSpec, SEC};
 
 use crate::support::{coverages, has_told, no_violation, reaches, world};
 
-/// A ring vouches; the only archive fails again and again. Each time that it is asked again the
-/// application must not be told that it has fallen behind: it has not.
+/// A ring vouches while the only archive keeps failing. Retries must not emit `Behind`.
 #[test]
 fn a_provider_that_fails_again_takes_nothing_back() {
     let ring = NodeSpec::replay(100).trusting(0, 10, Role::Archive);

@@ -1,4 +1,4 @@
-//! Worlds, and what a story waits for and looks at.
+//! Builds worlds and inspects their events.
 
 use osier_core::{Coverage, NodeId, Role};
 use osier_engine::{SyncEvent, Synced, TopicPhase};
@@ -14,12 +14,10 @@ pub(crate) fn tuned(specs: Vec<NodeSpec>, tune: impl FnOnce(&mut Knobs)) -> Worl
     made(specs, &[0], tune)
 }
 
-/// The same, joined through these nodes.
 pub(crate) fn joined_through(bootstrap: &[usize], specs: Vec<NodeSpec>) -> World {
     made(specs, bootstrap, |_| {})
 }
 
-/// Both.
 pub(crate) fn made(
     specs: Vec<NodeSpec>,
     bootstrap: &[usize],
@@ -28,7 +26,6 @@ pub(crate) fn made(
     seeded(7, specs, bootstrap, tune)
 }
 
-/// The same with a seed.
 pub(crate) fn seeded(
     seed: u64,
     specs: Vec<NodeSpec>,
@@ -69,7 +66,7 @@ pub(crate) fn entries(world: &World, node: usize) -> u64 {
     world.state(node, 0).map_or(0, |state| state.entries)
 }
 
-/// Lets time pass until a node is synced with so many entries.
+/// Runs until a node is synced with at least `count` entries.
 pub(crate) fn reaches(world: &mut World, node: usize, count: u64, within: u64) {
     let reached = world.run_while(within, |world| {
         entries(world, node) < count || phase(world, node) != Some(TopicPhase::Synced)
@@ -122,7 +119,6 @@ pub(crate) fn sessions_begun(world: &World, node: usize, after: u64) -> usize {
     begun.count()
 }
 
-/// Every `HistorySynced` that a node has told, with the time.
 pub(crate) fn synced(world: &World, node: usize) -> Vec<(u64, Synced)> {
     let told = world.told(node, 0).into_iter();
     let synced = told.filter_map(|(at, event)| match event {
@@ -132,13 +128,12 @@ pub(crate) fn synced(world: &World, node: usize) -> Vec<(u64, Synced)> {
     synced.collect()
 }
 
-/// On whose word a node has said that it is synced, in order.
+/// The provider of each `HistorySynced`, in order.
 pub(crate) fn vouchers(world: &World, node: usize) -> Vec<NodeId> {
     let said = synced(world, node).into_iter();
     said.map(|(_, synced)| synced.provider).collect()
 }
 
-/// Whether a node has told that another cannot be counted on.
 pub(crate) fn has_degraded(world: &World, node: usize, other: usize) -> bool {
     let other = world.node_id(other);
     has_told(world, node, |event| match event {

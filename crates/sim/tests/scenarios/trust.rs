@@ -11,9 +11,8 @@ use crate::{
 
 const ENTRIES: u64 = 60;
 
-/// Owner 0, archive 1 and joiner 2, whom the owner reaches by nobody but the archive: so it hears
-/// what the owner says, and only the archive can complete it. The joiner is half-way through its
-/// session with the archive.
+/// Owner 0, archive 1 and joiner 2, half-way through its session with the archive. Control records
+/// reach the joiner only through the archive.
 fn half_way(granted: bool, trusted: bool) -> World {
     let archive = NodeSpec::archive().trusting(0, 10, Role::Archive);
     let mut joiner = NodeSpec::peer();

@@ -1,4 +1,4 @@
-//! B6: NIP-77 with ten differing, five on each side, spread over history.
+//! B6: NIP-77 reconciliation with five events missing on each side.
 
 use std::time::{Duration, Instant};
 
@@ -12,26 +12,23 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Missing on each side.
 const MISSING: u64 = 5;
-/// Comparisons of each filter, after a first one.
+/// Runs per filter, after a warm-up.
 const TIMES: u32 = 10;
-/// Events that are made and published at a time: at the largest size they would fill memory.
+/// Events generated at a time, to bound memory.
 const PART: u64 = 20_000;
-/// Peers are filled at a few thousand events a second: not with a million.
+/// Other relays ingest too slowly for larger sizes.
 const PEER_SIZE_MAX: u64 = 200_000;
-/// Bytes of a client's frame: those that a message of any relay holds as hex.
+/// Small enough, in hex, for any relay's message limit.
 const FRAME_BYTES: usize = 60_000;
 
-/// Times of one filter.
 struct Compared {
-    /// Seconds until the last answer, the client's own part left out.
+    /// Seconds spent waiting for the relay.
     waited: f64,
     rounds: u64,
     bytes: u64,
 }
 
-/// B6: `{}` and a filter of kinds, each compared again and again over one connection.
 pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         let mut races = [Race::default(), Race::default()];
@@ -52,7 +49,7 @@ pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report)
     Ok(())
 }
 
-/// What the client holds: all that the relay holds but for some, and some others.
+/// The client's set and the expected differences.
 struct Own {
     items: Vec<Item>,
     have: Vec<[u8; 32]>,
@@ -79,7 +76,7 @@ fn fill(target: &Target, size: u64) -> Result<Own> {
                 own.items.push(Item::new(time, id));
             }
             if n % step == step / 3 {
-                // What only the client has: no event, but an id like any other.
+                // An id that only the client has needs no real event.
                 let other = id.map(|byte| !byte);
                 own.have.push(other);
                 own.items.push(Item::new(time, other));
@@ -92,7 +89,7 @@ fn fill(target: &Target, size: u64) -> Result<Own> {
     Ok(own)
 }
 
-/// Compares a filter's events again and again; the median in milliseconds.
+/// Returns the median in milliseconds.
 fn measure(
     target: &Target,
     (of, filter): (&str, &str),
@@ -134,7 +131,7 @@ fn measure(
     Ok(ms)
 }
 
-/// One comparison; it must find exactly what differs.
+/// Reconciles once and checks the result.
 async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
     let limit = FrameLimit::new(FRAME_BYTES)?;
     let (mut initiator, frame) = MemoryInitiator::start(&own.items, limit)?;

@@ -1,4 +1,4 @@
-//! B3, B4 and B7: many who listen, quietly or beside others who come and go.
+//! B3, B4 and B7: many subscribers.
 
 use std::{
     sync::{
@@ -27,27 +27,23 @@ use crate::{
     report::{Must, Report},
 };
 
-/// Listeners that peers are measured with at most: with more, some take minutes.
+/// Some other relays take minutes with more subscribers.
 const PEER_LISTENERS_MAX: u64 = 1_000;
-/// Subscribers of a busy kind, beside those of one author each.
+/// Subscribers that receive every event.
 const CROWD: u64 = 50;
-/// Rounds of paced live events, of which the calmest counts.
 const ROUNDS: u64 = 3;
-/// Connections that subscribe again, and how often each does.
 const CHURNERS: u64 = 10;
 const CHURN_A_SECOND: u64 = 1_000;
-/// How often a churning connection sends what has become due.
 const CHURN_TICK: Duration = Duration::from_millis(5);
 
-/// Ours, and the peers where there are not too many listeners for them.
 fn targets(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     let mut targets = Target::all(peers)?;
     targets.retain(|target| target.is_ours() || size <= PEER_LISTENERS_MAX);
     Ok(targets)
 }
 
-/// B3: so many subscribers of one author each, each event for one of them: paced, in a burst, and
-/// beside a crowd that listens to the kind.
+/// B3: each event matches one subscriber. Measured paced, in a burst, and with extra subscribers to
+/// all events.
 pub(in crate::row) fn fan_out(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     let mut fewest = None;
     for &size in sizes {
@@ -108,8 +104,7 @@ pub(in crate::row) fn fan_out(sizes: &[u64], peers: &Peers, report: &mut Report)
     Ok(())
 }
 
-/// Milliseconds from an event to its subscriber, median and p99, in the calmest of some rounds:
-/// whatever else a machine does only adds to them.
+/// Median and p99 latency in milliseconds of the best round, since noise only adds latency.
 fn calmest(target: &Target, size: u64) -> Result<[f64; 2]> {
     let mut calmest = [f64::INFINITY; 2];
     for _ in 0..ROUNDS {
@@ -122,8 +117,7 @@ fn calmest(target: &Target, size: u64) -> Result<[f64; 2]> {
     Ok(calmest)
 }
 
-/// Milliseconds in which this disk makes one entry durable, at the pace of live events: median and
-/// p99. Ours tells nobody of an event before that.
+/// Median and p99 of a plain commit in milliseconds. Osier delivers an event only after its commit.
 fn plain_commit() -> Result<[f64; 2]> {
     let folder = tempfile::tempdir()?;
     let entries = Writer::new(10).batch(500);
@@ -131,7 +125,7 @@ fn plain_commit() -> Result<[f64; 2]> {
     Ok([50, 99].map(|percent| percentile(&seconds, percent)))
 }
 
-/// B4: connections with one subscription each that are quiet.
+/// B4: memory per idle subscriber.
 pub(in crate::row) fn idle(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         let mut race = Race::default();
@@ -157,8 +151,7 @@ pub(in crate::row) fn idle(sizes: &[u64], peers: &Peers, report: &mut Report) ->
     Ok(())
 }
 
-/// B7: the same as B3, alone and then beside connections that subscribe again 10,000 times a
-/// second, each time under the same name. Every request gets its `EOSE`.
+/// B7: B3 with and without 10,000 subscription replacements per second.
 pub(in crate::row) fn churn(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         for target in targets(size, peers)? {
@@ -190,7 +183,6 @@ fn heard(target: &Target, audience: Audience, pace: Pace) -> Result<Vec<f64>> {
     Runtime::new()?.block_on(publish_to(target, audience, pace))
 }
 
-/// What came of subscribing again and again.
 struct Churned {
     count: u64,
     a_second: f64,
@@ -214,8 +206,8 @@ async fn live_beside_churn(target: &Target, size: u64) -> Result<(Vec<f64>, Chur
     Ok((heard?, Churned { count, a_second }))
 }
 
-/// Replaces one subscription at a pace until told to stop; how often. What is due and has not been
-/// sent, because answers are awaited, is not sent later: the rate that is shown was reached.
+/// Replaces a subscription at a fixed pace and returns the count. Missed ticks are not made up, so
+/// the reported rate was sustained.
 async fn subscribe_again(mut client: Client, over: Arc<AtomicBool>) -> Result<u64> {
     let mut ticks = interval(CHURN_TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -237,7 +229,7 @@ async fn subscribe_again(mut client: Client, over: Arc<AtomicBool>) -> Result<u6
     Ok(count)
 }
 
-/// Milliseconds under which so many of a hundred sorted delays lie.
+/// Takes seconds and returns milliseconds.
 fn percentile(sorted: &[f64], percent: usize) -> f64 {
     sorted[(sorted.len() - 1) * percent / 100] * 1e3
 }

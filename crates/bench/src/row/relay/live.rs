@@ -1,4 +1,4 @@
-//! Live events to many subscribers, and when each of them comes.
+//! Measures the delivery latency of live events.
 
 use std::{
     collections::BTreeSet,
@@ -16,16 +16,14 @@ use tokio::{task::JoinSet, time::interval};
 use super::{frames, publish_part};
 use crate::relay::{Client, Target};
 
-/// Live events of one measurement: ten seconds of them when they are paced.
+/// Events per measurement: ten seconds when paced.
 pub(super) const LIVE: u64 = 2_000;
-/// Time from one paced event to the next: 200 a second.
 pub(super) const PACE: Duration = Duration::from_millis(5);
-/// Unanswered events of a burst.
 const BURST_WINDOW: usize = 100;
-/// Steps from one event's author to the next: prime, so that any number of authors is gone through.
+/// A prime step between authors, so that events spread over any number of them.
 const STRIDE: u64 = 7_919;
 
-/// Who listens: so many subscribers of one author each, and others of all notes.
+/// Each of `subscribers` follows one author. The `crowd` follows all notes.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Audience {
     pub(super) subscribers: u64,
@@ -33,7 +31,6 @@ pub(super) struct Audience {
 }
 
 impl Audience {
-    /// Subscribers of one author each: every event is for one of them.
     pub(super) fn of(subscribers: u64) -> Self {
         Self {
             subscribers,
@@ -41,7 +38,6 @@ impl Audience {
         }
     }
 
-    /// Whose author writes an event.
     fn whose(self, event: u64) -> u64 {
         event * STRIDE % self.subscribers
     }
@@ -51,18 +47,16 @@ impl Audience {
     }
 }
 
-/// How events are published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// 200 a second, each when the one before has been answered.
+    /// One event per [`PACE`], each after the previous `OK`.
     Steady,
-    /// As fast as answers come.
+    /// As fast as the relay acknowledges.
     Burst,
 }
 
-/// Publishes to an audience: seconds of each delivery, ascending, from when its event was sent; in
-/// a burst, from when the first one was. What is missing, comes twice or is not for who gets it is
-/// an error.
+/// Returns sorted delivery latencies in seconds; in a burst, they count from its start. Fails on a
+/// missing, duplicate or misrouted event.
 pub(super) async fn publish_to(
     target: &Target,
     audience: Audience,
@@ -77,7 +71,7 @@ pub(super) async fn publish_to(
         wanted.len() + usize::try_from(audience.crowd)?,
         (0..LIVE).collect(),
     );
-    // Another measurement may have been in this very second, and nobody is told of an event twice.
+    // Relays drop duplicates, so events must differ from another measurement's in the same second.
     let begun = SystemTime::now().duration_since(UNIX_EPOCH)?;
     let events = (0..LIVE).map(|n| event(n, audience.whose(n), begun));
     let events: Vec<Event> = events.collect();
@@ -108,7 +102,7 @@ pub(super) async fn publish_to(
     Ok(delays)
 }
 
-/// Clients with one subscription each, from which nothing stored comes.
+/// Connects clients that subscribe to live events only.
 pub(super) async fn subscribe(target: &Target, audience: Audience) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for n in 0..audience.subscribers + audience.crowd {
@@ -125,21 +119,20 @@ pub(super) async fn subscribe(target: &Target, audience: Audience) -> Result<Vec
     Ok(clients)
 }
 
-/// The key of the author whom subscriber `n` follows.
+/// The author that subscriber `n` follows.
 pub(super) fn author(n: u64) -> EventKey {
     let mut bytes = [9; 32];
     bytes[..8].copy_from_slice(&n.to_be_bytes());
     EventKey::from_bytes(&bytes).expect("below the order of the curve")
 }
 
-/// A note that begins with its number, of a measurement that began then.
 fn event(n: u64, whose: u64, begun: Duration) -> Event {
     let words = "words of a note ".repeat(12);
     let content = format!("{n} {} {words}", begun.as_nanos());
     testing::draft(begun.as_secs(), 1, &[], &content).sign(&author(whose))
 }
 
-/// When each event was sent, as far as it was noted.
+/// The send time of each event.
 #[derive(Debug)]
 struct Clock {
     origin: Instant,
@@ -158,7 +151,6 @@ impl Clock {
         u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Seconds since an event was sent.
     fn since(&self, event: usize) -> f64 {
         let sent = self.sent[event].load(Ordering::Relaxed);
         self.nanos().saturating_sub(sent) as f64 / 1e9
@@ -180,7 +172,7 @@ async fn publish_paced(mut client: Client, frames: Vec<String>, clock: &Clock) -
     Ok(())
 }
 
-/// Takes in what is wanted, each event once and nothing else. The client stays connected.
+/// Receives exactly the wanted events. Returns the client to keep it connected.
 async fn listen(
     mut client: Client,
     mut wanted: BTreeSet<u64>,
