@@ -20,9 +20,6 @@ pub(crate) struct Args {
     /// Where to write the figures as JSON.
     #[arg(long)]
     pub(crate) write: Option<PathBuf>,
-    /// Where to write the plot of row S1 as SVG, with its figures beside it as JSON.
-    #[arg(long)]
-    pub(crate) plot: Option<PathBuf>,
     /// Figures of an earlier run to compare with.
     #[arg(long)]
     pub(crate) baseline: Option<PathBuf>,

@@ -6,7 +6,7 @@ use osier_core::{
     Verified,
 };
 
-pub(crate) const BODY_BYTES: usize = 300;
+const BODY_BYTES: usize = 300;
 pub(crate) const BATCH: usize = 10_000;
 
 /// The ticket of the benchmark topic; its owner is author 0.
@@ -57,6 +57,13 @@ impl Writer {
         *last = Some((entry.header().seq(), entry.hash()));
         self.written += 1;
         entry
+    }
+
+    /// The next `count` entries, in batches that fit one transaction.
+    pub(crate) fn batches(&mut self, count: u64) -> impl Iterator<Item = Vec<Verified<Entry>>> {
+        (0..count)
+            .step_by(BATCH)
+            .map(move |done| self.batch(BATCH.min((count - done) as usize)))
     }
 
     pub(crate) fn batch(&mut self, count: usize) -> Vec<Verified<Entry>> {

@@ -10,14 +10,13 @@
 )]
 #![expect(
     clippy::cast_possible_truncation,
-    reason = "a logarithm has few digits"
+    reason = "sizes and digit counts are small"
 )]
 
 mod args;
 mod dataset;
 mod limits;
 mod pair;
-mod plot;
 mod process;
 mod relay;
 mod report;
@@ -36,8 +35,9 @@ fn main() -> Result<()> {
             None => row::p1::child(child),
         };
     }
-    let mut report = Report::new();
+    let mut report = Report::default();
     for row in args.rows() {
+        report.row = format!("{row:?}");
         row.run(&args, &mut report)?;
     }
     report.print();

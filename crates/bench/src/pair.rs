@@ -5,11 +5,13 @@ use std::{
     time::{Duration, Instant as Wall},
 };
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use osier_core::{Instant, RequestId, Role, SessionId};
+use osier_engine::{
+    Capacity, SessionAction, SessionCommand, SessionDriver, SessionEvent, SessionInput,
+};
 use osier_proto::{
-    ClientConfig, ClientEnd, ClientSession, Message, Mode, ProviderConfig, ProviderSession,
-    Session, SessionOutput, Source, Token, TokenSeal, encode_frame,
+    ClientConfig, ClientEnd, Message, Mode, ProviderConfig, Token, TokenSeal, encode_frame,
 };
 use osier_store::{Batch, Store};
 
@@ -27,17 +29,7 @@ pub(crate) struct Cost {
     pub(crate) client: Duration,
     pub(crate) provider: Duration,
     pub(crate) received: u64,
-    pub(crate) total: Duration,
-}
-
-struct End<'a> {
-    session: Box<dyn Session + 'a>,
-    store: &'a Store,
-    is_client: bool,
-    spent: Duration,
-    ended: Option<ClientEnd>,
-    mode: Option<Mode>,
-    received: u64,
+    end: Option<ClientEnd>,
 }
 
 /// Runs one session to its end and checks that it drained.
@@ -48,162 +40,131 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     let request = RequestId::from_bytes([1; 16]);
     let begun = Wall::now();
     let now = || Instant::from_nanos(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(0));
-    let mut client_end = End::new(client, true, || {
-        ClientSession::new(
-            ClientConfig {
-                me: me.node_id(),
-                provider: them.node_id(),
-                topic,
-                keys: keys.clone(),
-                binding: [0; 32],
-                request,
-                role: Role::Peer,
-                token,
-                peers: Vec::new(),
-                source: Arc::new(client.clone()) as Arc<dyn Source>,
-            },
-            now(),
-        )
-        .map(|session| Box::new(session) as Box<dyn Session>)
-        .map_err(anyhow::Error::from)
-    })?;
+    let config = ClientConfig {
+        me: me.node_id(),
+        provider: them.node_id(),
+        topic,
+        keys: keys.clone(),
+        binding: [0; 32],
+        request,
+        role: Role::Peer,
+        token,
+        peers: Vec::new(),
+        source: Arc::new(client.clone()),
+    };
+    let mut client_end = End::new(client, Wall::now(), SessionDriver::connect(config, now())?);
     let mut cost = Cost::default();
-    let mut to_provider = client_end.drain(&mut cost, now())?;
+    let mut to_provider = client_end.exchange(Vec::new(), &mut cost, now())?;
     let Some(Message::Hello(hello)) = to_provider.pop() else {
         bail!("a client session begins with its Hello");
     };
-    let mut provider_end = End::new(provider, false, || {
-        let config = ProviderConfig {
-            seal: TokenSeal::new(&them),
-            me: them.clone(),
-            client: me.node_id(),
-            topic,
-            keys: keys.clone(),
-            binding: [0; 32],
-            session: SessionId::from_bytes([2; 16]),
-            role: Role::Archive,
-            completeness: osier_core::Completeness::Complete { away: Vec::new() },
-            peers: Vec::new(),
-            source: Arc::new(provider.clone()) as Arc<dyn Source>,
-        };
-        ProviderSession::accept(config, hello, now())
-            .map(|session| Box::new(session) as Box<dyn Session>)
-            .map_err(|refuse| anyhow::anyhow!("refused: {refuse:?}"))
-    })?;
+    let config = ProviderConfig {
+        seal: TokenSeal::new(&them),
+        me: them.clone(),
+        client: me.node_id(),
+        topic,
+        keys: keys.clone(),
+        binding: [0; 32],
+        session: SessionId::from_bytes([2; 16]),
+        role: Role::Archive,
+        completeness: osier_core::Completeness::Complete { away: Vec::new() },
+        peers: Vec::new(),
+        source: Arc::new(provider.clone()),
+    };
+    let accepting = Wall::now();
+    let accepted = SessionDriver::accept(config, hello, now())
+        .map_err(|refuse| anyhow!("refused: {refuse:?}"))?;
+    let mut provider_end = End::new(provider, accepting, accepted);
     // Uploads follow the verdict, so continue until both ends are silent.
     let mut silent = 0;
     while silent < 2 {
-        let to_client = provider_end.drain(&mut cost, now())?;
-        let to_provider = exchange(&mut client_end, to_client, &mut cost, now())?;
-        let quiet = to_provider.is_empty() && client_end.ended.is_some();
+        let to_client = provider_end.exchange(to_provider, &mut cost, now())?;
+        cost.round_trips += u32::from(cost.end.is_none());
+        to_provider = client_end.exchange(to_client, &mut cost, now())?;
+        let quiet = to_provider.is_empty() && cost.end.is_some();
         silent = if quiet { silent + 1 } else { 0 };
-        provider_end.take(to_provider, now());
         if cost.round_trips > 100_000 {
             bail!("the session makes no progress");
         }
     }
-    cost.total = begun.elapsed();
-    cost.mode = client_end.mode;
     cost.received = client_end.received;
     (cost.client, cost.provider) = (client_end.spent, provider_end.spent);
-    match client_end.ended {
+    match cost.end {
         Some(ClientEnd::Drained(_)) => Ok(cost),
         other => bail!("the session did not drain: {other:?}"),
     }
 }
 
-fn exchange(
-    client: &mut End<'_>,
-    messages: Vec<Message>,
-    cost: &mut Cost,
-    now: Instant,
-) -> Result<Vec<Message>> {
-    cost.round_trips += u32::from(client.ended.is_none());
-    client.take(messages, now);
-    client.drain(cost, now)
+struct End<'a> {
+    session: SessionDriver,
+    store: &'a Store,
+    spent: Duration,
+    received: u64,
 }
 
 impl<'a> End<'a> {
-    fn new(
-        store: &'a Store,
-        is_client: bool,
-        make: impl FnOnce() -> Result<Box<dyn Session + 'a>>,
-    ) -> Result<Self> {
-        let begun = Wall::now();
-        let session = make()?;
-        let spent = begun.elapsed();
-        Ok(Self {
+    /// Creating the session, which began at `begun`, counts as time spent.
+    fn new(store: &'a Store, begun: Wall, session: SessionDriver) -> Self {
+        Self {
             session,
             store,
-            is_client,
-            spent,
-            ended: None,
-            mode: None,
+            spent: begun.elapsed(),
             received: 0,
-        })
-    }
-
-    fn take(&mut self, messages: Vec<Message>, now: Instant) {
-        let begun = Wall::now();
-        for message in messages {
-            self.session.handle(message, now);
         }
-        self.spent += begun.elapsed();
     }
 
-    /// Steps the session until it waits for its peer.
-    fn drain(&mut self, cost: &mut Cost, now: Instant) -> Result<Vec<Message>> {
-        let mut messages = Vec::new();
-        loop {
-            let begun = Wall::now();
-            let output = self.session.poll();
-            let bulk = if output.is_none() {
-                self.session.poll_bulk(now)
-            } else {
-                None
-            };
-            self.spent += begun.elapsed();
-            match (output, bulk) {
-                (Some(SessionOutput::Send(message)), _) | (None, Some(message)) => {
-                    messages.push(message);
-                }
-                (Some(SessionOutput::Ingest(ingest)), _) => {
-                    self.ingest(ingest, now)?;
-                }
-                (Some(SessionOutput::Started(started)), _) => self.mode = Some(started.mode),
-                (Some(SessionOutput::Progress { received, .. }), _) => self.received = received,
-                (Some(SessionOutput::ClientEnded(end)), _) => self.ended = Some(end),
-                (Some(SessionOutput::ProviderEnded(_) | SessionOutput::Peers(_)), _) => {}
-                (None, None) => {
-                    let begun = Wall::now();
-                    let worked = self.session.work(now);
-                    self.spent += begun.elapsed();
-                    if !worked {
-                        break;
+    /// Delivers `inbox` and steps the session until it waits for its peer.
+    fn exchange(
+        &mut self,
+        inbox: Vec<Message>,
+        cost: &mut Cost,
+        now: Instant,
+    ) -> Result<Vec<Message>> {
+        let mut begun = Wall::now();
+        for message in inbox {
+            self.session.handle(SessionInput::Message(message), now);
+        }
+        let mut outbox = Vec::new();
+        while let Some(action) = self.session.step(Capacity::UNLIMITED, now) {
+            match action {
+                SessionAction::Send(message) => outbox.push(message),
+                SessionAction::Report(event) => match event {
+                    SessionEvent::Ingest {
+                        batch,
+                        entries,
+                        token,
+                    } => {
+                        self.spent += begun.elapsed();
+                        let mut rows = Batch::new();
+                        rows.extend(entries);
+                        if let Some(token) = token {
+                            rows.keep_token(ticket().topic(), secret(0).node_id(), token);
+                        }
+                        self.store.commit(&rows)?;
+                        drop(rows);
+                        begun = Wall::now();
+                        let durable = SessionCommand::Durable {
+                            batch,
+                            ok: true,
+                            withheld: Vec::new(),
+                        };
+                        self.session.handle(SessionInput::Command(durable), now);
                     }
-                }
+                    SessionEvent::Started { mode, .. } => cost.mode = Some(mode),
+                    SessionEvent::Progress { received, .. } => self.received = received,
+                    SessionEvent::ClientEnded(end) => cost.end = Some(end),
+                    _ => {}
+                },
             }
         }
-        for message in &messages {
+        self.spent += begun.elapsed();
+        for message in &outbox {
             let bytes = encode_frame(message).len() as u64;
             cost.bytes += bytes;
             if matches!(message, Message::Entries(_)) {
                 cost.entry_bytes += bytes;
             }
         }
-        Ok(messages)
-    }
-
-    fn ingest(&mut self, ingest: osier_proto::Ingest, now: Instant) -> Result<()> {
-        let mut batch = Batch::new();
-        batch.extend(ingest.entries);
-        if let (true, Some(token)) = (self.is_client, ingest.token) {
-            batch.keep_token(ticket().topic(), secret(0).node_id(), token);
-        }
-        self.store.commit(&batch)?;
-        let begun = Wall::now();
-        self.session.durable(ingest.batch, true, now);
-        self.spent += begun.elapsed();
-        Ok(())
+        Ok(outbox)
     }
 }

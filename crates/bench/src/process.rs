@@ -1,43 +1,75 @@
-//! What the operating system says of this process.
+//! Server processes, and resource usage from `/proc`. Usage is zero on other systems.
 
-use std::{fs, time::Duration};
+use std::{
+    fs,
+    io::{BufRead, BufReader, Read},
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
 
-/// Resident memory in bytes; 0 where the system does not tell.
+use anyhow::{Context, Result, ensure};
+
+/// A child process that prints its address and serves until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Server {
+    child: Child,
+    pub(crate) address: String,
+}
+
+impl Server {
+    pub(crate) fn start(command: &mut Command) -> Result<Self> {
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .with_context(|| format!("cannot start {command:?}"))?;
+        let stdout = child.stdout.take().context("its output is piped")?;
+        let address = BufReader::new(stdout)
+            .lines()
+            .next()
+            .transpose()?
+            .unwrap_or_default();
+        ensure!(!address.is_empty(), "{command:?} printed no address");
+        Ok(Self { child, address })
+    }
+
+    pub(crate) fn pid(&self) -> u32 {
+        self.child.id()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // An error means that it has already exited.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// The child's side of [`Server`]. Returns when the parent closes standard input or dies.
+pub(crate) async fn announce_and_wait(address: &str) -> Result<()> {
+    println!("{address}");
+    tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await??;
+    Ok(())
+}
+
 pub(crate) fn resident_bytes() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:"));
-    let kib = line
-        .and_then(|line| line.split_whitespace().nth(1))
-        .and_then(|n| n.parse().ok());
-    kib.unwrap_or(0_u64) * 1024
+    memory_bytes(std::process::id(), "VmRSS:")
 }
 
-/// CPU time of this process so far, user and system.
-pub(crate) fn cpu_time() -> Duration {
-    cpu_time_of("self")
+pub(crate) fn memory_bytes(pid: u32, field: &str) -> u64 {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let kib = status
+        .split_whitespace()
+        .skip_while(|word| *word != field)
+        .nth(1);
+    kib.and_then(|kib| kib.parse().ok()).unwrap_or(0) * 1024
 }
 
-/// Anonymous memory of a process in bytes; 0 where the system does not tell.
-pub(crate) fn anonymous_bytes_of(process: &str) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
-    let line = status.lines().find(|line| line.starts_with("RssAnon:"));
-    let kib = line
-        .and_then(|line| line.split_whitespace().nth(1))
-        .and_then(|n| n.parse().ok());
-    kib.unwrap_or(0_u64) * 1024
-}
-
-/// The same of any process.
-pub(crate) fn cpu_time_of(process: &str) -> Duration {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+pub(crate) fn cpu_time(pid: u32) -> Duration {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    // `utime` and `stime`, in 10 ms ticks. Counted from after the name, which may contain spaces.
     let after_name = stat.rsplit(')').next().unwrap_or_default();
-    let field = |n: usize| {
-        after_name
-            .split_whitespace()
-            .nth(n)
-            .and_then(|t| t.parse::<u64>().ok())
-            .unwrap_or(0)
-    };
-    // Fields 14 and 15 of proc(5), counted from the state that follows the name; in hundredths.
-    Duration::from_millis((field(11) + field(12)) * 10)
+    let ticks = after_name.split_whitespace().skip(11).take(2);
+    Duration::from_millis(ticks.flat_map(str::parse::<u64>).sum::<u64>() * 10)
 }

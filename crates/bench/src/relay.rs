@@ -1,14 +1,13 @@
 //! The relays under test, and a WebSocket client for them.
 
 use std::{
-    io::{BufRead, BufReader, Read, Write},
     ops::Range,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use futures_util::{SinkExt, StreamExt};
 use osier::Osier;
 use osier_nostr::{Event, testing};
@@ -16,7 +15,10 @@ use osier_relay::{Bridge, Settings};
 use tokio::{net::TcpStream, runtime::Runtime};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungstenite::Message};
 
-use crate::{process, report::Must};
+use crate::{
+    process::{self, Server},
+    report::Must,
+};
 
 /// Prefix of the `--child` argument that starts a relay.
 pub(crate) const CHILD: &str = "relay:";
@@ -31,14 +33,8 @@ const PATIENCE: Duration = Duration::from_mins(1);
 pub(crate) struct Target {
     pub(crate) name: String,
     url: String,
-    started: Option<Started>,
-    is_ours: bool,
-}
-
-#[derive(Debug)]
-struct Started {
-    child: Child,
-    _folder: tempfile::TempDir,
+    started: Option<(Server, tempfile::TempDir)>,
+    pub(crate) is_ours: bool,
 }
 
 /// Other relays to compare with.
@@ -46,7 +42,7 @@ struct Started {
 pub(crate) struct Peers {
     /// Each as `name=ws://address`.
     named: Vec<String>,
-    /// The relay from `tests/interop/rust`, if it is built and wanted.
+    /// rust-nostr's LMDB relay from `tests/interop/rust`, if it is built and wanted.
     builder: Option<PathBuf>,
 }
 
@@ -65,20 +61,13 @@ impl Peers {
     }
 }
 
-impl Drop for Started {
-    fn drop(&mut self) {
-        // Ours to end; a failure means that it has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 impl Target {
     /// Starts an empty Osier relay, followed by the peers.
     pub(crate) fn all(peers: &Peers) -> Result<Vec<Self>> {
-        let mut all = vec![Self::own()?];
+        let bench = std::env::current_exe()?;
+        let mut all = vec![Self::start("osier", &bench, &format!("--child={CHILD}"))?];
         if let Some(path) = &peers.builder {
-            all.push(Self::builder(path)?);
+            all.push(Self::start("builder", path, "")?);
         }
         for peer in &peers.named {
             let (name, url) = peer
@@ -94,72 +83,34 @@ impl Target {
         Ok(all)
     }
 
-    fn own() -> Result<Self> {
+    /// Starts a relay whose last argument is `prefix` followed by an empty data folder.
+    fn start(name: &str, program: &Path, prefix: &str) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let mut command = Command::new(std::env::current_exe()?);
-        let data = folder.path().join("data");
-        command
-            .arg("--child")
-            .arg(format!("{CHILD}{}", data.display()));
-        Self::start("osier", command, folder, true)
-    }
-
-    /// rust-nostr's relay builder over LMDB.
-    fn builder(path: &Path) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        let mut command = Command::new(path);
-        command.arg(folder.path());
-        Self::start("builder", command, folder, false)
-    }
-
-    fn start(
-        name: &str,
-        mut command: Command,
-        folder: tempfile::TempDir,
-        is_ours: bool,
-    ) -> Result<Self> {
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .context("the relay's process does not start")?;
-        let stdout = child.stdout.take().context("its output is piped")?;
-        let mut url = String::new();
-        BufReader::new(stdout).read_line(&mut url)?;
-        ensure!(
-            url.starts_with("ws://"),
-            "the relay's process says where it listens"
-        );
+        let argument = format!("{prefix}{}", folder.path().display());
+        let server = Server::start(Command::new(program).arg(argument))?;
         Ok(Self {
             name: name.to_owned(),
-            url: url.trim().to_owned(),
-            started: Some(Started {
-                child,
-                _folder: folder,
-            }),
-            is_ours,
+            url: server.address.clone(),
+            started: Some((server, folder)),
+            is_ours: name == "osier",
         })
     }
 
-    pub(crate) fn is_ours(&self) -> bool {
-        self.is_ours
-    }
-
     /// Thresholds apply only to Osier.
-    pub(crate) fn must(&self, must: Must) -> Must {
-        if self.is_ours { must } else { Must::BeShown }
+    pub(crate) fn must(&self, must: Must) -> Option<Must> {
+        self.is_ours.then_some(must)
     }
 
     /// `None` for a relay that was started externally.
     pub(crate) fn cpu(&self) -> Option<Duration> {
-        let started = self.started.as_ref()?;
-        Some(process::cpu_time_of(&started.child.id().to_string()))
+        let (server, _) = self.started.as_ref()?;
+        Some(process::cpu_time(server.pid()))
     }
 
     /// Anonymous memory in bytes, or `None` as for [`Self::cpu`].
     pub(crate) fn memory(&self) -> Option<u64> {
-        let started = self.started.as_ref()?;
-        Some(process::anonymous_bytes_of(&started.child.id().to_string()))
+        let (server, _) = self.started.as_ref()?;
+        Some(process::memory_bytes(server.pid(), "RssAnon:"))
     }
 
     pub(crate) async fn connect(&self) -> Result<Client> {
@@ -231,17 +182,14 @@ pub(crate) fn child(folder: &str) -> Result<()> {
     Runtime::new()?.block_on(async {
         let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));
         let node = Osier::builder()
-            .data_dir(PathBuf::from(folder))
+            .data_dir(Path::new(folder).join("data"))
             .mdns(false)
             .projection(bridge.projection())
             .open()
             .await?;
         let topic = node.create_topic("lobby").await?;
         let server = bridge.attach(&node, &mut |_, _| {})?.serve(topic).await?;
-        let mut out = std::io::stdout();
-        writeln!(out, "ws://{}", server.address())?;
-        out.flush()?;
-        tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await??;
+        process::announce_and_wait(&format!("ws://{}", server.address())).await?;
         server.shutdown().await;
         node.shutdown().await;
         Ok(())

@@ -9,35 +9,29 @@ use serde::{Deserialize, Serialize};
 pub(crate) enum Must {
     AtLeast(f64),
     AtMost(f64),
-    BeShown,
-}
-
-impl Must {
-    fn holds(self, value: f64) -> bool {
-        match self {
-            Self::AtLeast(bound) => value >= bound,
-            Self::AtMost(bound) => value <= bound,
-            Self::BeShown => true,
-        }
-    }
-
-    fn text(self) -> String {
-        match self {
-            Self::AtLeast(bound) => format!(">= {}", number(bound)),
-            Self::AtMost(bound) => format!("<= {}", number(bound)),
-            Self::BeShown => String::new(),
-        }
-    }
 }
 
 #[derive(Debug)]
-struct Line {
-    row: &'static str,
+pub(crate) struct Line {
+    row: String,
     size: u64,
     what: String,
     value: f64,
     unit: &'static str,
-    must: Must,
+    must: Option<Must>,
+}
+
+impl Line {
+    pub(crate) fn require(&mut self, must: impl Into<Option<Must>>) {
+        self.must = must.into();
+    }
+
+    fn is_missed(&self) -> bool {
+        !self.must.is_none_or(|must| match must {
+            Must::AtLeast(bound) => self.value >= bound,
+            Must::AtMost(bound) => self.value <= bound,
+        })
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -47,44 +41,44 @@ struct Saved {
 
 #[derive(Debug, Default)]
 pub(crate) struct Report {
+    /// The row that new measurements belong to.
+    pub(crate) row: String,
     lines: Vec<Line>,
 }
 
 impl Report {
-    pub(crate) fn new() -> Self {
-        Self::default()
-    }
-
-    pub(crate) fn figure(
+    /// Records a measurement and prints it immediately, because rows take minutes.
+    pub(crate) fn add(
         &mut self,
-        row: &'static str,
         size: u64,
         what: impl Into<String>,
-        (value, unit): (f64, &'static str),
-        must: Must,
-    ) {
-        let line = Line {
+        value: f64,
+        unit: &'static str,
+    ) -> &mut Line {
+        let (row, what) = (self.row.clone(), what.into());
+        eprintln!("{row} {size}: {what} {} {unit}", number(value));
+        self.lines.push(Line {
             row,
             size,
-            what: what.into(),
+            what,
             value,
             unit,
-            must,
-        };
-        eprintln!("{row} {size}: {} {} {unit}", line.what, number(value));
-        self.lines.push(line);
+            must: None,
+        });
+        self.lines.last_mut().expect("just pushed")
     }
 
     pub(crate) fn print(&self) {
         println!(
-            "{:<4} {:>10}  {:<52} {:>12} {:<10} must",
+            "{:<4} {:>10}  {:<52} {:>12} {:<10} target",
             "row", "size", "what", "value", "unit"
         );
         for line in &self.lines {
-            let mark = if line.must.holds(line.value) {
-                ""
-            } else {
-                "  MISSED"
+            let mark = if line.is_missed() { "  MISSED" } else { "" };
+            let must = match line.must {
+                Some(Must::AtLeast(bound)) => format!(">= {}", number(bound)),
+                Some(Must::AtMost(bound)) => format!("<= {}", number(bound)),
+                None => String::new(),
             };
             println!(
                 "{:<4} {:>10}  {:<52} {:>12} {:<10} {}{mark}",
@@ -93,7 +87,7 @@ impl Report {
                 line.what,
                 number(line.value),
                 line.unit,
-                line.must.text(),
+                must,
             );
         }
         self.print_growth();
@@ -105,11 +99,11 @@ impl Report {
         for line in &self.lines {
             let point = (line.size as f64, line.value);
             series
-                .entry((line.row, &line.what))
+                .entry((&line.row, &line.what))
                 .or_default()
                 .push(point);
         }
-        println!("\ngrowth (0 is flat, 1 is in step with size)");
+        println!("\ngrowth (0 is flat, 1 is linear)");
         for ((row, what), points) in series {
             let (Some(first), Some(last)) = (points.first(), points.last()) else {
                 continue;
@@ -150,13 +144,9 @@ impl Report {
     }
 
     pub(crate) fn verdict(&self, strict: bool) -> Result<()> {
-        let missed = self
-            .lines
-            .iter()
-            .filter(|line| !line.must.holds(line.value))
-            .count();
+        let missed = self.lines.iter().filter(|line| line.is_missed()).count();
         if strict && missed > 0 {
-            bail!("{missed} figures miss what they must reach; they are marked MISSED above");
+            bail!("{missed} figures miss their targets; they are marked MISSED above");
         }
         Ok(())
     }

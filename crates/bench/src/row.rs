@@ -36,7 +36,7 @@ impl Row {
             Self::B5 => relay::count(&args.sizes(&[20_000, 100_000]), &args.peers()?, report),
             Self::B6 => relay::compare(&args.sizes(&[100_000, 1_000_000]), &args.peers()?, report),
             Self::B7 => relay::churn(&args.sizes(&[100, 1_000]), &args.peers()?, report),
-            Self::S1 => s1::run(&args.sizes(&[1_000]), args.plot.as_deref(), report),
+            Self::S1 => s1::run(&args.sizes(&[1_000]), report),
             Self::P7 => p7::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
         }
     }
@@ -53,4 +53,9 @@ pub(crate) fn put(store: &Store, entries: Vec<Verified<Entry>>) -> Result<()> {
     batch.extend(entries);
     store.commit(&batch)?;
     Ok(())
+}
+
+fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
 }

@@ -1,13 +1,14 @@
-//! The node's brain: which sessions to open and grant, when history is complete, what to gossip.
+//! Decides which sessions to open and grant, when history is complete, what to gossip.
 //!
-//! Pure: the engine is fed with [`Input`]s and the time, and gives [`Output`]s; the driver (or the
-//! simulator) carries them out. It never waits for a disk: a write leaves as [`Output::Commit`]
-//! and comes back as [`Input::Durable`], so nothing can be acknowledged before it is there.
+//! The engine is pure: it takes [`Input`]s and the time, and returns [`Output`]s for the node or
+//! the simulator to execute. A write leaves as [`Output::Commit`] and returns as
+//! [`Input::Durable`], so the engine never blocks and acknowledges nothing early.
 //!
 //! | module | what it decides |
 //! | --- | --- |
 //! | `engine` | which topic an input is for |
 //! | `input`, `output`, `event` | the contract with the driver and with applications |
+//! | `session_driver` | how a session machine connects to the engine |
 //! | `topic` | everything about one topic; `Topic::handle` is its only entry |
 //! | `topic::local`, `own_chain` | the node's own writes |
 //! | `topic::ingest`, `topic::replicated` | entries on their way to disk, and which are elsewhere |
@@ -41,6 +42,8 @@ mod proof;
 mod routes;
 mod schedule;
 mod sequence;
+#[expect(missing_docs, reason = "most fields are explained by their names")]
+mod session_driver;
 mod topic;
 mod trickle;
 mod unauthentic;
@@ -61,4 +64,5 @@ pub use output::{
     CommandError, Commit, ControlRecord, GrantSession, NotGranted, NotGrantedBecause, OpenSession,
     Output, PassedOn, Reply,
 };
+pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use trickle::Trickle;

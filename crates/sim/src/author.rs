@@ -4,11 +4,11 @@ use osier_core::{
     EntryHash, NodeId, SignedEntry, TopicId, WireEntry,
     testing::{Chain, secret, with_bad_signature},
 };
-use osier_proto::{Gossip, GossipMessage, encode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
+use osier_proto::Gossip;
 
 use crate::{
     dice::Dice,
-    gossip::{Rumour, rumour},
+    gossip::{Rumour, sign},
     swarm::Knobs,
 };
 
@@ -97,17 +97,12 @@ impl Author {
 
     fn gossip(&mut self, entry: WireEntry) -> Rumour {
         self.sequence += 1;
-        let message = GossipMessage {
-            topic: self.topic,
-            sequence: self.sequence,
-            body: Gossip::Live(entry),
-        };
-        let bytes = encode_gossip(&secret(self.key), &message, GOSSIP_PAYLOAD_BYTES_MAX);
-        rumour(self.topic, bytes.expect("a small entry fits"))
+        let body = Gossip::Live(entry);
+        sign(&secret(self.key), self.topic, self.sequence, body)
     }
 }
 
-pub(crate) fn hostile_authors(knobs: &Knobs, topics: &[TopicId]) -> Vec<Author> {
+pub(crate) fn hostile_authors(knobs: &Knobs, topic: TopicId) -> Vec<Author> {
     let kinds = [
         (knobs.forkers, Hostility::Forks),
         (knobs.bad_signers, Hostility::SignsBadly),
@@ -118,6 +113,6 @@ pub(crate) fn hostile_authors(knobs: &Knobs, topics: &[TopicId]) -> Vec<Author> 
         .into_iter()
         .flat_map(|(count, kind)| (0..count).map(move |_| kind));
     all.zip(1_000..)
-        .map(|(kind, key)| Author::new(topics[0], kind, key))
+        .map(|(kind, key)| Author::new(topic, kind, key))
         .collect()
 }

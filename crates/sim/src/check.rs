@@ -2,7 +2,7 @@
 //!
 //! `liveness` and `agreement` apply once the faults have stopped, all others at every step.
 
-pub(crate) mod agreement;
+mod agreement;
 mod doubt;
 pub(crate) mod granted;
 mod history;
@@ -17,7 +17,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use doubt::Doubt;
 use granted::{Known, Words};
 use history::History;
-use marker::Parties;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
 use osier_engine::{CommandId, SyncEvent};
 use osier_proto::Lsn;
@@ -65,8 +64,8 @@ struct Vouch {
     floor: Option<OrderKey>,
 }
 
-#[derive(Debug)]
-pub struct Checks {
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
     violation: Option<Violation>,
     lies: Vec<Option<Lie>>,
     outsiders: Vec<bool>,
@@ -105,7 +104,6 @@ pub(crate) struct Watch {
     /// Opening further sessions cannot extend `due` beyond this.
     due_max: Time,
     forked: BTreeSet<NodeId>,
-    failed: bool,
     doubt: Doubt,
 }
 
@@ -114,25 +112,10 @@ impl Checks {
         let disk = 8 * (knobs.disk_ms + knobs.report_ms) * MS;
         let skew = knobs.drift_ppm * 10 * SEC / 1_000_000;
         Self {
-            violation: None,
-            lies: Vec::new(),
-            outsiders: Vec::new(),
             history: History::new(knobs.gossip_loss_pct > 0),
-            owners: BTreeMap::new(),
-            words: BTreeMap::new(),
-            known: BTreeMap::new(),
-            withdrawn: BTreeSet::new(),
-            holdings: BTreeMap::new(),
-            disks: Vec::new(),
-            vouches: BTreeMap::new(),
-            published: BTreeMap::new(),
-            acknowledged: BTreeMap::new(),
-            watches: BTreeMap::new(),
-            told: Vec::new(),
-            drained: 0,
-            undrained: 0,
             slack: SEC + disk + skew,
             has_bad_signers: knobs.bad_signers > 0,
+            ..Self::default()
         }
     }
 
@@ -220,8 +203,4 @@ impl Checks {
         // Its snapshots point into the log that was just discarded.
         self.vouches.retain(|_, vouch| vouch.provider != node);
     }
-}
-
-pub(crate) fn marker_parties(node: NodeIndex, id: NodeId, peer: NodeId) -> Parties {
-    Parties { node, id, peer }
 }

@@ -15,8 +15,8 @@ const WALL_START_MS: i64 = 1_700_000_000_000;
 
 /// One node's clocks. The monotonic clock starts at boot and drifts. The wall clock has an offset
 /// and can jump either way.
-#[derive(Debug, Clone, Copy)]
-pub struct Clock {
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Clock {
     booted: Time,
     /// Parts per million that the monotonic clock runs fast.
     drift_ppm: i64,
@@ -24,7 +24,7 @@ pub struct Clock {
 }
 
 impl Clock {
-    pub fn new(booted: Time, drift_ppm: i64, wall_off_ms: i64) -> Self {
+    pub(crate) fn new(booted: Time, drift_ppm: i64, wall_off_ms: i64) -> Self {
         assert!(drift_ppm.abs() < 100_000, "a clock is at most a tenth off");
         Self {
             booted,
@@ -33,7 +33,7 @@ impl Clock {
         }
     }
 
-    pub fn read(&self, now: Time) -> Now {
+    pub(crate) fn read(&self, now: Time) -> Now {
         let run = i128::from(now - self.booted);
         let at = run + run * i128::from(self.drift_ppm) / 1_000_000;
         let world_ms = i64::try_from(now / MS).expect("short runs");
@@ -45,19 +45,19 @@ impl Clock {
     }
 
     /// The virtual time at which the monotonic clock reaches `at`, rounded up.
-    pub fn when(&self, at: Instant) -> Time {
+    pub(crate) fn when(&self, at: Instant) -> Time {
         let local = i128::from(at.as_nanos());
         let run = local * 1_000_000 / i128::from(1_000_000 + self.drift_ppm) + 1;
         self.booted
             .saturating_add(u64::try_from(run).unwrap_or(u64::MAX))
     }
 
-    pub fn jump_wall(&mut self, by_ms: i64) {
+    pub(crate) fn jump_wall(&mut self, by_ms: i64) {
         self.wall_off_ms = self.wall_off_ms.saturating_add(by_ms);
     }
 
     #[must_use]
-    pub fn rebooted(&self, now: Time) -> Self {
+    pub(crate) fn rebooted(&self, now: Time) -> Self {
         Self {
             booted: now,
             ..*self

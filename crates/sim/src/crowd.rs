@@ -5,40 +5,26 @@
 
 mod carry;
 mod cost;
-mod figure;
-mod light;
 mod swarm;
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet, BinaryHeap},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Entry, NodeId, Role, Ticket, TopicSecret, Verified, testing};
 use osier_engine::{OpenSession, Rank, Rule, SessionKey};
 use osier_proto::{Lsn, Message, testing::MemorySource};
 
+pub use self::cost::{ARCHIVES, Cost, measure};
 use self::swarm::{Hop, Swarm};
-pub use self::{
-    cost::{ARCHIVES, Cost, Engines, measure},
-    figure::{Bytes, Figures},
-    light::model,
-};
 use crate::{
     check::Watch,
     clock::{MS, SEC, Time},
     dice::{Dice, Purpose},
-    event::NodeIndex,
-    lean::{Lean, LeanSpec, instant},
+    event::{Life, NodeIndex, Queue, Timer},
+    lean::{Lean, LeanSpec},
 };
 
 /// One-way latency is between this and twice this.
 const DELAY: Time = 20 * MS;
-
-const DIAL_WITHIN: Time = 5 * SEC;
-
-const DIAL_STEP: Time = 500 * MS;
 
 /// Tolerance on event deadlines.
 const SLACK: Time = SEC;
@@ -57,11 +43,29 @@ pub struct CrowdSpec {
     pub swarm: bool,
 }
 
+/// Counters summed over all nodes.
+#[derive(Debug, Default)]
+pub struct Stats {
+    /// The provider and time of each session request.
+    pub requests: Vec<(NodeIndex, Time)>,
+    pub refusals: u64,
+    /// The most sessions that one provider served at once.
+    pub served_max: usize,
+    /// Sessions in which a client resumed by token and was already up to date.
+    pub resumed_equal: usize,
+    session_bytes: u64,
+    /// Gossip bytes for watermarks and role announcements, including framing.
+    overhead_bytes: u64,
+    watermarks: u64,
+    /// The hop count of each gossip delivery.
+    hops: Vec<u32>,
+}
+
 #[derive(Debug)]
 enum Event {
-    Wake(NodeIndex, u32),
+    Wake(NodeIndex),
     /// A connection attempt, with the time spent dialing so far.
-    Dialed(NodeIndex, u32, Box<OpenSession>, Time),
+    Dialed(NodeIndex, Life, Box<OpenSession>, Time),
     /// A message arrives at one end of a stream.
     Arrive(u64, usize, Box<Message>),
     Fin(u64, usize),
@@ -71,34 +75,11 @@ enum Event {
     Start(NodeIndex),
 }
 
-#[derive(Debug)]
-struct Planned(Time, u64, Event);
-
-impl PartialEq for Planned {
-    fn eq(&self, other: &Self) -> bool {
-        (self.0, self.1) == (other.0, other.1)
-    }
-}
-
-impl Eq for Planned {}
-
-impl PartialOrd for Planned {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Planned {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.0, self.1).cmp(&(other.0, other.1))
-    }
-}
-
 /// One end of a stream.
 #[derive(Debug, Clone, Copy)]
 struct Seat {
     node: NodeIndex,
-    life: u32,
+    life: Life,
     key: Option<SessionKey>,
     /// Arrival time of the last message, to keep the stream in order.
     last: Time,
@@ -106,19 +87,15 @@ struct Seat {
 
 #[derive(Debug)]
 struct Member {
-    spec: LeanSpec,
-    source: Arc<MemorySource>,
-    /// `None` until the first start.
-    lean: Option<Lean>,
+    lean: Lean,
     up: bool,
-    life: u32,
-    wake: Option<Time>,
+    life: Life,
+    timer: Timer,
     watch: Watch,
-    synced: Option<Time>,
+    synced: bool,
     /// Client sessions since the last start.
     begun: u64,
     connected: BTreeSet<NodeIndex>,
-    dials: BTreeSet<SessionKey>,
     streams: BTreeMap<SessionKey, (u64, usize)>,
 }
 
@@ -127,7 +104,7 @@ pub struct Crowd {
     spec: CrowdSpec,
     now: Time,
     looked: Time,
-    queue: BinaryHeap<Reverse<Planned>>,
+    queue: Queue<Event>,
     next: u64,
     members: Vec<Member>,
     index: BTreeMap<NodeId, NodeIndex>,
@@ -136,7 +113,7 @@ pub struct Crowd {
     dice: Dice,
     ticket: Ticket,
     history: Vec<Verified<Entry>>,
-    figures: Figures,
+    stats: Stats,
 }
 
 impl Crowd {
@@ -152,7 +129,7 @@ impl Crowd {
             dice: Dice::new(spec.seed, Purpose::Network),
             now: 0,
             looked: 0,
-            queue: BinaryHeap::new(),
+            queue: Queue::new(),
             next: 0,
             members: Vec::new(),
             index: BTreeMap::new(),
@@ -160,7 +137,7 @@ impl Crowd {
             swarm: Swarm::default(),
             ticket,
             history,
-            figures: Figures::default(),
+            stats: Stats::default(),
             spec,
         };
         for _ in 0..crowd.spec.archives {
@@ -170,10 +147,6 @@ impl Crowd {
             crowd.add(Role::Peer, crowd.spec.equal);
         }
         crowd
-    }
-
-    pub fn add_client(&mut self) -> NodeIndex {
-        self.add(Role::Peer, false)
     }
 
     fn add(&mut self, role: Role, holds: bool) -> NodeIndex {
@@ -189,24 +162,21 @@ impl Crowd {
             trust: archives
                 .map(|archive| {
                     let id = testing::secret(archive as u64 + 1).node_id();
-                    (id, Rank::DEFAULT, Role::Archive)
+                    (id, Some((Rank::DEFAULT, Role::Archive)))
                 })
                 .collect(),
         };
         let history = self.history.iter().filter(|_| holds);
         let number = index.to_le_bytes()[0];
         self.members.push(Member {
-            source: MemorySource::with(number, history),
-            spec,
-            lean: None,
+            lean: Lean::new(spec, MemorySource::with(number, history)),
             up: false,
             life: 0,
-            wake: None,
+            timer: Timer::default(),
             watch: Watch::default(),
-            synced: None,
+            synced: false,
             begun: 0,
             connected: BTreeSet::new(),
-            dials: BTreeSet::new(),
             streams: BTreeMap::new(),
         });
         self.index.insert(id, index);
@@ -218,54 +188,29 @@ impl Crowd {
         self.now
     }
 
-    pub fn figures(&self) -> &Figures {
-        &self.figures
-    }
-
-    pub fn count_afresh(&mut self) {
-        self.figures.forget();
-    }
-
-    pub fn synced_at(&self, node: NodeIndex) -> Option<Time> {
-        self.members[node].synced
-    }
-
-    pub fn sessions_of(&self, node: NodeIndex) -> u64 {
-        self.members[node].begun
+    /// Returns the counters and resets them.
+    pub fn take_stats(&mut self) -> Stats {
+        std::mem::take(&mut self.stats)
     }
 
     /// The number of running nodes that are not synced.
     pub fn unsynced(&self) -> usize {
         let running = self.members.iter().filter(|member| member.up);
-        running.filter(|member| member.synced.is_none()).count()
-    }
-
-    pub fn len(&self) -> usize {
-        self.members.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.members.is_empty()
+        running.filter(|member| !member.synced).count()
     }
 
     pub fn start_at(&mut self, node: NodeIndex, at: Time) {
-        self.plan(at, Event::Start(node));
+        self.queue.put(at, Event::Start(node));
     }
 
     fn start(&mut self, node: NodeIndex) {
-        let (seed, now) = (self.dice.bytes(), instant(self.now));
         let member = &mut self.members[node];
         assert!(!member.up, "a node runs once");
         member.up = true;
         member.life += 1;
         member.begun = 0;
         member.watch = Watch::opened(self.now, SLACK, Lsn::new(u64::MAX));
-        if let Some(lean) = &mut member.lean {
-            lean.restart(seed, now);
-        } else {
-            let (spec, source) = (member.spec.clone(), Arc::clone(&member.source));
-            member.lean = Some(Lean::new(spec, source, seed, now));
-        }
+        member.lean.start(self.dice.bytes(), self.now);
         self.carry(node);
     }
 
@@ -273,21 +218,20 @@ impl Crowd {
     pub fn stop(&mut self, node: NodeIndex) {
         let member = &mut self.members[node];
         member.up = false;
-        member.wake = None;
-        member.synced = None;
-        member.dials.clear();
+        member.timer = Timer::default();
+        member.synced = false;
         let streams = std::mem::take(&mut member.streams);
         let peers = std::mem::take(&mut member.connected);
         for (stream, end) in streams.into_values() {
             let at = self.now + self.delay();
-            self.plan(at, Event::Fin(stream, 1 - end));
+            self.queue.put(at, Event::Fin(stream, 1 - end));
         }
         for peer in peers {
             let at = self.now + self.delay();
-            self.plan(at, Event::Lost(peer, node));
+            self.queue.put(at, Event::Lost(peer, node));
         }
-        for (one, other) in self.swarm.leave(node) {
-            self.tell_neighbor(one, other, false);
+        for peer in self.swarm.leave(node) {
+            self.tell_neighbor(peer, node, false);
         }
     }
 
@@ -304,10 +248,7 @@ impl Crowd {
 
     /// Panics if a node misses an event deadline or a session does not end exactly once.
     pub fn run_until(&mut self, until: Time) {
-        while self.queue.peek().is_some_and(|next| next.0.0 <= until) {
-            let Some(Reverse(Planned(at, _, event))) = self.queue.pop() else {
-                break;
-            };
+        while let Some((at, event)) = self.queue.take(until) {
             if at >= self.looked + SEC {
                 self.look(at);
             }
@@ -321,25 +262,14 @@ impl Crowd {
     /// No application waits past its deadline (`POL-17`).
     fn look(&mut self, at: Time) {
         self.looked = at;
-        let late = self.members.iter().position(|member| {
-            let due = member.watch.due().filter(|_| member.up);
-            due.is_some_and(|due| due < at)
-        });
-        assert!(
-            late.is_none(),
-            "at {} ms: node {late:?} waits past its deadline without a word",
-            at / MS
-        );
+        for (node, member) in self.members.iter().enumerate() {
+            let late = member.up && member.watch.due().is_some_and(|due| due < at);
+            assert!(!late, "at {} ms: n{node} missed its deadline", at / MS);
+        }
     }
 
     pub fn run_for(&mut self, span: Time) {
         self.run_until(self.now + span);
-    }
-
-    fn plan(&mut self, at: Time, event: Event) {
-        self.next += 1;
-        let planned = Planned(at.max(self.now), self.next, event);
-        self.queue.push(Reverse(planned));
     }
 
     fn delay(&mut self) -> Time {

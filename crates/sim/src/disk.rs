@@ -6,11 +6,11 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Entry, EntryHash, NodeId, Role, TopicId, Verified};
+use osier_core::{Entry, EntryHash, NodeId, Role, Seq, SignedEntry, TopicId, Verified};
 use osier_engine::{BatchId, Commit, DiskError, TopicReport};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_policy::Rank;
-use osier_proto::{Lsn, Source, StoreId};
+use osier_proto::{Lsn, Source, StoreId, View};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, InsertOutcome, Store, StoreOptions,
     testing::{DiskFault, SimDisk},
@@ -99,17 +99,21 @@ impl Vault {
     }
 
     /// Restores the backup, if there is one, and marks its topics incomplete.
-    pub(crate) fn restore(&mut self, id: StoreId, is_relay: bool) -> bool {
+    pub(crate) fn restore(&mut self, id: StoreId) -> bool {
         let Some(backup) = self.backup.take() else {
             return false;
         };
         self.image = backup;
-        (self.store, self.index) = open(&self.image, id, is_relay);
+        (self.store, self.index) = open(&self.image, id, self.index.is_some());
         let topics = self.store.topics().expect("memory can be read");
         let topics = topics.into_iter().map(|(topic, _)| topic).collect();
         let cleared = self.store.lose_completeness(&topics);
         cleared.expect("memory can be written");
         true
+    }
+
+    pub(crate) fn view(&self, topic: TopicId) -> Box<dyn View> {
+        self.store.view(topic).expect("memory can be read")
     }
 
     pub(crate) fn source(&self) -> Arc<dyn Source> {
@@ -147,11 +151,7 @@ impl Vault {
     }
 
     fn report(&mut self, commits: &[Commit], committed: Committed) -> Outcomes {
-        let mut fates: BTreeMap<TopicId, VecDeque<(EntryHash, InsertOutcome)>> = BTreeMap::new();
         let mut topics = committed.topics;
-        for (topic, of_topic) in &mut topics {
-            fates.insert(*topic, std::mem::take(&mut of_topic.entries).into());
-        }
         let mut outcomes = Vec::with_capacity(commits.len());
         for commit in commits {
             if let Some((node, trust)) = commit.trust {
@@ -159,8 +159,7 @@ impl Vault {
             }
             let mut reports = Vec::new();
             if let Some(of_topic) = topics.get_mut(&commit.topic) {
-                let queue = fates.get_mut(&commit.topic).expect("made with it");
-                let mine: Vec<_> = queue.drain(..commit.entries.len()).collect();
+                let mine: Vec<_> = of_topic.entries.drain(..commit.entries.len()).collect();
                 reports.push(self.topic_report(commit, of_topic, &mine));
             }
             outcomes.push((commit.batch, Ok(reports)));
@@ -210,13 +209,30 @@ impl Vault {
 
     /// Counts new entries that link to a missing one.
     fn holes_opened(&self, commit: &Commit, new: &BTreeSet<EntryHash>) -> u64 {
-        let view = self.store.view(commit.topic).expect("memory can be read");
+        let view = self.view(commit.topic);
         let open = |entry: &&Verified<Entry>| {
             let held = |hash| view.holds(&hash).expect("memory can be read");
             new.contains(&entry.hash()) && !entry.header().links().all(held)
         };
         commit.entries.iter().filter(open).count() as u64
     }
+}
+
+pub(crate) fn read_log(view: &dyn View, after: Lsn) -> BTreeMap<Lsn, Verified<Entry>> {
+    let page = view
+        .log(after, usize::MAX, usize::MAX)
+        .expect("memory can be read");
+    let parse = |wire| SignedEntry::parse(wire).expect("a stored entry");
+    page.entries
+        .into_iter()
+        .map(|(lsn, wire)| (lsn, parse(wire).trust_stored()))
+        .collect()
+}
+
+pub(crate) fn tip(view: &dyn View, author: NodeId) -> Option<(Seq, EntryHash)> {
+    let heads = view.heads(None, usize::MAX).expect("memory can be read");
+    let own = heads.iter().filter(|head| head.author == author);
+    own.map(|head| (head.seq, head.hash)).max()
 }
 
 /// Panics if a crash left the store or index unable to open.

@@ -1,105 +1,60 @@
-//! The one queue of a world: what will happen, by time and then by the order in which it was put
-//! in, so that a run is a function of its seed.
+//! The event queue that orders a simulation.
 
 use std::collections::BTreeMap;
 
-use osier_core::TopicId;
-use osier_engine::{BatchId, DiskError, OpenSession, SessionKey, TopicReport};
+use crate::clock::Time;
 
-use crate::{clock::Time, gossip::Rumour, workload::Action};
-
-/// A node by its place in the world.
 pub type NodeIndex = usize;
 
-/// How often a node has been started: what was meant for an earlier life is not for this one.
+/// Counts a node's starts, so that events from before a restart can be discarded.
 pub(crate) type Life = u64;
 
-/// One thing that will happen.
+/// Orders events by time. Ties go by insertion order, which keeps runs deterministic.
 #[derive(Debug)]
-pub(crate) enum Event {
-    /// A node's engine wants to be called.
-    Wake { node: NodeIndex, life: Life },
-    /// A session's machine wants to be called.
-    SessionWake {
-        node: NodeIndex,
-        life: Life,
-        key: SessionKey,
-    },
-    /// Bytes of a stream are there for one of its ends.
-    Arrive { stream: u64, end: usize },
-    /// A dial has come to its end, one way or the other.
-    Dialed {
-        node: NodeIndex,
-        life: Life,
-        open: Box<OpenSession>,
-        tries: u32,
-    },
-    /// A connection has heard nothing for long enough, if its link is still cut.
-    IdleOut { connection: u64 },
-    /// A group of commits is on disk.
-    DiskDone { node: NodeIndex, life: Life },
-    /// The engine learns what came of commits.
-    Reported {
-        node: NodeIndex,
-        life: Life,
-        results: Vec<(BatchId, Result<Vec<TopicReport>, DiskError>)>,
-    },
-    /// A gossip message reaches a member of a swarm.
-    Hop {
-        from: NodeIndex,
-        to: NodeIndex,
-        life: Life,
-        rumour: Rumour,
-    },
-    /// A member tries to become another's neighbour.
-    Meet {
-        node: NodeIndex,
-        life: Life,
-        topic: TopicId,
-        with: NodeIndex,
-    },
-    /// A member looks whether it is alone.
-    Lonely {
-        node: NodeIndex,
-        life: Life,
-        topic: TopicId,
-        wait: Time,
-    },
-    /// Two neighbours have not heard of each other for long enough, if they still cannot.
-    PartWays {
-        topic: TopicId,
-        one: NodeIndex,
-        other: NodeIndex,
-    },
-    /// Something that the run has planned.
-    Act(Action),
-}
-
-/// Events by (time, order of arrival).
-#[derive(Debug, Default)]
-pub(crate) struct Queue {
-    events: BTreeMap<(Time, u64), Event>,
+pub(crate) struct Queue<E> {
+    events: BTreeMap<(Time, u64), E>,
     next: u64,
 }
 
-impl Queue {
-    pub(crate) fn put(&mut self, at: Time, event: Event) {
+impl<E> Queue<E> {
+    pub(crate) fn new() -> Self {
+        Self {
+            events: BTreeMap::new(),
+            next: 0,
+        }
+    }
+
+    pub(crate) fn put(&mut self, at: Time, event: E) {
         self.events.insert((at, self.next), event);
         self.next += 1;
     }
 
-    /// Takes the next event that is due by `until`.
-    pub(crate) fn take(&mut self, until: Time) -> Option<(Time, Event)> {
-        let (at, _) = *self.events.first_key_value()?.0;
-        if at > until {
-            return None;
-        }
-        let ((at, _), event) = self.events.pop_first().expect("there is a first");
-        Some((at, event))
+    /// Removes the next event if it is due by `until`.
+    pub(crate) fn take(&mut self, until: Time) -> Option<(Time, E)> {
+        let first = self.events.first_entry()?;
+        let (at, _) = *first.key();
+        (at <= until).then(|| (at, first.remove()))
     }
 
-    /// How many wait.
     pub(crate) fn len(&self) -> usize {
         self.events.len()
+    }
+}
+
+/// Tracks the pending wake-up for a moving deadline, since queued events cannot be cancelled.
+#[derive(Debug, Default)]
+pub(crate) struct Timer(Option<Time>);
+
+impl Timer {
+    /// Returns when to queue a wake-up, unless one is already pending in time.
+    pub(crate) fn arm(&mut self, deadline: Option<Time>, now: Time) -> Option<Time> {
+        let at = deadline?.max(now + 1);
+        let covered = self.0.is_some_and(|pending| now < pending && pending <= at);
+        (!covered).then(|| *self.0.insert(at))
+    }
+
+    /// Returns false for a wake-up that was superseded.
+    pub(crate) fn fire(&mut self, now: Time) -> bool {
+        self.0.take_if(|at| *at == now).is_some()
     }
 }

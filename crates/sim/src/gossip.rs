@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use osier_core::TopicId;
+use osier_core::{NodeSecret, TopicId};
+use osier_proto::{Gossip, GossipMessage, encode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
 
 use crate::{
     clock::{MS, SEC, Time},
-    event::{Life, NodeIndex},
+    event::NodeIndex,
 };
 
 /// The size of HyParView's active view.
@@ -32,7 +33,6 @@ pub(crate) struct Rumour {
 
 #[derive(Debug, Default)]
 pub(crate) struct Member {
-    pub(crate) life: Life,
     pub(crate) neighbors: BTreeSet<NodeIndex>,
     /// Peers to rejoin through.
     pub(crate) remembered: BTreeSet<NodeIndex>,
@@ -48,18 +48,10 @@ pub(crate) struct Overlay {
 
 impl Overlay {
     /// Adds a member, or gives an existing one more bootstrap peers.
-    pub(crate) fn join(
-        &mut self,
-        topic: TopicId,
-        node: NodeIndex,
-        life: Life,
-        through: impl IntoIterator<Item = NodeIndex>,
-    ) {
+    pub(crate) fn join(&mut self, topic: TopicId, node: NodeIndex, through: &BTreeSet<NodeIndex>) {
         let member = self.members.entry((topic, node)).or_default();
-        member.life = life;
-        member
-            .remembered
-            .extend(through.into_iter().filter(|other| *other != node));
+        member.remembered.extend(through);
+        member.remembered.remove(&node);
     }
 
     pub(crate) fn member(&mut self, topic: TopicId, node: NodeIndex) -> Option<&mut Member> {
@@ -86,16 +78,12 @@ impl Overlay {
 
     /// Links two members and returns whether the link is new.
     pub(crate) fn befriend(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) -> bool {
-        let both = [(one, other), (other, one)];
-        if one == other
-            || both
-                .iter()
-                .any(|(a, _)| !self.members.contains_key(&(topic, *a)))
-        {
+        let is_member = |node| self.members.contains_key(&(topic, node));
+        if one == other || !is_member(one) || !is_member(other) {
             return false;
         }
         let mut new = false;
-        for (a, b) in both {
+        for (a, b) in [(one, other), (other, one)] {
             let member = self.members.get_mut(&(topic, a)).expect("looked up above");
             new |= member.neighbors.insert(b);
             member.remembered.insert(b);
@@ -130,4 +118,15 @@ pub(crate) fn rumour(topic: TopicId, bytes: Bytes) -> Rumour {
         name: name_of(&bytes),
         bytes,
     }
+}
+
+/// Builds gossip that no engine sent.
+pub(crate) fn sign(secret: &NodeSecret, topic: TopicId, sequence: u64, body: Gossip) -> Rumour {
+    let message = GossipMessage {
+        topic,
+        sequence,
+        body,
+    };
+    let bytes = encode_gossip(secret, &message, GOSSIP_PAYLOAD_BYTES_MAX);
+    rumour(topic, bytes.expect("a small message fits"))
 }

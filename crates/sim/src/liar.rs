@@ -10,10 +10,11 @@ use bytes::Bytes;
 use osier_core::{NodeSecret, Signed};
 use osier_proto::{HistorySyncComplete, Message};
 pub(crate) use shown::shown;
+use strum::{EnumIter, IntoEnumIterator};
 
 use crate::{clock::Time, dice::Dice};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EnumIter)]
 pub enum Lie {
     /// Sends its marker before its entries.
     EarlyMarker,
@@ -71,42 +72,13 @@ pub enum Lie {
     Murmurs,
 }
 
-pub const ALL_LIES: [Lie; LIES] = [
-    Lie::EarlyMarker,
-    Lie::Withholds,
-    Lie::WithholdsAndCounts,
-    Lie::CountsOneMore,
-    Lie::CountsOneLess,
-    Lie::WrongLast,
-    Lie::WrongHeads,
-    Lie::WrongState,
-    Lie::Replays,
-    Lie::OtherRequest,
-    Lie::OtherRequester,
-    Lie::OtherSession,
-    Lie::OtherSigner,
-    Lie::OtherTopic,
-    Lie::NeverAnswers,
-    Lie::Stalls,
-    Lie::Truncates,
-    Lie::Garbage,
-    Lie::BentEntries,
-    Lie::MarkerTwice,
-    Lie::Drips,
-    Lie::LateMarker,
-    Lie::NoMarker,
-    Lie::DropsBatch,
-    Lie::NeverEnds,
-    Lie::FloodsMarkers,
-    Lie::Stale,
-    Lie::HidesAuthor,
-    Lie::Equivocates,
-    Lie::Murmurs,
-];
-
-pub const LIES: usize = 30;
-
-pub(crate) const DRAWN_LIES: usize = 29;
+impl Lie {
+    /// The lies of random runs. [`Lie::Murmurs`] is left to scenarios: its 7,500 messages per
+    /// session would use up the event budget that detects livelocks.
+    pub(crate) fn random_pool() -> impl Iterator<Item = Self> + Clone {
+        Self::iter().filter(|lie| *lie != Self::Murmurs)
+    }
+}
 
 #[derive(Debug)]
 pub(crate) enum Said {

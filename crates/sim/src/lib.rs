@@ -1,37 +1,18 @@
-//! Deterministic simulator: many engines and stores, a faulty network, liars, checkers.
+//! Deterministic simulators that run the real engine, sessions and store.
 //!
-//! Everything that decides is the code that ships: engines, session machines, stores, policy. The
-//! simulator only drives them, as the node does, over a network, disks and clocks of its own. All
-//! that happens in a run follows from one number, the seed, so a failure is replayed by it.
+//! | simulator | nodes | question |
+//! | --- | --- | --- |
+//! | [`World`] | up to 40 | Do the promises hold under random or scripted faults? |
+//! | [`crowd`] | thousands | What do load and traffic look like at scale? |
+//! | [`model`] | three | Do the promises hold on every possible path? |
 //!
-//! ```text
-//! Knobs::draw(seed) -> World -> faults for a while -> faults stop -> must converge
-//!                        |  every step: safety, deadlines, honest nodes are not blamed
-//! ```
+//! All three build their nodes on `driver`, the last two through `lean`. None uses threads, real
+//! clocks or randomly ordered maps, so a seed replays a failure.
 //!
-//! | module | what it holds |
-//! | --- | --- |
-//! | `world` | nodes, network, gossip, disks under one queue of events |
-//! | `event` | that queue |
-//! | `node` | one node: engine, sessions, what a crash leaves |
-//! | `clock` | virtual time; each node's own monotonic and wall clock |
-//! | `network` | links, connections, streams |
-//! | `gossip` | the overlay under broadcasts |
-//! | `disk` | group commit, durability, failure |
-//! | `swarm`, `dice` | parameters and draws, all from the seed |
-//! | `workload`, `author` | who writes what when, honest or hostile; which fault when |
-//! | `liar` | byzantine providers |
-//! | `relay` | nodes that are Nostr relays: events, and the index over each disk |
-//! | `check` | safety at every step; liveness and agreement at the end |
-//! | `run` | one run of one seed |
-//! | `crowd` | thousands of light nodes: what things cost when there are many |
-//! | `lean` | a light node: engine, machines and a store in memory |
-//! | `model` | a small world in which every path is tried |
-//! | `replay`, `shrink` | a seed run twice; a failing seed made smaller |
-//! | `trace` | one line a transition |
-//!
-//! Deliberately absent: threads, wall clocks, maps in random order, anything not drawn from the
-//! seed.
+//! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
+//! world plays them over its `network`, `gossip`, `disk` and `clock` models, with byzantine
+//! providers (`liar`) and hostile authors (`author`). `check` verifies safety at every step, and
+//! convergence after the faults stop. [`shrink()`] minimises a failure.
 
 mod author;
 mod check;
@@ -39,6 +20,7 @@ mod clock;
 pub mod crowd;
 mod dice;
 mod disk;
+mod driver;
 mod event;
 mod gossip;
 mod lean;
@@ -56,15 +38,14 @@ mod trace;
 mod workload;
 mod world;
 
-pub use check::{Checks, Violation};
-pub use clock::{Clock, MS, SEC, Time};
-pub use dice::{Dice, Purpose};
+pub use check::Violation;
+pub use clock::{MS, SEC, Time};
 pub use event::NodeIndex;
-pub use liar::{ALL_LIES, LIES, Lie};
+pub use liar::Lie;
 pub use node::NodeSpec;
 pub use owner::Word;
 pub use replay::run_twice;
-pub use run::{Outcome, run_knobs, run_seed};
+pub use run::{Outcome, run_knobs};
 pub use shrink::{Shrunk, command, shrink};
 pub use swarm::Knobs;
 pub use trace::TraceMode;

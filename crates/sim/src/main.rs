@@ -1,49 +1,40 @@
 //! `sim`: runs seeds, replays them, shrinks them. See `docs/testing.md`.
 
+#![expect(clippy::print_stdout, reason = "the program prints its results")]
+
 mod args;
 mod report;
 
 use std::{
     process::ExitCode,
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
     time::{Duration, Instant},
 };
 
 use args::Args;
+use clap::Parser;
 use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink};
+use parking_lot::Mutex;
 use report::Totals;
 
 /// One seed in this many runs twice, to check determinism.
 const TWICE_EVERY: u64 = 25;
 
 fn main() -> ExitCode {
-    let args = match Args::parse(std::env::args().skip(1)) {
-        Ok(Some(args)) => args,
-        Ok(None) => {
-            report::say(args::HELP);
-            return ExitCode::SUCCESS;
-        }
-        Err(error) => {
-            report::complain(&error);
-            return ExitCode::from(2);
-        }
-    };
+    let args = Args::parse();
     // Panics are reported as violations, with their seed.
     if !args.trace {
         std::panic::set_hook(Box::new(|_| {}));
     }
     let totals = run_all(&args);
-    report::say(&totals.to_string());
+    println!("{totals}");
     let Some((seed, outcome)) = totals.first_failure() else {
         return ExitCode::SUCCESS;
     };
     let knobs = args.knobs(*seed);
     report::failure(*seed, &knobs, outcome);
     if args.shrink {
-        report::say("shrinking ...");
+        println!("shrinking ...");
         if let Some(shrunk) = shrink(*seed, &knobs) {
             report::shrunk(*seed, &shrunk);
         }
@@ -70,16 +61,15 @@ fn run_all(args: &Args) -> Totals {
                 outcome.violation.is_some() && !args.keep_going,
                 Ordering::Relaxed,
             );
-            let mut totals = totals.lock().unwrap_or_else(PoisonError::into_inner);
-            totals.add(seed, outcome);
+            totals.lock().add(seed, outcome);
         }
     };
     std::thread::scope(|scope| {
-        for _ in 0..args.jobs {
+        for _ in 0..args.jobs.get() {
             scope.spawn(work);
         }
     });
-    let mut totals = totals.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let mut totals = totals.into_inner();
     totals.took(start.elapsed());
     totals
 }

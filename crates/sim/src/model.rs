@@ -16,8 +16,6 @@ mod scene;
 mod server;
 mod trace;
 
-use std::fmt;
-
 use osier_core::{Entry, Ticket, TopicSecret, Verified, testing};
 use osier_engine::Rule;
 
@@ -119,12 +117,6 @@ pub struct Cast {
 
 impl Default for Cast {
     fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl Cast {
-    pub fn new() -> Self {
         let owner = testing::secret(key_of(0)).node_id();
         let secret = TopicSecret::from_bytes([3; 32]);
         let ticket = Ticket::new(owner, secret, "model").expect("a short name");
@@ -135,7 +127,9 @@ impl Cast {
         entries.extend([other.next(b"4"), one.next(b"5")]);
         Self { ticket, entries }
     }
+}
 
+impl Cast {
     fn chosen(&self, bits: u8) -> impl Iterator<Item = &Verified<Entry>> {
         let all = self.entries[..ENTRIES].iter().enumerate();
         all.filter(move |(at, _)| bits & (1 << at) != 0)
@@ -149,20 +143,4 @@ const fn key_of(server: usize) -> u64 {
     2 + server as u64
 }
 
-const fn name_of(server: usize) -> &'static str {
-    if server == 0 {
-        "archive A"
-    } else {
-        "archive B"
-    }
-}
-
-impl fmt::Display for Broken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::FalseComplete(what) => write!(f, "complete is said and not true: {what}"),
-            Self::Overdue(what) => write!(f, "a wait without a word: {what}"),
-            Self::Ends(what) => write!(f, "a session without its one end: {what}"),
-        }
-    }
-}
+const NAMES: [&str; SERVERS] = ["archive A", "archive B"];

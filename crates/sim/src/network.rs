@@ -13,6 +13,14 @@ use crate::{
     swarm::Knobs,
 };
 
+/// The indexes of a stream's two ends.
+pub(crate) const CLIENT: usize = 0;
+pub(crate) const PROVIDER: usize = 1;
+
+/// The real node's dial timeout.
+pub(crate) const DIAL_WITHIN: Time = 5 * SEC;
+pub(crate) const DIAL_STEP: Time = 500 * MS;
+
 /// One direction between two nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
@@ -60,7 +68,6 @@ pub(crate) enum Piece {
     Fin,
 }
 
-/// End 0 is the client, end 1 the provider.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) connection: u64,
@@ -69,7 +76,7 @@ pub(crate) struct Stream {
 
 #[derive(Debug)]
 pub(crate) struct Network {
-    links: Vec<Vec<Link>>,
+    links: BTreeMap<(NodeIndex, NodeIndex), Link>,
     pub(crate) connections: BTreeMap<(NodeIndex, NodeIndex), Connection>,
     pub(crate) streams: BTreeMap<u64, Stream>,
     next: u64,
@@ -85,7 +92,7 @@ pub(crate) struct Network {
 impl Network {
     pub(crate) fn new(knobs: &Knobs, dice: Dice) -> Self {
         Self {
-            links: Vec::new(),
+            links: BTreeMap::new(),
             connections: BTreeMap::new(),
             streams: BTreeMap::new(),
             next: 0,
@@ -99,29 +106,29 @@ impl Network {
         }
     }
 
-    pub(crate) fn add_node(&mut self) {
-        let nodes = self.links.len() + 1;
-        self.links.push(Vec::new());
-        self.links
-            .iter_mut()
-            .for_each(|row| row.resize(nodes, Link::default()));
-    }
-
     pub(crate) fn link(&mut self, from: NodeIndex, to: NodeIndex) -> &mut Link {
-        &mut self.links[from][to]
+        self.links.entry((from, to)).or_default()
     }
 
     /// Whether the link is up in both directions.
     pub(crate) fn connects(&self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.links[one][other].cuts == 0 && self.links[other][one].cuts == 0
+        self.passes(one, other) && self.passes(other, one)
     }
 
     pub(crate) fn passes(&self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.links[from][to].cuts == 0
+        self.links.get(&(from, to)).is_none_or(|it| it.cuts == 0)
     }
 
     pub(crate) fn draw_delay(&mut self) -> Time {
         self.delay + self.dice.range(0, self.jitter_ms) * MS + self.dice.below(MS / 4)
+    }
+
+    pub(crate) fn connections_of(&self, node: NodeIndex) -> Vec<u64> {
+        self.connections
+            .iter()
+            .filter(|((one, other), _)| node == *one || node == *other)
+            .map(|(_, connection)| connection.id)
+            .collect()
     }
 
     pub(crate) fn next_id(&mut self) -> u64 {
@@ -168,33 +175,23 @@ impl Network {
         to_end: usize,
         piece: Piece,
     ) -> Vec<Time> {
-        let mut times = Vec::new();
-        let piece = match piece {
-            // A slow link delivers a frame in chunks of 100 ms.
-            Piece::Bytes(mut bytes) if self.bytes_per_s > 0 => {
-                let most = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
-                while bytes.len() > most {
-                    let first = Piece::Bytes(bytes.split_to(most));
-                    times.extend(self.write_piece(now, stream, to_end, first));
-                }
-                Piece::Bytes(bytes)
-            }
-            piece => piece,
+        let Piece::Bytes(mut bytes) = piece else {
+            return Vec::from_iter(self.write_piece(now, stream, to_end, piece));
         };
-        let pieces = match piece {
-            Piece::Bytes(bytes) if bytes.len() > 8 && self.dice.chance(self.split_pct) => {
-                let at = 1 + self.dice.index(bytes.len() - 1);
-                vec![
-                    Piece::Bytes(bytes.slice(..at)),
-                    Piece::Bytes(bytes.slice(at..)),
-                ]
-            }
-            piece => vec![piece],
-        };
-        for piece in pieces {
-            times.extend(self.write_piece(now, stream, to_end, piece));
+        let mut chunks = Vec::new();
+        // A slow link delivers a frame in chunks of 100 ms.
+        let chunk_max = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
+        while chunk_max > 0 && bytes.len() > chunk_max {
+            chunks.push(bytes.split_to(chunk_max));
         }
-        times
+        if bytes.len() > 8 && self.dice.chance(self.split_pct) {
+            chunks.push(bytes.split_to(1 + self.dice.index(bytes.len() - 1)));
+        }
+        chunks.push(bytes);
+        chunks
+            .into_iter()
+            .filter_map(|chunk| self.write_piece(now, stream, to_end, Piece::Bytes(chunk)))
+            .collect()
     }
 
     fn write_piece(&mut self, now: Time, id: u64, to_end: usize, piece: Piece) -> Option<Time> {
@@ -204,7 +201,7 @@ impl Network {
             return None;
         }
         let (from, to) = (stream.ends[1 - to_end].node, stream.ends[to_end].node);
-        let clogged_until = self.links[from][to].clogged_until;
+        let clogged_until = self.links.entry((from, to)).or_default().clogged_until;
         let bytes = match &piece {
             Piece::Bytes(bytes) => bytes.len(),
             Piece::Fin => 1,
@@ -228,23 +225,6 @@ impl Network {
         if let Some(stream) = self.streams.get_mut(&stream) {
             let end = &mut stream.ends[to_end];
             end.last = end.last.max(until);
-        }
-    }
-
-    /// If the link is blocked, returns when to retry, if that is known.
-    pub(crate) fn may_read(
-        &self,
-        now: Time,
-        from: NodeIndex,
-        to: NodeIndex,
-    ) -> Result<(), Option<Time>> {
-        let link = &self.links[from][to];
-        if link.cuts > 0 {
-            Err(None)
-        } else if link.clogged_until > now {
-            Err(Some(link.clogged_until))
-        } else {
-            Ok(())
         }
     }
 

@@ -3,19 +3,18 @@
 use std::collections::BTreeMap;
 
 use osier_core::{NodeId, NodeSecret, RequestId, Role, TopicId};
-use osier_engine::{AskId, Engine, OpenSession, SessionKey};
+use osier_engine::SessionKey;
 use osier_policy::{Rank, Rule};
-use osier_proto::{
-    ClientSession, FrameDecoder, Hello, HelloAck, HistorySyncComplete, ProviderSession, Session,
-    StoreId,
-};
+use osier_proto::{FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
 
 use crate::{
     clock::{Clock, Time},
     dice::Dice,
     disk::{Disk, Vault},
-    event::{Life, NodeIndex},
+    driver::Driver,
+    event::{Life, NodeIndex, Timer},
     liar::{Lie, Memory, Telling},
+    network::CLIENT,
 };
 
 #[derive(Debug, Clone)]
@@ -112,27 +111,25 @@ impl Node {
             memory: Memory::default(),
         }
     }
+
+    pub(crate) fn running(&mut self) -> &mut Running {
+        self.up.as_mut().expect("the node is running")
+    }
 }
 
 /// The state that a crash loses.
 #[derive(Debug)]
 pub(crate) struct Running {
-    pub(crate) engine: Engine,
+    pub(crate) driver: Driver,
     pub(crate) disk: Disk,
     pub(crate) sessions: BTreeMap<SessionKey, Live>,
-    pub(crate) asks: BTreeMap<AskId, Asked>,
-    pub(crate) dials: BTreeMap<SessionKey, NodeId>,
-    /// The next scheduled tick.
-    pub(crate) wake: Option<Time>,
-    pub(crate) next_ask: u64,
+    pub(crate) timer: Timer,
 }
 
-#[derive(Debug)]
-pub(crate) struct Asked {
-    pub(crate) stream: u64,
-    pub(crate) binding: [u8; 32],
-    pub(crate) peer: NodeIndex,
-    pub(crate) hello: Hello,
+impl Running {
+    pub(crate) fn client_sessions(&self) -> usize {
+        self.sessions.values().filter(|it| it.end == CLIENT).count()
+    }
 }
 
 /// The transport state of a session.
@@ -143,41 +140,15 @@ pub(crate) struct Live {
     /// This node's end of the stream.
     pub(crate) end: usize,
     pub(crate) peer: NodeIndex,
-    pub(crate) machine: Machine,
     pub(crate) decoder: FrameDecoder,
+    /// Whether bytes arrived that were not yet reported as progress.
+    pub(crate) bytes_read: bool,
     pub(crate) told_closed: bool,
     pub(crate) telling: Option<Telling>,
     pub(crate) heard: Heard,
-    pub(crate) wake: Option<Time>,
+    pub(crate) timer: Timer,
     /// When the current slice of CPU work completes.
     pub(crate) works_till: Option<Time>,
-}
-
-#[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a few sessions a node")]
-pub(crate) enum Machine {
-    Client(ClientSession),
-    Provider(ProviderSession),
-}
-
-impl Machine {
-    pub(crate) fn session(&mut self) -> &mut dyn Session {
-        match self {
-            Self::Client(machine) => machine,
-            Self::Provider(machine) => machine,
-        }
-    }
-
-    pub(crate) fn is_client(&self) -> bool {
-        matches!(self, Self::Client(_))
-    }
-
-    pub(crate) fn deadline(&self) -> Option<osier_core::Instant> {
-        match self {
-            Self::Client(machine) => machine.deadline(),
-            Self::Provider(machine) => machine.deadline(),
-        }
-    }
 }
 
 /// The checker's own record of what a client session received.
@@ -191,13 +162,4 @@ pub(crate) struct Heard {
     pub(crate) repaired: bool,
     /// Markers and their signers, in arrival order.
     pub(crate) markers: Vec<(NodeId, HistorySyncComplete)>,
-}
-
-impl Heard {
-    pub(crate) fn of(open: &OpenSession) -> Self {
-        Self {
-            request: Some(open.request),
-            ..Self::default()
-        }
-    }
 }

@@ -1,7 +1,6 @@
 //! Random grants and revocations by the owner of a granted topic.
 
 use osier_core::{Control, EntryHash, KeyCache, NodeId, Role, Seq, SignedEntry};
-use osier_proto::Source;
 
 use crate::{
     clock::{SEC, Time},
@@ -15,7 +14,9 @@ use crate::{
 pub enum Word {
     Grant,
     /// Also invalidates the author's last `back` entries that the owner holds.
-    Revoke { back: usize },
+    Revoke {
+        back: usize,
+    },
 }
 
 /// Alternates grants and revocations for most honest nodes and hostile authors.
@@ -38,8 +39,9 @@ pub(crate) fn plan_words(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time,
                 let word = if word % 2 == 0 {
                     Word::Grant
                 } else {
-                    let back = usize::try_from(dice.below(4)).expect("small");
-                    Word::Revoke { back }
+                    Word::Revoke {
+                        back: dice.index(4),
+                    }
                 };
                 plan.push((at, Action::Decree { topic, who, word }));
                 at += dice.below(span / 2);
@@ -53,11 +55,8 @@ impl World {
     pub(crate) fn speak(&mut self, topic: usize, who: usize, word: Word) {
         let nodes = self.nodes_honest();
         let node = match who.checked_sub(nodes) {
-            None => self.id(who),
-            Some(author) => match self.authors.get(author) {
-                Some(author) => author.id(),
-                None => return,
-            },
+            None => self.node_id(who),
+            Some(author) => self.authors[author].id(),
         };
         let control = match word {
             Word::Grant => Control::Grant {
@@ -77,8 +76,7 @@ impl World {
 
     /// The owner's newest validly signed entry of `author`, skipping the last `back`.
     pub fn last_but(&self, topic: usize, author: NodeId, back: usize) -> Option<(Seq, EntryHash)> {
-        let store = &self.nodes[0].vault.store;
-        let view = store.view(self.topic(topic)).expect("memory is read");
+        let view = self.view(0, topic);
         let chain = view
             .chain(&author, None, usize::MAX)
             .expect("memory is read");

@@ -6,17 +6,19 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{SignedEntry, TopicId};
+use osier_core::TopicId;
 use osier_eventdb::{Budget, EventDb, EventIndex, Settings};
 use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
     nip::nip17::{Gate, Viewer},
     testing::{self, Oracle},
 };
-use osier_proto::{Lsn, Source};
-use osier_store::Store;
+use osier_proto::Lsn;
 
-use crate::dice::{Dice, Purpose};
+use crate::{
+    dice::{Dice, Purpose},
+    disk::{Vault, read_log},
+};
 
 const USERS: u8 = 4;
 
@@ -178,15 +180,10 @@ pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
 }
 
 /// The same, computed from the logs by the oracle.
-pub(crate) fn should_show(events: &Events, store: &Store, topics: &[TopicId]) -> Vec<EventId> {
+pub(crate) fn should_show(events: &Events, vault: &Vault, topics: &[TopicId]) -> Vec<EventId> {
     let mut oracle = Oracle::default();
     for topic in topics {
-        let view = store.view(*topic).expect("memory can be read");
-        let page = view.log(Lsn::START, usize::MAX, usize::MAX);
-        for (_, wire) in page.expect("memory can be read").entries {
-            let entry = SignedEntry::parse(wire)
-                .expect("a stored entry")
-                .trust_stored();
+        for entry in read_log(&*vault.view(*topic), Lsn::START).values() {
             if entry.header().kind() != ENTRY_KIND {
                 continue;
             }

@@ -61,37 +61,18 @@ impl fmt::Display for Totals {
 
 pub(crate) fn failure(seed: u64, knobs: &Knobs, outcome: &Outcome) {
     if let Some(violation) = &outcome.violation {
-        say(&format!("seed {seed} fails {violation}"));
+        println!("seed {seed} fails {violation}");
     }
-    say(&format!("replay: {}", command(seed, knobs)));
+    println!("replay: {}", command(seed, knobs));
 }
 
 pub(crate) fn shrunk(seed: u64, shrunk: &Shrunk) {
-    say(&format!(
-        "after {} runs it fails {}",
-        shrunk.runs, shrunk.violation
-    ));
+    println!("after {} runs it fails {}", shrunk.runs, shrunk.violation);
     let calm = Knobs::calm();
     let left = Knobs::NAMES
         .iter()
         .filter(|name| calm.get(name) != shrunk.knobs.get(name));
     let left = left.map(|name| format!("{name}={}", shrunk.knobs.get(name).unwrap_or(0)));
-    say(&format!(
-        "what is left: {}",
-        left.collect::<Vec<_>>().join(" ")
-    ));
-    say(&format!("replay: {}", command(seed, &shrunk.knobs)));
-}
-
-#[expect(clippy::print_stdout, reason = "this is what the program is for")]
-pub(crate) fn say(line: &str) {
-    println!("{line}");
-}
-
-#[expect(
-    clippy::print_stderr,
-    reason = "a wrong call is told apart from results"
-)]
-pub(crate) fn complain(line: &str) {
-    eprintln!("{line}");
+    println!("what is left: {}", left.collect::<Vec<_>>().join(" "));
+    println!("replay: {}", command(seed, &shrunk.knobs));
 }

@@ -6,7 +6,6 @@ use osier_core::Role;
 use osier_policy::Rule;
 
 use crate::{
-    author::hostile_authors,
     check::{
         Violation,
         liveness::{CONVERGED_WITHIN, Core},
@@ -14,7 +13,7 @@ use crate::{
     clock::{MS, SEC, Time},
     dice::{Dice, Purpose},
     event::NodeIndex,
-    liar::{ALL_LIES, DRAWN_LIES},
+    liar::Lie,
     node::NodeSpec,
     owner::plan_words,
     swarm::Knobs,
@@ -34,10 +33,6 @@ pub struct Outcome {
     pub sessions: (u64, u64),
 }
 
-pub fn run_seed(seed: u64, mode: TraceMode) -> Outcome {
-    run_knobs(seed, &Knobs::draw(seed), mode)
-}
-
 /// A panic during the run counts as a violation.
 pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
     let mut world = World::new(seed, knobs.clone(), mode);
@@ -47,15 +42,14 @@ pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
             .downcast_ref::<String>()
             .map(String::as_str)
             .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("without a word");
-        let now = world.now();
-        world.checks.fail(now, format!("panic: {text}"));
+            .unwrap_or("no message");
+        world.fail(format!("panic: {text}"));
     }
     Outcome {
         violation: world.violation().cloned(),
         virtual_time: world.now(),
-        events: world.events(),
-        digest: world.digest(),
+        events: world.events,
+        digest: world.trace.digest(),
         sessions: (world.checks.drained, world.checks.undrained),
     }
 }
@@ -87,19 +81,12 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
     for _ in 0..knobs.topics {
         world.add_topic(&[0, other]);
     }
-    let topics: Vec<_> = (0..world.topics.len())
-        .map(|topic| world.topic(topic))
-        .collect();
-    let authors = hostile_authors(&knobs, &topics);
+    world.add_hostile_authors();
     let mut writes = Dice::new(world.seed, Purpose::Workload);
-    let plan = plan_writes(&knobs, authors.len(), &mut writes);
-    let words = plan_words(world.seed, &knobs, authors.len());
-    world.set_authors(authors);
+    let plan = plan_writes(&knobs, world.authors.len(), &mut writes);
+    let words = plan_words(world.seed, &knobs, world.authors.len());
     plan_outsiders(world, &knobs, all);
-    for (at, action) in words {
-        world.plan(at + SEC, action);
-    }
-    for (at, action) in plan.into_iter().chain(plan_faults(&knobs, &mut dice)) {
+    for (at, action) in [words, plan, plan_faults(&knobs, &mut dice)].concat() {
         world.plan(at + SEC, action);
     }
     // The last nodes start late, so the owner and first archives are normally up.
@@ -137,20 +124,28 @@ fn plan_outsiders(world: &mut World, knobs: &Knobs, first: NodeIndex) {
 }
 
 /// Node 0 owns the topics. Archives come first, then peers, rings and liars.
+fn role_of(node: u64, knobs: &Knobs) -> Role {
+    if node < knobs.archives || node >= knobs.nodes {
+        Role::Archive
+    } else if node >= knobs.nodes - knobs.replays.min(knobs.nodes - 1) {
+        Role::Replay
+    } else {
+        Role::Peer
+    }
+}
+
+/// A node trusts all archives, rings and liars, and with `mutual` everyone.
 fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
     let number = index as u64;
     let is_liar = number >= knobs.nodes;
-    let mut spec = if is_liar || number < knobs.archives {
-        NodeSpec::archive()
-    } else if number >= knobs.nodes - knobs.replays.min(knobs.nodes - 1) {
-        NodeSpec::replay(knobs.ring)
-    } else {
-        NodeSpec::peer()
+    let mut spec = NodeSpec {
+        role: role_of(number, knobs),
+        ring: knobs.ring,
+        ..NodeSpec::peer()
     };
     if is_liar {
         let first = usize::try_from(knobs.lie).expect("few lies");
-        let lie = ALL_LIES[(first + index) % DRAWN_LIES];
-        spec = spec.lying(lie);
+        spec.lie = Lie::random_pool().cycle().nth(first + index);
     }
     spec.rule = match knobs.rule {
         1 => Rule::FirstTrusted,
@@ -158,14 +153,11 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
         _ => Rule::StorageFirst,
     };
     spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
-    for other in trusted_by(number, knobs) {
-        let role = if other < knobs.archives || other >= knobs.nodes {
-            Role::Archive
-        } else if other >= knobs.nodes - knobs.replays.min(knobs.nodes - 1) {
-            Role::Replay
-        } else {
-            Role::Peer
-        };
+    for other in 0..knobs.nodes + knobs.liars {
+        let role = role_of(other, knobs);
+        if other == number || role == Role::Peer && knobs.mutual == 0 {
+            continue;
+        }
         let rank = 50 + u16::try_from(dice.below(100)).expect("small");
         let other = usize::try_from(other).expect("few nodes");
         spec = spec.trusting(other, rank, role);
@@ -175,17 +167,6 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
     let skew = i64::try_from(dice.range(0, 2_000 * knobs.wall_skew_s)).expect("small");
     spec.wall_off_ms = skew - i64::try_from(1_000 * knobs.wall_skew_s).expect("small");
     spec
-}
-
-/// A node trusts all archives, rings and liars, and with `mutual` everyone.
-fn trusted_by(index: u64, knobs: &Knobs) -> Vec<u64> {
-    let first_ring = knobs.nodes - knobs.replays.min(knobs.nodes - 1);
-    let all = 0..knobs.nodes + knobs.liars;
-    all.filter(|other| {
-        let serves = *other < knobs.archives || *other >= first_ring;
-        *other != index && (serves || knobs.mutual == 1)
-    })
-    .collect()
 }
 
 fn suffer(world: &mut World) {
@@ -217,10 +198,8 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         world.run_for(500 * MS);
     }
     world.run_for(2 * SEC);
-    for node in core {
-        if world.knobs.final_lag == 1 && *node + 1 == core.len() {
-            world.tell_lagged(*node);
-        }
+    if world.knobs.final_lag == 1 {
+        world.tell_lagged(core.len() - 1);
     }
     let topics = world.topics.len();
     let cores: Vec<Core> = (0..topics)
@@ -239,10 +218,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
             break;
         };
         if world.now() - start > CONVERGED_WITHIN {
-            let now = world.now();
-            world
-                .checks
-                .fail(now, format!("not converged in time: {what}"));
+            world.fail(format!("not converged in time: {what}"));
             return;
         }
         world.run_for(500 * MS);
@@ -251,11 +227,9 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     // The last commands may still be waiting for the disk.
     world.run_while(2 * SEC, |world| world.is_answering(core));
     if let Some(what) = world.shows_unlike(core) {
-        let now = world.now();
-        world.checks.fail(now, what);
+        world.fail(what);
     }
     if let Some(what) = cores.iter().find_map(|core| world.loose_ends(core)) {
-        let now = world.now();
-        world.checks.fail(now, what);
+        world.fail(what);
     }
 }

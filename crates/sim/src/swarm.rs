@@ -1,7 +1,10 @@
 //! The parameters of a run, drawn from its seed. Most runs enable only a few kinds of fault, so
 //! that one kind cannot mask another (swarm testing).
 
-use crate::dice::{Dice, Purpose};
+use crate::{
+    dice::{Dice, Purpose},
+    liar::Lie,
+};
 
 const NODES_MAX: u64 = 40;
 
@@ -152,19 +155,8 @@ impl Knobs {
         draw_network(&mut knobs, &mut dice);
         draw_faults(&mut knobs, &mut dice);
         draw_hostile(&mut knobs, &mut dice);
-        draw_majority(&mut knobs, &mut dice);
         draw_crowd(&mut knobs, &mut dice);
-        // Drawn last, so that seeds keep what they drew before there was an index.
-        knobs.relays = u64::from(dice.chance(20));
-        // Draws of its own: the other parameters of a seed stay as they were.
-        let mut dice = Dice::new(seed, Purpose::Granting);
-        if dice.chance(15) {
-            knobs.granted = 1;
-            knobs.outsiders = u64::from(dice.chance(60));
-            // The relay oracle does not model revoked entries.
-            knobs.relays = 0;
-        }
-        draw_losses(&mut knobs, &mut Dice::new(seed, Purpose::Loss));
+        draw_losses(&mut knobs, &mut dice);
         knobs
     }
 }
@@ -186,6 +178,17 @@ fn draw_shape(knobs: &mut Knobs, dice: &mut Dice) {
     knobs.burst = *dice.pick(&[1, 1, 2, 5, 12]);
     knobs.backlog = *dice.pick(&[0, 0, 0, 10, 50, 120]);
     knobs.rule = u64::from(dice.chance(25));
+    // Rings can disagree permanently on a hostile author's tips, which would block a majority.
+    if knobs.replays == 0 && dice.chance(8) {
+        knobs.rule = 2;
+    }
+    // Never both: the relay oracle does not model revoked entries.
+    if dice.chance(15) {
+        knobs.granted = 1;
+        knobs.outsiders = u64::from(dice.chance(60));
+    } else {
+        knobs.relays = u64::from(dice.chance(20));
+    }
     knobs.mutual = u64::from(dice.chance(40));
     knobs.fault_s = dice.range(5, 40);
 }
@@ -236,20 +239,13 @@ fn draw_faults(knobs: &mut Knobs, dice: &mut Dice) {
 fn draw_hostile(knobs: &mut Knobs, dice: &mut Dice) {
     if dice.chance(45) {
         knobs.liars = dice.range(1, (knobs.nodes / 3).max(2));
-        knobs.lie = dice.below(crate::liar::DRAWN_LIES as u64);
+        knobs.lie = dice.below(Lie::random_pool().count() as u64);
     }
     let mut some = |percent| u64::from(dice.chance(percent));
     knobs.forkers = some(15);
     knobs.bad_signers = some(12);
     knobs.inventors = some(12);
     knobs.futurists = some(15);
-}
-
-/// Not with rings: they can disagree permanently on a hostile author's tips.
-fn draw_majority(knobs: &mut Knobs, dice: &mut Dice) {
-    if knobs.replays == 0 && dice.chance(8) {
-        knobs.rule = 2;
-    }
 }
 
 /// Archives that never synced, go offline, lose their disk or restore a backup.

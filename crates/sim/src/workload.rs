@@ -27,14 +27,18 @@ pub enum Action {
         author: usize,
         to: NodeIndex,
     },
-    Start { node: NodeIndex },
+    Start {
+        node: NodeIndex,
+    },
     Crash {
         node: NodeIndex,
         /// Whether the disk is lost.
         wipe: bool,
         span: Time,
     },
-    BackUp { node: NodeIndex },
+    BackUp {
+        node: NodeIndex,
+    },
     /// Stops gracefully and restarts from the last backup.
     Restore {
         node: NodeIndex,
@@ -51,7 +55,10 @@ pub enum Action {
         to: NodeIndex,
         span: Time,
     },
-    Heal { from: NodeIndex, to: NodeIndex },
+    Heal {
+        from: NodeIndex,
+        to: NodeIndex,
+    },
     /// Stalls a link, then delivers its backlog.
     Clog {
         from: NodeIndex,
@@ -63,9 +70,17 @@ pub enum Action {
         other: NodeIndex,
     },
     /// Drops a node's gossip, then sends it a lag notice.
-    Lag { node: NodeIndex, span: Time },
-    LagOver { node: NodeIndex },
-    DiskFull { node: NodeIndex, span: Time },
+    Lag {
+        node: NodeIndex,
+        span: Time,
+    },
+    LagOver {
+        node: NodeIndex,
+    },
+    DiskFull {
+        node: NodeIndex,
+        span: Time,
+    },
     WallJump {
         node: NodeIndex,
         by_ms: i64,
@@ -98,68 +113,43 @@ pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)>
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
     let end = knobs.fault_s * SEC;
-    let mut plan = Vec::new();
-    let span = |dice: &mut Dice| dice.range(50, 12_000) * MS;
-    for at in 0..knobs.crashes {
-        let (node, wipe) = (dice.index(honest), at < knobs.wipes);
-        let action = Action::Crash {
-            node,
-            wipe,
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    for _ in 0..knobs.churns {
-        let action = Action::Stop {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    plan.extend(plan_losses(knobs, dice));
+    let mut plan = plan_losses(knobs, dice);
     for _ in 0..knobs.partitions {
         plan.extend(partition(all, end, knobs.asymmetric == 1, dice));
     }
-    let pairs = |dice: &mut Dice| (dice.index(all), dice.index(all));
     for _ in 0..knobs.clogs {
-        let (from, to) = pairs(dice);
-        let action = Action::Clog {
-            from,
-            to,
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
+        let (from, to, span) = (dice.index(all), dice.index(all), duration(dice));
+        plan.push((dice.below(end), Action::Clog { from, to, span }));
     }
     for _ in 0..knobs.breaks {
-        let (one, other) = pairs(dice);
+        let (one, other) = (dice.index(all), dice.index(all));
         plan.push((dice.below(end), Action::Snap { one, other }));
     }
-    for _ in 0..knobs.lags {
-        let action = Action::Lag {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    for _ in 0..knobs.disk_full {
-        let action = Action::DiskFull {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
     for _ in 0..knobs.wall_jumps {
-        let far = i64::try_from(*dice.pick(&[500, 90_000, 86_400_000_u64])).expect("small");
-        let by_ms = if dice.chance(50) { far } else { -far };
-        plan.push((
-            dice.below(end),
-            Action::WallJump {
-                node: dice.index(honest),
-                by_ms,
-            },
-        ));
+        let node = dice.index(honest);
+        let by_ms = dice.pick(&[500, 90_000, 86_400_000]) * dice.pick(&[1, -1]);
+        plan.push((dice.below(end), Action::WallJump { node, by_ms }));
     }
+    let mut inject = |count, fault: &dyn Fn(NodeIndex, Time) -> Action| {
+        for _ in 0..count {
+            plan.push((dice.below(end), fault(dice.index(honest), duration(dice))));
+        }
+    };
+    let wipes = knobs.wipes.min(knobs.crashes);
+    for (count, wipe) in [(wipes, true), (knobs.crashes - wipes, false)] {
+        inject(count, &|node, span| Action::Crash { node, wipe, span });
+    }
+    inject(knobs.churns, &|node, span| Action::Stop { node, span });
+    inject(knobs.lags, &|node, span| Action::Lag { node, span });
+    inject(knobs.disk_full, &|node, span| Action::DiskFull {
+        node,
+        span,
+    });
     plan
+}
+
+fn duration(dice: &mut Dice) -> Time {
+    dice.range(50, 12_000) * MS
 }
 
 /// Long archive outages, starting with the owner, and restores from backups.
@@ -175,7 +165,7 @@ fn plan_losses(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
         let node = dice.index(usize::try_from(knobs.nodes).expect("few nodes"));
         let at = dice.below(end / 2);
         plan.push((at, Action::BackUp { node }));
-        let span = dice.range(50, 12_000) * MS;
+        let span = duration(dice);
         plan.push((dice.range(at, end), Action::Restore { node, span }));
     }
     plan

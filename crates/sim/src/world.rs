@@ -2,9 +2,14 @@
 //!
 //! Each event and its immediate effects finish before the next, so the seed determines the run.
 
+macro_rules! trace {
+    ($world:ident, $node:expr, $($format:tt)*) => {
+        $world.trace.note($world.now, $node, format_args!($($format)*))
+    };
+}
+
 mod carry;
 mod disk;
-mod engine;
 mod fault;
 mod life;
 mod link;
@@ -19,24 +24,52 @@ mod wire;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use osier_core::{EntryHash, Ticket, TopicId, TopicSecret, Writing};
-use osier_engine::{Input, SessionKey};
-use osier_proto::FailureReason;
+use osier_core::{Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
+use osier_engine::{Input, OpenSession, SessionKey};
 
 use crate::{
     author::Author,
     check::{Checks, Violation},
     clock::Time,
     dice::{Dice, Purpose},
-    disk::Temper,
-    event::{Event, NodeIndex, Queue},
+    disk::{Outcomes, Temper},
+    event::{Life, NodeIndex, Queue},
     gossip::{Overlay, Rumour},
     network::Network,
     node::{Node, NodeSpec},
     relay::Events,
     swarm::Knobs,
     trace::{Trace, TraceMode},
+    workload::Action,
 };
+
+#[derive(Debug)]
+enum Event {
+    /// Discarded if the node has stopped or restarted since it was scheduled.
+    Node(NodeIndex, Life, NodeEvent),
+    /// Data is due at one end of a stream.
+    Arrive {
+        stream: u64,
+        end: usize,
+    },
+    IdleOut {
+        connection: u64,
+    },
+    PartWays(TopicId, NodeIndex, NodeIndex),
+    Act(Action),
+}
+
+#[derive(Debug)]
+enum NodeEvent {
+    Wake,
+    SessionWake(SessionKey),
+    Dial { open: Box<OpenSession>, tries: u32 },
+    DiskDone,
+    DiskReport(Outcomes),
+    Gossip { from: NodeIndex, rumour: Rumour },
+    Meet { topic: TopicId, with: NodeIndex },
+    Lonely { topic: TopicId, wait: Time },
+}
 
 /// An immediate effect, processed before the next event.
 #[derive(Debug)]
@@ -44,8 +77,6 @@ pub(crate) enum Work {
     Tell(NodeIndex, Box<Input>),
     /// A session may be able to make progress.
     Drive(NodeIndex, SessionKey),
-    Durable(NodeIndex, SessionKey, u64, bool, Vec<EntryHash>),
-    Cancel(NodeIndex, SessionKey, FailureReason),
 }
 
 /// Events per node above which a run counts as a livelock.
@@ -67,7 +98,7 @@ pub struct World {
     pub(crate) knobs: Knobs,
     pub(crate) seed: u64,
     pub(crate) now: Time,
-    pub(crate) queue: Queue,
+    queue: Queue<Event>,
     pub(crate) work: VecDeque<Work>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) topics: Vec<Ticket>,
@@ -90,7 +121,7 @@ pub struct World {
     /// Whether the fault phase is over.
     pub(crate) calm: bool,
     pub(crate) next_command: u64,
-    events: u64,
+    pub(crate) events: u64,
 }
 
 impl World {
@@ -103,7 +134,7 @@ impl World {
             knobs,
             seed,
             now: 0,
-            queue: Queue::default(),
+            queue: Queue::new(),
             work: VecDeque::new(),
             nodes: Vec::new(),
             topics: Vec::new(),
@@ -135,7 +166,6 @@ impl World {
         let node = Node::new(index, spec, is_relay, &mut self.dice.node);
         self.checks.add_node(&node.spec);
         self.nodes.push(node);
-        self.network.add_node();
         self.tempers.push(Temper::default());
         self.gossip_deaf.push(false);
         index
@@ -146,9 +176,10 @@ impl World {
         let index = self.topics.len();
         let secret = TopicSecret::from_bytes(self.dice.node.bytes());
         let name = format!("topic {index}");
-        let (writing, owner) = match self.knobs.granted {
-            0 => (Writing::Open, self.nodes[0].id),
-            _ => (Writing::Granted, self.nodes[0].id),
+        let owner = self.node_id(0);
+        let writing = match self.knobs.granted {
+            0 => Writing::Open,
+            _ => Writing::Granted,
         };
         let mut ticket = Ticket::of(writing, owner, secret, &name).expect("a short name");
         for node in bootstrap {
@@ -166,7 +197,11 @@ impl World {
         self.topics[index].topic()
     }
 
-    pub(crate) fn index_of(&self, id: osier_core::NodeId) -> Option<NodeIndex> {
+    pub fn node_id(&self, index: NodeIndex) -> NodeId {
+        self.nodes[index].id
+    }
+
+    pub(crate) fn index_of(&self, id: NodeId) -> Option<NodeIndex> {
         self.nodes.iter().position(|node| node.id == id)
     }
 
@@ -176,14 +211,6 @@ impl World {
 
     pub fn violation(&self) -> Option<&Violation> {
         self.checks.violation()
-    }
-
-    pub fn digest(&self) -> (u64, [u8; 32]) {
-        self.trace.digest()
-    }
-
-    pub fn events(&self) -> u64 {
-        self.events
     }
 
     /// Runs until the given time or the first violation.
@@ -198,8 +225,7 @@ impl World {
             self.events += 1;
             let most = EVENTS_MAX * (self.nodes.len() as u64).max(NODES_MIN);
             if self.events > most {
-                self.checks
-                    .fail(self.now, format!("{most} events: the run spins"));
+                self.fail(format!("livelock: more than {most} events"));
             }
             self.happen(event);
             self.settle();
@@ -226,43 +252,46 @@ impl World {
         !goes_on(self)
     }
 
+    pub(crate) fn fail(&mut self, what: String) {
+        self.checks.fail(self.now, what);
+    }
+
+    /// Queues an input for a node's engine.
+    fn tell(&mut self, node: NodeIndex, input: Input) {
+        self.work.push_back(Work::Tell(node, Box::new(input)));
+    }
+
+    fn schedule(&mut self, at: Time, node: NodeIndex, event: NodeEvent) {
+        let life = self.nodes[node].life;
+        self.queue.put(at, Event::Node(node, life, event));
+    }
+
+    /// Whether a node is running and has not restarted since `life`.
+    fn lives(&self, node: NodeIndex, life: Life) -> bool {
+        self.is_up(node) && self.nodes[node].life == life
+    }
+
+    /// A node's monotonic clock.
+    fn instant(&self, node: NodeIndex) -> Instant {
+        self.nodes[node].clock.read(self.now).at
+    }
+
     fn happen(&mut self, event: Event) {
         match event {
-            Event::Wake { node, life } => self.wake(node, life),
-            Event::SessionWake { node, life, key } => self.session_wake(node, life, key),
+            Event::Node(node, life, _) if !self.lives(node, life) => {}
+            Event::Node(node, _, event) => match event {
+                NodeEvent::Wake => self.wake(node),
+                NodeEvent::SessionWake(key) => self.session_wake(node, key),
+                NodeEvent::Dial { open, tries } => self.dialed(node, open, tries),
+                NodeEvent::DiskDone => self.disk_done(node),
+                NodeEvent::DiskReport(results) => self.reported(node, results),
+                NodeEvent::Gossip { from, rumour } => self.hop(from, node, &rumour),
+                NodeEvent::Meet { topic, with } => self.meet(node, topic, with),
+                NodeEvent::Lonely { topic, wait } => self.lonely(node, topic, wait),
+            },
             Event::Arrive { stream, end } => self.arrive(stream, end),
-            Event::Dialed {
-                node,
-                life,
-                open,
-                tries,
-            } => self.dialed(node, life, open, tries),
             Event::IdleOut { connection } => self.idle_out(connection),
-            Event::DiskDone { node, life } => self.disk_done(node, life),
-            Event::Reported {
-                node,
-                life,
-                results,
-            } => self.reported(node, life, results),
-            Event::Hop {
-                from,
-                to,
-                life,
-                rumour,
-            } => self.hop(from, to, life, &rumour),
-            Event::Meet {
-                node,
-                life,
-                topic,
-                with,
-            } => self.meet(node, life, topic, with),
-            Event::Lonely {
-                node,
-                life,
-                topic,
-                wait,
-            } => self.lonely(node, life, topic, wait),
-            Event::PartWays { topic, one, other } => self.part_ways(topic, one, other),
+            Event::PartWays(topic, one, other) => self.part_ways(topic, one, other),
             Event::Act(action) => self.act(&action),
         }
     }
@@ -272,14 +301,10 @@ impl World {
         let mut steps = 0_u32;
         while let Some(work) = self.work.pop_front() {
             steps += 1;
-            assert!(steps < 1_000_000, "work that sets off itself for ever");
+            assert!(steps < 1_000_000, "livelock within one event");
             match work {
-                Work::Tell(node, input) => self.tell(node, *input),
+                Work::Tell(node, input) => self.feed_engine(node, *input),
                 Work::Drive(node, key) => self.drive(node, key),
-                Work::Durable(node, key, batch, ok, withheld) => {
-                    self.session_durable(node, key, batch, ok, withheld);
-                }
-                Work::Cancel(node, key, reason) => self.cancel(node, key, reason),
             }
         }
     }

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
+use strum::IntoEnumIterator;
+
 /// Row, scenario (file of `tests/scenarios`, test), short test (file of `crates`, test).
 type Row = (
     &'static str,
@@ -404,8 +406,7 @@ fn every_lie_is_told_in_a_scenario() {
         let path = file.expect("it can be listed").path();
         all += &fs::read_to_string(path).expect("it can be read");
     }
-    let untold = osier_sim::ALL_LIES.into_iter();
-    let untold: Vec<_> = untold
+    let untold: Vec<_> = osier_sim::Lie::iter()
         .filter(|lie| !all.contains(&format!("Lie::{lie:?}")))
         .collect();
     assert_eq!(untold, []);

@@ -1,9 +1,9 @@
 //! P1: an empty client syncs, verifies and stores an archive's history over loopback.
 
 use std::{
-    io::{BufRead, BufReader, Read, Write},
+    io::Write,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     time::{Duration, Instant},
 };
 
@@ -13,8 +13,9 @@ use tokio::runtime::Runtime;
 
 use super::put;
 use crate::{
-    dataset::{BATCH, Writer, secret, ticket},
-    limits, process,
+    dataset::{Writer, secret, ticket},
+    limits,
+    process::{self, Server},
     report::{Must, Report},
 };
 
@@ -37,56 +38,25 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let rule_v = limits::rule_v(&sample[0]);
     drop(sample);
 
-    let provider = Provider::start(&archive)?;
-    let cpu = process::cpu_time();
+    let provider = serve(&archive)?;
+    let pid = std::process::id();
+    let before = process::cpu_time(pid);
     let joined = Runtime::new()?.block_on(join(&folder.path().join("client"), &provider, size))?;
-    let cpu = (process::cpu_time().saturating_sub(cpu)).as_secs_f64() * 1e6 / size as f64;
+    let cpu = process::cpu_time(pid).saturating_sub(before).as_secs_f64() * 1e6 / size as f64;
     let rate = size as f64 / joined.total.as_secs_f64();
-    report.figure("P1", size, "cold join", (rate, "entries/s"), Must::BeShown);
-    report.figure(
-        "P1",
-        size,
-        "of plain redb rows",
-        (rate / plain, "x"),
-        Must::AtLeast(0.6),
-    );
-    report.figure(
-        "P1",
-        size,
-        "of strict verification",
-        (rate / strict, "x"),
-        Must::AtLeast(1.0),
-    );
-    report.figure(
-        "P1",
-        size,
-        "of rule V on one core",
-        (rate / rule_v, "x"),
-        Must::BeShown,
-    );
-    report.figure(
-        "P1",
-        size,
-        "client CPU an entry",
-        (cpu, "us"),
-        Must::BeShown,
-    );
+    report.add(size, "cold join", rate, "entries/s");
+    report
+        .add(size, "of plain redb rows", rate / plain, "x")
+        .require(Must::AtLeast(0.6));
+    report
+        .add(size, "of strict verification", rate / strict, "x")
+        .require(Must::AtLeast(1.0));
+    report.add(size, "of rule V on one core", rate / rule_v, "x");
+    report.add(size, "client CPU an entry", cpu, "us");
     let resident = process::resident_bytes() as f64 / f64::from(1 << 20);
-    report.figure(
-        "P1",
-        size,
-        "client resident at the end",
-        (resident, "MiB"),
-        Must::BeShown,
-    );
-    let word = joined.word.as_secs_f64() * 1e3;
-    report.figure(
-        "P1",
-        size,
-        "last entry shown to the word",
-        (word, "ms"),
-        Must::BeShown,
-    );
+    report.add(size, "client resident at the end", resident, "MiB");
+    let latency = joined.latency.as_secs_f64() * 1e3;
+    report.add(size, "last entry shown to the word", latency, "ms");
     Ok(())
 }
 
@@ -98,10 +68,7 @@ fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_c
     let store = store_in(&home)?;
     let mut writer = Writer::new(AUTHORS);
     let mut sample = Vec::new();
-    let mut at = 0;
-    while at < size {
-        let batch = writer.batch(usize::try_from((size - at).min(BATCH as u64))?);
-        at += batch.len() as u64;
+    for batch in writer.batches(size) {
         if sample.len() < 20 {
             sample.push(batch.clone());
         }
@@ -112,10 +79,7 @@ fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_c
 
 /// Gives the archive the topic owner's key.
 fn write_key(home: &Home) -> Result<()> {
-    let digits = secret(0)
-        .to_bytes()
-        .map(|byte| format!("{byte:02x}"))
-        .concat();
+    let digits = data_encoding::HEXLOWER.encode(&secret(0).to_bytes());
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create_new(true);
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
@@ -134,11 +98,11 @@ pub(super) struct Joined {
     /// From the join to `HistorySynced`.
     pub(super) total: Duration,
     /// From the last entry to `HistorySynced`.
-    pub(super) word: Duration,
+    pub(super) latency: Duration,
 }
 
 /// Joins from an empty folder and follows the stream as an application would.
-pub(super) async fn join(folder: &Path, provider: &Provider, size: u64) -> Result<Joined> {
+pub(super) async fn join(folder: &Path, provider: &Server, size: u64) -> Result<Joined> {
     let node = Osier::builder().data_dir(folder).mdns(false).open().await?;
     let at = ticket().with_address(secret(0).node_id(), &provider.address);
     let begun = Instant::now();
@@ -161,50 +125,11 @@ pub(super) async fn join(folder: &Path, provider: &Provider, size: u64) -> Resul
             Event::Sync(_) => {}
         }
     };
-    let (total, word) = (begun.elapsed(), last.elapsed());
+    let (total, latency) = (begun.elapsed(), last.elapsed());
     ensure!(synced.coverage.is_complete(), "the archive is complete");
-    ensure!(
-        entries == size,
-        "{entries} of {size} entries came before the word"
-    );
+    ensure!(entries == size, "{entries} of {size} entries arrived");
     node.shutdown().await;
-    Ok(Joined { total, word })
-}
-
-pub(super) struct Provider {
-    child: Child,
-    pub(super) address: String,
-}
-
-impl Provider {
-    pub(super) fn start(folder: &Path) -> Result<Self> {
-        let mut child = Command::new(std::env::current_exe()?)
-            .arg("--child")
-            .arg(folder)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .context("the archive's process does not start")?;
-        let stdout = child.stdout.take().context("its output is piped")?;
-        let mut address = String::new();
-        BufReader::new(stdout).read_line(&mut address)?;
-        ensure!(
-            !address.trim().is_empty(),
-            "the archive's process says where it listens"
-        );
-        Ok(Self {
-            child,
-            address: address.trim().to_owned(),
-        })
-    }
-}
-
-impl Drop for Provider {
-    fn drop(&mut self) {
-        // Ours to end; a failure means that it has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
+    Ok(Joined { total, latency })
 }
 
 /// Serves the archive until standard input closes.
@@ -219,16 +144,18 @@ pub(crate) fn child(folder: &str) -> Result<()> {
         let address = addresses
             .first()
             .context("a node that listens has an address")?;
-        let mut out = std::io::stdout();
-        writeln!(out, "{address}")?;
-        out.flush()?;
-        tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await??;
+        process::announce_and_wait(&address.to_string()).await?;
         node.shutdown().await;
         Ok(())
     })
 }
 
-pub(super) fn archive(folder: &Path, size: u64) -> Result<Provider> {
+pub(super) fn archive(folder: &Path, size: u64) -> Result<Server> {
     fill(folder, size)?;
-    Provider::start(folder)
+    serve(folder)
+}
+
+fn serve(folder: &Path) -> Result<Server> {
+    let bench = std::env::current_exe()?;
+    Server::start(Command::new(bench).arg("--child").arg(folder))
 }

@@ -6,8 +6,7 @@ use osier_proto::View;
 use super::{put, store};
 use crate::{
     dataset::{BATCH, Writer, ticket},
-    pair,
-    process::resident_bytes,
+    pair, process,
     report::{Must, Report},
 };
 
@@ -28,100 +27,60 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let mut writer = Writer::new(AUTHORS);
     // The gaps are evenly spread and alternate between the sides.
     let each = size / (2 * MISSING);
-    let mut at = 0;
-    while at < size {
-        let count = usize::try_from((size - at).min(BATCH as u64))?;
-        let batch = writer.batch(count);
-        let lacks = |side: u64| {
-            let begin = at;
-            batch
-                .iter()
-                .zip(begin..)
-                .filter(|(_, n)| n % (2 * each) != side * each)
-                .map(|(entry, _)| entry.clone())
-                .collect::<Vec<_>>()
-        };
-        put(&ours, lacks(0))?;
-        put(&theirs, lacks(1))?;
-        at += count as u64;
+    for (batch, first) in writer.batches(size).zip((0..).step_by(BATCH)) {
+        for (store, gap) in [(&ours, 0), (&theirs, each)] {
+            let kept = (first..)
+                .zip(&batch)
+                .filter(|(n, _): &(u64, _)| n % (2 * each) != gap);
+            put(store, kept.map(|(_, entry)| entry.clone()).collect())?;
+        }
     }
-    let before = resident_bytes();
+    let before = process::resident_bytes();
     let cost = pair::session(&ours, &theirs, None)?;
-    let grown = resident_bytes().saturating_sub(before);
+    let grown = process::resident_bytes().saturating_sub(before);
     let topic = ticket().topic();
-    let (mine, other) = (
-        ours.snapshot(topic)?.summary(),
-        theirs.snapshot(topic)?.summary(),
-    );
-    ensure!(
-        cost.received == MISSING,
-        "received {} of {MISSING}",
-        cost.received
-    );
-    ensure!(
-        mine.set.count() == size,
-        "the client holds {} of {size}",
-        mine.set.count()
-    );
-    ensure!(other.set.count() <= size, "nothing is made up");
+    let held = ours.snapshot(topic)?.summary().set.count();
+    let served = theirs.snapshot(topic)?.summary().set.count();
+    let received = cost.received;
+    ensure!(received == MISSING, "received {received} of {MISSING}");
+    ensure!(held == size, "the client holds {held} of {size}");
+    ensure!(served <= size, "the provider holds {served} of {size}");
 
     let overhead = cost.bytes - cost.entry_bytes;
     let round_trips = f64::from(cost.round_trips);
-    report.figure(
-        "P2",
-        size,
-        "round trips to the verdict",
-        (round_trips, ""),
-        Must::AtMost(5.0),
-    );
-    let must = if size <= 1_000_000 {
-        Must::AtMost(20.0)
-    } else {
-        Must::BeShown
-    };
-    report.figure(
-        "P2",
-        size,
-        "KB beside entries, both ways",
-        (overhead as f64 / 1e3, "KB"),
-        must,
-    );
+    report
+        .add(size, "round trips to the verdict", round_trips, "")
+        .require(Must::AtMost(5.0));
+    let must = (size <= 1_000_000).then_some(Must::AtMost(20.0));
+    report
+        .add(
+            size,
+            "KB beside entries, both ways",
+            overhead as f64 / 1e3,
+            "KB",
+        )
+        .require(must);
     for (who, spent) in [("client", cost.client), ("provider", cost.provider)] {
         let ms = spent.as_secs_f64() * 1e3;
-        report.figure(
-            "P2",
-            size,
-            format!("{who}'s machine, first"),
-            (ms, "ms"),
-            Must::BeShown,
-        );
+        report.add(size, format!("{who}'s machine, first"), ms, "ms");
     }
     let mib = grown as f64 / f64::from(1 << 20);
-    report.figure(
-        "P2",
-        size,
-        "memory grown by the session",
-        (mib, "MiB"),
-        Must::AtMost(200.0),
-    );
+    report
+        .add(size, "memory grown by the session", mib, "MiB")
+        .require(Must::AtMost(200.0));
 
     let again = pair::session(&ours, &theirs, None)?;
     for (who, spent) in [("client", again.client), ("provider", again.provider)] {
         let ms = spent.as_secs_f64() * 1e3;
-        report.figure(
-            "P2",
-            size,
-            format!("{who}'s machine, equal and warm"),
-            (ms, "ms"),
-            Must::BeShown,
-        );
+        report.add(size, format!("{who}'s machine, equal and warm"), ms, "ms");
     }
-    report.figure(
-        "P2",
-        size,
-        "round trips when equal",
-        (f64::from(again.round_trips), ""),
-        Must::AtMost(1.0),
-    );
+    report
+        .add(
+            size,
+            "round trips when equal",
+            f64::from(again.round_trips),
+            "",
+        )
+        .require(Must::AtMost(1.0));
     Ok(())
 }

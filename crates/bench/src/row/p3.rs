@@ -5,7 +5,7 @@ use osier_proto::Mode;
 
 use super::{put, store};
 use crate::{
-    dataset::{BATCH, Writer, secret, ticket},
+    dataset::{Writer, secret, ticket},
     pair,
     report::{Must, Report},
 };
@@ -17,11 +17,8 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let folder = tempfile::tempdir()?;
         let (client, provider) = (store(folder.path(), 1)?, store(folder.path(), 2)?);
         let mut writer = Writer::new(1_000);
-        let mut at = 0;
-        while at < size {
-            let count = usize::try_from((size - at).min(BATCH as u64))?;
-            put(&provider, writer.batch(count))?;
-            at += count as u64;
+        for batch in writer.batches(size) {
+            put(&provider, batch)?;
         }
         // The first join leaves the token.
         pair::session(&client, &provider, None)?;
@@ -57,27 +54,13 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
 fn show(size: u64, lacks: u64, cost: &pair::Cost, report: &mut Report) {
     let what = |text: &str| format!("k = {lacks}: {text}");
     let trips = f64::from(cost.round_trips);
-    report.figure(
-        "P3",
-        size,
-        what("round trips"),
-        (trips, ""),
-        Must::AtMost(1.0),
-    );
+    report
+        .add(size, what("round trips"), trips, "")
+        .require(Must::AtMost(1.0));
     let overhead = (cost.bytes - cost.entry_bytes) as f64;
-    report.figure(
-        "P3",
-        size,
-        what("bytes beside entries"),
-        (overhead, "B"),
-        Must::AtMost(1024.0),
-    );
+    report
+        .add(size, what("bytes beside entries"), overhead, "B")
+        .require(Must::AtMost(1024.0));
     let ms = cost.provider.as_secs_f64() * 1e3;
-    report.figure(
-        "P3",
-        size,
-        what("provider's machine"),
-        (ms, "ms"),
-        Must::BeShown,
-    );
+    report.add(size, what("provider's machine"), ms, "ms");
 }

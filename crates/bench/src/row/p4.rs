@@ -3,7 +3,10 @@
 use anyhow::Result;
 use tokio::runtime::Runtime;
 
-use super::p1::{archive, join};
+use super::{
+    median,
+    p1::{archive, join},
+};
 use crate::report::{Must, Report};
 
 const ROUNDS: usize = 9;
@@ -13,27 +16,18 @@ pub(super) fn run(report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let provider = archive(&folder.path().join("archive"), SIZE)?;
     let runtime = Runtime::new()?;
-    let mut words = Vec::new();
+    let mut latencies = Vec::new();
     let mut totals = Vec::new();
     for round in 0..ROUNDS {
         let client = folder.path().join(format!("client-{round}"));
         let joined = runtime.block_on(join(&client, &provider, SIZE))?;
-        words.push(joined.word.as_secs_f64() * 1e3);
+        latencies.push(joined.latency.as_secs_f64() * 1e3);
         totals.push(joined.total.as_secs_f64() * 1e3);
     }
-    let (word, total) = (median(words), median(totals));
-    report.figure(
-        "P4",
-        SIZE,
-        "last entry shown to the word",
-        (word, "ms"),
-        Must::AtMost(6.0),
-    );
-    report.figure("P4", SIZE, "join to the word", (total, "ms"), Must::BeShown);
+    let (latency, total) = (median(latencies), median(totals));
+    report
+        .add(SIZE, "last entry shown to the word", latency, "ms")
+        .require(Must::AtMost(6.0));
+    report.add(SIZE, "join to the word", total, "ms");
     Ok(())
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

@@ -7,7 +7,7 @@ use osier_proto::View;
 
 use super::{put, store};
 use crate::{
-    dataset::{BATCH, Writer, ticket},
+    dataset::{Writer, ticket},
     limits,
     report::{Must, Report},
 };
@@ -20,12 +20,9 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let store = store(folder.path(), 1)?;
         let mut writer = Writer::new(1_000);
         let mut spent = 0.0;
-        let mut at = 0;
         // The baseline inserts the first batches of the same entries.
         let mut sample = Vec::new();
-        while at < size {
-            let batch = writer.batch(usize::try_from((size - at).min(BATCH as u64))?);
-            at += batch.len() as u64;
+        for batch in writer.batches(size) {
             if sample.len() < 10 {
                 sample.push(batch.clone());
             }
@@ -35,20 +32,10 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         }
         let ours = size as f64 / spent;
         let plain = limits::redb_rows(folder.path(), &sample)?;
-        report.figure(
-            "P5",
-            size,
-            "insert into the whole store",
-            (ours, "entries/s"),
-            Must::BeShown,
-        );
-        report.figure(
-            "P5",
-            size,
-            "of plain redb rows",
-            (ours / plain, "x"),
-            Must::AtLeast(0.7),
-        );
+        report.add(size, "insert into the whole store", ours, "entries/s");
+        report
+            .add(size, "of plain redb rows", ours / plain, "x")
+            .require(Must::AtLeast(0.7));
         fingerprints(&store, size, report)?;
     }
     Ok(())
@@ -65,13 +52,7 @@ fn fingerprints(store: &osier_store::Store, size: u64, report: &mut Report) -> R
         "the index counts {} of {size}",
         whole.count
     );
-    report.figure(
-        "P5",
-        size,
-        "snapshot and first fingerprint",
-        (first, "ms"),
-        Must::BeShown,
-    );
+    report.add(size, "snapshot and first fingerprint", first, "ms");
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;
     let mut random = |below: u64| {
         state ^= state << 13;
@@ -90,12 +71,8 @@ fn fingerprints(store: &osier_store::Store, size: u64, report: &mut Report) -> R
         );
     }
     let each = begun.elapsed().as_secs_f64() * 1e6 / SPANS as f64;
-    report.figure(
-        "P5",
-        size,
-        "fingerprint of a random span",
-        (each, "us"),
-        Must::AtMost(200.0),
-    );
+    report
+        .add(size, "fingerprint of a random span", each, "us")
+        .require(Must::AtMost(200.0));
     Ok(())
 }

@@ -8,7 +8,7 @@ use osier_store::Store;
 
 use super::{put, store};
 use crate::{
-    dataset::{BATCH, Writer, ticket},
+    dataset::{Writer, ticket},
     report::{Must, Report},
 };
 
@@ -18,10 +18,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let made = store(folder.path(), 1)?;
         let path = made.path().to_owned();
         let mut writer = Writer::new(1_000);
-        let mut at = 0;
-        while at < size {
-            let batch = writer.batch(usize::try_from((size - at).min(BATCH as u64))?);
-            at += batch.len() as u64;
+        for batch in writer.batches(size) {
             put(&made, batch)?;
         }
         // A copy of the file while it is open is what a kill leaves behind.
@@ -35,13 +32,9 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         let summary = view.summary();
         let ms = begun.elapsed().as_secs_f64() * 1e3;
         anyhow::ensure!(summary.set.count() == size, "everything durable is there");
-        report.figure(
-            "P7",
-            size,
-            "open after a kill, and a summary",
-            (ms, "ms"),
-            Must::AtMost(50.0),
-        );
+        report
+            .add(size, "open after a kill, and a summary", ms, "ms")
+            .require(Must::AtMost(50.0));
     }
     Ok(())
 }

@@ -20,8 +20,9 @@ pub(super) use self::{
     compare::compare,
     listen::{churn, fan_out, idle},
 };
+use super::median;
 use crate::{
-    relay::{AUTHORS, Peers, Target, notes},
+    relay::{AUTHORS, Client, Peers, Target, notes},
     report::{Must, Report},
 };
 
@@ -39,28 +40,22 @@ impl Race {
     }
 
     /// Reports Osier's advantage where higher is better.
-    fn rates(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
-        self.ratios(report, (row, size), what, |own, peer| own / peer);
+    fn rates(&self, report: &mut Report, size: u64, what: &str) {
+        self.ratios(report, size, what, |own, peer| own / peer);
     }
 
     /// Reports Osier's advantage where lower is better.
-    fn times(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
-        self.ratios(report, (row, size), what, |own, peer| peer / own);
+    fn times(&self, report: &mut Report, size: u64, what: &str) {
+        self.ratios(report, size, what, |own, peer| peer / own);
     }
 
-    fn ratios(
-        &self,
-        report: &mut Report,
-        (row, size): (&'static str, u64),
-        what: &str,
-        ratio: impl Fn(f64, f64) -> f64,
-    ) {
+    fn ratios(&self, report: &mut Report, size: u64, what: &str, ratio: impl Fn(f64, f64) -> f64) {
         let Some(((_, own), peers)) = self.0.split_first() else {
             return;
         };
         for (name, peer) in peers.iter().filter(|(_, peer)| *peer > 0.0 && *own > 0.0) {
             let what = format!("osier beside {name}: {what}");
-            report.figure(row, size, what, (ratio(*own, *peer), "x"), Must::BeShown);
+            report.add(size, what, ratio(*own, *peer), "x");
         }
     }
 }
@@ -78,16 +73,16 @@ pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resul
                 let rate = size as f64 / begun.elapsed().as_secs_f64();
                 let name = &target.name;
                 let what = format!("{name}: events taken, {connections} connections");
-                report.figure("B1", size, what, (rate, "events/s"), Must::BeShown);
+                report.add(size, what, rate, "events/s");
                 race.add(&target, rate);
                 if let Some(us) = spent(before, target.cpu(), size) {
                     let what = format!("{name}: CPU an event, {connections} connections");
                     let must = target.must(Must::AtMost(50.0));
-                    report.figure("B1", size, what, (us, "us"), must);
+                    report.add(size, what, us, "us").require(must);
                 }
             }
             let what = format!("events taken, {connections} connections");
-            race.rates(report, ("B1", size), &what);
+            race.rates(report, size, &what);
         }
     }
     Ok(())
@@ -105,17 +100,19 @@ pub(super) fn request(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resu
             let rate = 200.0 * PAGE as f64 / total;
             race.add(&target, rate);
             let what = format!("{name}: events of pages of 500, one connection");
-            report.figure("B2", size, what, (rate, "events/s"), Must::BeShown);
+            report.add(size, what, rate, "events/s");
             let what = format!("{name}: a page of 500, median");
             let must = target.must(Must::AtMost(1.0));
-            report.figure("B2", size, what, (median(times) * 1e3, "ms"), must);
+            report
+                .add(size, what, median(times) * 1e3, "ms")
+                .require(must);
             if let Some(us) = spent(before, target.cpu(), 200 * PAGE) {
                 let what = format!("{name}: CPU an event of a page");
                 let must = target.must(Must::AtMost(1.5));
-                report.figure("B2", size, what, (us, "us"), must);
+                report.add(size, what, us, "us").require(must);
             }
         }
-        race.rates(report, ("B2", size), "events of pages of 500");
+        race.rates(report, size, "events of pages of 500");
     }
     Ok(())
 }
@@ -137,9 +134,9 @@ pub(super) fn count(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result
                 let ms = median(times) * 1e3;
                 race.add(target, ms);
                 let what = format!("{}: count of {of}, median", target.name);
-                report.figure("B5", size, what, (ms, "ms"), Must::BeShown);
+                report.add(size, what, ms, "ms");
             }
-            race.times(report, ("B5", size), &format!("count of {of}"));
+            race.times(report, size, &format!("count of {of}"));
         }
     }
     Ok(())
@@ -171,7 +168,7 @@ async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Re
     let share = frames.len().div_ceil(connections);
     for part in frames.chunks(share) {
         let client = target.connect().await?;
-        tasks.spawn(publish_part(client.0, part.to_vec(), WINDOW));
+        tasks.spawn(publish_part(client, part.to_vec(), WINDOW));
     }
     while let Some(done) = tasks.join_next().await {
         done??;
@@ -179,14 +176,8 @@ async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Re
     Ok(())
 }
 
-async fn publish_part<S>(socket: S, frames: Vec<String>, window: usize) -> Result<()>
-where
-    S: futures_util::Stream<Item = Result<Message, tokio_tungstenite::tungstenite::Error>>
-        + futures_util::Sink<Message, Error = tokio_tungstenite::tungstenite::Error>
-        + Send
-        + 'static,
-{
-    let (mut sink, mut stream) = socket.split();
+async fn publish_part(client: Client, frames: Vec<String>, window: usize) -> Result<()> {
+    let (mut sink, mut stream) = client.0.split();
     let (room, count) = (Arc::new(Semaphore::new(window)), frames.len());
     let freed = Arc::clone(&room);
     let answers = tokio::spawn(async move {
@@ -255,9 +246,4 @@ async fn count_often(target: &Target, filter: &str, expected: u64) -> Result<Vec
         );
     }
     Ok(spent)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use iroh::endpoint::{Connection, RecvStream, SendStream};
-use osier_engine::{GrantSession, OpenSession};
-use osier_proto::{
-    ClientSession, CloseCode, Fault, Hello, Message, ProviderConfig, ProviderSession,
-};
+use osier_engine::{GrantSession, OpenSession, SessionDriver};
+use osier_proto::{CloseCode, Hello, Message};
 use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
@@ -15,7 +13,7 @@ use tokio::{
 use super::{
     Ask, Connections, Decision, Probation, binding, node_id,
     reporter::{SessionReporter, Side},
-    session::{Machine, Runner, SessionCommand, blocking},
+    session::{Runner, SessionCommand, blocking},
     stream::Wire,
 };
 use crate::{
@@ -55,16 +53,14 @@ async fn run_client(
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
     let config = open.into_config(net.me.node_id(), binding, Arc::clone(&net.source));
     let now = net.clock.at();
-    match blocking(|| ClientSession::new(config, now)) {
+    match blocking(|| SessionDriver::connect(config, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
-            Runner::new(Box::new(machine), wire, orders, reporter)
-                .run()
-                .await;
+            Runner::new(machine, wire, orders, reporter).run().await;
         }
         Err(error) => {
             wire.abort(CloseCode::Internal);
-            reporter.faulty(Fault::Local(error)).await;
+            reporter.faulty(error).await;
         }
     }
 }
@@ -156,24 +152,12 @@ async fn serve(
     mut wire: Wire,
     reporter: &SessionReporter,
 ) {
-    let config = ProviderConfig {
-        me: net.me.clone(),
-        client,
-        topic: grant.topic,
-        keys: grant.keys,
-        binding,
-        session: grant.session,
-        role: grant.role,
-        completeness: grant.completeness,
-        peers: grant.peers,
-        source: Arc::clone(&net.source),
-        seal: net.seal.clone(),
-    };
+    let source = Arc::clone(&net.source);
+    let config = grant.into_config(net.me.clone(), net.seal.clone(), client, binding, source);
     let now = net.clock.at();
-    match blocking(|| ProviderSession::accept(config, hello, now)) {
+    match blocking(|| SessionDriver::accept(config, hello, now)) {
         Ok(machine) => {
             net.counters.sessions_granted.one();
-            let machine: Machine = Box::new(machine);
             Runner::new(machine, wire, orders, reporter.clone())
                 .run()
                 .await;

@@ -41,25 +41,18 @@ impl SessionReporter {
         }
     }
 
-    async fn tell(&self, event: SessionEvent) {
-        if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
-            return;
-        }
-        let arrival = DriverEvent::Session {
-            key: self.key,
-            event,
-        };
-        // Fails only after the driver has stopped.
-        let _ = self.net.arrivals.send(arrival).await;
+    async fn send(&self, event: SessionEvent) {
+        self.send_next(&mut VecDeque::from([event])).await;
     }
 
     /// Sends the oldest event. Cancel-safe: it is dequeued only once the channel has room.
-    pub(super) async fn tell_next(&self, told: &mut VecDeque<SessionEvent>) {
+    pub(super) async fn send_next(&self, events: &mut VecDeque<SessionEvent>) {
         let Ok(permit) = self.net.arrivals.reserve().await else {
-            told.clear();
+            // The driver has stopped.
+            events.clear();
             return;
         };
-        let Some(event) = told.pop_front() else {
+        let Some(event) = events.pop_front() else {
             return;
         };
         if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
@@ -87,7 +80,7 @@ impl SessionReporter {
             },
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Lost),
         };
-        self.tell(end).await;
+        self.send(end).await;
     }
 
     /// Ends the session for a local reason.
@@ -96,7 +89,7 @@ impl SessionReporter {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Failed(reason)),
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Failed(reason)),
         };
-        self.tell(end).await;
+        self.send(end).await;
     }
 
     pub(crate) async fn faulty(&self, fault: Fault) {
@@ -104,7 +97,7 @@ impl SessionReporter {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Fault(fault)),
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Fault(fault)),
         };
-        self.tell(end).await;
+        self.send(end).await;
     }
 
     /// Runs a session's task and reports an end if the task did not.
@@ -113,7 +106,7 @@ impl SessionReporter {
             self.net.counters.sessions_crashed.one();
             tracing::error!(key = self.key.0, "a session's task failed: this is a bug");
         }
-        self.fail("the session ended without a word").await;
+        self.fail("the session ended unexpectedly").await;
     }
 }
 

@@ -4,57 +4,58 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{AuthorTips, Head, NodeId, OrderKey, StateHash, state_hash};
-use osier_proto::Source;
 
 use super::lost;
 use crate::{event::NodeIndex, world::World};
 
-/// Describes the first difference between `members`.
-pub(crate) fn differ(world: &World, members: &[NodeIndex], topic: usize) -> Option<String> {
-    let (first, rest) = members.split_first()?;
-    let id = world.topic(topic);
-    let (state, tips) = standing(world, *first, topic);
-    for node in rest {
-        let (their_state, their_tips) = standing(world, *node, topic);
-        if (their_state == state) != (their_tips == tips) {
-            return Some(format!(
-                "n{first} and n{node}: state hash and tips contradict"
-            ));
+impl World {
+    /// Describes the first difference between `members`.
+    pub fn disagreement(&self, members: &[NodeIndex], topic: usize) -> Option<String> {
+        let (first, rest) = members.split_first()?;
+        let id = self.topic(topic);
+        let (state, tips) = standing(self, *first, topic);
+        for node in rest {
+            let (their_state, their_tips) = standing(self, *node, topic);
+            if (their_state == state) != (their_tips == tips) {
+                return Some(format!(
+                    "n{first} and n{node}: state hash and tips contradict"
+                ));
+            }
+            let mut unlike = unlike(&tips, &their_tips);
+            // A ring may permanently keep a different branch of a forked chain.
+            let rings = [*first, *node].map(|n| self.checks.floor(n, id).is_some());
+            if rings.contains(&true) {
+                let both = [*first, *node];
+                unlike.retain(|author| {
+                    !self.is_hostile(author)
+                        && !lost::has_forked(self, both, topic, author)
+                        && !lost::is_gone(self, members, topic, author)
+                });
+            }
+            if !unlike.is_empty() {
+                let counts = [*first, *node].map(|n| self.checks.taken(n, id));
+                let tips = unlike.iter().map(|author| seqs(author, &tips, &their_tips));
+                return Some(format!(
+                    "n{first} and n{node} hold {counts:?} entries, and their states differ: {}",
+                    tips.collect::<Vec<_>>().join(", ")
+                ));
+            }
+            let floors = [*first, *node].map(|n| self.checks.floor(n, id).unwrap_or(OrderKey::MIN));
+            let floor = floors[0].max(floors[1]);
+            let above = |node| -> BTreeSet<_> {
+                let held = self.checks.held(node, id);
+                held.into_iter().filter(|(key, _)| *key >= floor).collect()
+            };
+            let (ours, theirs) = (above(*first), above(*node));
+            if ours != theirs {
+                let only = ours.symmetric_difference(&theirs).count();
+                return Some(format!(
+                    "n{first} and n{node} differ in {only} entries above both floors"
+                ));
+            }
         }
-        let mut unlike = unlike(&tips, &their_tips);
-        // A ring may permanently keep a different branch of a forked chain.
-        let rings = [*first, *node].map(|n| world.checks.floor(n, id).is_some());
-        if rings.contains(&true) {
-            let both = [*first, *node];
-            unlike.retain(|author| {
-                !world.is_hostile(author)
-                    && !lost::has_forked(world, both, topic, author)
-                    && !lost::is_gone(world, members, topic, author)
-            });
-        }
-        if !unlike.is_empty() {
-            let counts = [*first, *node].map(|n| world.checks.taken(n, id));
-            let tips = unlike.iter().map(|author| seqs(author, &tips, &their_tips));
-            return Some(format!(
-                "n{first} and n{node} hold {counts:?} entries, and their states differ: {}",
-                tips.collect::<Vec<_>>().join(", ")
-            ));
-        }
-        let floors = [*first, *node].map(|n| world.checks.floor(n, id).unwrap_or(OrderKey::MIN));
-        let floor = floors[0].max(floors[1]);
-        let above = |node| -> BTreeSet<_> {
-            let held = world.checks.held(node, id);
-            held.into_iter().filter(|(key, _)| *key >= floor).collect()
-        };
-        let (ours, theirs) = (above(*first), above(*node));
-        if ours != theirs {
-            let only = ours.symmetric_difference(&theirs).count();
-            return Some(format!(
-                "n{first} and n{node} differ in {only} entries above both floors"
-            ));
-        }
+        None
     }
-    None
 }
 
 fn unlike(ours: &[Head], theirs: &[Head]) -> BTreeSet<NodeId> {
@@ -73,11 +74,7 @@ fn seqs(author: &NodeId, ours: &[Head], theirs: &[Head]) -> String {
 
 /// A node's state hash and tips. Asserts that the hash can be recomputed from the tips.
 fn standing(world: &World, node: NodeIndex, topic: usize) -> (StateHash, Vec<Head>) {
-    let view = world.nodes[node]
-        .vault
-        .store
-        .view(world.topic(topic))
-        .expect("memory is read");
+    let view = world.view(node, topic);
     let heads = view.heads(None, usize::MAX).expect("memory is read");
     let mut authors: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();
     for head in &heads {

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use osier_core::{Control, Entry, EntryHash, Leave, NodeId, OrderKey, Seq, TopicId, Verified};
 use osier_engine::Commit;
-use osier_proto::Source;
 
 use super::Checks;
 use crate::{clock::Time, disk::Vault, event::NodeIndex};
@@ -85,7 +84,7 @@ impl Checks {
                 words.note((row.seq, row.hash), &control);
             }
         }
-        let view = vault.store.view(topic).expect("memory can be read");
+        let view = vault.view(topic);
         let holdings = self.holdings.entry((node, topic)).or_default();
         let gone: Vec<EntryHash> = holdings
             .at

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use osier_core::Role;
 use osier_engine::{Rule, TopicPhase};
 
-use super::agreement;
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
@@ -31,7 +30,7 @@ impl World {
             .iter()
             .filter(|n| self.nodes[**n].spec.topics.contains(&core.topic));
         let members: Vec<NodeIndex> = members.copied().collect();
-        if let Some(what) = agreement::differ(self, &members, core.topic) {
+        if let Some(what) = self.disagreement(&members, core.topic) {
             return Some(what);
         }
         members
@@ -81,7 +80,7 @@ impl World {
         let notes = notes.expect("memory can be read");
         let has_everything = notes.completeness.is_some_and(|it| it.has_everything);
         let left_in_sync = |archive: &NodeIndex| {
-            let id = self.id(*archive);
+            let id = self.node_id(*archive);
             let known = notes.peers.iter().find(|known| known.node == id);
             known.is_some_and(|known| known.in_sync_until.is_some())
         };
@@ -135,19 +134,13 @@ impl World {
     fn untold(&self, node: NodeIndex, topic: usize) -> Option<String> {
         let watch = self.checks.watches.get(&(node, self.topic(topic)))?;
         let state = self.state(node, topic)?;
-        if watch.shown() < state.upto {
+        if watch.shown < state.upto {
             return Some(format!(
                 "n{node} has shown {:?} of {:?}",
-                watch.shown(),
-                state.upto
+                watch.shown, state.upto
             ));
         }
-        let up = self.nodes[node].up.as_ref()?;
-        let clients = up
-            .sessions
-            .values()
-            .filter(|live| live.machine.is_client())
-            .count();
+        let clients = self.nodes[node].up.as_ref()?.client_sessions();
         if watch.open_sessions() > clients {
             return Some(format!(
                 "n{node}: {} sessions have begun and not ended, {clients} are under way",

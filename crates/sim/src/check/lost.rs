@@ -1,7 +1,6 @@
 //! Exemptions from the agreement check for rings, after a disk was lost or a liar left.
 
 use osier_core::{EntryHash, NodeId};
-use osier_proto::{Source, View};
 
 use crate::{event::NodeIndex, world::World};
 
@@ -16,7 +15,7 @@ pub(super) fn has_forked(
     let index = world.index_of(*author);
     index.is_some_and(|index| world.checks.has_lost_disk(index))
         && nodes.into_iter().any(|node| {
-            let chain = view(world, node, topic).chain(author, None, usize::MAX);
+            let chain = world.view(node, topic).chain(author, None, usize::MAX);
             let chain = chain.expect("memory is read");
             chain.windows(2).any(|pair| pair[0].0 == pair[1].0)
         })
@@ -26,7 +25,7 @@ pub(super) fn has_forked(
 /// no member holds it.
 pub(super) fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author: &NodeId) -> bool {
     let is_held = |hash: &EntryHash| {
-        let mut views = members.iter().map(|node| view(world, *node, topic));
+        let mut views = members.iter().map(|node| world.view(*node, topic));
         views.any(|view| view.holds(hash).expect("memory is read"))
     };
     let id = world.topic(topic);
@@ -36,7 +35,7 @@ pub(super) fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author
     let mut all = 0..world.node_count();
     all.any(|node| world.checks.has_lost_disk(node) || world.checks.is_liar(node))
         && whole.any(|node| {
-            let view = view(world, *node, topic);
+            let view = world.view(*node, topic);
             let holes = view.holes(None, usize::MAX).expect("memory is read");
             let mut own = holes.into_iter().filter(|hole| {
                 let links = view.links(author, hole);
@@ -44,9 +43,4 @@ pub(super) fn is_gone(world: &World, members: &[NodeIndex], topic: usize, author
             });
             own.any(|hole| !is_held(&hole))
         })
-}
-
-fn view(world: &World, node: NodeIndex, topic: usize) -> Box<dyn View> {
-    let view = world.nodes[node].vault.store.view(world.topic(topic));
-    view.expect("memory is read")
 }

@@ -1,86 +1,58 @@
 //! Checks each session's outcome against the messages on the wire and the known liars.
 
-use osier_core::{NodeId, OrderKey};
+use osier_core::OrderKey;
+use osier_engine::SessionEvent;
 use osier_proto::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
 
-use super::Checks;
-use crate::{clock::Time, event::NodeIndex, node::Live};
+use crate::{event::NodeIndex, node::Live, world::World};
 
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Parties {
-    pub(crate) node: NodeIndex,
-    pub(crate) id: NodeId,
-    pub(crate) peer: NodeId,
-}
-
-impl Checks {
-    pub(crate) fn client_ended(
-        &mut self,
-        now: Time,
-        parties: Parties,
-        live: &Live,
-        end: &ClientEnd,
-    ) {
-        let honest = !self.is_liar(live.peer);
-        let (node, peer) = (parties.node, live.peer);
-        match end {
-            ClientEnd::Drained(_) => {
-                self.drained += 1;
-                if let Some(what) = self.drained_wrongly(parties, live) {
-                    let lie = self.lies[peer];
-                    self.fail(
-                        now,
-                        format!("n{node} drained n{peer} ({lie:?}), and {what}"),
-                    );
+impl World {
+    pub(crate) fn check_session_end(&mut self, node: NodeIndex, live: &Live, event: &SessionEvent) {
+        let peer = live.peer;
+        let honest = !self.checks.is_liar(peer);
+        match event {
+            SessionEvent::ClientEnded(ClientEnd::Drained(_)) => {
+                self.checks.drained += 1;
+                if let Some(what) = self.drained_wrongly(node, live) {
+                    let lie = self.checks.lies[peer];
+                    self.fail(format!("n{node} drained n{peer} ({lie:?}), and {what}"));
                 }
-                return;
             }
-            ClientEnd::Fault(fault) if honest && fault.blames_peer() => {
-                self.fail(now, format!("n{node} blames honest n{peer}: {fault}"));
+            SessionEvent::ClientEnded(end) => {
+                self.checks.undrained += 1;
+                match end {
+                    ClientEnd::Fault(fault) if honest && fault.blames_peer() => {
+                        self.fail(format!("n{node} blames honest n{peer}: {fault}"));
+                    }
+                    ClientEnd::Cut { reason } if honest && !self.may_be_cut(*reason) => {
+                        self.fail(format!("n{node} rejects honest n{peer}: {reason:?}"));
+                    }
+                    _ => {}
+                }
             }
-            ClientEnd::Cut { reason } if honest && !self.may_be_cut(*reason) => {
-                self.fail(
-                    now,
-                    format!("n{node} takes honest n{peer} for a liar: {reason:?}"),
-                );
+            // Liars are honest as clients, but a lying provider can provoke a fault itself.
+            SessionEvent::ProviderEnded(ProviderEnd::Fault(fault))
+                if fault.blames_peer() && !self.checks.is_liar(node) =>
+            {
+                self.fail(format!("provider n{node} blames honest n{peer}: {fault}"));
             }
             _ => {}
         }
-        self.undrained += 1;
     }
 
     /// Whether a session with an honest provider may end incomplete. A hostile author can overflow
     /// the buffer of unauthenticated entries.
     fn may_be_cut(&self, reason: CutReason) -> bool {
         match reason {
-            CutReason::Unauthentic => self.has_bad_signers,
+            CutReason::Unauthentic => self.checks.has_bad_signers,
             // One side may not have all control records yet.
-            CutReason::Withheld | CutReason::Head => !self.owners.is_empty(),
+            CutReason::Withheld | CutReason::Head => !self.checks.owners.is_empty(),
             _ => false,
         }
     }
 
-    pub(crate) fn provider_ended(
-        &mut self,
-        now: Time,
-        parties: Parties,
-        live: &Live,
-        end: &ProviderEnd,
-    ) {
-        if let ProviderEnd::Fault(fault) = end
-            && fault.blames_peer()
-            && !self.is_liar(parties.node)
-        {
-            let (node, peer) = (parties.node, live.peer);
-            self.fail(
-                now,
-                format!("provider n{node} blames honest n{peer}: {fault}"),
-            );
-        }
-    }
-
     /// Verifies a drained session again: the marker's bindings, its count, and the store.
-    fn drained_wrongly(&self, parties: Parties, live: &Live) -> Option<String> {
+    fn drained_wrongly(&self, node: NodeIndex, live: &Live) -> Option<String> {
         let heard = &live.heard;
         let Some(ack) = &heard.ack else {
             return Some("it was never granted".to_owned());
@@ -88,29 +60,18 @@ impl Checks {
         let Some((signer, marker)) = heard.markers.first() else {
             return Some("no marker came".to_owned());
         };
+        let counted = heard.repaired || counts(heard, marker.streamed);
         let bindings = [
-            (*signer == parties.peer, "its signer is not the provider"),
-            (marker.topic == live.topic, "it is for another topic"),
-            (marker.session == ack.session, "it is of another session"),
-            (
-                marker.requester == parties.id,
-                "it is for another requester",
-            ),
-            (
-                Some(marker.request) == heard.request,
-                "it is for another request",
-            ),
-            (
-                same_snapshot(&marker.covers, ack),
-                "it speaks for another snapshot",
-            ),
-            (
-                heard.repaired || counts(heard, marker.streamed),
-                "its count or last is wrong",
-            ),
+            ("signer", *signer == self.node_id(live.peer)),
+            ("topic", marker.topic == live.topic),
+            ("session", marker.session == ack.session),
+            ("requester", marker.requester == self.node_id(node)),
+            ("request", Some(marker.request) == heard.request),
+            ("snapshot", same_snapshot(&marker.covers, ack)),
+            ("count or last entry", counted),
         ];
-        if let Some((_, what)) = bindings.iter().find(|(holds, _)| !holds) {
-            return Some((*what).to_owned());
+        if let Some((field, _)) = bindings.iter().find(|(_, matches)| !matches) {
+            return Some(format!("the marker has the wrong {field}"));
         }
         let window = marker.covers.window.map(|window| window.floor);
         let floor = match marker.covers.coverage {
@@ -118,7 +79,8 @@ impl Checks {
             osier_core::Coverage::From { floor } => floor,
         };
         let floor = window.unwrap_or(OrderKey::MIN).max(floor);
-        self.lacks(parties.node, live.topic, ack.session, floor, None)
+        self.checks
+            .lacks(node, live.topic, ack.session, floor, None)
     }
 }
 

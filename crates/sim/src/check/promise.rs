@@ -33,14 +33,9 @@ impl Checks {
 
     /// Extends the deadline for a new session or provider search (`POL-17`).
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
-        let slack = self.slack;
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
-            watch.asked(now, slack);
+            watch.asked(now, self.slack);
         }
-    }
-
-    pub(crate) fn heeded(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
-        self.asked(now, node, topic);
     }
 
     pub(crate) fn overdue(&mut self, now: Time) {
@@ -75,15 +70,13 @@ impl Checks {
         upto: Lsn,
         event: SyncEvent,
     ) {
-        let slack = self.slack;
         let Some(watch) = self.watches.get_mut(&(node, topic)) else {
             return self.fail(
                 now,
                 format!("n{node}: an event of a topic that is not open"),
             );
         };
-        let wrong = watch.tell(now, slack, upto, &event);
-        if let Some(what) = wrong {
+        if let Some(what) = watch.tell(now, self.slack, upto, &event) {
             self.fail(now, format!("n{node}: {what}"));
         }
         if let SyncEvent::HistorySynced(synced) = &event {
@@ -182,13 +175,8 @@ impl Watch {
     }
 
     pub(crate) fn asked(&mut self, now: Time, slack: Time) {
-        self.put_off(now + START + slack);
-    }
-
-    fn put_off(&mut self, to: Time) {
-        if let Some(due) = self.due {
-            self.due = Some(due.max(to.min(self.due_max)));
-        }
+        let extended = (now + START + slack).min(self.due_max);
+        self.due = self.due.map(|due| due.max(extended));
     }
 
     fn expect_by(&mut self, now: Time, due: Time) {
@@ -251,14 +239,8 @@ impl Watch {
             }
             SyncEvent::HistorySynced(_)
             | SyncEvent::Diverged { .. }
-            | SyncEvent::CaughtUp { .. } => {
-                self.due = None;
-                self.failed = false;
-            }
-            SyncEvent::HistorySyncFailed { .. } => {
-                self.due = None;
-                self.failed = true;
-            }
+            | SyncEvent::CaughtUp { .. }
+            | SyncEvent::HistorySyncFailed { .. } => self.due = None,
             SyncEvent::HistorySyncDegraded { .. } if self.due.is_some() => {
                 self.expect_by(now, now + START + slack);
             }
@@ -285,10 +267,6 @@ impl Watch {
         if let Some(due) = self.due {
             self.due = Some(due.max(now + PROGRESS + slack));
         }
-    }
-
-    pub(super) fn shown(&self) -> Lsn {
-        self.shown
     }
 
     pub(crate) fn open_sessions(&self) -> usize {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{EntryHash, OrderKey, SignedEntry, TopicId};
+use osier_core::{EntryHash, OrderKey, TopicId};
 use osier_engine::{CommandError, CommandId, Reply};
-use osier_proto::{Lsn, Source, Summary};
+use osier_proto::{Lsn, Summary};
 
 use super::{Checks, Violation, granted::Known};
 use crate::{
     clock::Time,
-    disk::{Outcomes, Vault},
+    disk::{Outcomes, Vault, read_log},
     event::NodeIndex,
 };
 
@@ -110,7 +110,7 @@ impl Checks {
         for topic in topics {
             self.read_words(node, vault, *topic);
             let holdings = self.holdings.entry((node, *topic)).or_default();
-            let view = vault.store.view(*topic).expect("memory can be read");
+            let view = vault.view(*topic);
             let floor = holdings.floor.unwrap_or(OrderKey::MIN);
             let held = |hash: &EntryHash| holdings.at.contains_key(hash);
             let mut kept = holdings
@@ -119,13 +119,7 @@ impl Checks {
                 .filter(|(hash, key)| *key >= floor && held(hash));
             let lost = kept.find(|(hash, _)| !view.holds(hash).expect("memory can be read"));
             let lost = lost.map(|(hash, _)| *hash);
-            let page = view
-                .log(holdings.last, usize::MAX, usize::MAX)
-                .expect("memory is read");
-            for (lsn, entry) in page.entries {
-                let entry = SignedEntry::parse(entry)
-                    .expect("a stored entry")
-                    .trust_stored();
+            for (lsn, entry) in read_log(&*view, holdings.last) {
                 holdings.last = lsn;
                 let (hash, key) = (entry.hash(), entry.order_key());
                 self.known.insert(hash, Known::of(&entry));

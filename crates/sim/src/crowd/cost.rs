@@ -2,6 +2,8 @@
 
 #![expect(clippy::cast_precision_loss, reason = "figures have three digits")]
 
+use osier_core::Role;
+
 use super::{Crowd, CrowdSpec};
 use crate::clock::{MS, SEC, Time};
 
@@ -13,17 +15,16 @@ const BODY_BYTES: usize = 200;
 const START: Time = 200 * MS;
 
 /// Long enough for all nodes to sync and their Trickle intervals to grow.
-pub(super) const SETTLE: Time = 15 * 60 * SEC;
+const SETTLE: Time = 15 * 60 * SEC;
 
-pub(super) const QUIET: Time = 10 * 60 * SEC;
+const QUIET: Time = 10 * 60 * SEC;
 
-pub(super) const WRITES: u64 = 5;
+const WRITES: u64 = 5;
 
-pub(super) const EVERY: Time = 30 * SEC;
+const EVERY: Time = 30 * SEC;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cost {
-    pub nodes: usize,
     /// Bytes of watermarks and role announcements received per node and minute while idle.
     pub quiet: f64,
     /// The same with an entry every 30 s.
@@ -32,11 +33,6 @@ pub struct Cost {
     pub watermarks: f64,
     pub hops_max: u32,
     pub hops_mean: f64,
-    pub engines: Option<Engines>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Engines {
     /// Session bytes per node and minute while idle.
     pub audits: f64,
     /// Time until a new, empty node is synced.
@@ -59,55 +55,47 @@ pub fn measure(nodes: usize, seed: u64) -> Cost {
     }
     crowd.run_until(SETTLE);
     assert_eq!(crowd.unsynced(), 0, "everybody is synced");
-    crowd.count_afresh();
+    crowd.take_stats();
     crowd.run_for(QUIET);
-    let quiet = crowd.figures().bytes;
-    crowd.count_afresh();
+    let quiet = crowd.take_stats();
     for write in 0..WRITES {
         crowd.publish(writer(write, nodes), BODY_BYTES);
         crowd.run_for(EVERY);
     }
-    let figures = crowd.figures().clone();
+    let busy = crowd.take_stats();
     let (join_ms, join_sessions) = join(&mut crowd);
     Cost {
-        nodes,
-        quiet: per_minute(quiet.watermarks + quiet.roles, nodes, QUIET),
-        busy: per_minute(
-            figures.bytes.watermarks + figures.bytes.roles,
-            nodes,
-            WRITES * EVERY,
-        ),
-        watermarks: figures.watermarks as f64 / WRITES as f64,
-        hops_max: figures.hops_max,
-        hops_mean: figures.hops_mean(),
-        engines: Some(Engines {
-            audits: per_minute(quiet.sessions, nodes, QUIET),
-            join_ms,
-            join_sessions,
-        }),
+        quiet: per_minute(quiet.overhead_bytes, nodes, QUIET),
+        busy: per_minute(busy.overhead_bytes, nodes, WRITES * EVERY),
+        watermarks: busy.watermarks as f64 / WRITES as f64,
+        hops_max: busy.hops.iter().copied().max().unwrap_or(0),
+        hops_mean: busy.hops.iter().copied().map(f64::from).sum::<f64>() / busy.hops.len() as f64,
+        audits: per_minute(quiet.session_bytes, nodes, QUIET),
+        join_ms,
+        join_sessions,
     }
 }
 
 /// Spreads the writes over the clients.
-pub(super) fn writer(write: u64, nodes: usize) -> usize {
+fn writer(write: u64, nodes: usize) -> usize {
     let write = usize::try_from(write).expect("few writes");
     ARCHIVES + (7919 * (write + 1)) % (nodes - ARCHIVES)
 }
 
-pub(super) fn per_minute(bytes: u64, nodes: usize, span: Time) -> f64 {
+fn per_minute(bytes: u64, nodes: usize, span: Time) -> f64 {
     let minutes = span as f64 / (60 * SEC) as f64;
     bytes as f64 / nodes as f64 / minutes
 }
 
 fn join(crowd: &mut Crowd) -> (f64, u64) {
-    let joiner = crowd.add_client();
+    let joiner = crowd.add(Role::Peer, false);
     let begun = crowd.now();
     crowd.start_at(joiner, begun);
-    while crowd.synced_at(joiner).is_none() {
+    while !crowd.members[joiner].synced {
         let waited = crowd.now() - begun;
         assert!(waited < 60 * SEC, "a joiner is synced within a minute");
         crowd.run_for(MS);
     }
     let took = (crowd.now() - begun) as f64 / MS as f64;
-    (took, crowd.sessions_of(joiner))
+    (took, crowd.members[joiner].begun)
 }

@@ -26,17 +26,10 @@ const LINKS_MIN: usize = 3;
 const GRAFT_AFTER: Time = 80 * MS;
 
 /// The framing that iroh-gossip adds to a payload.
-pub(super) const HEADER_BYTES: u64 = 39;
+const HEADER_BYTES: u64 = 39;
 
 /// Size of a message id, graft or prune: a hash plus framing.
-pub(super) const CONTROL_BYTES: u64 = 40;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sort {
-    Watermark,
-    Role,
-    Entry,
-}
+const CONTROL_BYTES: u64 = 40;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Hop {
@@ -51,8 +44,9 @@ pub(super) struct Hop {
 #[derive(Debug)]
 struct Rumour {
     bytes: Bytes,
-    sort: Sort,
-    seen: Vec<u64>,
+    /// Whether it is a watermark or role announcement rather than content.
+    is_overhead: bool,
+    seen: Vec<bool>,
     /// Hops in flight. The message is dropped at zero.
     under_way: u64,
 }
@@ -61,7 +55,7 @@ struct Rumour {
 struct Place {
     up: bool,
     /// Neighbours, and whether each link is eager.
-    links: Vec<(NodeIndex, bool)>,
+    links: BTreeMap<NodeIndex, bool>,
 }
 
 #[derive(Debug, Default)]
@@ -77,48 +71,27 @@ impl Swarm {
     }
 
     fn linked(&self, one: NodeIndex, other: NodeIndex) -> bool {
-        let mut links = self.places[one].links.iter();
-        links.any(|(peer, _)| *peer == other)
+        self.places[one].links.contains_key(&other)
     }
 
     fn unlink(&mut self, one: NodeIndex, other: NodeIndex) {
-        for (a, b) in [(one, other), (other, one)] {
-            self.places[a].links.retain(|(peer, _)| *peer != b);
-        }
+        self.places[one].links.remove(&other);
+        self.places[other].links.remove(&one);
     }
 
-    fn set_eager(&mut self, one: NodeIndex, other: NodeIndex, eager: bool) {
-        for (a, b) in [(one, other), (other, one)] {
-            let mut links = self.places[a].links.iter_mut();
-            if let Some((_, is)) = links.find(|(peer, _)| *peer == b) {
-                *is = eager;
-            }
-        }
+    fn set_link(&mut self, one: NodeIndex, other: NodeIndex, eager: bool) {
+        self.places[one].links.insert(other, eager);
+        self.places[other].links.insert(one, eager);
     }
 
-    /// Removes a member and returns its links.
-    pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<(NodeIndex, NodeIndex)> {
-        self.places[node].up = false;
+    /// Removes a member and returns its neighbours.
+    pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<NodeIndex> {
         self.members.retain(|member| *member != node);
-        let links = std::mem::take(&mut self.places[node].links);
-        for (peer, _) in &links {
-            self.places[*peer].links.retain(|(other, _)| *other != node);
+        let links = std::mem::take(&mut self.places[node]).links;
+        for peer in links.keys() {
+            self.unlink(node, *peer);
         }
-        links.into_iter().map(|(peer, _)| (peer, node)).collect()
-    }
-}
-
-impl Rumour {
-    /// Returns false for a duplicate.
-    fn see(&mut self, node: NodeIndex) -> bool {
-        let (word, bit) = (node / 64, 1 << (node % 64));
-        let new = self.seen[word] & bit == 0;
-        self.seen[word] |= bit;
-        new
-    }
-
-    fn has(&self, node: NodeIndex) -> bool {
-        self.seen[node / 64] & (1 << (node % 64)) != 0
+        links.into_keys().collect()
     }
 }
 
@@ -136,8 +109,7 @@ impl Crowd {
 
     fn link_someone(&mut self, node: NodeIndex) {
         for _ in 0..8 {
-            let members = self.swarm.members.len() as u64;
-            let at = usize::try_from(self.dice.below(members)).expect("a place in a list");
+            let at = self.dice.index(self.swarm.members.len());
             let Some(peer) = self.swarm.members.get(at).copied() else {
                 return;
             };
@@ -149,16 +121,15 @@ impl Crowd {
 
     fn link(&mut self, node: NodeIndex, peer: NodeIndex) {
         for (a, b) in [(node, peer), (peer, node)] {
-            self.swarm.places[a].links.push((b, true));
+            self.swarm.places[a].links.insert(b, true);
             self.tell_neighbor(a, b, true);
         }
         for (a, keep) in [(node, peer), (peer, node)] {
             if self.swarm.places[a].links.len() > NEIGHBORS_MAX {
-                let others = self.swarm.places[a].links.len() as u64 - 1;
-                let at = usize::try_from(self.dice.below(others)).expect("a place in a list");
-                let links = self.swarm.places[a].links.iter();
-                let mut others = links.filter(|(other, _)| *other != keep);
-                if let Some((gone, _)) = others.nth(at).copied() {
+                let links = &self.swarm.places[a].links;
+                let at = self.dice.index(links.len() - 1);
+                let mut others = links.keys().filter(|other| **other != keep);
+                if let Some(gone) = others.nth(at).copied() {
                     self.swarm.unlink(a, gone);
                     self.tell_neighbor(a, gone, false);
                     self.tell_neighbor(gone, a, false);
@@ -178,12 +149,8 @@ impl Crowd {
 
     pub(super) fn broadcast(&mut self, node: NodeIndex, bytes: Bytes) {
         let message = decode_gossip(&bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
-        let sort = match message.expect("own gossip decodes").into_inner().body {
-            Gossip::Watermark(_) => Sort::Watermark,
-            Gossip::Provider { .. } => Sort::Role,
-            Gossip::Live(_) | Gossip::Announce { .. } | Gossip::Ephemeral { .. } => Sort::Entry,
-        };
-        self.figures.broadcast(sort);
+        let body = message.expect("own gossip decodes").into_inner().body;
+        self.stats.watermarks += u64::from(matches!(body, Gossip::Watermark(_)));
         if !self.swarm.places[node].up {
             return;
         }
@@ -191,11 +158,12 @@ impl Crowd {
         let name = self.next;
         let mut rumour = Rumour {
             bytes,
-            sort,
-            seen: vec![0; self.members.len() / 64 + 1],
+            is_overhead: matches!(body, Gossip::Watermark(_) | Gossip::Provider { .. }),
+            // A node may be added while the message is in flight.
+            seen: vec![false; self.members.len() + 1],
             under_way: 0,
         };
-        rumour.see(node);
+        rumour.seen[node] = true;
         self.swarm.rumours.insert(name, rumour);
         self.pass_on(name, node, node, 0);
     }
@@ -214,14 +182,12 @@ impl Crowd {
         let Some(rumour) = self.swarm.rumours.get_mut(&message) else {
             return;
         };
-        if whole {
-            let bytes = rumour.bytes.len() as u64 + HEADER_BYTES;
-            self.figures.gossip_bytes(rumour.sort, to, bytes);
-        } else {
-            self.figures.control_bytes(rumour.sort, to, CONTROL_BYTES);
-            if rumour.has(to) {
-                return;
-            }
+        if rumour.is_overhead {
+            let payload = rumour.bytes.len() as u64 + HEADER_BYTES;
+            self.stats.overhead_bytes += if whole { payload } else { CONTROL_BYTES };
+        }
+        if !whole && rumour.seen[to] {
+            return;
         }
         rumour.under_way += 1;
         let wait = if whole { delay } else { delay + GRAFT_AFTER };
@@ -232,7 +198,7 @@ impl Crowd {
             depth,
             whole,
         };
-        self.plan(self.now + wait, Event::Hop(hop));
+        self.queue.put(self.now + wait, Event::Hop(hop));
     }
 
     pub(super) fn hop(&mut self, hop: &Hop) {
@@ -242,22 +208,24 @@ impl Crowd {
             return;
         };
         rumour.under_way -= 1;
-        let (sort, known) = (rumour.sort, rumour.has(hop.to));
+        let known = rumour.seen[hop.to];
         if hop.whole && !known && is_up {
-            rumour.see(hop.to);
+            rumour.seen[hop.to] = true;
             let bytes = rumour.bytes.clone();
-            self.figures.hops(hop.depth);
+            self.stats.hops.push(hop.depth);
             let topic = self.ticket.topic();
             self.tell(hop.to, Input::Gossip { topic, bytes });
             return self.pass_on(hop.message, hop.to, hop.from, hop.depth);
         }
-        if hop.whole && known && linked {
-            self.figures.control_bytes(sort, hop.from, CONTROL_BYTES);
-            self.swarm.set_eager(hop.from, hop.to, false);
-        } else if !hop.whole && !known && linked {
-            self.figures.control_bytes(sort, hop.from, CONTROL_BYTES);
-            self.swarm.set_eager(hop.from, hop.to, true);
-            self.send_hop(hop.message, hop.from, hop.to, hop.depth, true);
+        let (prune, graft) = (hop.whole && known, !hop.whole && !known);
+        if linked && (prune || graft) {
+            if rumour.is_overhead {
+                self.stats.overhead_bytes += CONTROL_BYTES;
+            }
+            self.swarm.set_link(hop.from, hop.to, graft);
+            if graft {
+                self.send_hop(hop.message, hop.from, hop.to, hop.depth, true);
+            }
         }
         self.forget(hop.message);
     }

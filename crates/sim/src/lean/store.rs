@@ -1,6 +1,6 @@
-//! Commits and startup reads on an in-memory store.
+//! Commits to an in-memory store.
 
-use osier_core::{EntryHash, NodeId, OrderKey, Seq, SignedEntry, TopicId};
+use osier_core::EntryHash;
 use osier_engine::{Commit, TopicReport};
 use osier_proto::{View, testing::MemorySource};
 
@@ -38,23 +38,4 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         removed: Vec::new(),
         missed: false,
     }
-}
-
-/// The newest entry, and the tip of `author`.
-pub(super) fn newest(
-    source: &MemorySource,
-    topic: TopicId,
-    author: NodeId,
-) -> (Option<OrderKey>, Option<(Seq, EntryHash)>) {
-    let view = source.snapshot(topic);
-    let page = view.log(osier_proto::Lsn::START, usize::MAX, usize::MAX);
-    let entries = page.expect("memory can be read").entries.into_iter();
-    let entries = entries.map(|(_, wire)| {
-        let entry = SignedEntry::parse(wire).expect("a stored entry parses");
-        entry.trust_stored()
-    });
-    let newest = entries.map(|entry| entry.order_key()).max();
-    let heads = view.heads(None, usize::MAX).expect("memory can be read");
-    let own = heads.into_iter().filter(|head| head.author == author);
-    (newest, own.map(|head| (head.seq, head.hash)).max())
 }

@@ -3,12 +3,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use osier_core::{Entry, NodeId, SignedEntry, TopicId, Verified};
-use osier_proto::{Lsn, Source, StoreId};
-use osier_store::{Batch, Store};
+use osier_core::{Entry, NodeId, Verified};
+use osier_proto::{Lsn, Source, StoreId, View};
+use osier_store::Batch;
 
 use super::Lie;
-use crate::disk::Vault;
+use crate::disk::{Vault, read_log};
 
 impl Lie {
     /// Whether the liar serves part of its history as the whole.
@@ -18,26 +18,13 @@ impl Lie {
 }
 
 /// Builds a separate store with the entries that `client` is allowed to see.
-pub(crate) fn shown(
-    lie: Lie,
-    store: &Store,
-    topic: TopicId,
-    client: NodeId,
-    id: StoreId,
-) -> Arc<dyn Source> {
+pub(crate) fn shown(lie: Lie, view: &dyn View, client: NodeId, id: StoreId) -> Arc<dyn Source> {
     let mut shadow = Vault::new(id, false);
     let mut batch = Batch::new();
-    batch.extend(part(lie, all(store, topic), client));
+    let all = read_log(view, Lsn::START).into_values().collect();
+    batch.extend(part(lie, all, client));
     shadow.put(&batch);
     shadow.source()
-}
-
-fn all(store: &Store, topic: TopicId) -> Vec<Verified<Entry>> {
-    let view = store.view(topic).expect("memory can be read");
-    let page = view.log(Lsn::START, usize::MAX, usize::MAX);
-    let entries = page.expect("memory can be read").entries.into_iter();
-    let parsed = entries.map(|(_, entry)| SignedEntry::parse(entry).expect("a stored entry"));
-    parsed.map(SignedEntry::trust_stored).collect()
 }
 
 fn part(lie: Lie, mut all: Vec<Verified<Entry>>, client: NodeId) -> Vec<Verified<Entry>> {

@@ -36,15 +36,13 @@ impl Telling {
         match (self.lie, message) {
             (Lie::Stalls, Message::Entries(entries)) => {
                 self.silent = true;
-                first_part(entries, 2).into_iter().collect()
+                first_half(entries)
             }
             (Lie::NeverAnswers, _) | (Lie::Stalls, Message::Complete(_)) => {
                 self.silent = true;
                 Vec::new()
             }
-            (Lie::Truncates, Message::Entries(entries)) if self.sent == 0 => {
-                first_part(entries, 2).into_iter().collect()
-            }
+            (Lie::Truncates, Message::Entries(entries)) if self.sent == 0 => first_half(entries),
             (Lie::Truncates, Message::Entries(_)) | (Lie::NoMarker, Message::Complete(_)) => {
                 Vec::new()
             }
@@ -130,9 +128,9 @@ impl Telling {
     }
 }
 
-fn first_part(mut entries: Entries, parts: usize) -> Option<Message> {
-    entries.entries.truncate(entries.entries.len() / parts);
-    (!entries.entries.is_empty()).then_some(Message::Entries(entries))
+fn first_half(mut entries: Entries) -> Vec<Message> {
+    entries.entries.truncate(entries.entries.len() / 2);
+    Vec::from_iter((!entries.entries.is_empty()).then_some(Message::Entries(entries)))
 }
 
 fn made_up(topic: TopicId) -> Vec<Said> {

@@ -1,6 +1,6 @@
 //! A stream between the client and an archive, whose messages the search can reorder.
 
-use osier_engine::SessionKey;
+use osier_engine::{SessionInput, SessionKey};
 use osier_proto::{Message, encode_frame};
 
 use super::End;
@@ -20,6 +20,13 @@ impl Item {
         match self {
             Self::Message(message) => message.name(),
             Self::Fin => "the end of the stream",
+        }
+    }
+
+    pub(super) fn into_input(self) -> SessionInput {
+        match self {
+            Self::Message(message) => SessionInput::Message(message),
+            Self::Fin => SessionInput::Closed,
         }
     }
 

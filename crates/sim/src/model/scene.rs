@@ -5,20 +5,19 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Coverage, EntryHash, NodeId, Role, testing};
-use osier_engine::{Commit, Rank, SyncEvent};
-use osier_proto::{Lsn, testing::MemorySource};
+use osier_core::{Coverage, EntryHash, Instant, NodeId, Role, testing};
+use osier_engine::{Commit, Output, Rank, SyncEvent};
+use osier_proto::{Lsn, Message, testing::MemorySource};
 
 use super::{
     Budget, CLIENT_KEY, Cast, ENTRIES, End, Place, SERVERS, Setup, Step,
     line::{Item, Line},
-    server::{BINDING, Server},
-    trace::Note,
+    server::Server,
 };
 use crate::{
     check::Watch,
     clock::{SEC, Time},
-    lean::{Act, Canary, Lean, LeanSpec, instant},
+    lean::{Act, Lean, LeanSpec},
 };
 
 /// Tolerance on event deadlines.
@@ -27,13 +26,16 @@ const SLACK: Time = SEC;
 /// Timer wake-ups per wait: half an hour of keep-alives.
 const WAKES_MAX: u32 = 4096;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, strum::Display)]
 pub enum Broken {
     /// `HistorySynced` while the client lacks part of the provider's snapshot (`CMP-8`).
+    #[strum(to_string = "false completion: {0}")]
     FalseComplete(String),
     /// The application waits past its deadline (`POL-17`).
+    #[strum(to_string = "missed deadline: {0}")]
     Overdue(String),
     /// A session does not end exactly once (`CMP-30`).
+    #[strum(to_string = "unbalanced session events: {0}")]
     Ends(String),
 }
 
@@ -51,14 +53,13 @@ pub struct Facts {
 pub struct Scene {
     cast: Arc<Cast>,
     left: Budget,
-    now: Time,
+    pub(super) now: Time,
     client: Lean,
     servers: Vec<Server>,
     lines: Vec<Line>,
     /// The client's pending writes.
     disk: VecDeque<Commit>,
     on_disk: BTreeSet<EntryHash>,
-    canary: Option<Canary>,
     written: usize,
     watch: Watch,
     facts: Facts,
@@ -66,7 +67,8 @@ pub struct Scene {
     histories: [[u8; 32]; 1 + SERVERS],
     /// Counts effects other than keep-alives. A wait ends when it grows.
     news: u64,
-    pub(super) note: Note,
+    /// The events of the last step, for traces.
+    pub(super) events: Vec<SyncEvent>,
 }
 
 impl Scene {
@@ -81,7 +83,7 @@ impl Scene {
             role: Role::Peer,
             rule: setup.rule,
             trust: (servers.iter().zip(1..))
-                .map(|(server, rank)| (server.id, Rank::new(rank), Role::Archive))
+                .map(|(server, rank)| (server.id, Some((Rank::new(rank), Role::Archive))))
                 .collect(),
         };
         let store = MemorySource::with(1, cast.chosen(setup.holds[0]));
@@ -89,20 +91,20 @@ impl Scene {
             cast: Arc::clone(cast),
             left: setup.budget,
             now: 0,
-            client: Lean::new(spec, store, [7; 32], instant(0)),
+            client: Lean::new(spec, store),
             servers,
             lines: Vec::new(),
             disk: VecDeque::new(),
             on_disk: cast.chosen(setup.holds[0]).map(|e| e.hash()).collect(),
-            canary: setup.canary,
             written: 0,
             watch: Watch::opened(0, SLACK, Lsn::START),
             facts: Facts::default(),
             histories: [[0; 32]; 1 + SERVERS],
             news: 0,
-            note: Note::default(),
+            events: Vec::new(),
         };
-        scene.client.set_canary(setup.canary);
+        scene.client.canary = setup.canary;
+        scene.client.start([7; 32], 0);
         scene.settle();
         scene
     }
@@ -177,7 +179,7 @@ impl Scene {
 
     /// Applies one of [`Scene::steps`] and its immediate effects.
     pub fn take(&mut self, step: Step) {
-        self.note.begin(self.now, self.words(step));
+        self.events.clear();
         match step {
             Step::Deliver(place) => self.deliver(place),
             Step::Lose(place) => {
@@ -220,23 +222,20 @@ impl Scene {
         let item = line.take(place.to, place.at);
         let (hash, server, key, session) = (item.hash(), line.server, line.key, line.session);
         let at = [&[place.line.to_le_bytes()[0]], &hash[..]].concat();
-        let now = instant(self.now);
+        let now = Instant::from_nanos(self.now);
         if place.to == End::Client {
             self.heard(0, b"hear", &at);
-            match item {
-                Item::Message(message) => self.client.hear(key, message, now),
-                Item::Fin => self.client.closed(key, now),
-            }
-            return;
+            return self.client.hear(key, item.into_input(), self.now);
         }
         self.heard(1 + server, b"hear", &at);
         match (session, item) {
-            (Some(session), item) => self.servers[server].hear(session, item, now),
-            (None, Item::Message(osier_proto::Message::Hello(hello))) => {
+            (Some(session), item) => self.servers[server].hear(session, item.into_input(), now),
+            (None, Item::Message(Message::Hello(hello))) => {
                 match self.servers[server].accept(hello, &self.cast, now) {
                     Ok(session) => self.lines[place.line].session = Some(session),
                     Err(refuse) => {
-                        self.lines[place.line].send(End::Client, refuse);
+                        let refusal = Item::Message(Message::Refuse(refuse));
+                        self.lines[place.line].send(End::Client, refusal);
                         self.lines[place.line].leave(End::Server);
                     }
                 }
@@ -253,8 +252,7 @@ impl Scene {
             let entries = commit.entries.iter();
             self.on_disk.extend(entries.map(|entry| entry.hash()));
         }
-        let said = ok || self.canary == Some(Canary::ForgetfulDisk);
-        self.client.stored(&commit, said, instant(self.now));
+        self.client.stored(&commit, ok);
     }
 
     fn crash(&mut self, server: usize) {
@@ -277,7 +275,7 @@ impl Scene {
         for _ in 0..WAKES_MAX {
             let servers = self.servers.iter().filter_map(Server::deadline);
             let next = self.client.deadline().into_iter().chain(servers).min();
-            let next = next.map_or(Time::MAX, osier_core::Instant::as_nanos);
+            let next = next.unwrap_or(Time::MAX);
             if let Some(due) = self.watch.due().filter(|due| *due < next) {
                 let what = format!("nothing was told by {} ms", due / crate::clock::MS);
                 return self.break_off(Broken::Overdue(what));
@@ -286,8 +284,8 @@ impl Scene {
                 break;
             }
             self.now = self.now.max(next);
-            let now = instant(self.now);
-            self.client.on_time(now);
+            let now = Instant::from_nanos(self.now);
+            self.client.on_time(self.now);
             self.servers
                 .iter_mut()
                 .for_each(|server| server.on_time(now));
@@ -299,71 +297,57 @@ impl Scene {
         for actor in 0..=SERVERS {
             self.heard(actor, b"time", &[]);
         }
-        self.note.until(self.now);
     }
 
     /// Executes effects until all actors are idle.
     fn settle(&mut self) {
-        loop {
-            while let Some(act) = self.client.poll() {
-                self.carry_out(act);
-            }
-            let mut quiet = true;
-            for number in 0..SERVERS {
-                for (session, item) in self.servers[number].take_said() {
-                    quiet = false;
-                    self.say(number, session, item);
+        while let Some(act) = self.client.poll(self.now) {
+            self.carry_out(act);
+        }
+        for server in 0..SERVERS {
+            for (session, item) in self.servers[server].take_said() {
+                let line = self
+                    .lines
+                    .iter_mut()
+                    .find(|line| line.server == server && line.session == Some(session))
+                    .expect("every session has a stream");
+                let before = line.items(End::Client).len();
+                match item {
+                    Item::Fin => line.leave(End::Server),
+                    Item::Message(_) => line.send(End::Client, item),
                 }
-            }
-            if quiet {
-                return;
+                self.news += u64::from(line.items(End::Client).len() > before);
             }
         }
-    }
-
-    fn say(&mut self, server: usize, session: u64, item: Item) {
-        let lines = self.lines.iter_mut();
-        let mut mine = lines.filter(|line| line.server == server);
-        // A session's first messages can precede its assignment to a stream.
-        let newest = |line: &&mut Line| line.session.is_none_or(|of| of == session);
-        let Some(line) = mine.find(|line| line.session == Some(session) || newest(line)) else {
-            return;
-        };
-        let before = line.items(End::Client).len();
-        match item {
-            Item::Fin => line.leave(End::Server),
-            Item::Message(_) => line.send(End::Client, item),
-        }
-        self.news += u64::from(line.items(End::Client).len() > before);
     }
 
     fn carry_out(&mut self, act: Act) {
         match act {
             // The client never restarts, so delaying metadata writes would only multiply paths.
-            Act::Commit(commit) if commit.entries.is_empty() => {
-                self.client.stored(&commit, true, instant(self.now));
+            Act::Output(Output::Commit(commit)) if commit.entries.is_empty() => {
+                self.client.stored(&commit, true);
             }
-            Act::Commit(commit) => {
+            Act::Output(Output::Commit(commit)) => {
                 self.news += 1;
                 self.disk.push_back(commit);
             }
-            Act::Dial(open) => self.dial(*open),
-            Act::Say(key, message) => {
+            Act::Output(Output::OpenSession(open)) => self.dial(open),
+            Act::Send(key, message) => {
                 if let Some(line) = self.lines.iter_mut().find(|line| line.key == key) {
                     let before = line.items(End::Server).len();
                     line.send(End::Server, Item::Message(message));
                     self.news += u64::from(line.items(End::Server).len() > before);
                 }
             }
-            Act::Over(key) => {
+            Act::Close(key) => {
                 self.news += 1;
                 if let Some(line) = self.lines.iter_mut().find(|line| line.key == key) {
                     line.leave(End::Client);
                 }
             }
-            Act::Told(upto, event) => self.told(upto, &event),
+            Act::Output(Output::Emit { upto, event, .. }) => self.told(upto, &event),
             // The client serves no sessions and does not gossip.
-            Act::Undial(_) | Act::Grant(..) | Act::Refuse(..) | Act::Join | Act::Broadcast(_) => {}
+            Act::Output(_) | Act::Accepted(..) => {}
         }
     }
 
@@ -371,12 +355,11 @@ impl Scene {
         self.news += 1;
         self.watch.asked(self.now, SLACK);
         let server = self.server_of(open.provider);
-        let now = instant(self.now);
         let Some(server) = server.filter(|server| self.servers[*server].up) else {
-            return self.client.unreachable(open.key, now);
+            return self.client.driver.unreachable(open.key);
         };
         self.lines.push(Line::new(server, open.key));
-        self.client.connected(open, BINDING, now);
+        self.client.connected(open, self.now);
     }
 
     fn server_of(&self, node: NodeId) -> Option<usize> {
@@ -385,7 +368,7 @@ impl Scene {
 
     fn told(&mut self, upto: Lsn, event: &SyncEvent) {
         self.news += 1;
-        self.note.told(event);
+        self.events.push(event.clone());
         if let Some(what) = self.watch.tell(self.now, SLACK, upto, event) {
             self.break_off(Broken::Ends(what));
         }
@@ -433,7 +416,6 @@ impl Scene {
     }
 
     fn break_off(&mut self, broken: Broken) {
-        self.note.broken(&broken);
         self.facts.broken.get_or_insert(broken);
     }
 
@@ -449,9 +431,7 @@ impl Scene {
     /// Identifies the state: see [`crate::model`].
     pub fn key(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
-        self.histories.iter().for_each(|history| {
-            hasher.update(history);
-        });
+        hasher.update(self.histories.as_flattened());
         hasher.update(&self.now.to_le_bytes());
         let left = self.left;
         hasher.update(&[left.losses, left.doubles, left.overtakes, left.crashes]);

@@ -6,20 +6,18 @@ use std::{
 };
 
 use osier_core::{Completeness, EntryHash, Instant, NodeId, NodeSecret, Role, SessionId, testing};
-use osier_proto::{
-    Hello, Message, ProviderConfig, ProviderSession, SessionOutput, TokenSeal,
-    testing::MemorySource,
+use osier_engine::{
+    Capacity, SessionAction, SessionCommand, SessionDriver, SessionEvent, SessionInput,
 };
+use osier_proto::{Hello, Message, ProviderConfig, Refuse, TokenSeal, testing::MemorySource};
 
 use super::{CLIENT_KEY, Cast, Setup, key_of, line::Item};
 use crate::{
+    clock::Time,
     dice::{Dice, Purpose},
-    lean::pump,
+    lean::BINDING,
     liar::{Lie, Memory, Said, Telling},
-    node::Machine,
 };
-
-pub(super) const BINDING: [u8; 32] = [5; 32];
 
 #[derive(Debug)]
 pub(super) struct Server {
@@ -31,7 +29,7 @@ pub(super) struct Server {
     lie: Option<Lie>,
     memory: Memory,
     dice: Dice,
-    sessions: BTreeMap<u64, (Machine, Option<Telling>)>,
+    sessions: BTreeMap<u64, (SessionDriver, Option<Telling>)>,
     next: u64,
     /// The snapshot of each granted session.
     pub(super) vouched: BTreeMap<SessionId, BTreeSet<EntryHash>>,
@@ -64,11 +62,12 @@ impl Server {
         }
     }
 
-    #[expect(
-        clippy::result_large_err,
-        reason = "a refusal is a message like others"
-    )]
-    pub(super) fn accept(&mut self, hello: Hello, cast: &Cast, now: Instant) -> Result<u64, Item> {
+    pub(super) fn accept(
+        &mut self,
+        hello: Hello,
+        cast: &Cast,
+        now: Instant,
+    ) -> Result<u64, Refuse> {
         self.next += 1;
         let mut name = [0; 16];
         name[0] = self.next.to_le_bytes()[0];
@@ -87,25 +86,13 @@ impl Server {
             seal: TokenSeal::new(&self.secret),
         };
         let (session, key) = (config.session, self.next);
-        match ProviderSession::accept(config, hello, now) {
-            Ok(machine) => {
-                let held = self.source.hashes(cast.ticket.topic());
-                self.vouched.insert(session, held);
-                let telling = self.lie.map(|lie| Telling::new(lie, self.secret.clone()));
-                self.sessions
-                    .insert(key, (Machine::Provider(machine), telling));
-                self.drive(key, now, |_| {});
-                Ok(key)
-            }
-            Err(refuse) => Err(Item::Message(Message::Refuse(refuse))),
-        }
-    }
-
-    pub(super) fn hear(&mut self, session: u64, item: Item, now: Instant) {
-        self.drive(session, now, |machine| match item {
-            Item::Message(message) => machine.session().handle(message, now),
-            Item::Fin => machine.session().stream_closed(now),
-        });
+        let machine = SessionDriver::accept(config, hello, now)?;
+        let held = self.source.hashes(cast.ticket.topic());
+        self.vouched.insert(session, held);
+        let telling = self.lie.map(|lie| Telling::new(lie, self.secret.clone()));
+        self.sessions.insert(key, (machine, telling));
+        self.drive(key, now);
+        Ok(key)
     }
 
     pub(super) fn write(&self, entry: &osier_core::Verified<osier_core::Entry>) {
@@ -118,15 +105,17 @@ impl Server {
         self.said.clear();
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        let machines = self.sessions.values();
-        machines.filter_map(|(machine, _)| machine.deadline()).min()
+    pub(super) fn deadline(&self) -> Option<Time> {
+        self.sessions
+            .values()
+            .filter_map(|(session, _)| Some(session.machine().deadline()?.as_nanos()))
+            .min()
     }
 
     pub(super) fn on_time(&mut self, now: Instant) {
         let keys: Vec<u64> = self.sessions.keys().copied().collect();
         for key in keys {
-            self.drive(key, now, |machine| machine.session().on_time(now));
+            self.hear(key, SessionInput::Tick, now);
         }
     }
 
@@ -134,34 +123,36 @@ impl Server {
         std::mem::take(&mut self.said)
     }
 
-    fn drive(&mut self, key: u64, now: Instant, act: impl FnOnce(&mut Machine)) {
-        let Some((mut machine, mut telling)) = self.sessions.remove(&key) else {
-            return;
-        };
-        act(&mut machine);
-        loop {
-            let outputs = pump(&mut machine, now);
-            if outputs.is_empty() {
-                break;
-            }
-            for output in outputs {
-                match output {
-                    SessionOutput::Send(message) => self.say(key, message, telling.as_mut()),
-                    SessionOutput::Ingest(ingest) => {
-                        ingest
-                            .entries
-                            .iter()
-                            .for_each(|entry| self.source.insert(entry));
-                        machine.session().durable(ingest.batch, true, now);
+    pub(super) fn hear(&mut self, key: u64, input: SessionInput, now: Instant) {
+        if let Some((session, _)) = self.sessions.get_mut(&key) {
+            session.handle(input, now);
+            self.drive(key, now);
+        }
+    }
+
+    fn drive(&mut self, key: u64, now: Instant) {
+        let (mut session, mut telling) = self.sessions.remove(&key).expect("an open session");
+        while let Some(action) = session.step(Capacity::UNLIMITED, now) {
+            match action {
+                SessionAction::Send(message) => self.say(key, message, telling.as_mut()),
+                SessionAction::Report(SessionEvent::Ingest { batch, entries, .. }) => {
+                    for entry in &entries {
+                        self.source.insert(entry);
                     }
-                    _ => {}
+                    let durable = SessionCommand::Durable {
+                        batch,
+                        ok: true,
+                        withheld: Vec::new(),
+                    };
+                    session.handle(SessionInput::Command(durable), now);
                 }
+                SessionAction::Report(_) => {}
             }
         }
-        if machine.session().is_over() {
+        if session.machine().is_over() {
             self.said.push((key, Item::Fin));
         } else {
-            self.sessions.insert(key, (machine, telling));
+            self.sessions.insert(key, (session, telling));
         }
     }
 

@@ -1,63 +1,13 @@
 //! Renders a counterexample, one line per step.
 
-use std::fmt::Write as _;
-
 use osier_engine::SyncEvent;
 
-use super::{Broken, Cast, End, Place, Scene, Setup, Step, name_of};
-use crate::clock::{MS, Time};
-
-#[derive(Debug, Default)]
-pub(super) struct Note {
-    from: Time,
-    till: Time,
-    words: String,
-    told: Vec<String>,
-    broken: Option<String>,
-}
-
-impl Note {
-    pub(super) fn begin(&mut self, now: Time, words: String) {
-        *self = Self {
-            from: now,
-            till: now,
-            words,
-            ..Self::default()
-        };
-    }
-
-    pub(super) fn until(&mut self, now: Time) {
-        self.till = now;
-    }
-
-    pub(super) fn told(&mut self, event: &SyncEvent) {
-        let text = format!("{event:?}");
-        let name = text.split(|c: char| !c.is_ascii_alphanumeric()).next();
-        self.told.push(name.unwrap_or_default().to_owned());
-    }
-
-    pub(super) fn broken(&mut self, broken: &Broken) {
-        self.broken.get_or_insert(broken.to_string());
-    }
-
-    fn line(&self, number: usize) -> String {
-        let mut line = format!("{number:>2}  {:>6} ms  {}", self.from / MS, self.words);
-        if self.till > self.from {
-            write!(line, " ({} ms)", (self.till - self.from) / MS).expect("a string takes all");
-        }
-        if !self.told.is_empty() {
-            write!(line, " -> {}", self.told.join(", ")).expect("a string takes all");
-        }
-        if let Some(broken) = &self.broken {
-            write!(line, "\n    {broken}").expect("a string takes all");
-        }
-        line
-    }
-}
+use super::{Cast, End, NAMES, Place, Scene, Setup, Step};
+use crate::clock::MS;
 
 impl Scene {
     /// Must be called before the step is taken.
-    pub(super) fn words(&self, step: Step) -> String {
+    fn words(&self, step: Step) -> String {
         let place = |place: Place| (self.item(place), self.way(place), place.at);
         match step {
             Step::Deliver(at) => match place(at) {
@@ -68,15 +18,15 @@ impl Scene {
             Step::Double(at) => format!("{} {} is doubled", self.item(at), self.way(at)),
             Step::Store => "the client's disk has written".to_owned(),
             Step::FailStore => "the client's disk fails to write".to_owned(),
-            Step::Crash(server) => format!("{} dies", name_of(server)),
-            Step::Restart(server) => format!("{} is there again", name_of(server)),
-            Step::Write(server) => format!("{} gets an entry", name_of(server)),
+            Step::Crash(server) => format!("{} dies", NAMES[server]),
+            Step::Restart(server) => format!("{} is there again", NAMES[server]),
+            Step::Write(server) => format!("{} gets an entry", NAMES[server]),
             Step::Wait => "time passes".to_owned(),
         }
     }
 
     fn way(&self, place: Place) -> String {
-        let server = name_of(self.server_at(place.line));
+        let server = NAMES[self.server_at(place.line)];
         match place.to {
             End::Client => format!("from {server}"),
             End::Server => format!("to {server}"),
@@ -87,11 +37,25 @@ impl Scene {
 /// Replays `path` and describes each step and the final violation.
 pub fn tell(setup: &Setup, cast: &std::sync::Arc<Cast>, path: &[Step]) -> String {
     let mut scene = Scene::new(setup, cast);
-    scene.note.begin(0, "the client opens the topic".to_owned());
-    let mut lines = vec![scene.note.line(0)];
-    for (number, step) in path.iter().enumerate() {
+    let mut lines = vec![" 0       0 ms  the client opens the topic".to_owned()];
+    for (number, step) in (1..).zip(path) {
+        let start = scene.now;
+        let mut line = format!("{number:>2}  {:>6} ms  {}", start / MS, scene.words(*step));
         scene.take(*step);
-        lines.push(scene.note.line(number + 1));
+        if scene.now > start {
+            line = format!("{line} ({} ms)", (scene.now - start) / MS);
+        }
+        if !scene.events.is_empty() {
+            let names: Vec<_> = scene.events.iter().map(variant_name).collect();
+            line = format!("{line} -> {}", names.join(", "));
+        }
+        lines.push(line);
     }
+    lines.extend(scene.facts().broken.iter().map(|it| format!("    {it}")));
     lines.join("\n")
+}
+
+fn variant_name(event: &SyncEvent) -> String {
+    let text = format!("{event:?}");
+    text.chars().take_while(char::is_ascii_alphabetic).collect()
 }

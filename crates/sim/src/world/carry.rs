@@ -2,168 +2,130 @@
 
 use std::fmt;
 
-use osier_engine::{Input, OpenSession, Output, SessionEvent};
+use osier_engine::{Input, OpenSession, Output, SessionEvent, SyncEvent};
 use osier_proto::Message;
 
-use super::{Work, World};
+use super::{NodeEvent, Work, World};
 use crate::{
     clock::MS,
-    event::{Event, NodeIndex},
-    gossip::rumour,
-    network::pair,
-    node::Heard,
+    driver::Effect,
+    event::NodeIndex,
+    gossip::{GOODBYE, name_of, rumour},
+    network::{CLIENT, PROVIDER, pair},
 };
 
 impl World {
-    pub(super) fn carry_out(&mut self, index: NodeIndex, output: Output) {
+    pub(super) fn feed_engine(&mut self, index: NodeIndex, input: Input) {
+        let node = &mut self.nodes[index];
+        if let Some(up) = &mut node.up {
+            trace!(self, index, "<- {}", Brief(&input));
+            up.driver.handle(input, node.clock.read(self.now));
+            self.poll_driver(index);
+        }
+    }
+
+    /// Executes a node's pending effects and schedules its next tick.
+    pub(super) fn poll_driver(&mut self, index: NodeIndex) {
+        let (clock, now) = (self.nodes[index].clock, self.instant(index));
+        while let Some(effect) = self.nodes[index].running().driver.poll(now) {
+            match effect {
+                Effect::Output(output) => self.carry_out(index, output),
+                Effect::Runnable(key) => self.work.push_back(Work::Drive(index, key)),
+                Effect::Report(key, event) => self.tell(index, Input::Session { key, event }),
+            }
+        }
+        let up = self.nodes[index].running();
+        let deadline = up.driver.engine.deadline().map(|at| clock.when(at));
+        if let Some(at) = up.timer.arm(deadline, self.now) {
+            self.schedule(at, index, NodeEvent::Wake);
+        }
+    }
+
+    pub(super) fn wake(&mut self, index: NodeIndex) {
+        if self.nodes[index].running().timer.fire(self.now) {
+            self.tell(index, Input::Tick);
+        }
+    }
+
+    fn carry_out(&mut self, index: NodeIndex, output: Output) {
         match output {
             Output::Commit(commit) => self.commit(index, commit),
-            Output::OpenSession(open) => self.open_session(index, open),
+            Output::OpenSession(open) => self.open_session(index, Box::new(open)),
             Output::GrantSession(grant) => self.grant_session(index, grant),
             Output::RefuseSession { ask, refuse } => {
-                let up = self.nodes[index]
-                    .up
-                    .as_mut()
-                    .expect("a running engine asks");
-                let asked = up.asks.remove(&ask).expect("an ask is decided once");
-                self.trace.note(
-                    self.now,
-                    index,
-                    format_args!("-> refuse {:?}", refuse.reason),
-                );
-                self.write_message(asked.stream, 0, &Message::Refuse(refuse));
-                self.close_end(asked.stream, 1);
+                trace!(self, index, "-> refuse {:?}", refuse.reason);
+                self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
+                self.close_end(ask.0, PROVIDER);
             }
-            Output::SessionDurable {
-                key,
-                batch,
-                ok,
-                withheld,
-            } => {
-                self.work
-                    .push_back(Work::Durable(index, key, batch, ok, withheld));
-            }
-            Output::CancelSession { key, reason } => {
-                self.work.push_back(Work::Cancel(index, key, reason));
+            Output::SessionDurable { .. } | Output::CancelSession { .. } => {
+                unreachable!("the driver routes session commands")
             }
             Output::JoinGossip {
                 topic, bootstrap, ..
-            } => {
-                self.join_swarm(index, topic, bootstrap);
-            }
+            } => self.join_swarm(index, topic, bootstrap),
             Output::JoinPeers { topic, peers } => self.join_swarm(index, topic, peers),
-            Output::LeaveGossip { topic } => self.leave_swarm(index, topic),
+            Output::LeaveGossip { topic } => self.leave_swarm(index, topic, GOODBYE),
             Output::Broadcast { topic, bytes } => self.spread(index, &rumour(topic, bytes)),
             Output::Ephemeral { item, .. } => {
-                self.trace
-                    .note(self.now, index, format_args!("-> hears {item:?}"));
+                trace!(self, index, "-> hears {item:?}");
                 self.passed.push((index, item));
             }
             Output::Emit { topic, upto, event } => {
-                self.trace.note(
-                    self.now,
-                    index,
-                    format_args!("-> {event:?} upto {}", upto.get()),
-                );
-                self.note_emitted(index, topic, upto, event);
+                trace!(self, index, "-> {event:?} upto {}", upto.get());
+                if let SyncEvent::HistorySynced(synced) = &event {
+                    self.check_status(index, topic, upto, synced.coverage);
+                }
+                self.checks.emitted(self.now, index, topic, upto, event);
             }
             Output::Reply { command, result } => {
-                self.trace
-                    .note(self.now, index, format_args!("-> {command:?} {result:?}"));
+                trace!(self, index, "-> {command:?} {result:?}");
                 self.checks.replied(self.now, index, command, &result);
             }
         }
     }
 
-    fn open_session(&mut self, index: NodeIndex, open: OpenSession) {
-        let (key, provider) = (open.key, open.provider);
+    fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {
+        let (key, request, provider) = (open.key, open.request, open.provider);
+        trace!(self, index, "-> open {key:?} {request:?} with {provider:?}");
         self.checks.asked(self.now, index, open.topic);
-        self.trace.note(
-            self.now,
-            index,
-            format_args!("-> open {key:?} {:?} with {provider:?}", open.request),
-        );
-        let node = &mut self.nodes[index];
-        let life = node.life;
-        let up = node.up.as_mut().expect("a running engine asks");
-        up.dials.insert(key, provider);
-        let connected = self
-            .index_of(provider)
-            .is_some_and(|peer| self.network.connections.contains_key(&pair(index, peer)));
-        let wait = if connected {
-            0
-        } else {
-            2 * self.network.draw_delay() + MS
+        let handshake = match self.index_of(provider) {
+            Some(peer) if self.network.connections.contains_key(&pair(index, peer)) => 0,
+            _ => 2 * self.network.draw_delay() + MS,
         };
-        let event = Event::Dialed {
-            node: index,
-            life,
-            open: Box::new(open),
-            tries: 0,
-        };
-        self.queue.put(self.now + wait, event);
-    }
-
-    pub(super) fn heard_of(open: &OpenSession) -> Heard {
-        Heard::of(open)
+        let dial = NodeEvent::Dial { open, tries: 0 };
+        self.schedule(self.now + handshake, index, dial);
     }
 }
 
 /// Abbreviates an input for the trace.
-pub(super) struct Brief<'a>(pub(super) &'a Input);
+struct Brief<'a>(&'a Input);
 
 impl fmt::Display for Brief<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Input::Open(setup) => write!(
-                f,
-                "open {:?} as {} with {:?}",
-                setup.ticket.topic(),
-                setup.role,
-                setup.summary.set
-            ),
-            Input::Gossip { topic, bytes } => {
-                write!(
-                    f,
-                    "gossip {topic:?} {} {:016x}",
-                    bytes.len(),
-                    crate::gossip::name_of(bytes)
-                )
+            Input::Open(setup) => {
+                let (topic, set) = (setup.ticket.topic(), setup.summary.set);
+                write!(f, "open {topic:?} as {} with {set:?}", setup.role)
             }
+            Input::Gossip { topic, bytes } => write!(f, "gossip {topic:?} {:016x}", name_of(bytes)),
             Input::SessionAsked {
                 ask, peer, hello, ..
             } => {
                 write!(f, "asked {ask:?} by {peer:?} {:?}", hello.request)
             }
-            Input::Session { key, event } => write!(f, "{key:?} {}", BriefEvent(event)),
+            Input::Session {
+                key,
+                event:
+                    SessionEvent::Ingest {
+                        batch,
+                        entries,
+                        token,
+                    },
+            } => write!(f, "{key:?} ingest {batch}: {} {token:?}", entries.len()),
+            Input::Session { key, event } => write!(f, "{key:?} {event:?}"),
             Input::Publish {
                 command, entries, ..
             } => write!(f, "publish {command:?} {} entries", entries.len()),
-            other => write!(f, "{other:?}"),
-        }
-    }
-}
-
-struct BriefEvent<'a>(&'a SessionEvent);
-
-impl fmt::Display for BriefEvent<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            SessionEvent::Ingest {
-                batch,
-                entries,
-                token,
-            } => write!(
-                f,
-                "ingest {batch}: {} entries, token {token:?}",
-                entries.len()
-            ),
-            SessionEvent::Started {
-                session,
-                mode,
-                summary,
-                ..
-            } => write!(f, "started {session:?} {mode:?} {:?}", summary.set),
             other => write!(f, "{other:?}"),
         }
     }

@@ -4,17 +4,14 @@ use bytes::Bytes;
 use osier_core::{Control, Entry, Kind, NodeId, Role, TopicId, Verified, testing::secret};
 use osier_engine::{CommandId, Input};
 use osier_policy::Rank;
-use osier_proto::{
-    Gossip, GossipMessage, Lsn, Source, Summary, Watermark, encode_gossip,
-    limit::GOSSIP_PAYLOAD_BYTES_MAX,
-};
+use osier_proto::{Gossip, Lsn, Summary, Watermark};
 
-use super::{Work, World};
+use super::{Event, NodeEvent, World};
 use crate::{
     author::{Author, Hostility, hostile_authors},
     clock::Time,
-    event::{Event, NodeIndex},
-    gossip::rumour,
+    event::NodeIndex,
+    gossip::{Rumour, sign},
     workload::Action,
 };
 
@@ -26,20 +23,14 @@ impl World {
         self.queue.put(at, Event::Act(action));
     }
 
-    pub(crate) fn set_authors(&mut self, authors: Vec<Author>) {
-        self.authors = authors;
-    }
-
     pub fn act(&mut self, action: &Action) {
-        self.trace.note(self.now, 0, format_args!("** {action:?}"));
+        trace!(self, 0, "** {action:?}");
         match *action {
             Action::Publish {
                 node,
                 topic,
                 entries,
-            } => {
-                self.publish(node, topic, entries);
-            }
+            } => self.publish(node, topic, entries),
             Action::Decree { topic, who, word } => self.speak(topic, who, word),
             Action::Hostile { author, to } => self.hostile(author, to),
             Action::Start { node } if !self.is_up(node) => self.start(node),
@@ -86,7 +77,7 @@ impl World {
     }
 
     /// Publishes `entries` entries in one command.
-    pub fn publish(&mut self, index: NodeIndex, topic: usize, entries: u64) -> Option<CommandId> {
+    pub fn publish(&mut self, index: NodeIndex, topic: usize, entries: u64) {
         let next = CommandId(self.next_command + 1);
         if let Some(events) = &mut self.events_published {
             let entries = (0..entries).map(|_| events.items()).collect();
@@ -94,17 +85,11 @@ impl World {
         }
         let body = |at: u64| vec![Bytes::from(format!("n{index} {next:?} {at}"))];
         let entries = (0..entries).map(body).collect();
-        self.write(index, topic, Kind::APPLICATION, entries)
+        self.write(index, topic, Kind::APPLICATION, entries);
     }
 
     /// Like [`World::publish`], with bodies padded to `bytes`.
-    pub fn publish_large(
-        &mut self,
-        index: NodeIndex,
-        topic: usize,
-        entries: u64,
-        bytes: usize,
-    ) -> Option<CommandId> {
+    pub fn publish_large(&mut self, index: NodeIndex, topic: usize, entries: u64, bytes: usize) {
         let next = self.next_command + 1;
         let body = |at: u64| {
             let mut body = format!("n{index} {next} {at} ").into_bytes();
@@ -112,22 +97,17 @@ impl World {
             vec![Bytes::from(body)]
         };
         let entries = (0..entries).map(body).collect();
-        self.write(index, topic, Kind::APPLICATION, entries)
+        self.write(index, topic, Kind::APPLICATION, entries);
     }
 
     /// Sends an ephemeral item (`GOS-10`).
     pub fn pass_on(&mut self, index: NodeIndex, topic: usize, item: &[u8]) {
-        self.next_command += 1;
-        let (topic, command) = (self.topic(topic), CommandId(self.next_command));
-        self.checks.publishes(index, topic, command);
-        let input = Input::PassOn {
+        self.command(index, topic, |command, topic| Input::PassOn {
             command,
             topic,
             kind: Kind::APPLICATION,
             item: Bytes::copy_from_slice(item),
-        };
-        self.work.push_back(Work::Tell(index, Box::new(input)));
-        self.settle();
+        });
     }
 
     pub fn heard_in_passing(&self, index: NodeIndex) -> usize {
@@ -135,38 +115,42 @@ impl World {
         heard.filter(|(node, _)| *node == index).count()
     }
 
-    fn write(
+    /// Does nothing while the node is down.
+    fn write(&mut self, index: NodeIndex, topic: usize, kind: Kind, entries: Vec<Vec<Bytes>>) {
+        if self.is_up(index) {
+            self.command(index, topic, |command, topic| Input::Publish {
+                command,
+                topic,
+                kind,
+                entries,
+            });
+        }
+    }
+
+    pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
+        let input = |command, topic| Input::DeclareComplete { command, topic };
+        self.command(index, topic, input);
+    }
+
+    /// Issues a command, which the checkers expect to be answered exactly once.
+    fn command(
         &mut self,
         index: NodeIndex,
         topic: usize,
-        kind: Kind,
-        entries: Vec<Vec<Bytes>>,
-    ) -> Option<CommandId> {
-        let topic = self.topic(topic);
-        self.nodes[index].up.as_ref()?;
+        input: impl FnOnce(CommandId, TopicId) -> Input,
+    ) {
         self.next_command += 1;
-        let command = CommandId(self.next_command);
+        let (command, topic) = (CommandId(self.next_command), self.topic(topic));
         self.checks.publishes(index, topic, command);
-        let input = Input::Publish {
-            command,
-            topic,
-            kind,
-            entries,
-        };
-        self.work.push_back(Work::Tell(index, Box::new(input)));
+        self.tell(index, input(command, topic));
         self.settle();
-        Some(command)
     }
 
     /// Publishes a control entry, which takes effect only if the node owns the topic.
-    pub fn decree(
-        &mut self,
-        index: NodeIndex,
-        topic: usize,
-        control: &Control,
-    ) -> Option<CommandId> {
+    pub fn decree(&mut self, index: NodeIndex, topic: usize, control: &Control) {
+        assert!(self.is_up(index), "n{index} is down");
         let items = vec![Bytes::from(control.to_bytes())];
-        self.write(index, topic, Kind::CONTROL, vec![items])
+        self.write(index, topic, Kind::CONTROL, vec![items]);
     }
 
     /// Sets the rank and role of `other` in a node's trust list. `None` distrusts it.
@@ -177,18 +161,13 @@ impl World {
         other: NodeIndex,
         entry: Option<(u16, Role)>,
     ) {
-        let (topic, node) = (self.topic(topic), self.id(other));
-        self.next_command += 1;
-        let command = CommandId(self.next_command);
-        self.checks.publishes(index, topic, command);
-        let input = Input::Trust {
+        let node = self.node_id(other);
+        self.command(index, topic, |command, topic| Input::Trust {
             command,
             topic,
             node,
             entry: entry.map(|(rank, role)| (Rank::new(rank), role)),
-        };
-        self.work.push_back(Work::Tell(index, Box::new(input)));
-        self.settle();
+        });
     }
 
     /// Delivers a watermark signed by `from`, with its summary altered by `change`.
@@ -199,23 +178,15 @@ impl World {
         change: impl FnOnce(&mut Summary),
     ) {
         let topic = self.topic(0);
-        let view = self.nodes[from].vault.store.view(topic);
-        let mut summary = view.expect("memory can be read").summary();
+        let mut summary = self.nodes[from].vault.view(topic).summary();
         change(&mut summary);
         // The sequence number must exceed all that the node has used (`GOS-4`).
         let wall = self.nodes[from].clock.read(self.now).wall;
         self.next_command += 1;
-        let message = GossipMessage {
-            topic,
-            sequence: (wall.as_millis() + 1) * 1_000 + self.next_command,
-            body: Gossip::Watermark(Watermark {
-                summary,
-                last: Lsn::new(u64::MAX),
-            }),
-        };
-        let secret = &self.nodes[from].secret;
-        let bytes = encode_gossip(secret, &message, GOSSIP_PAYLOAD_BYTES_MAX);
-        self.tell_gossip(to, &rumour(topic, bytes.expect("a watermark fits")));
+        let sequence = (wall.as_millis() + 1) * 1_000 + self.next_command;
+        let last = Lsn::new(u64::MAX);
+        let body = Gossip::Watermark(Watermark { summary, last });
+        self.tell_gossip(to, &sign(&self.nodes[from].secret, topic, sequence, body));
         self.settle();
     }
 
@@ -224,26 +195,15 @@ impl World {
     }
 
     fn hostile(&mut self, author: usize, to: NodeIndex) {
-        let life = self.nodes[to].life;
-        let Some(author) = self.authors.get_mut(author) else {
-            return;
-        };
-        for rumour in author.act(&mut self.dice.liar) {
+        for rumour in self.authors[author].act(&mut self.dice.liar) {
             let at = self.now + self.network.draw_delay();
-            let event = Event::Hop {
-                from: to,
-                to,
-                life,
-                rumour,
-            };
-            self.queue.put(at, event);
+            self.schedule(at, to, NodeEvent::Gossip { from: to, rumour });
         }
     }
 
     /// Adds the hostile authors that the knobs specify to the first topic.
     pub fn add_hostile_authors(&mut self) {
-        let topics = [self.topic(0)];
-        self.authors = hostile_authors(&self.knobs, &topics);
+        self.authors = hostile_authors(&self.knobs, self.topic(0));
     }
 
     /// Gossips entries of one author that can never be authenticated.
@@ -261,13 +221,8 @@ impl World {
         let topic = self.topic(0);
         for entry in entries {
             self.next_command += 1;
-            let message = GossipMessage {
-                topic,
-                sequence: self.next_command,
-                body: Gossip::Live(entry.to_wire()),
-            };
-            let bytes = encode_gossip(&secret(CARRIER), &message, GOSSIP_PAYLOAD_BYTES_MAX);
-            self.tell_gossip(to, &rumour(topic, bytes.expect("a small entry fits")));
+            let body = Gossip::Live(entry.to_wire());
+            self.tell_gossip(to, &sign(&secret(CARRIER), topic, self.next_command, body));
         }
         self.settle();
     }
@@ -286,12 +241,12 @@ impl World {
         self.settle();
     }
 
-    fn tell_gossip(&mut self, to: NodeIndex, rumour: &crate::gossip::Rumour) {
+    pub(super) fn tell_gossip(&mut self, to: NodeIndex, rumour: &Rumour) {
         let input = Input::Gossip {
             topic: rumour.topic,
             bytes: rumour.bytes.clone(),
         };
-        self.work.push_back(Work::Tell(to, Box::new(input)));
+        self.tell(to, input);
     }
 
     /// Restores a node's gossip and sends it a lag notice.
@@ -302,29 +257,15 @@ impl World {
 
     /// Sends a lag notice for each topic, without restoring gossip.
     pub fn tell_lagged(&mut self, index: NodeIndex) {
-        let topics = self.overlay.topics_of(index);
-        let doubted: Vec<TopicId> = topics
-            .iter()
-            .copied()
-            .filter(|topic| self.goes_by_another(index, *topic))
-            .collect();
-        for topic in topics {
-            let input = Input::GossipLagged { topic };
-            self.work.push_back(Work::Tell(index, Box::new(input)));
+        for topic in self.overlay.topics_of(index) {
+            let synced = self.topic_state(index, topic).and_then(|it| it.synced);
+            self.tell(index, Input::GossipLagged { topic });
+            self.settle();
+            // A node that is synced without a session has no evidence to invalidate.
+            if synced.is_some_and(|synced| synced.session.is_some()) {
+                self.checks.lagged(self.now, index, topic);
+            }
         }
-        self.settle();
-        for topic in doubted {
-            self.checks.lagged(self.now, index, topic);
-        }
-    }
-
-    /// Whether a node is synced on another node's evidence.
-    fn goes_by_another(&self, index: NodeIndex, topic: TopicId) -> bool {
-        let node = &self.nodes[index];
-        let up = node.up.as_ref();
-        let state = up.and_then(|up| up.engine.state(topic, node.clock.read(self.now)));
-        let synced = state.and_then(|state| state.synced);
-        synced.is_some_and(|synced| synced.session.is_some())
     }
 
     /// Sets whether gossip to a node is dropped.

@@ -1,87 +1,64 @@
 //! Node lifecycle: start, graceful stop, crash and disk loss.
 
+use std::collections::BTreeMap;
+
 use osier_core::{
     CompletenessRecord, Control, Entry, EntryHash, Note, Role, Seq, Ticket, Timestamp, TopicId,
     Verified,
 };
-use osier_engine::{AccessList, CommandId, Engine, EngineConfig, Input, TopicSetup};
-use osier_proto::{Source, StoreId};
+use osier_engine::{AccessList, Input, TopicSetup};
+use osier_proto::StoreId;
 use osier_store::{Batch, ControlRow, Retention, TopicRecord};
 
-use super::{Work, World};
+use super::{Event, World};
 use crate::{
-    clock::{MS, SEC},
-    disk::{Disk, Vault},
-    event::{Event, NodeIndex},
+    clock::MS,
+    disk::{Disk, Vault, tip},
+    driver::Driver,
+    event::{NodeIndex, Timer},
     node::{NodeSpec, Running},
+    workload::Action,
 };
 
 impl World {
     pub fn start(&mut self, index: NodeIndex) {
-        assert!(self.nodes[index].up.is_none(), "a node runs once");
+        assert!(!self.is_up(index), "n{index} is running");
         let node = &mut self.nodes[index];
         node.life += 1;
         node.clock = node.clock.rebooted(self.now);
-        let config = EngineConfig {
-            secret: node.secret.clone(),
-            seed: self.dice.node.bytes(),
-        };
-        let engine = Engine::new(config, node.clock.read(self.now));
+        let seed = self.dice.node.bytes();
         node.up = Some(Running {
-            engine,
+            driver: Driver::new(&node.secret, seed, node.clock.read(self.now)),
             disk: Disk::default(),
-            sessions: std::collections::BTreeMap::new(),
-            asks: std::collections::BTreeMap::new(),
-            dials: std::collections::BTreeMap::new(),
-            wake: None,
-            next_ask: 0,
+            sessions: BTreeMap::new(),
+            timer: Timer::default(),
         });
-        self.trace.note(
-            self.now,
-            index,
-            format_args!("starts, life {}", self.nodes[index].life),
-        );
-        let topics: Vec<TopicId> = self.nodes[index]
-            .spec
-            .topics
-            .iter()
-            .map(|topic| self.topic(*topic))
-            .collect();
-        self.checks
-            .started(self.now, index, &self.nodes[index].vault, &topics);
+        trace!(self, index, "starts, epoch {}", node.life);
+        let (vault, topics) = (&self.nodes[index].vault, self.topics_of(index));
+        self.checks.started(self.now, index, vault, &topics);
         self.check_index(index);
-        for topic in self.nodes[index].spec.topics.clone() {
-            self.open_topic(index, topic);
+        for topic in topics {
+            let setup = self.setup(index, topic);
+            self.checks.opened(self.now, index, topic, setup.point.last);
+            self.tell(index, Input::Open(Box::new(setup)));
         }
-        self.wake_old_peers(index);
+        // Peers soon notice that their connections from before the restart are dead.
+        for connection in self.network.connections_of(index) {
+            let at = self.now + self.dice.fault.range(1, 2_000) * MS;
+            self.queue.put(at, Event::IdleOut { connection });
+        }
         self.settle();
     }
 
-    fn open_topic(&mut self, index: NodeIndex, topic: usize) {
-        let setup = self.setup(index, topic);
-        let topic = setup.ticket.topic();
-        self.checks.opened(self.now, index, topic, setup.point.last);
-        self.work
-            .push_back(Work::Tell(index, Box::new(Input::Open(Box::new(setup)))));
-    }
-
     /// Reads a topic's initial state from the store.
-    fn setup(&mut self, index: NodeIndex, topic: usize) -> TopicSetup {
-        let ticket = self.topics[topic].clone();
-        let id = ticket.topic();
+    fn setup(&self, index: NodeIndex, id: TopicId) -> TopicSetup {
+        let mut tickets = self.topics.iter();
+        let ticket = tickets.find(|it| it.topic() == id).expect("added").clone();
         let node = &self.nodes[index];
         let (spec, vault) = (&node.spec, &node.vault);
         let is_made_here = index == 0 && !self.checks.has_lost_disk(index);
         keep_record(vault, &ticket, spec, is_made_here);
-        let view = vault.store.view(id).expect("memory can be read");
-        let mut own: Vec<_> = view
-            .heads(None, usize::MAX)
-            .expect("memory can be read")
-            .into_iter()
-            .filter(|head| head.author == node.id)
-            .map(|head| (head.seq, head.hash))
-            .collect();
-        own.sort_unstable();
+        let view = vault.view(id);
         let cut_off = vault
             .store
             .cut_off_tip(id, node.id)
@@ -113,35 +90,15 @@ impl World {
             point: view.point(),
             holes: view.hole_count(),
             newest: self.checks.newest(index, id),
-            own_tip: own.last().copied().max(cut_off),
+            own_tip: tip(&*view, node.id).max(cut_off),
             notes: vault.store.notes(id).expect("memory can be read"),
             forks: vault.store.forks(id).expect("memory can be read"),
         }
     }
 
-    /// Peers soon notice that their connections from before the restart are dead.
-    fn wake_old_peers(&mut self, index: NodeIndex) {
-        let life = self.nodes[index].life;
-        let old: Vec<u64> = self
-            .network
-            .connections
-            .values()
-            .filter(|c| {
-                c.ends
-                    .iter()
-                    .any(|(node, of)| *node == index && *of != life)
-            })
-            .map(|c| c.id)
-            .collect();
-        for connection in old {
-            let at = self.now + self.dice.fault.range(1, 2_000) * MS;
-            self.queue.put(at, Event::IdleOut { connection });
-        }
-    }
-
     /// Kills a node. Peers notice only by timeout.
     pub fn crash(&mut self, index: NodeIndex) {
-        self.trace.note(self.now, index, format_args!("crashes"));
+        trace!(self, index, "crashes");
         let up = self.nodes[index].up.take();
         // Half of the crashes interrupt a write.
         let mut torn = up.map(|mut up| up.disk.finish()).unwrap_or_default();
@@ -152,46 +109,25 @@ impl World {
         self.nodes[index].vault.crash(&torn, writes, seed);
         self.checks.stopped(self.now, index);
         let later = self.now + self.network.idle;
-        let mine = self.network.connections.values();
-        let mine = mine.filter(|c| c.ends.iter().any(|(node, _)| *node == index));
-        for connection in mine.map(|c| c.id).collect::<Vec<u64>>() {
+        for connection in self.network.connections_of(index) {
             self.queue.put(later, Event::IdleOut { connection });
         }
         for topic in self.overlay.topics_of(index) {
-            self.overlay.leave(topic, index);
-            for other in self.overlay.neighbors_of(topic, index) {
-                let event = Event::PartWays {
-                    topic,
-                    one: index,
-                    other,
-                };
-                self.queue.put(later, event);
-            }
+            self.leave_swarm(index, topic, self.network.idle);
         }
     }
 
     /// Stops gracefully: flushes writes, then closes sessions and connections.
     pub fn stop(&mut self, index: NodeIndex) {
-        self.trace.note(self.now, index, format_args!("stops"));
-        let topics: Vec<TopicId> = self.nodes[index]
-            .spec
-            .topics
-            .iter()
-            .map(|topic| self.topic(*topic))
-            .collect();
-        self.work
-            .push_back(Work::Tell(index, Box::new(Input::Stop)));
+        trace!(self, index, "stops");
+        self.tell(index, Input::Stop);
         self.settle();
         self.flush(index);
-        for topic in topics {
-            self.work
-                .push_back(Work::Tell(index, Box::new(Input::Close { topic })));
+        for topic in self.topics_of(index) {
+            self.tell(index, Input::Close { topic });
         }
         self.settle();
-        let mine = self.network.connections.values();
-        let mine = mine.filter(|c| c.ends.iter().any(|(node, _)| *node == index));
-        let mine: Vec<u64> = mine.map(|c| c.id).collect();
-        for connection in mine {
+        for connection in self.network.connections_of(index) {
             self.break_connection(connection, true);
         }
         self.settle();
@@ -201,12 +137,8 @@ impl World {
 
     /// Replaces a stopped node's disk with an empty one.
     pub fn wipe(&mut self, index: NodeIndex) {
-        assert!(
-            self.nodes[index].up.is_none(),
-            "a disk is lost while nobody uses it"
-        );
-        self.trace
-            .note(self.now, index, format_args!("loses its disk"));
+        assert!(!self.is_up(index), "n{index} is running");
+        trace!(self, index, "loses its disk");
         let is_relay = self.events_published.is_some();
         let id = StoreId::from_bytes(self.dice.node.bytes());
         self.nodes[index].vault = Vault::new(id, is_relay);
@@ -215,10 +147,7 @@ impl World {
 
     /// Fills a stopped node's store and marks it complete, as if it had synced with the owner.
     pub fn preload(&mut self, index: NodeIndex, entries: Vec<Verified<Entry>>) {
-        assert!(
-            self.nodes[index].up.is_none(),
-            "a disk is filled while nobody uses it"
-        );
+        assert!(!self.is_up(index), "n{index} is running");
         let mut batch = Batch::new();
         batch.extend(entries);
         let record = CompletenessRecord::new(true, Timestamp::from_millis(0));
@@ -227,31 +156,22 @@ impl World {
     }
 
     pub(super) fn restore(&mut self, index: NodeIndex) {
-        let is_relay = self.events_published.is_some();
         let id = StoreId::from_bytes(self.dice.node.bytes());
-        if self.nodes[index].vault.restore(id, is_relay) {
-            self.trace
-                .note(self.now, index, format_args!("is restored from a backup"));
+        if self.nodes[index].vault.restore(id) {
+            trace!(self, index, "is restored from a backup");
             self.checks.wiped(index);
         }
-    }
-
-    pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
-        let topic = self.topic(topic);
-        self.next_command += 1;
-        let command = CommandId(self.next_command);
-        self.checks.publishes(index, topic, command);
-        let input = Input::DeclareComplete { command, topic };
-        self.work.push_back(Work::Tell(index, Box::new(input)));
-        self.settle();
     }
 
     /// Crashes a node and schedules its restart.
     pub fn restart_in(&mut self, index: NodeIndex, span: u64) {
         self.crash(index);
-        let action = crate::workload::Action::Start { node: index };
-        self.queue
-            .put(self.now + span.min(600 * SEC), Event::Act(action));
+        self.plan(self.now + span, Action::Start { node: index });
+    }
+
+    pub(super) fn topics_of(&self, index: NodeIndex) -> Vec<TopicId> {
+        let topics = &self.nodes[index].spec.topics;
+        topics.iter().map(|topic| self.topic(*topic)).collect()
     }
 
     pub fn is_up(&self, index: NodeIndex) -> bool {

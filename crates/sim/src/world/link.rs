@@ -1,64 +1,37 @@
 //! Dialing, connection loss and link faults.
 
-use osier_engine::{Input, OpenSession, SessionEvent};
+use osier_engine::{Input, OpenSession};
 
-use super::{Work, World};
+use super::{Event, NodeEvent, Work, World};
 use crate::{
-    clock::{MS, SEC, Time},
-    event::{Event, Life, NodeIndex},
-    network::{Connection, Reader, pair},
+    clock::{MS, Time},
+    event::NodeIndex,
+    network::{Connection, DIAL_STEP, DIAL_WITHIN, Reader, pair},
 };
 
-const DIAL_WITHIN: Time = 5 * SEC;
-
-const DIAL_STEP: Time = 500 * MS;
-
 impl World {
-    pub(super) fn dialed(
-        &mut self,
-        index: NodeIndex,
-        life: Life,
-        open: Box<OpenSession>,
-        tries: u32,
-    ) {
-        let key = open.key;
-        let current = self.nodes[index].life == life;
-        let up = self.nodes[index].up.as_mut().filter(|_| current);
-        if up.is_none_or(|up| !up.dials.contains_key(&key)) {
+    pub(super) fn dialed(&mut self, index: NodeIndex, open: Box<OpenSession>, tries: u32) {
+        if !self.nodes[index].running().driver.dials.contains(&open.key) {
             return;
         }
         let peer = self.index_of(open.provider);
-        let reached = peer.and_then(|peer| Some((peer, self.connect(index, peer)?)));
-        if let Some((peer, connection)) = reached {
-            self.undial(index, key);
-            return self.ask(index, peer, &connection, *open);
+        if let Some(connection) = peer.and_then(|peer| self.connect(index, peer)) {
+            self.start_client(index, &connection, *open);
+        } else if peer.is_none()
+// Some dials are refused immediately instead of timing out.
+|| (tries == 0 && self.dice.fault.chance(25)) || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN
+        {
+            self.nodes[index].running().driver.unreachable(open.key);
+        } else {
+            let tries = tries + 1;
+            self.schedule(self.now + DIAL_STEP, index, NodeEvent::Dial { open, tries });
         }
-        let refused = peer.is_none() || (tries == 0 && self.dice.fault.chance(25));
-        if refused || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN {
-            self.undial(index, key);
-            let cause = "the dial came to nothing".to_owned();
-            return self.tell_session(index, key, SessionEvent::Unreachable { cause });
-        }
-        let event = Event::Dialed {
-            node: index,
-            life,
-            open,
-            tries: tries + 1,
-        };
-        self.queue.put(self.now + DIAL_STEP, event);
-    }
-
-    fn undial(&mut self, index: NodeIndex, key: osier_engine::SessionKey) {
-        let up = self.nodes[index].up.as_mut().expect("looked at before");
-        up.dials.remove(&key);
+        self.poll_driver(index);
     }
 
     /// Reuses the node's connection to `peer`, even if it is silently dead, or opens one.
     fn connect(&mut self, index: NodeIndex, peer: NodeIndex) -> Option<Connection> {
-        let ends = [
-            (index, self.nodes[index].life),
-            (peer, self.nodes[peer].life),
-        ];
+        let ends = [index, peer].map(|node| (node, self.nodes[node].life));
         let known = self.network.connections.get(&pair(index, peer)).copied();
         if let Some(known) = known.filter(|known| known.ends.contains(&ends[0])) {
             return Some(known);
@@ -87,11 +60,8 @@ impl World {
         let Some(connection) = found.copied() else {
             return;
         };
-        let [(one, _), (other, _)] = connection.ends;
-        let gone = connection
-            .ends
-            .iter()
-            .any(|(node, life)| self.nodes[*node].life != *life || self.nodes[*node].up.is_none());
+        let [(one, life), (other, other_life)] = connection.ends;
+        let gone = !self.lives(one, life) || !self.lives(other, other_life);
         if gone || self.cut_for_long(one, other) {
             self.break_connection(id, true);
         }
@@ -112,20 +82,13 @@ impl World {
         let Some((pair, connection)) = found.map(|(pair, c)| (*pair, *c)) else {
             return;
         };
-        self.trace.note(
-            self.now,
-            pair.0,
-            format_args!("connection with n{} breaks", pair.1),
-        );
+        trace!(self, pair.0, "connection with n{} breaks", pair.1);
         self.network.connections.remove(&pair);
-        let of_it = self
+        for (_, stream) in self
             .network
             .streams
-            .iter()
-            .filter(|(_, s)| s.connection == id);
-        let streams: Vec<u64> = of_it.map(|(stream, _)| *stream).collect();
-        for stream in streams {
-            let stream = self.network.streams.remove(&stream).expect("listed above");
+            .extract_if(.., |_, it| it.connection == id)
+        {
             for end in stream.ends {
                 if let (Reader::Session(key), true) =
                     (end.reader, self.nodes[end.node].life == end.life)
@@ -135,12 +98,9 @@ impl World {
             }
         }
         for (at, (node, life)) in connection.ends.into_iter().enumerate() {
-            let (peer, _) = connection.ends[1 - at];
+            let peer = self.node_id(connection.ends[1 - at].0);
             if tell && self.nodes[node].life == life {
-                let input = Input::PeerLost {
-                    peer: self.id(peer),
-                };
-                self.work.push_back(Work::Tell(node, Box::new(input)));
+                self.tell(node, Input::PeerLost { peer });
             }
         }
     }
@@ -161,7 +121,7 @@ impl World {
         }
         for (topic, one, other) in self.overlay.links() {
             if pair(one, other) == pair(from, to) {
-                self.queue.put(later, Event::PartWays { topic, one, other });
+                self.queue.put(later, Event::PartWays(topic, one, other));
             }
         }
     }
@@ -208,23 +168,17 @@ impl World {
     /// Returns whether there was a connection to break.
     pub fn snap(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
         self.checks.is_troubled(self.now);
-        let found = self
-            .network
-            .connections
-            .get(&pair(one, other))
-            .map(|c| c.id);
-        found.is_some_and(|id| {
-            self.break_connection(id, true);
-            self.settle();
-            true
-        })
+        let Some(connection) = self.network.connections.get(&pair(one, other)) else {
+            return false;
+        };
+        self.break_connection(connection.id, true);
+        self.settle();
+        true
     }
 }
 
-fn across(some: &[NodeIndex], others: &[NodeIndex]) -> Vec<(NodeIndex, NodeIndex)> {
-    let pairs = |one: &NodeIndex| {
-        let one = *one;
-        others.iter().map(move |other| (one, *other))
-    };
-    some.iter().flat_map(pairs).collect()
+pub(super) fn across(some: &[NodeIndex], others: &[NodeIndex]) -> Vec<(NodeIndex, NodeIndex)> {
+    some.iter()
+        .flat_map(|&one| others.iter().map(move |&other| (one, other)))
+        .collect()
 }

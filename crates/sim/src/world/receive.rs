@@ -1,23 +1,23 @@
 //! The receiving side of streams.
 
 use osier_core::KeyCache;
-use osier_engine::{AskId, Input, SessionKey};
-use osier_proto::{FrameDecoder, Message, Moved};
+use osier_engine::{AskId, Input, SessionInput};
+use osier_proto::{Message, Moved};
 
-use super::{Work, World};
+use super::{Event, NodeEvent, Work, World};
 use crate::{
-    event::{Event, NodeIndex},
-    network::{Piece, Reader, pair},
-    node::{Asked, Heard, Live},
+    event::NodeIndex,
+    network::{CLIENT, Piece, Reader, pair},
+    node::{Heard, Live},
 };
 
 impl World {
     pub(super) fn arrive(&mut self, id: u64, end: usize) {
-        let Some(stream) = self.network.streams.get_mut(&id) else {
+        let Some(stream) = self.network.streams.get(&id) else {
             return;
         };
         let (node, life) = (stream.ends[end].node, stream.ends[end].life);
-        if self.nodes[node].life != life || self.nodes[node].up.is_none() {
+        if !self.lives(node, life) {
             // The node is gone. The sender finds out at the idle timeout.
             return;
         }
@@ -36,14 +36,14 @@ impl World {
             return None;
         }
         let (from, to) = (stream.ends[1 - end].node, stream.ends[end].node);
-        match self.network.may_read(self.now, from, to) {
-            Ok(()) => {}
-            Err(again) => {
-                if let Some(at) = again {
-                    self.queue.put(at, Event::Arrive { stream: id, end });
-                }
-                return None;
-            }
+        let link = *self.network.link(from, to);
+        if link.cuts > 0 {
+            return None;
+        }
+        if link.clogged_until > self.now {
+            let retry = Event::Arrive { stream: id, end };
+            self.queue.put(link.clogged_until, retry);
+            return None;
         }
         let window = self.network.window_bytes;
         let delay = self.network.draw_delay();
@@ -52,23 +52,16 @@ impl World {
         if let Piece::Bytes(bytes) = &piece {
             let before = stream.ends[end].unread_bytes;
             stream.ends[end].unread_bytes -= bytes.len();
-            if before >= window {
-                self.grant_room(id, 1 - end, delay);
+            // The writer is blocked until this window update reaches it.
+            let writer = &stream.ends[1 - end];
+            if before >= window
+                && let Reader::Session(key) = writer.reader
+            {
+                let wake = Event::Node(from, writer.life, NodeEvent::SessionWake(key));
+                self.queue.put(self.now + delay, wake);
             }
         }
         Some(piece)
-    }
-
-    /// Sends a window update to the blocked writer.
-    fn grant_room(&mut self, id: u64, end: usize, delay: u64) {
-        let Some(stream) = self.network.streams.get(&id) else {
-            return;
-        };
-        let (node, life) = (stream.ends[end].node, stream.ends[end].life);
-        if let Reader::Session(key) = stream.ends[end].reader {
-            self.queue
-                .put(self.now + delay, Event::SessionWake { node, life, key });
-        }
     }
 
     fn at_the_door(&mut self, id: u64, end: usize) {
@@ -76,9 +69,7 @@ impl World {
             let Piece::Bytes(bytes) = piece else {
                 return self.close_end(id, end);
             };
-            let Some(stream) = self.network.streams.get_mut(&id) else {
-                return;
-            };
+            let stream = self.network.streams.get_mut(&id).expect("just read");
             let Reader::Door(decoder) = &mut stream.ends[end].reader else {
                 return;
             };
@@ -86,107 +77,63 @@ impl World {
             match decoder.next_message() {
                 Ok(None) => {}
                 Ok(Some(Message::Hello(hello))) => {
-                    let rest = std::mem::take(decoder);
-                    return self.put_ask(id, end, hello, rest);
+                    stream.ends[end].reader = Reader::Asked(std::mem::take(decoder));
+                    let (node, peer) = (stream.ends[end].node, stream.ends[CLIENT].node);
+                    let request = Input::SessionAsked {
+                        ask: AskId(id),
+                        peer: self.node_id(peer),
+                        binding: self.network.connections[&pair(node, peer)].binding,
+                        hello: Box::new(hello),
+                    };
+                    return self.tell(node, request);
                 }
                 Ok(Some(_)) | Err(_) => return self.close_end(id, end),
             }
         }
     }
 
-    fn put_ask(&mut self, id: u64, end: usize, hello: osier_proto::Hello, rest: FrameDecoder) {
-        let stream = self
-            .network
-            .streams
-            .get_mut(&id)
-            .expect("at the door of it");
-        stream.ends[end].reader = Reader::Asked(rest);
-        let (node, peer) = (stream.ends[end].node, stream.ends[1 - end].node);
-        let connection = stream.connection;
-        let known = self.network.connections.get(&pair(node, peer));
-        let Some(known) = known.filter(|known| known.id == connection) else {
-            return self.close_end(id, end);
-        };
-        let binding = known.binding;
-        let peer_id = self.nodes[peer].id;
-        let up = self.nodes[node].up.as_mut().expect("looked at in `arrive`");
-        up.next_ask += 1;
-        let ask = AskId(up.next_ask);
-        let asked = Asked {
-            stream: id,
-            binding,
-            peer,
-            hello: hello.clone(),
-        };
-        up.asks.insert(ask, asked);
-        let input = Input::SessionAsked {
-            ask,
-            peer: peer_id,
-            binding,
-            hello: Box::new(hello),
-        };
-        self.work.push_back(Work::Tell(node, Box::new(input)));
-    }
-
-    pub(super) fn read_stream(&mut self, index: NodeIndex, key: SessionKey, live: &mut Live) {
-        let now = self.nodes[index].clock.read(self.now).at;
-        let mut came = false;
-        loop {
-            while live.machine.session().wants_input() && !live.told_closed {
-                match live.decoder.next_message() {
-                    Ok(Some(message)) => {
-                        note_heard(&mut live.heard, &message, live.machine.is_client());
-                        if let Message::Entries(batch) = &message {
-                            self.meter.read((live.peer, index), live.topic, batch);
-                        }
-                        live.machine.session().handle(message, now);
+    /// The next input that a session's stream has ready.
+    pub(super) fn read_stream(
+        &mut self,
+        index: NodeIndex,
+        live: &mut Live,
+    ) -> Option<SessionInput> {
+        if live.told_closed {
+            return None;
+        }
+        let last = loop {
+            match live.decoder.next_message() {
+                Ok(Some(message)) => {
+                    if live.end == CLIENT {
+                        note_heard(&mut live.heard, &message);
                     }
-                    Ok(None) if !came => break,
-                    Ok(None) => {
-                        came = false;
-                        let partial = live.decoder.partial_bytes();
-                        let moved = Moved::Read { partial };
-                        live.machine.session().stream_moved(moved, now);
-                        self.drain(index, key, live);
-                        break;
+                    if let Message::Entries(batch) = &message {
+                        self.meter.read((live.peer, index), live.topic, batch);
                     }
-                    Err(error) => {
-                        live.told_closed = true;
-                        live.machine.session().fault(error.into(), now);
-                    }
+                    return Some(SessionInput::Message(message));
                 }
-                self.drain(index, key, live);
+                Ok(None) => {}
+                Err(error) => break SessionInput::Malformed(error),
             }
-            if live.told_closed || !live.machine.session().wants_input() {
-                return;
+            if std::mem::take(&mut live.bytes_read) {
+                let partial = live.decoder.partial_bytes();
+                return Some(SessionInput::Moved(Moved::Read { partial }));
             }
             match self.next_piece(live.stream, live.end) {
                 Some(Piece::Bytes(bytes)) => {
                     live.decoder.push(&bytes);
-                    came = true;
+                    live.bytes_read = true;
                 }
-                Some(Piece::Fin) => {
-                    live.told_closed = true;
-                    live.machine.session().stream_closed(now);
-                    self.drain(index, key, live);
-                }
-                None => {
-                    if !self.network.streams.contains_key(&live.stream) {
-                        live.told_closed = true;
-                        live.machine.session().stream_closed(now);
-                        self.drain(index, key, live);
-                    }
-                    return;
-                }
+                None if self.network.streams.contains_key(&live.stream) => return None,
+                Some(Piece::Fin) | None => break SessionInput::Closed,
             }
-        }
+        };
+        live.told_closed = true;
+        Some(last)
     }
 }
 
-fn note_heard(heard: &mut Heard, message: &Message, is_client: bool) {
-    if !is_client {
-        return;
-    }
+fn note_heard(heard: &mut Heard, message: &Message) {
     match message {
         Message::HelloAck(ack) if heard.ack.is_none() => heard.ack = Some(ack.clone()),
         Message::Entries(entries) => {

@@ -1,7 +1,5 @@
 //! Checks the event indexes of relays.
 
-use osier_core::TopicId;
-
 use super::World;
 use crate::{event::NodeIndex, relay};
 
@@ -15,7 +13,7 @@ impl World {
             relay::purge(index);
         }
         if let Some(what) = relay::wrong(index) {
-            self.checks.fail(self.now, format!("n{node}: {what}"));
+            self.fail(format!("n{node}: {what}"));
         }
     }
 
@@ -30,8 +28,7 @@ impl World {
             if let Some(what) = relay::wrong(index) {
                 return Some(format!("n{node}: {what}"));
             }
-            let topics = self.nodes[*node].spec.topics.iter();
-            let topics: Vec<TopicId> = topics.map(|topic| self.topic(*topic)).collect();
+            let topics = self.topics_of(*node);
             if topics
                 .iter()
                 .any(|it| self.checks.floor(*node, *it).is_some())
@@ -39,7 +36,7 @@ impl World {
                 continue;
             }
             let shown = relay::shown(index);
-            let right = relay::should_show(events, &vault.store, &topics);
+            let right = relay::should_show(events, vault, &topics);
             if shown != right {
                 let (has, should) = (shown.len(), right.len());
                 return Some(format!("n{node} shows {has} events, and should {should}"));

@@ -34,7 +34,7 @@ fn finds_a_false_complete() {
         " 7       0 ms  Hello to archive B arrives",
         " 8       0 ms  HelloAck from archive B arrives -> ProviderUp, SyncStarted",
         " 9       0 ms  Complete from archive B arrives -> SyncEnded, HistorySynced",
-        "    complete is said and not true: 3 of 3 entries are not on disk",
+        "    false completion: 3 of 3 entries are not on disk",
     ];
     assert_eq!(found.trace(), told.join("\n"));
 }

@@ -14,10 +14,11 @@ mod search;
 
 use osier_engine::Rule;
 use osier_sim::{
-    ALL_LIES, Lie,
+    Lie,
     model::{Budget, Setup},
 };
 use search::search;
+use strum::IntoEnumIterator;
 
 /// A search that finds nothing broken, and is not vacuous.
 fn clean(name: &str, setup: Setup) {
@@ -149,7 +150,7 @@ fn three_histories() {
 /// Every lie except floods and endless streams, which have too many paths. Scenarios cover those.
 fn every_lie_of(liar: usize) {
     let endless = |lie: &Lie| matches!(lie, Lie::NeverEnds | Lie::FloodsMarkers | Lie::Murmurs);
-    for lie in ALL_LIES.into_iter().filter(|lie| !endless(lie)) {
+    for lie in Lie::iter().filter(|lie| !endless(lie)) {
         let budget = Budget {
             // An archive that has begun to send is waited for, beside the honest one (`POL-6`).
             quiets: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),

@@ -127,7 +127,7 @@ impl Found {
 
 /// Tries every path.
 pub(crate) fn search(setup: Setup) -> Found {
-    let cast = Arc::new(Cast::new());
+    let cast = Arc::new(Cast::default());
     let world = World {
         setup: setup.clone(),
         cast: Arc::clone(&cast),

@@ -433,7 +433,7 @@ fn case_wi_09_more_than_one_page_is_reached() {
 }
 
 /// Badly signed entries, authenticated only by a valid one at the end of the chain.
-fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> {
+pub(crate) fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> {
     let mut chain = Chain::in_topic(author, world.topic(0));
     let mut entries = Vec::new();
     for _ in 0..bad {

@@ -17,7 +17,7 @@ fn grant(world: &mut World, node: usize) {
         rank: 50,
         role: Role::Peer,
     };
-    world.decree(0, 0, &control).expect("the owner runs");
+    world.decree(0, 0, &control);
 }
 
 fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
@@ -25,7 +25,7 @@ fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
         node: world.node_id(node),
         last,
     };
-    world.decree(0, 0, &control).expect("the owner runs");
+    world.decree(0, 0, &control);
 }
 
 /// Expects the nodes to sync to the same state and entry count.

@@ -1,6 +1,7 @@
 //! Scripted simulator runs.
 
 mod audit;
+mod canary;
 mod case;
 mod complete;
 mod grant;
@@ -10,18 +11,22 @@ mod marker;
 mod minority;
 mod parked;
 mod provider;
+mod regression;
 mod relay;
 mod restart;
 mod ring;
 mod scale;
 mod slow;
 mod stands;
+mod storm;
 mod support;
+mod swarm;
 mod trust;
 
 use osier_core::{Coverage, Role};
 use osier_engine::{BehindCause, SyncEvent, TopicPhase};
-use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, World};
+use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
+use strum::IntoEnumIterator;
 use support::{
     coverages, entries, has_degraded, has_told, joined_through, modes, no_violation, reaches,
     start_all, synced, tuned, with_liar, world,
@@ -116,7 +121,7 @@ fn provider_dies_at_400_of_1000() {
 
 #[test]
 fn every_liar_is_seen_through_and_the_honest_provider_is_asked() {
-    for lie in osier_sim::ALL_LIES {
+    for lie in Lie::iter() {
         let mut world = with_liar(lie);
         world.start(2);
         reaches(&mut world, 2, 30, 45 * SEC);

@@ -2,7 +2,8 @@
 
 use osier_core::Role;
 use osier_engine::{Convergence, Rule, TopicPhase};
-use osier_sim::{ALL_LIES, Knobs, Lie, NodeSpec, SEC, TraceMode, World};
+use osier_sim::{Knobs, Lie, NodeSpec, SEC, TraceMode, World};
+use strum::IntoEnumIterator;
 
 use crate::support::{entries, no_violation, phase, reaches, synced, world};
 
@@ -23,7 +24,7 @@ fn minority(seed: u64, rule: Rule) -> Minority {
     let few = 1 + usize::try_from(seed / 3).expect("small") % ((archives - 1) / 2);
     let lie = |at: usize| {
         let first = usize::try_from(seed).expect("small");
-        ALL_LIES[(first + 11 * at) % ALL_LIES.len()]
+        Lie::iter().cycle().nth(first + 11 * at).expect("a cycle")
     };
     let liars: Vec<_> = (1..=few).map(|at| (at, lie(at - 1))).collect();
     let best = seed.is_multiple_of(2);

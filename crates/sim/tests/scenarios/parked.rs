@@ -27,7 +27,7 @@ fn grant(world: &mut World, node: usize) {
         rank: 10,
         role: Role::Archive,
     };
-    world.decree(0, 0, &control).expect("the owner runs");
+    world.decree(0, 0, &control);
 }
 
 /// The sessions a node started with a provider.
@@ -193,7 +193,7 @@ fn trust_taken_back_during_a_session_does_not_count() {
         if by_owner {
             let node = world.node_id(1);
             let control = Control::Revoke { node, last: None };
-            world.decree(0, 0, &control).expect("the owner runs");
+            world.decree(0, 0, &control);
         } else {
             world.trust(2, 0, 1, None);
         }

@@ -1,12 +1,12 @@
 //! Providers that restart, never end, disagree, or keep only the newest (`POL-5`, `POL-6`).
 
-use osier_core::{Coverage, Role};
+use osier_core::{Coverage, Role, testing::Chain};
 use osier_engine::{Convergence, Rule, SyncEvent, TopicPhase};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
 
 use crate::support::{
     alone_with_liar, coverages, entries, has_degraded, has_told, no_violation, phase, reaches,
-    start_all, synced, tuned, vouchers, with_liar, world,
+    sessions_begun, start_all, synced, tuned, vouchers, with_liar, world,
 };
 
 /// A link on which a few hundred kilobytes take seconds.
@@ -97,6 +97,27 @@ fn disagreeing(archives: usize, liar_rank: u16) -> World {
     world.deafen(archives, true);
     world.start(archives);
     world
+}
+
+/// POL-6: a divergence is compared again when either side changes, and not before.
+#[test]
+fn divergence_is_rechecked_when_either_side_changes() {
+    for is_local in [true, false] {
+        let mut world = disagreeing(2, 10);
+        world.run_for(20 * SEC);
+        let before = world.now();
+        world.run_for(2 * SEC);
+        assert_eq!(phase(&world, 2), Some(TopicPhase::Diverged));
+        assert_eq!(sessions_begun(&world, 2, before), 0);
+        if is_local {
+            world.deliver(2, [Chain::in_topic(77, world.topic(0)).next(b"new")]);
+        } else {
+            world.tell_watermark(1, 2, |_| {});
+        }
+        world.run_for(3 * SEC);
+        no_violation(&world);
+        assert!(sessions_begun(&world, 2, before) > 0, "local: {is_local}");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use osier_reconcile::{FrameLimit, Item, MemoryInitiator};
 use tokio::runtime::Runtime;
 
@@ -22,6 +23,7 @@ const PEER_SIZE_MAX: u64 = 200_000;
 /// Small enough, in hex, for any relay's message limit.
 const FRAME_BYTES: usize = 60_000;
 
+#[derive(Default)]
 struct Compared {
     /// Seconds spent waiting for the relay.
     waited: f64,
@@ -33,7 +35,7 @@ pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report)
     for &size in sizes {
         let mut races = [Race::default(), Race::default()];
         let mut targets = Target::all(peers)?;
-        targets.retain(|target| target.is_ours() || size <= PEER_SIZE_MAX);
+        targets.retain(|target| target.is_ours || size <= PEER_SIZE_MAX);
         for target in targets {
             let own = fill(&target, size)?;
             let filters = [("{}", "{}"), ("kinds", "{\"kinds\":[1]}")];
@@ -43,13 +45,14 @@ pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report)
             }
         }
         for (race, of) in races.iter().zip(["{}", "kinds"]) {
-            race.times(report, ("B6", size), &format!("comparison of {of}"));
+            race.times(report, size, &format!("comparison of {of}"));
         }
     }
     Ok(())
 }
 
 /// The client's set and the expected differences.
+#[derive(Default)]
 struct Own {
     items: Vec<Item>,
     have: Vec<[u8; 32]>,
@@ -59,11 +62,7 @@ struct Own {
 fn fill(target: &Target, size: u64) -> Result<Own> {
     let runtime = Runtime::new()?;
     let step = size / MISSING;
-    let mut own = Own {
-        items: Vec::new(),
-        have: Vec::new(),
-        need: Vec::new(),
-    };
+    let mut own = Own::default();
     for from in (0..size).step_by(usize::try_from(PART)?) {
         let part = from..(from + PART).min(size);
         let events = notes_of(size, part.clone());
@@ -108,26 +107,15 @@ fn measure(
     let cpu = spent(before, target.cpu(), u64::from(TIMES));
     let name = &target.name;
     let ms = median(all.iter().map(|it| it.waited * 1e3).collect());
-    let must = match of {
-        "{}" => target.must(Must::AtMost(4.0)),
-        _ => Must::BeShown,
-    };
-    let mut show = |what: &str, value, unit, must| {
-        let what = format!("{name}: comparison of {of}, {what}");
-        report.figure("B6", size, what, (value, unit), must);
-    };
-    show("median", ms, "ms", must);
-    show("first", first.waited * 1e3, "ms", Must::BeShown);
+    let must = target.must(Must::AtMost(4.0)).filter(|_| of == "{}");
+    let label = |what| format!("{name}: comparison of {of}, {what}");
+    report.add(size, label("median"), ms, "ms").require(must);
+    report.add(size, label("first"), first.waited * 1e3, "ms");
     if let Some(us) = cpu {
-        show("CPU", us / 1e3, "ms", Must::BeShown);
+        report.add(size, label("CPU"), us / 1e3, "ms");
     }
-    show("rounds", first.rounds as f64, "", Must::BeShown);
-    show(
-        "bytes both ways",
-        first.bytes as f64,
-        "bytes",
-        Must::BeShown,
-    );
+    report.add(size, label("rounds"), first.rounds as f64, "");
+    report.add(size, label("bytes both ways"), first.bytes as f64, "bytes");
     Ok(ms)
 }
 
@@ -136,12 +124,8 @@ async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
     let limit = FrameLimit::new(FRAME_BYTES)?;
     let (mut initiator, frame) = MemoryInitiator::start(&own.items, limit)?;
     let (mut have, mut need) = (Vec::new(), Vec::new());
-    let mut done = Compared {
-        waited: 0.0,
-        rounds: 0,
-        bytes: 0,
-    };
-    let mut text = format!("[\"NEG-OPEN\",\"n\",{filter},\"{}\"]", hex(&frame));
+    let mut done = Compared::default();
+    let mut text = format!("[\"NEG-OPEN\",\"n\",{filter},\"{}\"]", HEX.encode(&frame));
     loop {
         let begun = Instant::now();
         done.bytes += text.len() as u64;
@@ -153,12 +137,12 @@ async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
         done.rounds += 1;
         let answer: serde_json::Value = serde_json::from_str(answer)?;
         ensure!(answer[0] == "NEG-MSG", "the relay refuses: {answer}");
-        let reply = unhex(answer[2].as_str().context("a frame")?)?;
+        let reply = HEX.decode(answer[2].as_str().context("a frame")?.as_bytes())?;
         let progress = initiator.reconcile(&reply)?;
         have.extend(progress.have);
         need.extend(progress.need);
         let Some(next) = progress.next else { break };
-        text = format!("[\"NEG-MSG\",\"n\",\"{}\"]", hex(&next));
+        text = format!("[\"NEG-MSG\",\"n\",\"{}\"]", HEX.encode(&next));
     }
     client.say("[\"NEG-CLOSE\",\"n\"]".to_owned()).await?;
     for ids in [&mut have, &mut need] {
@@ -168,12 +152,4 @@ async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
     let right = have == own.have && need == own.need;
     ensure!(right, "{} and {} differ", have.len(), need.len());
     Ok(done)
-}
-
-fn hex(bytes: &[u8]) -> String {
-    data_encoding::HEXLOWER.encode(bytes)
-}
-
-fn unhex(text: &str) -> Result<Vec<u8>> {
-    Ok(data_encoding::HEXLOWER_PERMISSIVE.decode(text.as_bytes())?)
 }

@@ -38,7 +38,7 @@ const CHURN_TICK: Duration = Duration::from_millis(5);
 
 fn targets(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     let mut targets = Target::all(peers)?;
-    targets.retain(|target| target.is_ours() || size <= PEER_LISTENERS_MAX);
+    targets.retain(|target| target.is_ours || size <= PEER_LISTENERS_MAX);
     Ok(targets)
 }
 
@@ -50,7 +50,7 @@ pub(in crate::row) fn fan_out(sizes: &[u64], peers: &Peers, report: &mut Report)
         let [plain, plain_p99] = plain_commit()?;
         for (what, ms) in [("median", plain), ("p99", plain_p99)] {
             let what = format!("a plain commit, {what}");
-            report.figure("B3", size, what, (ms, "ms"), Must::BeShown);
+            report.add(size, what, ms, "ms");
         }
         let mut races = [Race::default(), Race::default()];
         let mut bursts = Race::default();
@@ -60,46 +60,42 @@ pub(in crate::row) fn fan_out(sizes: &[u64], peers: &Peers, report: &mut Report)
             let [median, p99] = calmest(&target, size)?;
             races[0].add(&target, median);
             races[1].add(&target, p99);
-            let mut show = |what: &str, value, unit, must| {
-                let must = target.must(must);
-                report.figure("B3", size, format!("{name}: {what}"), (value, unit), must);
-            };
-            show("live, median", median, "ms", Must::AtMost(1.0));
-            show("live, p99", p99, "ms", Must::BeShown);
-            show(
-                "live, median, beyond a plain commit",
+            let label = |what| format!("{name}: {what}");
+            report
+                .add(size, label("live, median"), median, "ms")
+                .require(target.must(Must::AtMost(1.0)));
+            report.add(size, label("live, p99"), p99, "ms");
+            report.add(
+                size,
+                label("live, median, beyond a plain commit"),
                 median - plain,
                 "ms",
-                Must::BeShown,
             );
-            if target.is_ours() {
+            if target.is_ours {
                 let growth = p99 / *fewest.get_or_insert(p99);
                 let what = "live, p99 of that with the fewest";
-                show(what, growth, "x", Must::AtMost(1.3));
+                report
+                    .add(size, label(what), growth, "x")
+                    .require(target.must(Must::AtMost(1.3)));
             }
             if let Some(us) = spent(before, target.cpu(), LIVE * ROUNDS) {
-                show(
-                    "CPU an event, subscribing included",
-                    us,
-                    "us",
-                    Must::BeShown,
-                );
+                report.add(size, label("CPU an event, subscribing included"), us, "us");
             }
             let burst = heard(&target, Audience::of(size), Pace::Burst)?;
             let rate = LIVE as f64 * 1e3 / percentile(&burst, 100);
             bursts.add(&target, rate);
-            show("deliveries of a burst", rate, "1/s", Must::BeShown);
+            report.add(size, label("deliveries of a burst"), rate, "1/s");
             let crowd = Audience {
                 subscribers: size,
                 crowd: CROWD,
             };
             let ms = percentile(&heard(&target, crowd, Pace::Steady)?, 50);
-            show("live, median, with a crowd of 50", ms, "ms", Must::BeShown);
+            report.add(size, label("live, median, with a crowd of 50"), ms, "ms");
         }
         for (race, what) in races.iter().zip(["live, median", "live, p99"]) {
-            race.times(report, ("B3", size), what);
+            race.times(report, size, what);
         }
-        bursts.rates(report, ("B3", size), "deliveries of a burst");
+        bursts.rates(report, size, "deliveries of a burst");
     }
     Ok(())
 }
@@ -142,11 +138,11 @@ pub(in crate::row) fn idle(sizes: &[u64], peers: &Peers, report: &mut Report) ->
                 race.add(&target, each);
                 let what = format!("{}: memory a quiet connection", target.name);
                 let must = target.must(Must::AtMost(8.0));
-                report.figure("B4", size, what, (each, "KiB"), must);
+                report.add(size, what, each, "KiB").require(must);
             }
             drop(held);
         }
-        race.times(report, ("B4", size), "memory a quiet connection");
+        race.times(report, size, "memory a quiet connection");
     }
     Ok(())
 }
@@ -162,17 +158,19 @@ pub(in crate::row) fn churn(sizes: &[u64], peers: &Peers, report: &mut Report) -
             let [quiet, busy] = [&alone, &beside].map(|heard| percentile(heard, 99));
             for (what, ms) in [("alone", quiet), ("beside re-subscriptions", busy)] {
                 let what = format!("{name}: live, p99, {what}");
-                report.figure("B7", size, what, (ms, "ms"), Must::BeShown);
+                report.add(size, what, ms, "ms");
             }
             let what = format!("{name}: p99 beside re-subscriptions, of that alone");
             let must = target.must(Must::AtMost(1.3));
-            report.figure("B7", size, what, (busy / quiet, "x"), must);
+            report.add(size, what, busy / quiet, "x").require(must);
             let what = format!("{name}: re-subscriptions answered");
             let must = target.must(Must::AtLeast(9_000.0));
-            report.figure("B7", size, what, (churned.a_second, "1/s"), must);
+            report
+                .add(size, what, churned.a_second, "1/s")
+                .require(must);
             if let Some(us) = spent(before, target.cpu(), churned.count) {
                 let what = format!("{name}: CPU a re-subscription, live events included");
-                report.figure("B7", size, what, (us, "us"), Must::BeShown);
+                report.add(size, what, us, "us");
             }
         }
     }

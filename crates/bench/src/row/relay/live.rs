@@ -84,7 +84,7 @@ pub(super) async fn publish_to(
     let publisher = target.connect().await?;
     match pace {
         Pace::Steady => publish_paced(publisher, frames(&events), &clock).await?,
-        Pace::Burst => publish_part(publisher.0, frames(&events), BURST_WINDOW).await?,
+        Pace::Burst => publish_part(publisher, frames(&events), BURST_WINDOW).await?,
     }
     let (mut delays, mut listeners) = (Vec::new(), Vec::new());
     while let Some(heard) = tasks.join_next().await {

@@ -16,7 +16,7 @@ const CLIENTS: usize = 1_000;
 const SYNCED_WITHIN: Time = 15 * SEC;
 
 /// Session requests to the archive in the worst minute: 2.5 per client.
-const ASKED_A_MINUTE_MAX: u64 = 2_500;
+const ASKED_A_MINUTE_MAX: usize = 2_500;
 
 /// Clients that hold a token of the only archive, without gossip.
 fn settled() -> Crowd {
@@ -40,7 +40,7 @@ fn settled() -> Crowd {
 /// Restarts the given nodes together and checks the load until a minute after all have synced.
 fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     let mut crowd = settled();
-    crowd.count_afresh();
+    crowd.take_stats();
     let now = crowd.now();
     for node in who {
         crowd.stop(node);
@@ -56,17 +56,19 @@ fn storm(name: &str, who: std::ops::RangeInclusive<usize>, away: Time) {
     let took = (crowd.now() - begun) / MS;
     crowd.run_for(60 * SEC);
     assert_eq!(crowd.unsynced(), 0, "nobody is taken back");
-    let figures = crowd.figures();
-    let (asked, refused) = (figures.asked_within(0, 60), figures.refused);
-    let at_once = figures.served_at_once(0);
-    let by_token = figures.sessions.get(&("equal", true)).copied();
+    let stats = crowd.take_stats();
+    let requests = stats.requests.iter().filter(|(provider, _)| *provider == 0);
+    let times: Vec<Time> = requests.map(|(_, at)| *at).collect();
+    let in_minute_from = |first| times.partition_point(|at| *at < times[first] + 60 * SEC) - first;
+    let asked = (0..times.len()).map(in_minute_from).max().unwrap_or(0);
+    let (refused, at_once) = (stats.refusals, stats.served_max);
     println!(
         "{name}: all synced {took} ms after the restart; the archive was asked {asked} times, \
          refused {refused}, served {at_once} at once"
     );
     assert!(at_once <= SESSIONS_SERVED_MAX);
     assert!(asked <= ASKED_A_MINUTE_MAX);
-    assert_eq!(by_token, Some(CLIENTS as u64), "{:?}", figures.sessions);
+    assert_eq!(stats.resumed_equal, CLIENTS);
 }
 
 /// `POL-17`: clients spread their retries and honour the archive's retry delay.
