@@ -7,9 +7,9 @@ use osier_core::{
 use osier_proto::Gossip;
 
 use crate::{
-    dice::Dice,
-    gossip::{Rumour, sign},
-    swarm::Knobs,
+    gossip::{Packet, sign},
+    knobs::Knobs,
+    rng::Rng,
 };
 
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(crate) enum Hostility {
     /// Depends on entries that never existed.
     Invents,
     /// Uses extreme timestamps.
-    ComesFromTheFuture,
+    ExtremeClock,
 }
 
 impl Author {
@@ -52,18 +52,18 @@ impl Author {
         secret(self.key).node_id()
     }
 
-    pub(crate) fn act(&mut self, dice: &mut Dice) -> Vec<Rumour> {
-        let body = dice.bytes::<8>();
+    pub(crate) fn act(&mut self, rng: &mut Rng) -> Vec<Packet> {
+        let body = rng.bytes::<8>();
         let entries = match self.kind {
-            Hostility::Forks => self.fork(&body, dice),
+            Hostility::Forks => self.fork(&body, rng),
             Hostility::SignsBadly => self.sign_badly(&body),
             Hostility::Invents => {
-                let invented = (0..dice.range(1, 3)).map(|_| EntryHash::from_bytes(dice.bytes()));
+                let invented = (0..rng.range(1, 3)).map(|_| EntryHash::from_bytes(rng.bytes()));
                 let invented = invented.collect();
                 vec![self.chain.next_with(&body, invented).to_wire()]
             }
-            Hostility::ComesFromTheFuture => {
-                let time = *dice.pick(&[u64::MAX, u64::MAX - 1, 0, 4_000_000_000_000]);
+            Hostility::ExtremeClock => {
+                let time = *rng.pick(&[u64::MAX, u64::MAX - 1, 0, 4_000_000_000_000]);
                 vec![self.chain.at(time).next(&body).to_wire()]
             }
         };
@@ -74,13 +74,13 @@ impl Author {
     }
 
     /// A badly signed entry that no later entry authenticates.
-    pub(crate) fn orphan(&mut self) -> Rumour {
+    pub(crate) fn orphan(&mut self) -> Packet {
         let bad = with_bad_signature(self.chain.signed(b"orphan"));
         self.gossip(bad.trust_stored().to_wire())
     }
 
-    fn fork(&mut self, body: &[u8], dice: &mut Dice) -> Vec<WireEntry> {
-        if dice.chance(50) {
+    fn fork(&mut self, body: &[u8], rng: &mut Rng) -> Vec<WireEntry> {
+        if rng.chance(50) {
             std::mem::swap(&mut self.chain, &mut self.before);
         } else {
             self.before = self.chain.clone();
@@ -95,7 +95,7 @@ impl Author {
         vec![bad.trust_stored().to_wire(), good]
     }
 
-    fn gossip(&mut self, entry: WireEntry) -> Rumour {
+    fn gossip(&mut self, entry: WireEntry) -> Packet {
         self.sequence += 1;
         let body = Gossip::Live(entry);
         sign(&secret(self.key), self.topic, self.sequence, body)
@@ -107,7 +107,7 @@ pub(crate) fn hostile_authors(knobs: &Knobs, topic: TopicId) -> Vec<Author> {
         (knobs.forkers, Hostility::Forks),
         (knobs.bad_signers, Hostility::SignsBadly),
         (knobs.inventors, Hostility::Invents),
-        (knobs.futurists, Hostility::ComesFromTheFuture),
+        (knobs.futurists, Hostility::ExtremeClock),
     ];
     let all = kinds
         .into_iter()

@@ -3,30 +3,30 @@
 //! `liveness` and `agreement` apply once the faults have stopped, all others at every step.
 
 mod agreement;
-mod doubt;
+mod exemption;
 pub(crate) mod granted;
 mod history;
 pub(crate) mod liveness;
-mod lost;
 mod marker;
 mod promise;
+mod resync;
 mod safety;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use doubt::Doubt;
-use granted::{Known, Words};
+use granted::{EntryInfo, Grants};
 use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
 use osier_engine::{CommandId, SyncEvent};
 use osier_proto::Lsn;
+use resync::ResyncCheck;
 
 use crate::{
     clock::{MS, SEC, Time},
     event::NodeIndex,
+    knobs::Knobs,
     liar::Lie,
     node::NodeSpec,
-    swarm::Knobs,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,9 +38,9 @@ pub struct Violation {
 impl Violation {
     /// The message without ids and numbers, so that shrinking can recognise the same failure.
     pub fn kind(&self) -> String {
-        let words = self.what.split(|c: char| !c.is_ascii_alphabetic());
-        let words = words.filter(|word| word.len() > 2 && !word.starts_with("Node"));
-        words.take(8).collect::<Vec<_>>().join(" ")
+        let grants = self.what.split(|c: char| !c.is_ascii_alphabetic());
+        let grants = grants.filter(|record| record.len() > 2 && !record.starts_with("Node"));
+        grants.take(8).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -56,10 +56,10 @@ pub(crate) struct Holdings {
 
 /// A prefix of a provider's log, such as the snapshot of a session.
 #[derive(Debug, Clone, Copy)]
-struct Vouch {
+struct LogPrefix {
     provider: NodeIndex,
     topic: TopicId,
-    life_of_disk: u32,
+    disk_generation: u32,
     len: usize,
     floor: Option<OrderKey>,
 }
@@ -72,18 +72,18 @@ pub(crate) struct Checks {
     history: History,
     /// The owner of each granted topic.
     owners: BTreeMap<TopicId, NodeId>,
-    words: BTreeMap<(NodeIndex, TopicId), Words>,
+    grants: BTreeMap<(NodeIndex, TopicId), Grants>,
     /// Every entry that any node tried to commit.
-    known: BTreeMap<EntryHash, Known>,
+    known: BTreeMap<EntryHash, EntryInfo>,
     /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,
     disks: Vec<u32>,
-    vouches: BTreeMap<SessionId, Vouch>,
+    snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
     acknowledged: BTreeMap<(NodeIndex, TopicId), BTreeSet<EntryHash>>,
-    watches: BTreeMap<(NodeIndex, TopicId), Watch>,
-    pub(crate) told: Vec<(Time, NodeIndex, TopicId, SyncEvent)>,
+    watches: BTreeMap<(NodeIndex, TopicId), EventCheck>,
+    pub(crate) events: Vec<(Time, NodeIndex, TopicId, SyncEvent)>,
     /// Client sessions, by outcome.
     pub(crate) drained: u64,
     pub(crate) undrained: u64,
@@ -93,9 +93,9 @@ pub(crate) struct Checks {
 
 /// Checks the event stream of one topic during one run of a node.
 #[derive(Debug, Default)]
-pub(crate) struct Watch {
+pub(crate) struct EventCheck {
     /// The last log position delivered.
-    shown: Lsn,
+    delivered: Lsn,
     /// Open sessions and the number of entries each has received.
     begun: BTreeMap<SessionId, u64>,
     ended: BTreeSet<SessionId>,
@@ -104,7 +104,7 @@ pub(crate) struct Watch {
     /// Opening further sessions cannot extend `due` beyond this.
     due_max: Time,
     forked: BTreeSet<NodeId>,
-    doubt: Doubt,
+    resync: ResyncCheck,
 }
 
 impl Checks {
@@ -171,7 +171,7 @@ impl Checks {
     }
 
     /// How many entries a node ever stored, including those removed since.
-    pub(crate) fn taken(&self, node: NodeIndex, topic: TopicId) -> usize {
+    pub(crate) fn stored_count(&self, node: NodeIndex, topic: TopicId) -> usize {
         self.holdings
             .get(&(node, topic))
             .map_or(0, |holdings| holdings.log.len())
@@ -180,14 +180,14 @@ impl Checks {
     /// Records the snapshot that a provider session serves.
     pub(crate) fn granted(&mut self, provider: NodeIndex, topic: TopicId, session: SessionId) {
         let holdings = self.holdings.get(&(provider, topic));
-        let vouch = Vouch {
+        let prefix = LogPrefix {
             provider,
             topic,
-            life_of_disk: self.disks[provider],
+            disk_generation: self.disks[provider],
             len: holdings.map_or(0, |holdings| holdings.log.len()),
             floor: holdings.and_then(|holdings| holdings.floor),
         };
-        self.vouches.insert(session, vouch);
+        self.snapshots.insert(session, prefix);
     }
 
     pub(crate) fn has_lost_disk(&self, node: NodeIndex) -> bool {
@@ -199,8 +199,8 @@ impl Checks {
         self.history.wiped(node);
         self.holdings.retain(|(of, _), _| *of != node);
         self.acknowledged.retain(|(of, _), _| *of != node);
-        self.words.retain(|(of, _), _| *of != node);
+        self.grants.retain(|(of, _), _| *of != node);
         // Its snapshots point into the log that was just discarded.
-        self.vouches.retain(|_, vouch| vouch.provider != node);
+        self.snapshots.retain(|_, prefix| prefix.provider != node);
     }
 }

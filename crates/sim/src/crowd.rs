@@ -3,8 +3,8 @@
 //! Unlike [`World`](crate::World), a crowd has no faults except restarts. It runs real engines and
 //! sessions on in-memory stores, over a network that only adds latency.
 
-mod carry;
 mod cost;
+mod dispatch;
 mod swarm;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,11 +16,11 @@ use osier_proto::{Lsn, Message, testing::MemorySource};
 pub use self::cost::{ARCHIVES, Cost, measure};
 use self::swarm::{Hop, Swarm};
 use crate::{
-    check::Watch,
+    check::EventCheck,
     clock::{MS, SEC, Time},
-    dice::{Dice, Purpose},
-    event::{Life, NodeIndex, Queue, Timer},
-    lean::{Lean, LeanSpec},
+    event::{Epoch, NodeIndex, Queue, Timer},
+    memory_node::{MemoryNode, MemoryNodeSpec},
+    rng::{Rng, RngStream},
 };
 
 /// One-way latency is between this and twice this.
@@ -65,7 +65,7 @@ pub struct Stats {
 enum Event {
     Wake(NodeIndex),
     /// A connection attempt, with the time spent dialing so far.
-    Dialed(NodeIndex, Life, Box<OpenSession>, Time),
+    Dialed(NodeIndex, Epoch, Box<OpenSession>, Time),
     /// A message arrives at one end of a stream.
     Arrive(u64, usize, Box<Message>),
     Fin(u64, usize),
@@ -77,9 +77,9 @@ enum Event {
 
 /// One end of a stream.
 #[derive(Debug, Clone, Copy)]
-struct Seat {
+struct Endpoint {
     node: NodeIndex,
-    life: Life,
+    epoch: Epoch,
     key: Option<SessionKey>,
     /// Arrival time of the last message, to keep the stream in order.
     last: Time,
@@ -87,11 +87,11 @@ struct Seat {
 
 #[derive(Debug)]
 struct Member {
-    lean: Lean,
+    node: MemoryNode,
     up: bool,
-    life: Life,
+    epoch: Epoch,
     timer: Timer,
-    watch: Watch,
+    watch: EventCheck,
     synced: bool,
     /// Client sessions since the last start.
     begun: u64,
@@ -103,14 +103,14 @@ struct Member {
 pub struct Crowd {
     spec: CrowdSpec,
     now: Time,
-    looked: Time,
+    last_check: Time,
     queue: Queue<Event>,
     next: u64,
     members: Vec<Member>,
     index: BTreeMap<NodeId, NodeIndex>,
-    streams: BTreeMap<u64, [Seat; 2]>,
+    streams: BTreeMap<u64, [Endpoint; 2]>,
     swarm: Swarm,
-    dice: Dice,
+    rng: Rng,
     ticket: Ticket,
     history: Vec<Verified<Entry>>,
     stats: Stats,
@@ -126,9 +126,9 @@ impl Crowd {
         let mut writer = testing::Chain::in_topic(1 << 40, ticket.topic());
         let history = (0..spec.entries).map(|_| writer.next(b"history")).collect();
         let mut crowd = Self {
-            dice: Dice::new(spec.seed, Purpose::Network),
+            rng: Rng::new(spec.seed, RngStream::Network),
             now: 0,
-            looked: 0,
+            last_check: 0,
             queue: Queue::new(),
             next: 0,
             members: Vec::new(),
@@ -154,7 +154,7 @@ impl Crowd {
         let secret = testing::secret(index as u64 + 1);
         let id = secret.node_id();
         let archives = (0..self.spec.archives).filter(|archive| *archive != index);
-        let spec = LeanSpec {
+        let spec = MemoryNodeSpec {
             secret,
             ticket: self.ticket.clone(),
             role,
@@ -169,11 +169,11 @@ impl Crowd {
         let history = self.history.iter().filter(|_| holds);
         let number = index.to_le_bytes()[0];
         self.members.push(Member {
-            lean: Lean::new(spec, MemorySource::with(number, history)),
+            node: MemoryNode::new(spec, MemorySource::with(number, history)),
             up: false,
-            life: 0,
+            epoch: 0,
             timer: Timer::default(),
-            watch: Watch::default(),
+            watch: EventCheck::default(),
             synced: false,
             begun: 0,
             connected: BTreeSet::new(),
@@ -200,18 +200,18 @@ impl Crowd {
     }
 
     pub fn start_at(&mut self, node: NodeIndex, at: Time) {
-        self.queue.put(at, Event::Start(node));
+        self.queue.push(at, Event::Start(node));
     }
 
     fn start(&mut self, node: NodeIndex) {
         let member = &mut self.members[node];
         assert!(!member.up, "a node runs once");
         member.up = true;
-        member.life += 1;
+        member.epoch += 1;
         member.begun = 0;
-        member.watch = Watch::opened(self.now, SLACK, Lsn::new(u64::MAX));
-        member.lean.start(self.dice.bytes(), self.now);
-        self.carry(node);
+        member.watch = EventCheck::opened(self.now, SLACK, Lsn::new(u64::MAX));
+        member.node.start(self.rng.bytes(), self.now);
+        self.poll_node(node);
     }
 
     /// Stops a node gracefully: its peers notice within a round trip.
@@ -224,14 +224,14 @@ impl Crowd {
         let peers = std::mem::take(&mut member.connected);
         for (stream, end) in streams.into_values() {
             let at = self.now + self.delay();
-            self.queue.put(at, Event::Fin(stream, 1 - end));
+            self.queue.push(at, Event::Fin(stream, 1 - end));
         }
         for peer in peers {
             let at = self.now + self.delay();
-            self.queue.put(at, Event::Lost(peer, node));
+            self.queue.push(at, Event::Lost(peer, node));
         }
         for peer in self.swarm.leave(node) {
-            self.tell_neighbor(peer, node, false);
+            self.notify_neighbor(peer, node, false);
         }
     }
 
@@ -243,25 +243,25 @@ impl Crowd {
             entries: vec![vec![vec![7; bytes].into()]],
         };
         self.next += 1;
-        self.tell(node, input);
+        self.push_input(node, input);
     }
 
     /// Panics if a node misses an event deadline or a session does not end exactly once.
     pub fn run_until(&mut self, until: Time) {
-        while let Some((at, event)) = self.queue.take(until) {
-            if at >= self.looked + SEC {
-                self.look(at);
+        while let Some((at, event)) = self.queue.pop_due(until) {
+            if at >= self.last_check + SEC {
+                self.check_deadlines(at);
             }
             self.now = at;
-            self.happen(event);
+            self.dispatch(event);
         }
         self.now = self.now.max(until);
-        self.look(until);
+        self.check_deadlines(until);
     }
 
     /// No application waits past its deadline (`POL-17`).
-    fn look(&mut self, at: Time) {
-        self.looked = at;
+    fn check_deadlines(&mut self, at: Time) {
+        self.last_check = at;
         for (node, member) in self.members.iter().enumerate() {
             let late = member.up && member.watch.due().is_some_and(|due| due < at);
             assert!(!late, "at {} ms: n{node} missed its deadline", at / MS);
@@ -273,6 +273,6 @@ impl Crowd {
     }
 
     fn delay(&mut self) -> Time {
-        DELAY + self.dice.below(DELAY)
+        DELAY + self.rng.below(DELAY)
     }
 }

@@ -28,7 +28,7 @@ pub(crate) type Outcomes = Vec<(BatchId, Result<Vec<TopicReport>, DiskError>)>;
 
 /// The state that survives a crash.
 #[derive(Debug)]
-pub(crate) struct Vault {
+pub(crate) struct Storage {
     pub(crate) store: Store,
     /// Present if the node is a relay.
     pub(crate) index: Option<EventIndex>,
@@ -39,12 +39,12 @@ pub(crate) struct Vault {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Disk {
+pub(crate) struct WriteQueue {
     waiting: VecDeque<Commit>,
     writing: Vec<Commit>,
 }
 
-impl Disk {
+impl WriteQueue {
     pub(crate) fn push(&mut self, commit: Commit) {
         self.waiting.push_back(commit);
     }
@@ -68,7 +68,7 @@ impl Disk {
     }
 }
 
-impl Vault {
+impl Storage {
     pub(crate) fn new(id: StoreId, is_relay: bool) -> Self {
         let image = SimDisk::new();
         let (store, index) = open(&image, id, is_relay);
@@ -171,11 +171,11 @@ impl Vault {
         &self,
         commit: &Commit,
         of_topic: &mut CommittedTopic,
-        fates: &[(EntryHash, InsertOutcome)],
+        outcomes: &[(EntryHash, InsertOutcome)],
     ) -> TopicReport {
-        let mut appended: Vec<(Lsn, EntryHash)> = fates
+        let mut appended: Vec<(Lsn, EntryHash)> = outcomes
             .iter()
-            .filter_map(|(hash, fate)| match fate {
+            .filter_map(|(hash, outcome)| match outcome {
                 InsertOutcome::New(lsn) => Some((*lsn, *hash)),
                 InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => {
                     None
@@ -184,9 +184,9 @@ impl Vault {
             .collect();
         appended.append(&mut of_topic.released);
         appended.sort_unstable();
-        let withheld = fates
+        let withheld = outcomes
             .iter()
-            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
+            .filter(|(_, outcome)| *outcome == InsertOutcome::Withheld);
         let new: BTreeSet<EntryHash> = appended.iter().map(|(_, hash)| *hash).collect();
         let authors: BTreeSet<NodeId> = commit.entries.iter().map(Verified::signer).collect();
         let (forked, later): (Vec<_>, Vec<_>) = std::mem::take(&mut of_topic.forked)
@@ -260,7 +260,7 @@ pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Temper {
+pub(crate) struct DiskState {
     /// Every write fails until this time.
     pub(crate) full_until: Time,
     /// When the last transaction is reported to the engine.

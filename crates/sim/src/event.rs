@@ -7,7 +7,7 @@ use crate::clock::Time;
 pub type NodeIndex = usize;
 
 /// Counts a node's starts, so that events from before a restart can be discarded.
-pub(crate) type Life = u64;
+pub(crate) type Epoch = u64;
 
 /// Orders events by time. Ties go by insertion order, which keeps runs deterministic.
 #[derive(Debug)]
@@ -24,13 +24,13 @@ impl<E> Queue<E> {
         }
     }
 
-    pub(crate) fn put(&mut self, at: Time, event: E) {
+    pub(crate) fn push(&mut self, at: Time, event: E) {
         self.events.insert((at, self.next), event);
         self.next += 1;
     }
 
     /// Removes the next event if it is due by `until`.
-    pub(crate) fn take(&mut self, until: Time) -> Option<(Time, E)> {
+    pub(crate) fn pop_due(&mut self, until: Time) -> Option<(Time, E)> {
         let first = self.events.first_entry()?;
         let (at, _) = *first.key();
         (at <= until).then(|| (at, first.remove()))

@@ -22,12 +22,12 @@ pub(crate) const REJOIN_WAIT_MIN: Time = SEC;
 pub(crate) const REJOIN_WAIT_MAX: Time = 16 * SEC;
 
 /// How long neighbours take to notice a graceful leave.
-pub(crate) const GOODBYE: Time = 20 * MS;
+pub(crate) const LEAVE_DELAY: Time = 20 * MS;
 
 #[derive(Debug, Clone)]
-pub(crate) struct Rumour {
+pub(crate) struct Packet {
     pub(crate) topic: TopicId,
-    pub(crate) name: u64,
+    pub(crate) id: u64,
     pub(crate) bytes: Bytes,
 }
 
@@ -38,7 +38,7 @@ pub(crate) struct Member {
     pub(crate) remembered: BTreeSet<NodeIndex>,
     pub(crate) seen: BTreeSet<u64>,
     /// Whether a rejoin timer is pending.
-    pub(crate) lonely: bool,
+    pub(crate) rejoin: bool,
 }
 
 #[derive(Debug, Default)]
@@ -77,7 +77,7 @@ impl Overlay {
     }
 
     /// Links two members and returns whether the link is new.
-    pub(crate) fn befriend(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) -> bool {
+    pub(crate) fn link(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) -> bool {
         let is_member = |node| self.members.contains_key(&(topic, node));
         if one == other || !is_member(one) || !is_member(other) {
             return false;
@@ -103,7 +103,7 @@ impl Overlay {
 }
 
 /// The id by which members detect duplicates.
-pub(crate) fn name_of(bytes: &Bytes) -> u64 {
+pub(crate) fn packet_id(bytes: &Bytes) -> u64 {
     let hash = blake3::hash(bytes);
     let first = hash
         .as_bytes()
@@ -112,21 +112,21 @@ pub(crate) fn name_of(bytes: &Bytes) -> u64 {
     u64::from_le_bytes(*first)
 }
 
-pub(crate) fn rumour(topic: TopicId, bytes: Bytes) -> Rumour {
-    Rumour {
+pub(crate) fn packet(topic: TopicId, bytes: Bytes) -> Packet {
+    Packet {
         topic,
-        name: name_of(&bytes),
+        id: packet_id(&bytes),
         bytes,
     }
 }
 
 /// Builds gossip that no engine sent.
-pub(crate) fn sign(secret: &NodeSecret, topic: TopicId, sequence: u64, body: Gossip) -> Rumour {
+pub(crate) fn sign(secret: &NodeSecret, topic: TopicId, sequence: u64, body: Gossip) -> Packet {
     let message = GossipMessage {
         topic,
         sequence,
         body,
     };
     let bytes = encode_gossip(secret, &message, GOSSIP_PAYLOAD_BYTES_MAX);
-    rumour(topic, bytes.expect("a small message fits"))
+    packet(topic, bytes.expect("a small message fits"))
 }

@@ -3,16 +3,16 @@
 //! A liar can sign anything with its own key, but cannot sign for others.
 
 mod marker;
-mod shown;
+mod omission;
 mod stream;
 
 use bytes::Bytes;
+pub(crate) use omission::censored;
 use osier_core::{NodeSecret, Signed};
 use osier_proto::{HistorySyncComplete, Message};
-pub(crate) use shown::shown;
 use strum::{EnumIter, IntoEnumIterator};
 
-use crate::{clock::Time, dice::Dice};
+use crate::{clock::Time, rng::Rng};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EnumIter)]
 pub enum Lie {
@@ -48,7 +48,7 @@ pub enum Lie {
     /// Sends malformed frames.
     Garbage,
     /// Sends entries with invalid signatures.
-    BentEntries,
+    BadSignatures,
     /// Sends its marker twice.
     MarkerTwice,
     /// Sends one entry each 400 ms; otherwise honest.
@@ -69,19 +69,19 @@ pub enum Lie {
     /// Hides another author from each client.
     Equivocates,
     /// Sends a flood of keep-alives instead of a marker.
-    Murmurs,
+    FloodsKeepAlives,
 }
 
 impl Lie {
-    /// The lies of random runs. [`Lie::Murmurs`] is left to scenarios: its 7,500 messages per
+    /// The lies of random runs. [`Lie::FloodsKeepAlives`] is left to scenarios: its 7,500 messages per
     /// session would use up the event budget that detects livelocks.
     pub(crate) fn random_pool() -> impl Iterator<Item = Self> + Clone {
-        Self::iter().filter(|lie| *lie != Self::Murmurs)
+        Self::iter().filter(|lie| *lie != Self::FloodsKeepAlives)
     }
 }
 
 #[derive(Debug)]
-pub(crate) enum Said {
+pub(crate) enum Outgoing {
     Message(Message),
     Raw(Bytes),
     /// A message with an extra delay.
@@ -90,13 +90,13 @@ pub(crate) enum Said {
 
 /// State that a liar keeps across sessions.
 #[derive(Debug, Default)]
-pub(crate) struct Memory {
+pub(crate) struct LiarState {
     marker: Option<Signed<HistorySyncComplete>>,
 }
 
 /// Applies a lie to one session.
 #[derive(Debug)]
-pub(crate) struct Telling {
+pub(crate) struct Liar {
     lie: Lie,
     secret: NodeSecret,
     /// Messages held back until after the marker.
@@ -108,7 +108,7 @@ pub(crate) struct Telling {
     silent: bool,
 }
 
-impl Telling {
+impl Liar {
     pub(crate) fn new(lie: Lie, secret: NodeSecret) -> Self {
         Self {
             lie,
@@ -122,16 +122,16 @@ impl Telling {
     }
 
     /// Returns what to send instead of the honest `message`.
-    pub(crate) fn say(
+    pub(crate) fn corrupt(
         &mut self,
         message: Message,
-        memory: &mut Memory,
-        dice: &mut Dice,
-    ) -> Vec<Said> {
+        memory: &mut LiarState,
+        rng: &mut Rng,
+    ) -> Vec<Outgoing> {
         if self.silent {
             return Vec::new();
         }
-        let bent = match self.lie {
+        let corrupted = match self.lie {
             Lie::EarlyMarker => self.marker_first(message),
             Lie::Withholds
             | Lie::WithholdsAndCounts
@@ -140,22 +140,22 @@ impl Telling {
             | Lie::Truncates
             | Lie::NoMarker
             | Lie::DropsBatch
-            | Lie::BentEntries => self.bend_stream(message, dice),
+            | Lie::BadSignatures => self.corrupt_stream(message, rng),
             Lie::Drips => return Self::drip(message),
             Lie::LateMarker => return Self::late(message),
-            Lie::Murmurs => return Self::murmur(message),
+            Lie::FloodsKeepAlives => return Self::flood_keep_alives(message),
             Lie::NeverEnds => return self.never_ends(message),
-            Lie::Garbage => return self.garbage(message, dice),
+            Lie::Garbage => return self.garbage(message, rng),
             _ => vec![message],
         };
-        let mut said = Vec::new();
-        for message in bent {
+        let mut outgoing = Vec::new();
+        for message in corrupted {
             self.count(&message);
-            for message in self.bend_marker(message, memory, dice) {
-                said.push(Said::Message(message));
+            for message in self.corrupt_marker(message, memory, rng) {
+                outgoing.push(Outgoing::Message(message));
             }
         }
-        said
+        outgoing
     }
 
     fn count(&mut self, message: &Message) {

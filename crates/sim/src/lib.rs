@@ -6,7 +6,7 @@
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
 //!
-//! All three build their nodes on `driver`, the last two through `lean`. None uses threads, real
+//! All three build their nodes on `driver`, the last two through `memory_node`. None uses threads, real
 //! clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
@@ -18,22 +18,22 @@ mod author;
 mod check;
 mod clock;
 pub mod crowd;
-mod dice;
 mod disk;
 mod driver;
 mod event;
 mod gossip;
-mod lean;
+mod knobs;
 mod liar;
+mod memory_node;
 pub mod model;
 mod network;
 mod node;
 mod owner;
 mod relay;
 mod replay;
+mod rng;
 mod run;
 mod shrink;
-mod swarm;
 mod trace;
 mod workload;
 mod world;
@@ -41,13 +41,13 @@ mod world;
 pub use check::Violation;
 pub use clock::{MS, SEC, Time};
 pub use event::NodeIndex;
+pub use knobs::Knobs;
 pub use liar::Lie;
 pub use node::NodeSpec;
-pub use owner::Word;
+pub use owner::AccessChange;
 pub use replay::run_twice;
 pub use run::{Outcome, run_knobs};
 pub use shrink::{Shrunk, command, shrink};
-pub use swarm::Knobs;
 pub use trace::TraceMode;
 pub use workload::Action;
 pub use world::World;

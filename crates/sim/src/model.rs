@@ -2,32 +2,32 @@
 //!
 //! The client is a real engine. The providers are real session machines that may lie or crash.
 //! Machines cannot be cloned, so the search represents a state by its path and replays that on a
-//! new [`Scene`].
+//! new [`System`].
 //!
-//! Paths merge when their [`Scene::key`] is equal. The key covers each actor's timed input history,
+//! Paths merge when their [`System::key`] is equal. The key covers each actor's timed input history,
 //! the messages in flight and the remaining faults. Actors are deterministic, so equal keys have
 //! equal futures; every replay verifies this by reaching the recorded key. Equivalent states may
 //! have different keys, which only costs time.
 //!
 //! A [`Budget`] of faults bounds the search. There is no depth limit.
 
-mod line;
-mod scene;
-mod server;
+mod provider;
+mod stream;
+mod system;
 mod trace;
 
 use osier_core::{Entry, Ticket, TopicSecret, Verified, testing};
 use osier_engine::Rule;
 
 pub use self::{
-    scene::{Broken, Facts, Scene},
-    trace::tell,
+    system::{Failure, Properties, System},
+    trace::render_path,
 };
-pub use crate::lean::Canary;
 use crate::liar::Lie;
+pub use crate::memory_node::Canary;
 
 /// Archive A, which owns the topic and ranks first, and archive B.
-pub const SERVERS: usize = 2;
+pub const PROVIDERS: usize = 2;
 
 /// Initial entries: two by one author, one by another, one by the client.
 pub const ENTRIES: usize = 4;
@@ -36,8 +36,8 @@ pub const ENTRIES: usize = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Budget {
     pub losses: u8,
-    pub doubles: u8,
-    pub overtakes: u8,
+    pub duplicates: u8,
+    pub reorders: u8,
     /// Provider crashes. The provider may restart.
     pub crashes: u8,
     pub disk_failures: u8,
@@ -46,14 +46,14 @@ pub struct Budget {
     /// [`Step::Wait`]s while messages or writes are pending: a slow network or disk.
     pub waits: u8,
     /// [`Step::Wait`]s while nothing is pending.
-    pub quiets: u8,
+    pub idle_waits: u8,
 }
 
 #[derive(Debug, Clone)]
 pub struct Setup {
     pub rule: Rule,
     /// The initial entries of the client, archive A and archive B, as bit sets.
-    pub holds: [u8; 1 + SERVERS],
+    pub holds: [u8; 1 + PROVIDERS],
     pub liar: Option<(usize, Lie)>,
     /// An archive that never finished a session, and knows it is incomplete.
     pub joined_empty: Option<usize>,
@@ -77,9 +77,9 @@ impl Setup {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Step {
-    Deliver(Place),
-    Lose(Place),
-    Double(Place),
+    Deliver(Slot),
+    Lose(Slot),
+    Duplicate(Slot),
     /// The client's oldest pending write becomes durable.
     Store,
     FailStore,
@@ -93,9 +93,9 @@ pub enum Step {
 
 /// Identifies a message in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Place {
+pub struct Slot {
     /// The stream, in the order the client opened them.
-    pub line: usize,
+    pub stream: usize,
     pub to: End,
     /// The number of messages ahead of it.
     pub at: usize,
@@ -104,18 +104,18 @@ pub struct Place {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum End {
     Client,
-    Server,
+    Provider,
 }
 
 /// The topic and entries of a search, signed once and shared by all states.
 #[derive(Debug)]
-pub struct Cast {
+pub struct Fixture {
     ticket: Ticket,
     /// The initial [`ENTRIES`], then those for [`Step::Write`].
     entries: Vec<Verified<Entry>>,
 }
 
-impl Default for Cast {
+impl Default for Fixture {
     fn default() -> Self {
         let owner = testing::secret(key_of(0)).node_id();
         let secret = TopicSecret::from_bytes([3; 32]);
@@ -129,7 +129,7 @@ impl Default for Cast {
     }
 }
 
-impl Cast {
+impl Fixture {
     fn chosen(&self, bits: u8) -> impl Iterator<Item = &Verified<Entry>> {
         let all = self.entries[..ENTRIES].iter().enumerate();
         all.filter(move |(at, _)| bits & (1 << at) != 0)
@@ -139,8 +139,8 @@ impl Cast {
 
 const CLIENT_KEY: u64 = 1;
 
-const fn key_of(server: usize) -> u64 {
-    2 + server as u64
+const fn key_of(provider: usize) -> u64 {
+    2 + provider as u64
 }
 
-const NAMES: [&str; SERVERS] = ["archive A", "archive B"];
+const NAMES: [&str; PROVIDERS] = ["archive A", "archive B"];

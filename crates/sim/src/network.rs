@@ -8,9 +8,9 @@ use osier_proto::FrameDecoder;
 
 use crate::{
     clock::{MS, SEC, Time},
-    dice::Dice,
-    event::{Life, NodeIndex},
-    swarm::Knobs,
+    event::{Epoch, NodeIndex},
+    knobs::Knobs,
+    rng::Rng,
 };
 
 /// The indexes of a stream's two ends.
@@ -35,15 +35,15 @@ pub(crate) struct Connection {
     pub(crate) id: u64,
     /// The channel binding: equal at both ends, unique per connection.
     pub(crate) binding: [u8; 32],
-    pub(crate) ends: [(NodeIndex, Life); 2],
+    pub(crate) ends: [(NodeIndex, Epoch); 2],
 }
 
 #[derive(Debug)]
 pub(crate) enum Reader {
     /// Waiting for `Hello`.
-    Door(FrameDecoder),
+    AwaitingHello(FrameDecoder),
     /// Waiting for the engine's decision, with any bytes that followed `Hello`.
-    Asked(FrameDecoder),
+    AwaitingGrant(FrameDecoder),
     Session(osier_engine::SessionKey),
     Gone,
 }
@@ -52,9 +52,9 @@ pub(crate) enum Reader {
 #[derive(Debug)]
 pub(crate) struct End {
     pub(crate) node: NodeIndex,
-    pub(crate) life: Life,
+    pub(crate) epoch: Epoch,
     pub(crate) reader: Reader,
-    pub(crate) pieces: VecDeque<(Time, Piece)>,
+    pub(crate) chunks: VecDeque<(Time, Chunk)>,
     pub(crate) unread_bytes: usize,
     last: Time,
     /// When earlier bytes finish transmitting. Tracked per stream, because QUIC interleaves
@@ -63,7 +63,7 @@ pub(crate) struct End {
 }
 
 #[derive(Debug)]
-pub(crate) enum Piece {
+pub(crate) enum Chunk {
     Bytes(Bytes),
     Fin,
 }
@@ -80,7 +80,7 @@ pub(crate) struct Network {
     pub(crate) connections: BTreeMap<(NodeIndex, NodeIndex), Connection>,
     pub(crate) streams: BTreeMap<u64, Stream>,
     next: u64,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
     delay: Time,
     jitter_ms: u64,
     bytes_per_s: u64,
@@ -90,13 +90,13 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(knobs: &Knobs, dice: Dice) -> Self {
+    pub(crate) fn new(knobs: &Knobs, rng: Rng) -> Self {
         Self {
             links: BTreeMap::new(),
             connections: BTreeMap::new(),
             streams: BTreeMap::new(),
             next: 0,
-            dice,
+            rng,
             delay: knobs.delay_ms * MS,
             jitter_ms: knobs.jitter_ms,
             bytes_per_s: knobs.bandwidth_kib * 1024,
@@ -120,7 +120,7 @@ impl Network {
     }
 
     pub(crate) fn draw_delay(&mut self) -> Time {
-        self.delay + self.dice.range(0, self.jitter_ms) * MS + self.dice.below(MS / 4)
+        self.delay + self.rng.range(0, self.jitter_ms) * MS + self.rng.below(MS / 4)
     }
 
     pub(crate) fn connections_of(&self, node: NodeIndex) -> Vec<u64> {
@@ -149,18 +149,18 @@ impl Network {
         } else {
             (other, one)
         };
-        let end = |(node, life), reader| End {
+        let end = |(node, epoch), reader| End {
             node,
-            life,
+            epoch,
             reader,
-            pieces: VecDeque::new(),
+            chunks: VecDeque::new(),
             unread_bytes: 0,
             last: 0,
             busy_until: 0,
         };
         let ends = [
             end(mine, Reader::Session(key)),
-            end(theirs, Reader::Door(FrameDecoder::new())),
+            end(theirs, Reader::AwaitingHello(FrameDecoder::new())),
         ];
         let connection = connection.id;
         self.streams.insert(id, Stream { connection, ends });
@@ -173,10 +173,10 @@ impl Network {
         now: Time,
         stream: u64,
         to_end: usize,
-        piece: Piece,
+        chunk: Chunk,
     ) -> Vec<Time> {
-        let Piece::Bytes(mut bytes) = piece else {
-            return Vec::from_iter(self.write_piece(now, stream, to_end, piece));
+        let Chunk::Bytes(mut bytes) = chunk else {
+            return Vec::from_iter(self.write_chunk(now, stream, to_end, chunk));
         };
         let mut chunks = Vec::new();
         // A slow link delivers a frame in chunks of 100 ms.
@@ -184,17 +184,17 @@ impl Network {
         while chunk_max > 0 && bytes.len() > chunk_max {
             chunks.push(bytes.split_to(chunk_max));
         }
-        if bytes.len() > 8 && self.dice.chance(self.split_pct) {
-            chunks.push(bytes.split_to(1 + self.dice.index(bytes.len() - 1)));
+        if bytes.len() > 8 && self.rng.chance(self.split_pct) {
+            chunks.push(bytes.split_to(1 + self.rng.index(bytes.len() - 1)));
         }
         chunks.push(bytes);
         chunks
             .into_iter()
-            .filter_map(|chunk| self.write_piece(now, stream, to_end, Piece::Bytes(chunk)))
+            .filter_map(|chunk| self.write_chunk(now, stream, to_end, Chunk::Bytes(chunk)))
             .collect()
     }
 
-    fn write_piece(&mut self, now: Time, id: u64, to_end: usize, piece: Piece) -> Option<Time> {
+    fn write_chunk(&mut self, now: Time, id: u64, to_end: usize, chunk: Chunk) -> Option<Time> {
         let delay = self.draw_delay();
         let stream = self.streams.get_mut(&id)?;
         if matches!(stream.ends[to_end].reader, Reader::Gone) {
@@ -202,9 +202,9 @@ impl Network {
         }
         let (from, to) = (stream.ends[1 - to_end].node, stream.ends[to_end].node);
         let clogged_until = self.links.entry((from, to)).or_default().clogged_until;
-        let bytes = match &piece {
-            Piece::Bytes(bytes) => bytes.len(),
-            Piece::Fin => 1,
+        let bytes = match &chunk {
+            Chunk::Bytes(bytes) => bytes.len(),
+            Chunk::Fin => 1,
         };
         let busy = (bytes as u64 * SEC)
             .checked_div(self.bytes_per_s)
@@ -213,10 +213,10 @@ impl Network {
         end.busy_until = end.busy_until.max(now) + busy;
         let at = (end.busy_until + delay).max(clogged_until).max(end.last);
         end.last = at;
-        if let Piece::Bytes(bytes) = &piece {
+        if let Chunk::Bytes(bytes) = &chunk {
             end.unread_bytes += bytes.len();
         }
-        end.pieces.push_back((at, piece));
+        end.chunks.push_back((at, chunk));
         Some(at)
     }
 
@@ -234,7 +234,7 @@ impl Network {
             let to_end = |end: &usize| {
                 stream.ends[*end].node == to
                     && stream.ends[1 - end].node == from
-                    && !stream.ends[*end].pieces.is_empty()
+                    && !stream.ends[*end].chunks.is_empty()
             };
             [0, 1].into_iter().find(to_end).map(|end| (*id, end))
         };

@@ -9,12 +9,12 @@ use osier_proto::{FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
 
 use crate::{
     clock::{Clock, Time},
-    dice::Dice,
-    disk::{Disk, Vault},
+    disk::{Storage, WriteQueue},
     driver::Driver,
-    event::{Life, NodeIndex, Timer},
-    liar::{Lie, Memory, Telling},
+    event::{Epoch, NodeIndex, Timer},
+    liar::{Liar, LiarState, Lie},
     network::CLIENT,
+    rng::Rng,
 };
 
 #[derive(Debug, Clone)]
@@ -90,25 +90,25 @@ pub(crate) struct Node {
     pub(crate) id: NodeId,
     pub(crate) spec: NodeSpec,
     pub(crate) clock: Clock,
-    pub(crate) life: Life,
-    pub(crate) vault: Vault,
+    pub(crate) epoch: Epoch,
+    pub(crate) storage: Storage,
     pub(crate) up: Option<Running>,
-    pub(crate) memory: Memory,
+    pub(crate) memory: LiarState,
 }
 
 impl Node {
     /// The key derives from `index`, so traces of different seeds are comparable.
-    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, dice: &mut Dice) -> Self {
+    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, rng: &mut Rng) -> Self {
         let secret = osier_core::testing::secret(index as u64 + 1);
         Self {
             id: secret.node_id(),
             secret,
             clock: Clock::new(0, spec.drift_ppm, spec.wall_off_ms),
             spec,
-            life: 0,
-            vault: Vault::new(StoreId::from_bytes(dice.bytes()), is_relay),
+            epoch: 0,
+            storage: Storage::new(StoreId::from_bytes(rng.bytes()), is_relay),
             up: None,
-            memory: Memory::default(),
+            memory: LiarState::default(),
         }
     }
 
@@ -121,8 +121,8 @@ impl Node {
 #[derive(Debug)]
 pub(crate) struct Running {
     pub(crate) driver: Driver,
-    pub(crate) disk: Disk,
-    pub(crate) sessions: BTreeMap<SessionKey, Live>,
+    pub(crate) disk: WriteQueue,
+    pub(crate) sessions: BTreeMap<SessionKey, Transport>,
     pub(crate) timer: Timer,
 }
 
@@ -134,7 +134,7 @@ impl Running {
 
 /// The transport state of a session.
 #[derive(Debug)]
-pub(crate) struct Live {
+pub(crate) struct Transport {
     pub(crate) topic: TopicId,
     pub(crate) stream: u64,
     /// This node's end of the stream.
@@ -143,17 +143,17 @@ pub(crate) struct Live {
     pub(crate) decoder: FrameDecoder,
     /// Whether bytes arrived that were not yet reported as progress.
     pub(crate) bytes_read: bool,
-    pub(crate) told_closed: bool,
-    pub(crate) telling: Option<Telling>,
-    pub(crate) heard: Heard,
+    pub(crate) input_closed: bool,
+    pub(crate) liar: Option<Liar>,
+    pub(crate) transcript: Transcript,
     pub(crate) timer: Timer,
     /// When the current slice of CPU work completes.
-    pub(crate) works_till: Option<Time>,
+    pub(crate) work_done_at: Option<Time>,
 }
 
 /// The checker's own record of what a client session received.
 #[derive(Debug, Default)]
-pub(crate) struct Heard {
+pub(crate) struct Transcript {
     pub(crate) request: Option<RequestId>,
     pub(crate) ack: Option<HelloAck>,
     pub(crate) count: u64,

@@ -4,14 +4,14 @@ use osier_core::{Control, EntryHash, KeyCache, NodeId, Role, Seq, SignedEntry};
 
 use crate::{
     clock::{SEC, Time},
-    dice::{Dice, Purpose},
-    swarm::Knobs,
+    knobs::Knobs,
+    rng::{Rng, RngStream},
     workload::Action,
     world::World,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Word {
+pub enum AccessChange {
     Grant,
     /// Also invalidates the author's last `back` entries that the owner holds.
     Revoke {
@@ -20,31 +20,36 @@ pub enum Word {
 }
 
 /// Alternates grants and revocations for most honest nodes and hostile authors.
-pub(crate) fn plan_words(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time, Action)> {
+pub(crate) fn plan_access(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time, Action)> {
     let mut plan = Vec::new();
     if knobs.granted == 0 {
         return plan;
     }
-    let mut dice = Dice::new(seed, Purpose::Granting);
+    let mut rng = Rng::new(seed, RngStream::Granting);
     let nodes = usize::try_from(knobs.nodes).expect("few nodes");
     let topics = usize::try_from(knobs.topics).expect("few topics");
     let span = knobs.fault_s * SEC;
     for topic in 0..topics {
-        for who in 1..nodes + hostile {
-            if dice.chance(20) {
+        for author_index in 1..nodes + hostile {
+            if rng.chance(20) {
                 continue;
             }
-            let mut at = dice.below(span / 2);
-            for word in 0..dice.range(1, 4) {
-                let word = if word % 2 == 0 {
-                    Word::Grant
+            let mut at = rng.below(span / 2);
+            for change in 0..rng.range(1, 4) {
+                let change = if change % 2 == 0 {
+                    AccessChange::Grant
                 } else {
-                    Word::Revoke {
-                        back: dice.index(4),
-                    }
+                    AccessChange::Revoke { back: rng.index(4) }
                 };
-                plan.push((at, Action::Decree { topic, who, word }));
-                at += dice.below(span / 2);
+                plan.push((
+                    at,
+                    Action::ChangeAccess {
+                        topic,
+                        author_index,
+                        change,
+                    },
+                ));
+                at += rng.below(span / 2);
             }
         }
     }
@@ -52,30 +57,40 @@ pub(crate) fn plan_words(seed: u64, knobs: &Knobs, hostile: usize) -> Vec<(Time,
 }
 
 impl World {
-    pub(crate) fn speak(&mut self, topic: usize, who: usize, word: Word) {
+    pub(crate) fn change_access(
+        &mut self,
+        topic: usize,
+        author_index: usize,
+        change: AccessChange,
+    ) {
         let nodes = self.nodes_honest();
-        let node = match who.checked_sub(nodes) {
-            None => self.node_id(who),
+        let node = match author_index.checked_sub(nodes) {
+            None => self.node_id(author_index),
             Some(author) => self.authors[author].id(),
         };
-        let control = match word {
-            Word::Grant => Control::Grant {
+        let control = match change {
+            AccessChange::Grant => Control::Grant {
                 node,
                 rank: 200,
                 role: Role::Peer,
             },
-            Word::Revoke { back } => Control::Revoke {
+            AccessChange::Revoke { back } => Control::Revoke {
                 node,
-                last: self.last_but(topic, node, back),
+                last: self.revocation_point(topic, node, back),
             },
         };
         if self.is_up(0) {
-            self.decree(0, topic, &control);
+            self.publish_control(0, topic, &control);
         }
     }
 
     /// The owner's newest validly signed entry of `author`, skipping the last `back`.
-    pub fn last_but(&self, topic: usize, author: NodeId, back: usize) -> Option<(Seq, EntryHash)> {
+    pub fn revocation_point(
+        &self,
+        topic: usize,
+        author: NodeId,
+        back: usize,
+    ) -> Option<(Seq, EntryHash)> {
         let view = self.view(0, topic);
         let chain = view
             .chain(&author, None, usize::MAX)

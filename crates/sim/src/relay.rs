@@ -16,8 +16,8 @@ use osier_nostr::{
 use osier_proto::Lsn;
 
 use crate::{
-    dice::{Dice, Purpose},
-    disk::{Vault, read_log},
+    disk::{Storage, read_log},
+    rng::{Rng, RngStream},
 };
 
 const USERS: u8 = 4;
@@ -35,17 +35,17 @@ const COMPARED: u64 = 1_000;
 const CACHE_BYTES: usize = 1 << 20;
 
 #[derive(Debug)]
-pub(crate) struct Events {
-    dice: Dice,
+pub(crate) struct NostrWorkload {
+    rng: Rng,
     /// Every valid event generated, by its JSON.
     known: BTreeMap<Bytes, Event>,
     order: Vec<Event>,
 }
 
-impl Events {
+impl NostrWorkload {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            dice: Dice::new(seed, Purpose::Events),
+            rng: Rng::new(seed, RngStream::NostrWorkload),
             known: BTreeMap::new(),
             order: Vec::new(),
         }
@@ -53,16 +53,16 @@ impl Events {
 
     /// Generates the items of one entry.
     pub(crate) fn items(&mut self) -> Vec<Bytes> {
-        (0..self.dice.range(1, 3)).map(|_| self.item()).collect()
+        (0..self.rng.range(1, 3)).map(|_| self.item()).collect()
     }
 
     fn item(&mut self) -> Bytes {
-        if self.dice.chance(8) {
-            return self.no_event();
+        if self.rng.chance(8) {
+            return self.invalid_item();
         }
         // The same event is accepted at more than one node.
         let event = match self.known() {
-            Some(event) if self.dice.chance(20) => event,
+            Some(event) if self.rng.chance(20) => event,
             _ => self.event(),
         };
         self.order.push(event.clone());
@@ -71,24 +71,22 @@ impl Events {
     }
 
     fn known(&mut self) -> Option<Event> {
-        let at = self.dice.index(self.order.len().max(1));
+        let at = self.rng.index(self.order.len().max(1));
         self.order.get(at).cloned()
     }
 
     fn event(&mut self) -> Event {
-        let at = self.dice.below(TIMES);
-        let user = u8::try_from(self.dice.below(u64::from(USERS))).expect("few users");
-        let content = self.dice.below(4).to_string();
-        let kind = *self
-            .dice
-            .pick(&[0, 1, 1, 5, 5, 7, 62, 1059, 30_000, 30_000]);
+        let at = self.rng.below(TIMES);
+        let user = u8::try_from(self.rng.below(u64::from(USERS))).expect("few users");
+        let content = self.rng.below(4).to_string();
+        let kind = *self.rng.pick(&[0, 1, 1, 5, 5, 7, 62, 1059, 30_000, 30_000]);
         match (kind, self.known()) {
-            (5, Some(target)) => deletion(user, at, &target, self.dice.chance(80)),
+            (5, Some(target)) => deletion(user, at, &target, self.rng.chance(80)),
             (7, Some(target)) => {
                 let e = target.id().to_string();
                 testing::event(user, at, 7, &[&["e", &e]], "+")
             }
-            (62, _) if self.dice.chance(25) => {
+            (62, _) if self.rng.chance(25) => {
                 testing::event(user, at, 62, &[&["relay", "ALL_RELAYS"]], "")
             }
             (1059, _) => {
@@ -97,7 +95,7 @@ impl Events {
             }
             (30_000, _) => testing::event(user, at, 30_000, &[&["d", &content]], &content),
             (0, _) => testing::event(user, at, 0, &[], &content),
-            _ if self.dice.chance(15) => {
+            _ if self.rng.chance(15) => {
                 let expires = EXPIRES.to_string();
                 testing::event(user, at, 1, &[&["expiration", &expires]], &content)
             }
@@ -106,9 +104,9 @@ impl Events {
     }
 
     /// An invalid item, which every node must skip.
-    fn no_event(&mut self) -> Bytes {
+    fn invalid_item(&mut self) -> Bytes {
         let event = self.event();
-        match self.dice.below(3) {
+        match self.rng.below(3) {
             // The signature does not match.
             0 => Bytes::from(
                 event
@@ -145,7 +143,7 @@ pub(crate) fn index() -> Arc<EventDb> {
 }
 
 /// Describes how the index differs from its log.
-pub(crate) fn wrong(index: &EventIndex) -> Option<String> {
+pub(crate) fn inconsistency(index: &EventIndex) -> Option<String> {
     let report = index.check(&mut |_, _| {}).expect("memory can be read");
     let first = report.findings.first()?;
     let count = report.findings.len() as u64 + report.more;
@@ -161,7 +159,7 @@ pub(crate) fn purge(index: &EventIndex) {
 }
 
 /// The events served to a fully authenticated client, newest first.
-pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
+pub(crate) fn served(index: &EventIndex) -> Vec<EventId> {
     let view = index.view().expect("memory can be read");
     let page = Page {
         filter: Filter::default(),
@@ -169,21 +167,25 @@ pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
         whole_second: false,
     };
     let mut scan = view.scan(vec![page], &everyone(), seconds(COMPARED));
-    let mut shown = Vec::new();
+    let mut served = Vec::new();
     loop {
         let chunk = scan.next(Budget::default()).expect("memory can be read");
-        shown.extend(chunk.events.iter().map(|hit| hit.event().id()));
+        served.extend(chunk.events.iter().map(|hit| hit.event().id()));
         if chunk.end.is_some() {
-            return shown;
+            return served;
         }
     }
 }
 
 /// The same, computed from the logs by the oracle.
-pub(crate) fn should_show(events: &Events, vault: &Vault, topics: &[TopicId]) -> Vec<EventId> {
+pub(crate) fn expected(
+    events: &NostrWorkload,
+    storage: &Storage,
+    topics: &[TopicId],
+) -> Vec<EventId> {
     let mut oracle = Oracle::default();
     for topic in topics {
-        for entry in read_log(&*vault.view(*topic), Lsn::START).values() {
+        for entry in read_log(&*storage.view(*topic), Lsn::START).values() {
             if entry.header().kind() != ENTRY_KIND {
                 continue;
             }
@@ -215,7 +217,7 @@ mod tests {
 
     #[test]
     fn events_of_a_seed_have_something_to_do_with_each_other() {
-        let mut events = Events::new(3);
+        let mut events = NostrWorkload::new(3);
         let items: Vec<Bytes> = (0..200).flat_map(|_| events.items()).collect();
         let known = items.iter().filter(|item| events.known.contains_key(*item));
         let known = known.count();
@@ -223,9 +225,9 @@ mod tests {
         assert!(events.known.len() < known);
         let mut oracle = Oracle::default();
         events.order.iter().for_each(|it| oracle.receive(it));
-        let shown = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
-        assert!(!shown.is_empty() && shown.len() * 2 < events.known.len());
-        let kinds = |kind| shown.iter().any(|it| it.kind() == EventKind::new(kind));
+        let served = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
+        assert!(!served.is_empty() && served.len() * 2 < events.known.len());
+        let kinds = |kind| served.iter().any(|it| it.kind() == EventKind::new(kind));
         assert!(kinds(1) && kinds(5) && kinds(30_000));
     }
 }

@@ -1,8 +1,8 @@
 //! The determinism check.
 
 use crate::{
+    knobs::Knobs,
     run::{Outcome, run_knobs},
-    swarm::Knobs,
     trace::TraceMode,
 };
 

@@ -11,12 +11,12 @@ use crate::{
         liveness::{CONVERGED_WITHIN, Core},
     },
     clock::{MS, SEC, Time},
-    dice::{Dice, Purpose},
     event::NodeIndex,
+    knobs::Knobs,
     liar::Lie,
     node::NodeSpec,
-    owner::plan_words,
-    swarm::Knobs,
+    owner::plan_access,
+    rng::{Rng, RngStream},
     trace::TraceMode,
     workload::{Action, plan_faults, plan_writes},
     world::World,
@@ -26,7 +26,7 @@ use crate::{
 pub struct Outcome {
     pub violation: Option<Violation>,
     pub virtual_time: Time,
-    pub events: u64,
+    pub event_count: u64,
     /// Line count and hash of the trace.
     pub digest: (u64, [u8; 32]),
     /// Client sessions that drained, and those that did not.
@@ -48,7 +48,7 @@ pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
     Outcome {
         violation: world.violation().cloned(),
         virtual_time: world.now(),
-        events: world.events,
+        event_count: world.event_count,
         digest: world.trace.digest(),
         sessions: (world.checks.drained, world.checks.undrained),
     }
@@ -56,7 +56,7 @@ pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
 
 fn whole_run(world: &mut World) {
     let core = build(world);
-    suffer(world);
+    run_faults(world);
     if world.violation().is_none() {
         heal(world, &core);
     }
@@ -65,11 +65,11 @@ fn whole_run(world: &mut World) {
 /// Adds nodes and topics, schedules the workload and faults, and returns the honest nodes.
 fn build(world: &mut World) -> Vec<NodeIndex> {
     let knobs = world.knobs.clone();
-    let mut dice = Dice::new(world.seed, Purpose::Fault);
+    let mut rng = Rng::new(world.seed, RngStream::Fault);
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
     for index in 0..all {
-        let spec = spec_of(index, &knobs, &mut dice);
+        let spec = spec_of(index, &knobs, &mut rng);
         world.add_node(spec);
     }
     for _ in 0..knobs.outsiders {
@@ -77,16 +77,16 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
         spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
         world.add_node(spec);
     }
-    let other = dice.index(honest);
+    let other = rng.index(honest);
     for _ in 0..knobs.topics {
         world.add_topic(&[0, other]);
     }
     world.add_hostile_authors();
-    let mut writes = Dice::new(world.seed, Purpose::Workload);
+    let mut writes = Rng::new(world.seed, RngStream::Workload);
     let plan = plan_writes(&knobs, world.authors.len(), &mut writes);
-    let words = plan_words(world.seed, &knobs, world.authors.len());
+    let changes = plan_access(world.seed, &knobs, world.authors.len());
     plan_outsiders(world, &knobs, all);
-    for (at, action) in [words, plan, plan_faults(&knobs, &mut dice)].concat() {
+    for (at, action) in [changes, plan, plan_faults(&knobs, &mut rng)].concat() {
         world.plan(at + SEC, action);
     }
     // The last nodes start late, so the owner and first archives are normally up.
@@ -96,9 +96,9 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
         let is_late = node + late >= honest || knobs.absent > 0 && node < archives;
         let waits = node < honest && is_late && node > 0;
         let at = if waits {
-            dice.below(knobs.fault_s * SEC)
+            rng.below(knobs.fault_s * SEC)
         } else {
-            dice.below(300 * MS)
+            rng.below(300 * MS)
         };
         world.plan(at, Action::Start { node });
     }
@@ -135,7 +135,7 @@ fn role_of(node: u64, knobs: &Knobs) -> Role {
 }
 
 /// A node trusts all archives, rings and liars, and with `mutual` everyone.
-fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
+fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     let number = index as u64;
     let is_liar = number >= knobs.nodes;
     let mut spec = NodeSpec {
@@ -158,24 +158,24 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, dice: &mut Dice) -> NodeSpec {
         if other == number || role == Role::Peer && knobs.mutual == 0 {
             continue;
         }
-        let rank = 50 + u16::try_from(dice.below(100)).expect("small");
+        let rank = 50 + u16::try_from(rng.below(100)).expect("small");
         let other = usize::try_from(other).expect("few nodes");
         spec = spec.trusting(other, rank, role);
     }
-    let drift = i64::try_from(dice.range(0, 2 * knobs.drift_ppm)).expect("small");
+    let drift = i64::try_from(rng.range(0, 2 * knobs.drift_ppm)).expect("small");
     spec.drift_ppm = drift - i64::try_from(knobs.drift_ppm).expect("small");
-    let skew = i64::try_from(dice.range(0, 2_000 * knobs.wall_skew_s)).expect("small");
+    let skew = i64::try_from(rng.range(0, 2_000 * knobs.wall_skew_s)).expect("small");
     spec.wall_off_ms = skew - i64::try_from(1_000 * knobs.wall_skew_s).expect("small");
     spec
 }
 
-fn suffer(world: &mut World) {
+fn run_faults(world: &mut World) {
     let end = world.knobs.fault_s * SEC + SEC;
     let deaf = (world.knobs.final_lag == 1).then(|| world.nodes_honest() - 1);
     world.run_until(end);
     if let Some(node) = deaf.filter(|_| world.violation().is_none()) {
         // It misses the final writes and gets only a lag notice.
-        world.deafen(node, true);
+        world.drop_gossip(node, true);
     }
 }
 
@@ -199,7 +199,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     }
     world.run_for(2 * SEC);
     if world.knobs.final_lag == 1 {
-        world.tell_lagged(core.len() - 1);
+        world.notify_lag(core.len() - 1);
     }
     let topics = world.topics.len();
     let cores: Vec<Core> = (0..topics)
@@ -209,7 +209,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         })
         .collect();
     for core in &cores {
-        world.decide(core);
+        world.declare_if_needed(core);
     }
     let start = world.now();
     while world.violation().is_none() {
@@ -226,10 +226,10 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
     world.run_for(2 * SEC);
     // The last commands may still be waiting for the disk.
     world.run_while(2 * SEC, |world| world.is_answering(core));
-    if let Some(what) = world.shows_unlike(core) {
+    if let Some(what) = world.relay_mismatch(core) {
         world.fail(what);
     }
-    if let Some(what) = cores.iter().find_map(|core| world.loose_ends(core)) {
+    if let Some(what) = cores.iter().find_map(|core| world.unfinished(core)) {
         world.fail(what);
     }
 }

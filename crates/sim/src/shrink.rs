@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use crate::{check::Violation, run::run_knobs, swarm::Knobs, trace::TraceMode};
+use crate::{check::Violation, knobs::Knobs, run::run_knobs, trace::TraceMode};
 
 const RUNS_MAX: u32 = 400;
 

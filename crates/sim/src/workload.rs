@@ -2,10 +2,10 @@
 
 use crate::{
     clock::{MS, SEC, Time},
-    dice::Dice,
     event::NodeIndex,
-    owner::Word,
-    swarm::Knobs,
+    knobs::Knobs,
+    owner::AccessChange,
+    rng::Rng,
 };
 
 /// A scheduled write or fault. `span` is the duration of the fault or downtime.
@@ -16,11 +16,11 @@ pub enum Action {
         topic: usize,
         entries: u64,
     },
-    Decree {
+    ChangeAccess {
         topic: usize,
         /// Index into the honest nodes followed by the hostile authors.
-        who: usize,
-        word: Word,
+        author_index: usize,
+        change: AccessChange,
     },
     /// A hostile author gossips to a node.
     Hostile {
@@ -65,7 +65,7 @@ pub enum Action {
         to: NodeIndex,
         span: Time,
     },
-    Snap {
+    Disconnect {
         one: NodeIndex,
         other: NodeIndex,
     },
@@ -87,52 +87,52 @@ pub enum Action {
     },
 }
 
-pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, dice: &mut Dice) -> Vec<(Time, Action)> {
+pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let span = knobs.fault_s * SEC;
     let mut plan = Vec::new();
     for _ in 0..knobs.writes {
         let action = Action::Publish {
-            node: dice.index(honest),
-            topic: dice.index(usize::try_from(knobs.topics).expect("few topics")),
-            entries: dice.range(1, knobs.burst),
+            node: rng.index(honest),
+            topic: rng.index(usize::try_from(knobs.topics).expect("few topics")),
+            entries: rng.range(1, knobs.burst),
         };
-        plan.push((dice.below(span), action));
+        plan.push((rng.below(span), action));
     }
     for author in 0..hostile {
-        for _ in 0..dice.range(2, 6) {
-            let to = dice.index(honest);
-            plan.push((dice.below(span), Action::Hostile { author, to }));
+        for _ in 0..rng.range(2, 6) {
+            let to = rng.index(honest);
+            plan.push((rng.below(span), Action::Hostile { author, to }));
         }
     }
     plan
 }
 
 /// The owner is as exposed to faults as any other node.
-pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
+pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
     let end = knobs.fault_s * SEC;
-    let mut plan = plan_losses(knobs, dice);
+    let mut plan = plan_losses(knobs, rng);
     for _ in 0..knobs.partitions {
-        plan.extend(partition(all, end, knobs.asymmetric == 1, dice));
+        plan.extend(partition(all, end, knobs.asymmetric == 1, rng));
     }
     for _ in 0..knobs.clogs {
-        let (from, to, span) = (dice.index(all), dice.index(all), duration(dice));
-        plan.push((dice.below(end), Action::Clog { from, to, span }));
+        let (from, to, span) = (rng.index(all), rng.index(all), duration(rng));
+        plan.push((rng.below(end), Action::Clog { from, to, span }));
     }
     for _ in 0..knobs.breaks {
-        let (one, other) = (dice.index(all), dice.index(all));
-        plan.push((dice.below(end), Action::Snap { one, other }));
+        let (one, other) = (rng.index(all), rng.index(all));
+        plan.push((rng.below(end), Action::Disconnect { one, other }));
     }
     for _ in 0..knobs.wall_jumps {
-        let node = dice.index(honest);
-        let by_ms = dice.pick(&[500, 90_000, 86_400_000]) * dice.pick(&[1, -1]);
-        plan.push((dice.below(end), Action::WallJump { node, by_ms }));
+        let node = rng.index(honest);
+        let by_ms = rng.pick(&[500, 90_000, 86_400_000]) * rng.pick(&[1, -1]);
+        plan.push((rng.below(end), Action::WallJump { node, by_ms }));
     }
     let mut inject = |count, fault: &dyn Fn(NodeIndex, Time) -> Action| {
         for _ in 0..count {
-            plan.push((dice.below(end), fault(dice.index(honest), duration(dice))));
+            plan.push((rng.below(end), fault(rng.index(honest), duration(rng))));
         }
     };
     let wipes = knobs.wipes.min(knobs.crashes);
@@ -148,32 +148,32 @@ pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)>
     plan
 }
 
-fn duration(dice: &mut Dice) -> Time {
-    dice.range(50, 12_000) * MS
+fn duration(rng: &mut Rng) -> Time {
+    rng.range(50, 12_000) * MS
 }
 
 /// Long archive outages, starting with the owner, and restores from backups.
-fn plan_losses(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
+fn plan_losses(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     let end = knobs.fault_s * SEC;
     let mut plan = Vec::new();
     for node in 0..usize::try_from(knobs.absent).expect("few archives") {
-        let at = dice.below(end / 2);
-        let span = dice.range(end / 4, end - at);
+        let at = rng.below(end / 2);
+        let span = rng.range(end / 4, end - at);
         plan.push((at, Action::Stop { node, span }));
     }
     for _ in 0..knobs.restores {
-        let node = dice.index(usize::try_from(knobs.nodes).expect("few nodes"));
-        let at = dice.below(end / 2);
+        let node = rng.index(usize::try_from(knobs.nodes).expect("few nodes"));
+        let at = rng.below(end / 2);
         plan.push((at, Action::BackUp { node }));
-        let span = duration(dice);
-        plan.push((dice.range(at, end), Action::Restore { node, span }));
+        let span = duration(rng);
+        plan.push((rng.range(at, end), Action::Restore { node, span }));
     }
     plan
 }
 
-fn partition(nodes: usize, end: Time, one_way: bool, dice: &mut Dice) -> Vec<(Time, Action)> {
-    let (at, span) = (dice.below(end), dice.range(500, 25_000) * MS);
-    let side: Vec<bool> = (0..nodes).map(|_| dice.chance(50)).collect();
+fn partition(nodes: usize, end: Time, one_way: bool, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let (at, span) = (rng.below(end), rng.range(500, 25_000) * MS);
+    let side: Vec<bool> = (0..nodes).map(|_| rng.chance(50)).collect();
     let mut plan = Vec::new();
     for from in 0..nodes {
         for to in 0..nodes {

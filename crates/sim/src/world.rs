@@ -8,18 +8,18 @@ macro_rules! trace {
     };
 }
 
-mod carry;
 mod disk;
-mod fault;
-mod life;
+mod dispatch;
+mod inject;
+mod lifecycle;
 mod link;
 mod meter;
 mod probe;
 mod receive;
 mod relay;
+mod send;
 mod session;
 mod swarm;
-mod wire;
 
 use std::collections::VecDeque;
 
@@ -31,14 +31,14 @@ use crate::{
     author::Author,
     check::{Checks, Violation},
     clock::Time,
-    dice::{Dice, Purpose},
-    disk::{Outcomes, Temper},
-    event::{Life, NodeIndex, Queue},
-    gossip::{Overlay, Rumour},
+    disk::{DiskState, Outcomes},
+    event::{Epoch, NodeIndex, Queue},
+    gossip::{Overlay, Packet},
+    knobs::Knobs,
     network::Network,
     node::{Node, NodeSpec},
-    relay::Events,
-    swarm::Knobs,
+    relay::NostrWorkload,
+    rng::{Rng, RngStream},
     trace::{Trace, TraceMode},
     workload::Action,
 };
@@ -46,17 +46,17 @@ use crate::{
 #[derive(Debug)]
 enum Event {
     /// Discarded if the node has stopped or restarted since it was scheduled.
-    Node(NodeIndex, Life, NodeEvent),
+    Node(NodeIndex, Epoch, NodeEvent),
     /// Data is due at one end of a stream.
     Arrive {
         stream: u64,
         end: usize,
     },
-    IdleOut {
+    IdleTimeout {
         connection: u64,
     },
-    PartWays(TopicId, NodeIndex, NodeIndex),
-    Act(Action),
+    NeighborTimeout(TopicId, NodeIndex, NodeIndex),
+    Action(Action),
 }
 
 #[derive(Debug)]
@@ -66,15 +66,15 @@ enum NodeEvent {
     Dial { open: Box<OpenSession>, tries: u32 },
     DiskDone,
     DiskReport(Outcomes),
-    Gossip { from: NodeIndex, rumour: Rumour },
-    Meet { topic: TopicId, with: NodeIndex },
-    Lonely { topic: TopicId, wait: Time },
+    Gossip { from: NodeIndex, packet: Packet },
+    AddNeighbor { topic: TopicId, with: NodeIndex },
+    Rejoin { topic: TopicId, wait: Time },
 }
 
 /// An immediate effect, processed before the next event.
 #[derive(Debug)]
 pub(crate) enum Work {
-    Tell(NodeIndex, Box<Input>),
+    Input(NodeIndex, Box<Input>),
     /// A session may be able to make progress.
     Drive(NodeIndex, SessionKey),
 }
@@ -86,11 +86,11 @@ const EVENTS_MAX: u64 = 40_000;
 const NODES_MIN: u64 = 5;
 
 #[derive(Debug)]
-pub(crate) struct AllDice {
-    pub(crate) node: Dice,
-    pub(crate) disk: Dice,
-    pub(crate) liar: Dice,
-    pub(crate) fault: Dice,
+pub(crate) struct Rngs {
+    pub(crate) node: Rng,
+    pub(crate) disk: Rng,
+    pub(crate) liar: Rng,
+    pub(crate) fault: Rng,
 }
 
 #[derive(Debug)]
@@ -104,33 +104,33 @@ pub struct World {
     pub(crate) topics: Vec<Ticket>,
     pub(crate) network: Network,
     pub(crate) overlay: Overlay,
-    pub(crate) tempers: Vec<Temper>,
-    pub(crate) dice: AllDice,
+    pub(crate) disks: Vec<DiskState>,
+    pub(crate) rng: Rngs,
     pub(crate) trace: Trace,
     pub(crate) checks: Checks,
-    pub(crate) gossip_deaf: Vec<bool>,
+    pub(crate) drops_gossip: Vec<bool>,
     /// Whether broadcasts are recorded for a replay attack.
-    pub(crate) overhears: bool,
-    pub(crate) overheard: Vec<Rumour>,
+    pub(crate) records_gossip: bool,
+    pub(crate) recorded_gossip: Vec<Packet>,
     pub(crate) authors: Vec<Author>,
     pub(crate) meter: meter::Meter,
     /// Ephemeral items received, in order.
-    pub(crate) passed: Vec<(NodeIndex, Bytes)>,
+    pub(crate) ephemerals: Vec<(NodeIndex, Bytes)>,
     /// Present if the nodes are relays.
-    pub(crate) events_published: Option<Events>,
+    pub(crate) nostr: Option<NostrWorkload>,
     /// Whether the fault phase is over.
     pub(crate) calm: bool,
     pub(crate) next_command: u64,
-    pub(crate) events: u64,
+    pub(crate) event_count: u64,
 }
 
 impl World {
     pub fn new(seed: u64, knobs: Knobs, mode: TraceMode) -> Self {
-        let dice = |purpose| Dice::new(seed, purpose);
+        let rng = |stream| Rng::new(seed, stream);
         Self {
-            network: Network::new(&knobs, dice(Purpose::Network)),
+            network: Network::new(&knobs, rng(RngStream::Network)),
             checks: Checks::new(&knobs),
-            events_published: (knobs.relays == 1).then(|| Events::new(seed)),
+            nostr: (knobs.relays == 1).then(|| NostrWorkload::new(seed)),
             knobs,
             seed,
             now: 0,
@@ -139,42 +139,42 @@ impl World {
             nodes: Vec::new(),
             topics: Vec::new(),
             overlay: Overlay::default(),
-            passed: Vec::new(),
-            tempers: Vec::new(),
-            dice: AllDice {
-                node: dice(Purpose::Node),
-                disk: dice(Purpose::Disk),
-                liar: dice(Purpose::Liar),
-                fault: dice(Purpose::Fault),
+            ephemerals: Vec::new(),
+            disks: Vec::new(),
+            rng: Rngs {
+                node: rng(RngStream::Node),
+                disk: rng(RngStream::Disk),
+                liar: rng(RngStream::Liar),
+                fault: rng(RngStream::Fault),
             },
             trace: Trace::new(mode),
-            gossip_deaf: Vec::new(),
-            overhears: false,
-            overheard: Vec::new(),
+            drops_gossip: Vec::new(),
+            records_gossip: false,
+            recorded_gossip: Vec::new(),
             authors: Vec::new(),
             meter: meter::Meter::default(),
             calm: false,
             next_command: 0,
-            events: 0,
+            event_count: 0,
         }
     }
 
     /// Adds a node that is not running yet. Node 0 owns every topic.
     pub fn add_node(&mut self, spec: NodeSpec) -> NodeIndex {
         let index = self.nodes.len();
-        let is_relay = self.events_published.is_some();
-        let node = Node::new(index, spec, is_relay, &mut self.dice.node);
+        let is_relay = self.nostr.is_some();
+        let node = Node::new(index, spec, is_relay, &mut self.rng.node);
         self.checks.add_node(&node.spec);
         self.nodes.push(node);
-        self.tempers.push(Temper::default());
-        self.gossip_deaf.push(false);
+        self.disks.push(DiskState::default());
+        self.drops_gossip.push(false);
         index
     }
 
     /// Adds a topic whose ticket lists the `bootstrap` nodes.
     pub fn add_topic(&mut self, bootstrap: &[NodeIndex]) -> usize {
         let index = self.topics.len();
-        let secret = TopicSecret::from_bytes(self.dice.node.bytes());
+        let secret = TopicSecret::from_bytes(self.rng.node.bytes());
         let name = format!("topic {index}");
         let owner = self.node_id(0);
         let writing = match self.knobs.granted {
@@ -217,17 +217,17 @@ impl World {
     pub fn run_until(&mut self, until: Time) {
         self.settle();
         while self.checks.violation().is_none() {
-            let Some((at, event)) = self.queue.take(until) else {
+            let Some((at, event)) = self.queue.pop_due(until) else {
                 break;
             };
             assert!(at >= self.now, "time does not go backwards");
             self.now = at;
-            self.events += 1;
+            self.event_count += 1;
             let most = EVENTS_MAX * (self.nodes.len() as u64).max(NODES_MIN);
-            if self.events > most {
+            if self.event_count > most {
                 self.fail(format!("livelock: more than {most} events"));
             }
-            self.happen(event);
+            self.dispatch(event);
             self.settle();
             self.probe();
         }
@@ -257,18 +257,18 @@ impl World {
     }
 
     /// Queues an input for a node's engine.
-    fn tell(&mut self, node: NodeIndex, input: Input) {
-        self.work.push_back(Work::Tell(node, Box::new(input)));
+    fn push_input(&mut self, node: NodeIndex, input: Input) {
+        self.work.push_back(Work::Input(node, Box::new(input)));
     }
 
     fn schedule(&mut self, at: Time, node: NodeIndex, event: NodeEvent) {
-        let life = self.nodes[node].life;
-        self.queue.put(at, Event::Node(node, life, event));
+        let epoch = self.nodes[node].epoch;
+        self.queue.push(at, Event::Node(node, epoch, event));
     }
 
-    /// Whether a node is running and has not restarted since `life`.
-    fn lives(&self, node: NodeIndex, life: Life) -> bool {
-        self.is_up(node) && self.nodes[node].life == life
+    /// Whether a node is running and has not restarted since `epoch`.
+    fn is_current(&self, node: NodeIndex, epoch: Epoch) -> bool {
+        self.is_up(node) && self.nodes[node].epoch == epoch
     }
 
     /// A node's monotonic clock.
@@ -276,23 +276,23 @@ impl World {
         self.nodes[node].clock.read(self.now).at
     }
 
-    fn happen(&mut self, event: Event) {
+    fn dispatch(&mut self, event: Event) {
         match event {
-            Event::Node(node, life, _) if !self.lives(node, life) => {}
+            Event::Node(node, epoch, _) if !self.is_current(node, epoch) => {}
             Event::Node(node, _, event) => match event {
                 NodeEvent::Wake => self.wake(node),
                 NodeEvent::SessionWake(key) => self.session_wake(node, key),
                 NodeEvent::Dial { open, tries } => self.dialed(node, open, tries),
                 NodeEvent::DiskDone => self.disk_done(node),
                 NodeEvent::DiskReport(results) => self.reported(node, results),
-                NodeEvent::Gossip { from, rumour } => self.hop(from, node, &rumour),
-                NodeEvent::Meet { topic, with } => self.meet(node, topic, with),
-                NodeEvent::Lonely { topic, wait } => self.lonely(node, topic, wait),
+                NodeEvent::Gossip { from, packet } => self.hop(from, node, &packet),
+                NodeEvent::AddNeighbor { topic, with } => self.add_neighbor(node, topic, with),
+                NodeEvent::Rejoin { topic, wait } => self.rejoin(node, topic, wait),
             },
             Event::Arrive { stream, end } => self.arrive(stream, end),
-            Event::IdleOut { connection } => self.idle_out(connection),
-            Event::PartWays(topic, one, other) => self.part_ways(topic, one, other),
-            Event::Act(action) => self.act(&action),
+            Event::IdleTimeout { connection } => self.idle_timeout(connection),
+            Event::NeighborTimeout(topic, one, other) => self.neighbor_timeout(topic, one, other),
+            Event::Action(action) => self.act(&action),
         }
     }
 
@@ -303,7 +303,7 @@ impl World {
             steps += 1;
             assert!(steps < 1_000_000, "livelock within one event");
             match work {
-                Work::Tell(node, input) => self.feed_engine(node, *input),
+                Work::Input(node, input) => self.feed_engine(node, *input),
                 Work::Drive(node, key) => self.drive(node, key),
             }
         }

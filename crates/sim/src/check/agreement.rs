@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{AuthorTips, Head, NodeId, OrderKey, StateHash, state_hash};
 
-use super::lost;
+use super::exemption;
 use crate::{event::NodeIndex, world::World};
 
 impl World {
@@ -13,28 +13,30 @@ impl World {
     pub fn disagreement(&self, members: &[NodeIndex], topic: usize) -> Option<String> {
         let (first, rest) = members.split_first()?;
         let id = self.topic(topic);
-        let (state, tips) = standing(self, *first, topic);
+        let (state, tips) = state_and_tips(self, *first, topic);
         for node in rest {
-            let (their_state, their_tips) = standing(self, *node, topic);
+            let (their_state, their_tips) = state_and_tips(self, *node, topic);
             if (their_state == state) != (their_tips == tips) {
                 return Some(format!(
                     "n{first} and n{node}: state hash and tips contradict"
                 ));
             }
-            let mut unlike = unlike(&tips, &their_tips);
+            let mut differing = differing(&tips, &their_tips);
             // A ring may permanently keep a different branch of a forked chain.
             let rings = [*first, *node].map(|n| self.checks.floor(n, id).is_some());
             if rings.contains(&true) {
                 let both = [*first, *node];
-                unlike.retain(|author| {
+                differing.retain(|author| {
                     !self.is_hostile(author)
-                        && !lost::has_forked(self, both, topic, author)
-                        && !lost::is_gone(self, members, topic, author)
+                        && !exemption::has_forked(self, both, topic, author)
+                        && !exemption::is_gone(self, members, topic, author)
                 });
             }
-            if !unlike.is_empty() {
-                let counts = [*first, *node].map(|n| self.checks.taken(n, id));
-                let tips = unlike.iter().map(|author| seqs(author, &tips, &their_tips));
+            if !differing.is_empty() {
+                let counts = [*first, *node].map(|n| self.checks.stored_count(n, id));
+                let tips = differing
+                    .iter()
+                    .map(|author| seqs(author, &tips, &their_tips));
                 return Some(format!(
                     "n{first} and n{node} hold {counts:?} entries, and their states differ: {}",
                     tips.collect::<Vec<_>>().join(", ")
@@ -58,7 +60,7 @@ impl World {
     }
 }
 
-fn unlike(ours: &[Head], theirs: &[Head]) -> BTreeSet<NodeId> {
+fn differing(ours: &[Head], theirs: &[Head]) -> BTreeSet<NodeId> {
     let ours_only = ours.iter().filter(|tip| !theirs.contains(tip));
     let theirs_only = theirs.iter().filter(|tip| !ours.contains(tip));
     ours_only.chain(theirs_only).map(|tip| tip.author).collect()
@@ -73,7 +75,7 @@ fn seqs(author: &NodeId, ours: &[Head], theirs: &[Head]) -> String {
 }
 
 /// A node's state hash and tips. Asserts that the hash can be recomputed from the tips.
-fn standing(world: &World, node: NodeIndex, topic: usize) -> (StateHash, Vec<Head>) {
+fn state_and_tips(world: &World, node: NodeIndex, topic: usize) -> (StateHash, Vec<Head>) {
     let view = world.view(node, topic);
     let heads = view.heads(None, usize::MAX).expect("memory is read");
     let mut authors: BTreeMap<NodeId, Vec<_>> = BTreeMap::new();

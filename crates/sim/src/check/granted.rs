@@ -7,17 +7,17 @@ use osier_core::{Control, Entry, EntryHash, Leave, NodeId, OrderKey, Seq, TopicI
 use osier_engine::Commit;
 
 use super::Checks;
-use crate::{clock::Time, disk::Vault, event::NodeIndex};
+use crate::{clock::Time, disk::Storage, event::NodeIndex};
 
 /// The position of a control record in the owner's chain.
-type Place = (Seq, EntryHash);
+type ChainPosition = (Seq, EntryHash);
 
 /// The latest control record per author on one node's disk.
 #[derive(Debug, Default)]
-pub(crate) struct Words(BTreeMap<NodeId, (Place, Leave)>);
+pub(crate) struct Grants(BTreeMap<NodeId, (ChainPosition, Leave)>);
 
-impl Words {
-    fn note(&mut self, place: Place, control: &Control) {
+impl Grants {
+    fn note(&mut self, place: ChainPosition, control: &Control) {
         if let Some((node, leave)) = control.leave()
             && self.0.get(&node).is_none_or(|(before, _)| *before < place)
         {
@@ -26,7 +26,7 @@ impl Words {
     }
 
     /// Ancestry of the revocation point is not checked here; the agreement check covers it.
-    fn allow(&self, hash: &EntryHash, entry: &Known) -> bool {
+    fn allow(&self, hash: &EntryHash, entry: &EntryInfo) -> bool {
         match self.0.get(&entry.author).map(|(_, leave)| *leave) {
             Some(Leave::All) => true,
             Some(Leave::UpTo(Some((seq, head)))) => {
@@ -38,13 +38,13 @@ impl Words {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Known {
+pub(crate) struct EntryInfo {
     pub(crate) key: OrderKey,
     author: NodeId,
     seq: Seq,
 }
 
-impl Known {
+impl EntryInfo {
     pub(crate) fn of(entry: &Verified<Entry>) -> Self {
         Self {
             key: entry.order_key(),
@@ -62,29 +62,29 @@ impl Checks {
     pub(crate) fn note_commits(&mut self, node: NodeIndex, commits: &[Commit], kept: bool) {
         for commit in commits {
             for entry in &commit.entries {
-                self.known.insert(entry.hash(), Known::of(entry));
+                self.known.insert(entry.hash(), EntryInfo::of(entry));
             }
             if kept && self.owners.contains_key(&commit.topic) {
-                let words = self.words.entry((node, commit.topic)).or_default();
-                for word in &commit.control {
-                    words.note((word.seq, word.hash), &word.control);
+                let grants = self.grants.entry((node, commit.topic)).or_default();
+                for record in &commit.control {
+                    grants.note((record.seq, record.hash), &record.control);
                 }
             }
         }
     }
 
     /// Reloads control records at startup: a write interrupted by a crash may have survived.
-    pub(crate) fn read_words(&mut self, node: NodeIndex, vault: &Vault, topic: TopicId) {
+    pub(crate) fn read_grants(&mut self, node: NodeIndex, storage: &Storage, topic: TopicId) {
         if !self.owners.contains_key(&topic) {
             return;
         }
-        let words = self.words.entry((node, topic)).or_default();
-        for row in vault.store.control(topic).expect("memory can be read") {
+        let grants = self.grants.entry((node, topic)).or_default();
+        for row in storage.store.control(topic).expect("memory can be read") {
             if let Ok(control) = Control::parse(&row.bytes) {
-                words.note((row.seq, row.hash), &control);
+                grants.note((row.seq, row.hash), &control);
             }
         }
-        let view = vault.view(topic);
+        let view = storage.view(topic);
         let holdings = self.holdings.entry((node, topic)).or_default();
         let gone: Vec<EntryHash> = holdings
             .at
@@ -93,7 +93,7 @@ impl Checks {
             .filter(|hash| {
                 self.known
                     .get(hash)
-                    .is_some_and(|entry| !words.allow(hash, entry))
+                    .is_some_and(|entry| !grants.allow(hash, entry))
             })
             .copied()
             .collect();
@@ -122,14 +122,14 @@ impl Checks {
         ) else {
             return;
         };
-        let none = Words::default();
-        let words = self.words.get(&(node, topic)).unwrap_or(&none);
+        let none = Grants::default();
+        let grants = self.grants.get(&(node, topic)).unwrap_or(&none);
         // Below its floor, a ring holds only tips.
         let floor = holdings.floor.unwrap_or(OrderKey::MIN);
         let wrong = holdings.at.keys().find(|hash| {
             let entry = self.known.get(hash);
             entry.is_some_and(|entry| {
-                entry.key >= floor && entry.author != owner && !words.allow(hash, entry)
+                entry.key >= floor && entry.author != owner && !grants.allow(hash, entry)
             })
         });
         if let Some(hash) = wrong.copied() {

@@ -12,7 +12,7 @@ use osier_core::{NodeId, OrderKey, TopicId};
 use osier_engine::SyncEvent;
 use osier_proto::Lsn;
 
-use super::{Checks, Vouch};
+use super::{Checks, LogPrefix};
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
@@ -23,24 +23,24 @@ use crate::{
 const KNOWN_AFTER: Time = 20 * SEC;
 
 /// A node, a topic, and the last log position delivered to its application.
-type Shown = (NodeIndex, TopicId, Lsn);
+type Cursor = (NodeIndex, TopicId, Lsn);
 
 #[derive(Debug, Default)]
 pub(crate) struct History {
     /// Start and stop times of the owner and each honest archive.
     archives: BTreeMap<NodeIndex, Vec<(Time, Option<Time>)>>,
     /// Each archive's log length over time.
-    grown: BTreeMap<(NodeIndex, TopicId), Vec<(Time, usize)>>,
+    log_lengths: BTreeMap<(NodeIndex, TopicId), Vec<(Time, usize)>>,
     /// When a second node first started. Every node needs what the owner held by then.
-    met: Option<Time>,
+    first_join: Option<Time>,
     /// When the network first became unreliable.
-    troubled: Option<Time>,
+    unreliable_since: Option<Time>,
 }
 
 impl History {
     pub(super) fn new(is_lossy: bool) -> Self {
         Self {
-            troubled: is_lossy.then_some(0),
+            unreliable_since: is_lossy.then_some(0),
             ..Self::default()
         }
     }
@@ -54,52 +54,56 @@ impl History {
 
     pub(super) fn started(&mut self, now: Time, node: NodeIndex) {
         if node > 0 {
-            self.met.get_or_insert(now);
+            self.first_join.get_or_insert(now);
         }
-        if let Some(lives) = self.archives.get_mut(&node) {
-            lives.push((now, None));
+        if let Some(uptimes) = self.archives.get_mut(&node) {
+            uptimes.push((now, None));
         }
     }
 
     pub(super) fn stopped(&mut self, now: Time, node: NodeIndex) {
-        let lives = self.archives.get_mut(&node);
-        if let Some((_, end)) = lives.and_then(|lives| lives.last_mut()) {
+        let uptimes = self.archives.get_mut(&node);
+        if let Some((_, end)) = uptimes.and_then(|uptimes| uptimes.last_mut()) {
             *end = Some(now);
         }
     }
 
     pub(super) fn wiped(&mut self, node: NodeIndex) {
-        self.grown.retain(|(of, _), _| *of != node);
+        self.log_lengths.retain(|(of, _), _| *of != node);
     }
 
-    pub(super) fn grows(&mut self, now: Time, node: NodeIndex, topic: TopicId, len: usize) {
+    pub(super) fn record_length(&mut self, now: Time, node: NodeIndex, topic: TopicId, len: usize) {
         if self.archives.contains_key(&node) {
-            let grown = self.grown.entry((node, topic)).or_default();
-            grown.push((now, len));
+            let log_lengths = self.log_lengths.entry((node, topic)).or_default();
+            log_lengths.push((now, len));
         }
     }
 
     /// The latest time for which other nodes must know the archive's content.
-    fn known_until(&self, now: Time, lives: &[(Time, Option<Time>)]) -> Time {
+    fn known_until(&self, now: Time, uptimes: &[(Time, Option<Time>)]) -> Time {
         let seen = |(start, end): &(Time, Option<Time>)| {
             let end = end.unwrap_or(now);
             (end - start >= KNOWN_AFTER).then(|| end - KNOWN_AFTER)
         };
-        let known = lives.iter().rev().find_map(seen).unwrap_or(0);
-        known.min(self.troubled.unwrap_or(Time::MAX))
+        let known = uptimes.iter().rev().find_map(seen).unwrap_or(0);
+        known.min(self.unreliable_since.unwrap_or(Time::MAX))
     }
 
     /// An archive's log length just before `time`.
     fn len_at(&self, archive: NodeIndex, topic: TopicId, time: Time) -> usize {
-        let grown = self.grown.get(&(archive, topic)).into_iter().flatten();
-        let last = grown.take_while(|(at, _)| *at < time).last();
+        let log_lengths = self
+            .log_lengths
+            .get(&(archive, topic))
+            .into_iter()
+            .flatten();
+        let last = log_lengths.take_while(|(at, _)| *at < time).last();
         last.map_or(0, |(_, len)| *len)
     }
 }
 
 impl Checks {
-    pub(crate) fn is_troubled(&mut self, now: Time) {
-        self.history.troubled.get_or_insert(now);
+    pub(crate) fn network_fault(&mut self, now: Time) {
+        self.history.unreliable_since.get_or_insert(now);
     }
 
     /// Checks the first bound, which cannot hold in runs with liars.
@@ -113,9 +117,9 @@ impl Checks {
         if self.lies.iter().any(Option::is_some) {
             return None;
         }
-        let met = self.history.met.unwrap_or(now);
-        self.history.archives.iter().find_map(|(archive, lives)| {
-            let known = self.history.known_until(now, lives).max(met);
+        let first_join = self.history.first_join.unwrap_or(now);
+        self.history.archives.iter().find_map(|(archive, uptimes)| {
+            let known = self.history.known_until(now, uptimes).max(first_join);
             self.lacks_as_of(known, *archive, (node, topic, upto))
         })
     }
@@ -124,11 +128,11 @@ impl Checks {
     pub(crate) fn lacks_reachable(
         &self,
         (archive, id): (NodeIndex, NodeId),
-        (node, topic, upto): Shown,
+        (node, topic, upto): Cursor,
     ) -> Option<String> {
         let mut waits_since = None;
-        let told = self.told.iter().rev();
-        for (at, .., event) in told.filter(|it| (it.1, it.2) == (node, topic)) {
+        let events = self.events.iter().rev();
+        for (at, .., event) in events.filter(|it| (it.1, it.2) == (node, topic)) {
             match event {
                 SyncEvent::HistorySyncDegraded { provider, .. }
                 | SyncEvent::ProviderDown { provider }
@@ -147,15 +151,15 @@ impl Checks {
         None
     }
 
-    fn lacks_as_of(&self, time: Time, archive: NodeIndex, shown: Shown) -> Option<String> {
-        let (node, topic, upto) = shown;
-        let vouch = Vouch {
+    fn lacks_as_of(&self, time: Time, archive: NodeIndex, delivered: Cursor) -> Option<String> {
+        let (node, topic, upto) = delivered;
+        let prefix = LogPrefix {
             provider: archive,
             topic,
-            life_of_disk: self.disks[archive],
+            disk_generation: self.disks[archive],
             len: self.history.len_at(archive, topic, time),
             floor: None,
         };
-        self.lacks_of(&vouch, node, OrderKey::MIN, Some(upto))
+        self.lacks_of(&prefix, node, OrderKey::MIN, Some(upto))
     }
 }

@@ -58,7 +58,7 @@ impl World {
     }
 
     /// Whether a node is a complete archive or trusts one. If none is left, an operator must step
-    /// in: see [`World::decide`].
+    /// in: see [`World::declare_if_needed`].
     ///
     /// This deliberately avoids `osier_policy`. A verdict judges the sessions that took place, so
     /// it would excuse an engine that never opens the one it needs.
@@ -76,7 +76,7 @@ impl World {
     /// Whether an archive records itself as complete, and no absent archive it trusts may hold
     /// more.
     fn is_complete_archive(&self, node: NodeIndex, topic: usize) -> bool {
-        let notes = self.nodes[node].vault.store.notes(self.topic(topic));
+        let notes = self.nodes[node].storage.store.notes(self.topic(topic));
         let notes = notes.expect("memory can be read");
         let has_everything = notes.completeness.is_some_and(|it| it.has_everything);
         let left_in_sync = |archive: &NodeIndex| {
@@ -96,7 +96,7 @@ impl World {
     }
 
     /// Plays the operator: declares the first full node complete if no archive is.
-    pub(crate) fn decide(&mut self, core: &Core) {
+    pub(crate) fn declare_if_needed(&mut self, core: &Core) {
         let is_whole = |node: &NodeIndex| self.nodes[*node].spec.role != Role::Replay;
         let mut whole = core.nodes.iter().copied().filter(is_whole);
         let first = whole.next();
@@ -115,7 +115,7 @@ impl World {
     }
 
     /// Finds lost writes, unanswered commands and unfinished event streams at the end of a run.
-    pub(crate) fn loose_ends(&self, core: &Core) -> Option<String> {
+    pub(crate) fn unfinished(&self, core: &Core) -> Option<String> {
         core.nodes.iter().find_map(|node| {
             if let Some(hash) = self.checks.acknowledged_lost(*node) {
                 return Some(format!("n{node} has lost acknowledged {hash:?}"));
@@ -126,18 +126,18 @@ impl World {
                     "n{node} left {unanswered} commands without an answer"
                 ));
             }
-            self.untold(*node, core.topic)
+            self.undelivered(*node, core.topic)
         })
     }
 
     /// The application must have received every entry, and the end of every finished session.
-    fn untold(&self, node: NodeIndex, topic: usize) -> Option<String> {
+    fn undelivered(&self, node: NodeIndex, topic: usize) -> Option<String> {
         let watch = self.checks.watches.get(&(node, self.topic(topic)))?;
         let state = self.state(node, topic)?;
-        if watch.shown < state.upto {
+        if watch.delivered < state.upto {
             return Some(format!(
                 "n{node} has shown {:?} of {:?}",
-                watch.shown, state.upto
+                watch.delivered, state.upto
             ));
         }
         let clients = self.nodes[node].up.as_ref()?.client_sessions();

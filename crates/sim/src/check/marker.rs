@@ -4,16 +4,21 @@ use osier_core::OrderKey;
 use osier_engine::SessionEvent;
 use osier_proto::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
 
-use crate::{event::NodeIndex, node::Live, world::World};
+use crate::{event::NodeIndex, node::Transport, world::World};
 
 impl World {
-    pub(crate) fn check_session_end(&mut self, node: NodeIndex, live: &Live, event: &SessionEvent) {
-        let peer = live.peer;
+    pub(crate) fn check_session_end(
+        &mut self,
+        node: NodeIndex,
+        transport: &Transport,
+        event: &SessionEvent,
+    ) {
+        let peer = transport.peer;
         let honest = !self.checks.is_liar(peer);
         match event {
             SessionEvent::ClientEnded(ClientEnd::Drained(_)) => {
                 self.checks.drained += 1;
-                if let Some(what) = self.drained_wrongly(node, live) {
+                if let Some(what) = self.drained_wrongly(node, transport) {
                     let lie = self.checks.lies[peer];
                     self.fail(format!("n{node} drained n{peer} ({lie:?}), and {what}"));
                 }
@@ -52,21 +57,21 @@ impl World {
     }
 
     /// Verifies a drained session again: the marker's bindings, its count, and the store.
-    fn drained_wrongly(&self, node: NodeIndex, live: &Live) -> Option<String> {
-        let heard = &live.heard;
-        let Some(ack) = &heard.ack else {
+    fn drained_wrongly(&self, node: NodeIndex, transport: &Transport) -> Option<String> {
+        let transcript = &transport.transcript;
+        let Some(ack) = &transcript.ack else {
             return Some("it was never granted".to_owned());
         };
-        let Some((signer, marker)) = heard.markers.first() else {
+        let Some((signer, marker)) = transcript.markers.first() else {
             return Some("no marker came".to_owned());
         };
-        let counted = heard.repaired || counts(heard, marker.streamed);
+        let counted = transcript.repaired || counts(transcript, marker.streamed);
         let bindings = [
-            ("signer", *signer == self.node_id(live.peer)),
-            ("topic", marker.topic == live.topic),
+            ("signer", *signer == self.node_id(transport.peer)),
+            ("topic", marker.topic == transport.topic),
             ("session", marker.session == ack.session),
             ("requester", marker.requester == self.node_id(node)),
-            ("request", Some(marker.request) == heard.request),
+            ("request", Some(marker.request) == transcript.request),
             ("snapshot", same_snapshot(&marker.covers, ack)),
             ("count or last entry", counted),
         ];
@@ -80,7 +85,7 @@ impl World {
         };
         let floor = window.unwrap_or(OrderKey::MIN).max(floor);
         self.checks
-            .lacks(node, live.topic, ack.session, floor, None)
+            .lacks(node, transport.topic, ack.session, floor, None)
     }
 }
 
@@ -88,9 +93,11 @@ fn same_snapshot(covers: &Vouched, ack: &osier_proto::HelloAck) -> bool {
     covers.set == ack.summary.set && covers.state == ack.summary.state
 }
 
-fn counts(heard: &crate::node::Heard, streamed: Streamed) -> bool {
+fn counts(transcript: &crate::node::Transcript, streamed: Streamed) -> bool {
     match streamed {
-        Streamed::Nothing => heard.count == 0,
-        Streamed::Entries { count, last } => count == heard.count && Some(last) == heard.last,
+        Streamed::Nothing => transcript.count == 0,
+        Streamed::Entries { count, last } => {
+            count == transcript.count && Some(last) == transcript.last
+        }
     }
 }

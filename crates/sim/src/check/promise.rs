@@ -4,7 +4,7 @@ use osier_core::{Coverage, OrderKey, SessionId, TopicId};
 use osier_engine::{BehindCause, SyncEvent, Synced};
 use osier_proto::Lsn;
 
-use super::{Checks, Vouch, Watch};
+use super::{Checks, EventCheck, LogPrefix};
 use crate::{
     clock::{MS, SEC, Time},
     event::NodeIndex,
@@ -20,8 +20,8 @@ const PROGRESS: Time = 500 * MS;
 const ANSWER: Time = 20 * SEC;
 
 impl Checks {
-    pub(crate) fn opened(&mut self, now: Time, node: NodeIndex, topic: TopicId, shown: Lsn) {
-        let watch = Watch::opened(now, self.slack, shown);
+    pub(crate) fn opened(&mut self, now: Time, node: NodeIndex, topic: TopicId, delivered: Lsn) {
+        let watch = EventCheck::opened(now, self.slack, delivered);
         self.watches.insert((node, topic), watch);
     }
 
@@ -53,9 +53,9 @@ impl Checks {
     /// bug, because a peer's session can repair the loss.
     pub(crate) fn lagged(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let cause = BehindCause::GossipLagged;
-        let latest = self.told.iter().rev().take_while(|(at, ..)| *at == now);
+        let latest = self.events.iter().rev().take_while(|(at, ..)| *at == now);
         let doubts = latest.filter(|(_, of, at, _)| (*of, *at) == (node, topic)).any(
-            |(.., event)| matches!(event, SyncEvent::Behind { cause: told, .. } if *told == cause),
+            |(.., event)| matches!(event, SyncEvent::Behind { cause: events, .. } if *events == cause),
         );
         if !doubts {
             self.fail(now, format!("n{node} stays synced over a lag of gossip"));
@@ -76,13 +76,13 @@ impl Checks {
                 format!("n{node}: an event of a topic that is not open"),
             );
         };
-        if let Some(what) = watch.tell(now, self.slack, upto, &event) {
+        if let Some(what) = watch.observe(now, self.slack, upto, &event) {
             self.fail(now, format!("n{node}: {what}"));
         }
         if let SyncEvent::HistorySynced(synced) = &event {
             self.check_synced(now, node, topic, upto, synced);
         }
-        self.told.push((now, node, topic, event));
+        self.events.push((now, node, topic, event));
     }
 
     /// Checks that the node holds everything in the reported coverage.
@@ -123,47 +123,47 @@ impl Checks {
         floor: OrderKey,
         upto: Option<Lsn>,
     ) -> Option<String> {
-        let vouch = self.vouches.get(&session)?;
-        if vouch.topic != topic {
+        let prefix = self.snapshots.get(&session)?;
+        if prefix.topic != topic {
             return Some("the session is of another topic".to_owned());
         }
-        self.lacks_of(vouch, node, floor, upto)
+        self.lacks_of(prefix, node, floor, upto)
     }
 
     pub(super) fn lacks_of(
         &self,
-        vouch: &Vouch,
+        prefix: &LogPrefix,
         node: NodeIndex,
         floor: OrderKey,
         upto: Option<Lsn>,
     ) -> Option<String> {
-        let topic = vouch.topic;
+        let topic = prefix.topic;
         assert_eq!(
-            vouch.life_of_disk, self.disks[vouch.provider],
+            prefix.disk_generation, self.disks[prefix.provider],
             "wiped ones are forgotten"
         );
-        let theirs = self.holdings.get(&(vouch.provider, topic))?;
+        let theirs = self.holdings.get(&(prefix.provider, topic))?;
         let mine = self.holdings.get(&(node, topic));
-        if vouch.floor.is_some_and(|theirs| theirs > floor) {
-            return Some(format!("n{} begins at a later floor", vouch.provider));
+        if prefix.floor.is_some_and(|theirs| theirs > floor) {
+            return Some(format!("n{} begins at a later floor", prefix.provider));
         }
         let own_floor = mine.and_then(|mine| mine.floor).unwrap_or(OrderKey::MIN);
         let from = floor.max(own_floor);
-        let mut needed = theirs.log[..vouch.len]
+        let mut needed = theirs.log[..prefix.len]
             .iter()
             .filter(|(hash, key)| *key >= from && !self.withdrawn.contains(hash));
         let lacking = needed.find(|(hash, _)| {
             let place = mine.and_then(|mine| mine.at.get(hash));
             place.is_none_or(|place| upto.is_some_and(|upto| *place > upto))
         });
-        lacking.map(|(hash, _)| format!("{hash:?} of n{}'s snapshot is not held", vouch.provider))
+        lacking.map(|(hash, _)| format!("{hash:?} of n{}'s snapshot is not held", prefix.provider))
     }
 }
 
-impl Watch {
-    pub(crate) fn opened(now: Time, slack: Time, shown: Lsn) -> Self {
+impl EventCheck {
+    pub(crate) fn opened(now: Time, slack: Time, delivered: Lsn) -> Self {
         Self {
-            shown,
+            delivered,
             due: Some(now + START + slack),
             due_max: now + ANSWER,
             ..Self::default()
@@ -185,14 +185,14 @@ impl Watch {
     }
 
     /// Returns the violation that `event` commits, if any.
-    pub(crate) fn tell(
+    pub(crate) fn observe(
         &mut self,
         now: Time,
         slack: Time,
         upto: Lsn,
         event: &SyncEvent,
     ) -> Option<String> {
-        if let Some(what) = self.doubt.tell(event) {
+        if let Some(what) = self.resync.observe(event) {
             return Some(what.to_owned());
         }
         match event {
@@ -205,7 +205,7 @@ impl Watch {
                 if *last > upto {
                     return Some("a stretch beyond the log".to_owned());
                 }
-                self.shown = self.shown.max(*last);
+                self.delivered = self.delivered.max(*last);
                 self.progress(now, slack);
             }
             SyncEvent::SyncStarted { session, .. } => {

@@ -6,10 +6,10 @@ use osier_core::{EntryHash, OrderKey, TopicId};
 use osier_engine::{CommandError, CommandId, Reply};
 use osier_proto::{Lsn, Summary};
 
-use super::{Checks, Violation, granted::Known};
+use super::{Checks, Violation, granted::EntryInfo};
 use crate::{
     clock::Time,
-    disk::{Outcomes, Vault, read_log},
+    disk::{Outcomes, Storage, read_log},
     event::NodeIndex,
 };
 
@@ -47,7 +47,8 @@ impl Checks {
                 holdings.log.push((*hash, self.known[hash].key));
                 holdings.at.insert(*hash, *lsn);
             }
-            self.history.grows(now, node, topic, holdings.log.len());
+            self.history
+                .record_length(now, node, topic, holdings.log.len());
             if let Some(what) = wrong {
                 self.fail(now, what);
             }
@@ -61,7 +62,7 @@ impl Checks {
         }
     }
 
-    pub(crate) fn publishes(&mut self, node: NodeIndex, topic: TopicId, command: CommandId) {
+    pub(crate) fn command_issued(&mut self, node: NodeIndex, topic: TopicId, command: CommandId) {
         self.published.insert((node, command), topic);
     }
 
@@ -103,14 +104,14 @@ impl Checks {
         &mut self,
         now: Time,
         node: NodeIndex,
-        vault: &Vault,
+        storage: &Storage,
         topics: &[TopicId],
     ) {
         self.history.started(now, node);
         for topic in topics {
-            self.read_words(node, vault, *topic);
+            self.read_grants(node, storage, *topic);
             let holdings = self.holdings.entry((node, *topic)).or_default();
-            let view = vault.view(*topic);
+            let view = storage.view(*topic);
             let floor = holdings.floor.unwrap_or(OrderKey::MIN);
             let held = |hash: &EntryHash| holdings.at.contains_key(hash);
             let mut kept = holdings
@@ -122,11 +123,12 @@ impl Checks {
             for (lsn, entry) in read_log(&*view, holdings.last) {
                 holdings.last = lsn;
                 let (hash, key) = (entry.hash(), entry.order_key());
-                self.known.insert(hash, Known::of(&entry));
+                self.known.insert(hash, EntryInfo::of(&entry));
                 holdings.log.push((hash, key));
                 holdings.at.insert(entry.hash(), lsn);
             }
-            self.history.grows(now, node, *topic, holdings.log.len());
+            self.history
+                .record_length(now, node, *topic, holdings.log.len());
             if let Some(hash) = lost {
                 self.fail(now, format!("n{node}: a restart has lost {hash:?}"));
             }

@@ -38,21 +38,21 @@ pub(super) struct Hop {
     to: NodeIndex,
     depth: u32,
     /// Whether the payload arrives. Otherwise this is the graft timeout after its id.
-    whole: bool,
+    is_payload: bool,
 }
 
 #[derive(Debug)]
-struct Rumour {
+struct Broadcast {
     bytes: Bytes,
     /// Whether it is a watermark or role announcement rather than content.
     is_overhead: bool,
     seen: Vec<bool>,
     /// Hops in flight. The message is dropped at zero.
-    under_way: u64,
+    in_flight: u64,
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct ActiveView {
     up: bool,
     /// Neighbours, and whether each link is eager.
     links: BTreeMap<NodeIndex, bool>,
@@ -60,34 +60,34 @@ struct Place {
 
 #[derive(Debug, Default)]
 pub(super) struct Swarm {
-    places: Vec<Place>,
+    views: Vec<ActiveView>,
     members: Vec<NodeIndex>,
-    rumours: BTreeMap<u64, Rumour>,
+    broadcasts: BTreeMap<u64, Broadcast>,
 }
 
 impl Swarm {
     pub(super) fn add(&mut self) {
-        self.places.push(Place::default());
+        self.views.push(ActiveView::default());
     }
 
     fn linked(&self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.places[one].links.contains_key(&other)
+        self.views[one].links.contains_key(&other)
     }
 
     fn unlink(&mut self, one: NodeIndex, other: NodeIndex) {
-        self.places[one].links.remove(&other);
-        self.places[other].links.remove(&one);
+        self.views[one].links.remove(&other);
+        self.views[other].links.remove(&one);
     }
 
     fn set_link(&mut self, one: NodeIndex, other: NodeIndex, eager: bool) {
-        self.places[one].links.insert(other, eager);
-        self.places[other].links.insert(one, eager);
+        self.views[one].links.insert(other, eager);
+        self.views[other].links.insert(one, eager);
     }
 
     /// Removes a member and returns its neighbours.
     pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<NodeIndex> {
         self.members.retain(|member| *member != node);
-        let links = std::mem::take(&mut self.places[node]).links;
+        let links = std::mem::take(&mut self.views[node]).links;
         for peer in links.keys() {
             self.unlink(node, *peer);
         }
@@ -97,10 +97,10 @@ impl Swarm {
 
 impl Crowd {
     pub(super) fn join(&mut self, node: NodeIndex) {
-        if !self.spec.swarm || self.swarm.places[node].up {
+        if !self.spec.swarm || self.swarm.views[node].up {
             return;
         }
-        self.swarm.places[node].up = true;
+        self.swarm.views[node].up = true;
         for _ in 0..LINKS_NEW {
             self.link_someone(node);
         }
@@ -109,7 +109,7 @@ impl Crowd {
 
     fn link_someone(&mut self, node: NodeIndex) {
         for _ in 0..8 {
-            let at = self.dice.index(self.swarm.members.len());
+            let at = self.rng.index(self.swarm.members.len());
             let Some(peer) = self.swarm.members.get(at).copied() else {
                 return;
             };
@@ -121,19 +121,19 @@ impl Crowd {
 
     fn link(&mut self, node: NodeIndex, peer: NodeIndex) {
         for (a, b) in [(node, peer), (peer, node)] {
-            self.swarm.places[a].links.insert(b, true);
-            self.tell_neighbor(a, b, true);
+            self.swarm.views[a].links.insert(b, true);
+            self.notify_neighbor(a, b, true);
         }
         for (a, keep) in [(node, peer), (peer, node)] {
-            if self.swarm.places[a].links.len() > NEIGHBORS_MAX {
-                let links = &self.swarm.places[a].links;
-                let at = self.dice.index(links.len() - 1);
+            if self.swarm.views[a].links.len() > NEIGHBORS_MAX {
+                let links = &self.swarm.views[a].links;
+                let at = self.rng.index(links.len() - 1);
                 let mut others = links.keys().filter(|other| **other != keep);
                 if let Some(gone) = others.nth(at).copied() {
                     self.swarm.unlink(a, gone);
-                    self.tell_neighbor(a, gone, false);
-                    self.tell_neighbor(gone, a, false);
-                    if self.swarm.places[gone].links.len() < LINKS_MIN {
+                    self.notify_neighbor(a, gone, false);
+                    self.notify_neighbor(gone, a, false);
+                    if self.swarm.views[gone].links.len() < LINKS_MIN {
                         self.link_someone(gone);
                     }
                 }
@@ -141,85 +141,96 @@ impl Crowd {
         }
     }
 
-    pub(super) fn tell_neighbor(&mut self, node: NodeIndex, peer: NodeIndex, up: bool) {
+    pub(super) fn notify_neighbor(&mut self, node: NodeIndex, peer: NodeIndex, up: bool) {
         let topic = self.ticket.topic();
         let peer = self.id(peer);
-        self.tell(node, Input::Neighbor { topic, peer, up });
+        self.push_input(node, Input::Neighbor { topic, peer, up });
     }
 
     pub(super) fn broadcast(&mut self, node: NodeIndex, bytes: Bytes) {
         let message = decode_gossip(&bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
         let body = message.expect("own gossip decodes").into_inner().body;
         self.stats.watermarks += u64::from(matches!(body, Gossip::Watermark(_)));
-        if !self.swarm.places[node].up {
+        if !self.swarm.views[node].up {
             return;
         }
         self.next += 1;
         let name = self.next;
-        let mut rumour = Rumour {
+        let mut broadcast = Broadcast {
             bytes,
             is_overhead: matches!(body, Gossip::Watermark(_) | Gossip::Provider { .. }),
             // A node may be added while the message is in flight.
             seen: vec![false; self.members.len() + 1],
-            under_way: 0,
+            in_flight: 0,
         };
-        rumour.seen[node] = true;
-        self.swarm.rumours.insert(name, rumour);
-        self.pass_on(name, node, node, 0);
+        broadcast.seen[node] = true;
+        self.swarm.broadcasts.insert(name, broadcast);
+        self.forward(name, node, node, 0);
     }
 
     /// Forwards a message to every neighbour except `from`.
-    fn pass_on(&mut self, message: u64, node: NodeIndex, from: NodeIndex, depth: u32) {
-        let links = self.swarm.places[node].links.clone();
+    fn forward(&mut self, message: u64, node: NodeIndex, from: NodeIndex, depth: u32) {
+        let links = self.swarm.views[node].links.clone();
         for (to, eager) in links.into_iter().filter(|(to, _)| *to != from) {
             self.send_hop(message, node, to, depth + 1, eager);
         }
         self.forget(message);
     }
 
-    fn send_hop(&mut self, message: u64, from: NodeIndex, to: NodeIndex, depth: u32, whole: bool) {
+    fn send_hop(
+        &mut self,
+        message: u64,
+        from: NodeIndex,
+        to: NodeIndex,
+        depth: u32,
+        is_payload: bool,
+    ) {
         let delay = self.delay();
-        let Some(rumour) = self.swarm.rumours.get_mut(&message) else {
+        let Some(broadcast) = self.swarm.broadcasts.get_mut(&message) else {
             return;
         };
-        if rumour.is_overhead {
-            let payload = rumour.bytes.len() as u64 + HEADER_BYTES;
-            self.stats.overhead_bytes += if whole { payload } else { CONTROL_BYTES };
+        if broadcast.is_overhead {
+            let payload = broadcast.bytes.len() as u64 + HEADER_BYTES;
+            self.stats.overhead_bytes += if is_payload { payload } else { CONTROL_BYTES };
         }
-        if !whole && rumour.seen[to] {
+        if !is_payload && broadcast.seen[to] {
             return;
         }
-        rumour.under_way += 1;
-        let wait = if whole { delay } else { delay + GRAFT_AFTER };
+        broadcast.in_flight += 1;
+        let wait = if is_payload {
+            delay
+        } else {
+            delay + GRAFT_AFTER
+        };
         let hop = Hop {
             message,
             from,
             to,
             depth,
-            whole,
+            is_payload,
         };
-        self.queue.put(self.now + wait, Event::Hop(hop));
+        self.queue.push(self.now + wait, Event::Hop(hop));
     }
 
     pub(super) fn hop(&mut self, hop: &Hop) {
         let linked = self.swarm.linked(hop.from, hop.to);
-        let is_up = self.swarm.places[hop.to].up;
-        let Some(rumour) = self.swarm.rumours.get_mut(&hop.message) else {
+        let is_up = self.swarm.views[hop.to].up;
+        let Some(broadcast) = self.swarm.broadcasts.get_mut(&hop.message) else {
             return;
         };
-        rumour.under_way -= 1;
-        let known = rumour.seen[hop.to];
-        if hop.whole && !known && is_up {
-            rumour.seen[hop.to] = true;
-            let bytes = rumour.bytes.clone();
+        broadcast.in_flight -= 1;
+        let known = broadcast.seen[hop.to];
+        if hop.is_payload && !known && is_up {
+            broadcast.seen[hop.to] = true;
+            let bytes = broadcast.bytes.clone();
             self.stats.hops.push(hop.depth);
             let topic = self.ticket.topic();
-            self.tell(hop.to, Input::Gossip { topic, bytes });
-            return self.pass_on(hop.message, hop.to, hop.from, hop.depth);
+            self.push_input(hop.to, Input::Gossip { topic, bytes });
+            return self.forward(hop.message, hop.to, hop.from, hop.depth);
         }
-        let (prune, graft) = (hop.whole && known, !hop.whole && !known);
+        let (prune, graft) = (hop.is_payload && known, !hop.is_payload && !known);
         if linked && (prune || graft) {
-            if rumour.is_overhead {
+            if broadcast.is_overhead {
                 self.stats.overhead_bytes += CONTROL_BYTES;
             }
             self.swarm.set_link(hop.from, hop.to, graft);
@@ -231,9 +242,9 @@ impl Crowd {
     }
 
     fn forget(&mut self, message: u64) {
-        let rumour = self.swarm.rumours.get(&message);
-        if rumour.is_some_and(|rumour| rumour.under_way == 0) {
-            self.swarm.rumours.remove(&message);
+        let broadcast = self.swarm.broadcasts.get(&message);
+        if broadcast.is_some_and(|broadcast| broadcast.in_flight == 0) {
+            self.swarm.broadcasts.remove(&message);
         }
     }
 }

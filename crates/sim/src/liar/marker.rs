@@ -5,17 +5,17 @@ use osier_core::{
 };
 use osier_proto::{HistorySyncComplete, Message, Streamed, Token};
 
-use super::{Lie, Memory, Telling};
-use crate::dice::Dice;
+use super::{Liar, LiarState, Lie};
+use crate::rng::Rng;
 
 const FLOOD: usize = 150;
 
-impl Telling {
-    pub(super) fn bend_marker(
+impl Liar {
+    pub(super) fn corrupt_marker(
         &self,
         message: Message,
-        memory: &mut Memory,
-        dice: &mut Dice,
+        memory: &mut LiarState,
+        rng: &mut Rng,
     ) -> Vec<Message> {
         let Message::Complete(marker) = message else {
             return vec![message];
@@ -23,32 +23,34 @@ impl Telling {
         let shown = match self.lie {
             Lie::Replays => memory.marker.clone().unwrap_or_else(|| marker.clone()),
             Lie::OtherSigner => {
-                let other = NodeSecret::from_bytes(&dice.bytes());
+                let other = NodeSecret::from_bytes(&rng.bytes());
                 resigned(&marker, &other, |_| {})
             }
             Lie::MarkerTwice => {
                 return vec![Message::Complete(marker.clone()), Message::Complete(marker)];
             }
-            Lie::FloodsMarkers => return self.flood(&marker, dice),
-            _ => resigned(&marker, &self.secret, |content| self.bend(content, dice)),
+            Lie::FloodsMarkers => return self.flood(&marker, rng),
+            _ => resigned(&marker, &self.secret, |content| {
+                self.corrupt_fields(content, rng)
+            }),
         };
         memory.marker = Some(marker);
         vec![Message::Complete(shown)]
     }
 
     /// Repeats the marker, then sends as many variants of it.
-    fn flood(&self, marker: &Signed<HistorySyncComplete>, dice: &mut Dice) -> Vec<Message> {
+    fn flood(&self, marker: &Signed<HistorySyncComplete>, rng: &mut Rng) -> Vec<Message> {
         let mut all = vec![Message::Complete(marker.clone()); FLOOD];
         for _ in 0..FLOOD {
             let other = resigned(marker, &self.secret, |content| {
-                content.resume = Token(dice.bytes::<16>().to_vec());
+                content.resume = Token(rng.bytes::<16>().to_vec());
             });
             all.push(Message::Complete(other));
         }
         all
     }
 
-    fn bend(&self, marker: &mut HistorySyncComplete, dice: &mut Dice) {
+    fn corrupt_fields(&self, marker: &mut HistorySyncComplete, rng: &mut Rng) {
         match self.lie {
             Lie::CountsOneMore => recount(marker, |count| count + 1),
             Lie::CountsOneLess => recount(marker, |count| count - 1),
@@ -63,18 +65,18 @@ impl Telling {
             }
             Lie::WrongLast => {
                 if let Streamed::Entries { last, .. } = &mut marker.streamed {
-                    *last = EntryHash::from_bytes(dice.bytes());
+                    *last = EntryHash::from_bytes(rng.bytes());
                 }
             }
             Lie::WrongHeads => match marker.covers.heads.first_mut() {
-                Some(head) => head.hash = EntryHash::from_bytes(dice.bytes()),
+                Some(head) => head.hash = EntryHash::from_bytes(rng.bytes()),
                 None => marker.covers.authors += 1,
             },
-            Lie::WrongState => marker.covers.state = StateHash::from_bytes(dice.bytes()),
-            Lie::OtherRequest => marker.request = RequestId::from_bytes(dice.bytes()),
-            Lie::OtherRequester => marker.requester = NodeId::from_bytes(dice.bytes()),
-            Lie::OtherSession => marker.session = SessionId::from_bytes(dice.bytes()),
-            Lie::OtherTopic => marker.topic = TopicId::from_bytes(dice.bytes()),
+            Lie::WrongState => marker.covers.state = StateHash::from_bytes(rng.bytes()),
+            Lie::OtherRequest => marker.request = RequestId::from_bytes(rng.bytes()),
+            Lie::OtherRequester => marker.requester = NodeId::from_bytes(rng.bytes()),
+            Lie::OtherSession => marker.session = SessionId::from_bytes(rng.bytes()),
+            Lie::OtherTopic => marker.topic = TopicId::from_bytes(rng.bytes()),
             _ => {}
         }
     }

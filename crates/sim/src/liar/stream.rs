@@ -4,19 +4,19 @@ use bytes::Bytes;
 use osier_core::{KeyCache, SetSum, TopicId, WireEntry, testing::Chain};
 use osier_proto::{Alive, Entries, Message, Mode, Phase, Token, encode_frame};
 
-use super::{Lie, Said, Telling};
+use super::{Liar, Lie, Outgoing};
 use crate::{
     clock::{MS, SEC},
-    dice::Dice,
+    rng::Rng,
 };
 
 /// The key that signs fabricated entries. No other author uses it.
-const MAKER: u64 = 3_000;
+const FABRICATOR: u64 = 3_000;
 
 /// Fabricated entries per session: two minutes' worth, which outlasts a run's faults.
-const MADE_UP: u64 = 400;
+const FABRICATED: u64 = 400;
 
-impl Telling {
+impl Liar {
     pub(super) fn marker_first(&mut self, message: Message) -> Vec<Message> {
         match message {
             Message::Entries(_) => {
@@ -32,7 +32,7 @@ impl Telling {
         }
     }
 
-    pub(super) fn bend_stream(&mut self, message: Message, dice: &mut Dice) -> Vec<Message> {
+    pub(super) fn corrupt_stream(&mut self, message: Message, rng: &mut Rng) -> Vec<Message> {
         match (self.lie, message) {
             (Lie::Stalls, Message::Entries(entries)) => {
                 self.silent = true;
@@ -47,9 +47,9 @@ impl Telling {
                 Vec::new()
             }
             (Lie::Withholds | Lie::WithholdsAndCounts, Message::Entries(entries)) => {
-                without_some(entries, dice).into_iter().collect()
+                without_some(entries, rng).into_iter().collect()
             }
-            (Lie::BentEntries, Message::Entries(entries)) => vec![bent(entries)],
+            (Lie::BadSignatures, Message::Entries(entries)) => vec![corrupted(entries)],
             (Lie::DropsBatch, Message::Entries(entries)) => {
                 self.batches += 1;
                 let kept = (self.batches != 2).then_some(Message::Entries(entries));
@@ -59,72 +59,72 @@ impl Telling {
         }
     }
 
-    pub(super) fn drip(message: Message) -> Vec<Said> {
+    pub(super) fn drip(message: Message) -> Vec<Outgoing> {
         let Message::Entries(batch) = message else {
-            return vec![Said::Message(message)];
+            return vec![Outgoing::Message(message)];
         };
         let one = |(at, entry): (usize, WireEntry)| {
             let (entries, token) = (vec![entry], batch.token.clone());
             let message = Message::Entries(Entries { entries, token });
-            Said::Later(message, (at as u64 + 1) * 400 * MS)
+            Outgoing::Later(message, (at as u64 + 1) * 400 * MS)
         };
         batch.entries.into_iter().enumerate().map(one).collect()
     }
 
-    pub(super) fn late(message: Message) -> Vec<Said> {
+    pub(super) fn late(message: Message) -> Vec<Outgoing> {
         match message {
-            Message::Complete(_) => vec![Said::Later(message, 8 * SEC)],
-            other => vec![Said::Message(other)],
+            Message::Complete(_) => vec![Outgoing::Later(message, 8 * SEC)],
+            other => vec![Outgoing::Message(other)],
         }
     }
 
     /// Sends keep-alives for 30 s, fast enough that their bytes would pass for progress.
-    pub(super) fn murmur(message: Message) -> Vec<Said> {
+    pub(super) fn flood_keep_alives(message: Message) -> Vec<Outgoing> {
         let Message::Complete(_) = message else {
-            return vec![Said::Message(message)];
+            return vec![Outgoing::Message(message)];
         };
         let alive = Message::Alive(Alive {
             phase: Phase::Sending,
             sent: 0,
         });
-        let one = |at: u64| Said::Later(alive.clone(), at * 4 * MS);
+        let one = |at: u64| Outgoing::Later(alive.clone(), at * 4 * MS);
         (1..=7_500).map(one).collect()
     }
 
     /// Announces a huge history to an empty client, then trickles fabricated entries.
-    pub(super) fn never_ends(&mut self, message: Message) -> Vec<Said> {
+    pub(super) fn never_ends(&mut self, message: Message) -> Vec<Outgoing> {
         match message {
             Message::HelloAck(mut ack) if ack.mode == Mode::Empty => {
                 self.batches = 1;
                 ack.summary.set = SetSum::from_parts(u64::MAX / 2, *ack.summary.set.sum());
-                vec![Said::Message(Message::HelloAck(ack))]
+                vec![Outgoing::Message(Message::HelloAck(ack))]
             }
             Message::Complete(marker) if self.batches == 1 => {
                 self.silent = true;
                 let topic = marker.verify(&mut KeyCache::new());
-                made_up(topic.expect("an own marker holds").topic)
+                fabricated(topic.expect("an own marker holds").topic)
             }
-            other => vec![Said::Message(other)],
+            other => vec![Outgoing::Message(other)],
         }
     }
 
     /// Grants the session honestly, then sends a malformed frame.
-    pub(super) fn garbage(&mut self, message: Message, dice: &mut Dice) -> Vec<Said> {
+    pub(super) fn garbage(&mut self, message: Message, rng: &mut Rng) -> Vec<Outgoing> {
         if matches!(message, Message::HelloAck(_)) {
-            return vec![Said::Message(message)];
+            return vec![Outgoing::Message(message)];
         }
         self.silent = true;
-        let bytes = match dice.below(3) {
-            0 => Bytes::from(dice.bytes::<64>().to_vec()),
+        let bytes = match rng.below(3) {
+            0 => Bytes::from(rng.bytes::<64>().to_vec()),
             1 => Bytes::from_static(&[0xff; 4]),
             _ => {
                 let mut frame = encode_frame(&message).to_vec();
-                let at = 4 + dice.index(frame.len() - 4);
-                frame[at] ^= 1 << dice.below(8);
+                let at = 4 + rng.index(frame.len() - 4);
+                frame[at] ^= 1 << rng.below(8);
                 frame.into()
             }
         };
-        vec![Said::Raw(bytes)]
+        vec![Outgoing::Raw(bytes)]
     }
 }
 
@@ -133,24 +133,24 @@ fn first_half(mut entries: Entries) -> Vec<Message> {
     Vec::from_iter((!entries.entries.is_empty()).then_some(Message::Entries(entries)))
 }
 
-fn made_up(topic: TopicId) -> Vec<Said> {
-    let mut chain = Chain::in_topic(MAKER, topic);
+fn fabricated(topic: TopicId) -> Vec<Outgoing> {
+    let mut chain = Chain::in_topic(FABRICATOR, topic);
     let one = |at: u64| {
         let entries = vec![chain.next(b"made up").to_wire()];
         let token = Some(Token(vec![0; 16]));
-        Said::Later(Message::Entries(Entries { entries, token }), at * 300 * MS)
+        Outgoing::Later(Message::Entries(Entries { entries, token }), at * 300 * MS)
     };
-    (1..=MADE_UP).map(one).collect()
+    (1..=FABRICATED).map(one).collect()
 }
 
-fn without_some(mut entries: Entries, dice: &mut Dice) -> Option<Message> {
-    let at = dice.index(entries.entries.len());
+fn without_some(mut entries: Entries, rng: &mut Rng) -> Option<Message> {
+    let at = rng.index(entries.entries.len());
     entries.entries.remove(at);
     (!entries.entries.is_empty()).then_some(Message::Entries(entries))
 }
 
 /// Corrupts the signature of the last entry.
-fn bent(mut entries: Entries) -> Message {
+fn corrupted(mut entries: Entries) -> Message {
     if let Some(entry) = entries.entries.pop() {
         let parsed = osier_core::SignedEntry::parse(entry).expect("an own entry parses");
         let honest = parsed.trust_stored();

@@ -2,56 +2,68 @@
 
 use osier_engine::SyncEvent;
 
-use super::{Cast, End, NAMES, Place, Scene, Setup, Step};
+use super::{End, Fixture, NAMES, Setup, Slot, Step, System};
 use crate::clock::MS;
 
-impl Scene {
+impl System {
     /// Must be called before the step is taken.
-    fn words(&self, step: Step) -> String {
-        let place = |place: Place| (self.item(place), self.way(place), place.at);
+    fn describe(&self, step: Step) -> String {
+        let slot = |slot: Slot| (self.item(slot), self.direction(slot), slot.at);
         match step {
-            Step::Deliver(at) => match place(at) {
-                (what, way, 0) => format!("{what} {way} arrives"),
-                (what, way, before) => format!("{what} {way} arrives before {before} others"),
+            Step::Deliver(at) => match slot(at) {
+                (what, direction, 0) => format!("{what} {direction} arrives"),
+                (what, direction, before) => {
+                    format!("{what} {direction} arrives before {before} others")
+                }
             },
-            Step::Lose(at) => format!("{} {} is lost", self.item(at), self.way(at)),
-            Step::Double(at) => format!("{} {} is doubled", self.item(at), self.way(at)),
+            Step::Lose(at) => format!("{} {} is lost", self.item(at), self.direction(at)),
+            Step::Duplicate(at) => format!("{} {} is doubled", self.item(at), self.direction(at)),
             Step::Store => "the client's disk has written".to_owned(),
             Step::FailStore => "the client's disk fails to write".to_owned(),
-            Step::Crash(server) => format!("{} dies", NAMES[server]),
-            Step::Restart(server) => format!("{} is there again", NAMES[server]),
-            Step::Write(server) => format!("{} gets an entry", NAMES[server]),
+            Step::Crash(provider) => format!("{} dies", NAMES[provider]),
+            Step::Restart(provider) => format!("{} is there again", NAMES[provider]),
+            Step::Write(provider) => format!("{} gets an entry", NAMES[provider]),
             Step::Wait => "time passes".to_owned(),
         }
     }
 
-    fn way(&self, place: Place) -> String {
-        let server = NAMES[self.server_at(place.line)];
-        match place.to {
-            End::Client => format!("from {server}"),
-            End::Server => format!("to {server}"),
+    fn direction(&self, slot: Slot) -> String {
+        let provider = NAMES[self.provider_at(slot.stream)];
+        match slot.to {
+            End::Client => format!("from {provider}"),
+            End::Provider => format!("to {provider}"),
         }
     }
 }
 
 /// Replays `path` and describes each step and the final violation.
-pub fn tell(setup: &Setup, cast: &std::sync::Arc<Cast>, path: &[Step]) -> String {
-    let mut scene = Scene::new(setup, cast);
+pub fn render_path(setup: &Setup, fixture: &std::sync::Arc<Fixture>, path: &[Step]) -> String {
+    let mut system = System::new(setup, fixture);
     let mut lines = vec![" 0       0 ms  the client opens the topic".to_owned()];
     for (number, step) in (1..).zip(path) {
-        let start = scene.now;
-        let mut line = format!("{number:>2}  {:>6} ms  {}", start / MS, scene.words(*step));
-        scene.take(*step);
-        if scene.now > start {
-            line = format!("{line} ({} ms)", (scene.now - start) / MS);
+        let start = system.now;
+        let mut line = format!(
+            "{number:>2}  {:>6} ms  {}",
+            start / MS,
+            system.describe(*step)
+        );
+        system.take(*step);
+        if system.now > start {
+            line = format!("{line} ({} ms)", (system.now - start) / MS);
         }
-        if !scene.events.is_empty() {
-            let names: Vec<_> = scene.events.iter().map(variant_name).collect();
+        if !system.events.is_empty() {
+            let names: Vec<_> = system.events.iter().map(variant_name).collect();
             line = format!("{line} -> {}", names.join(", "));
         }
         lines.push(line);
     }
-    lines.extend(scene.facts().broken.iter().map(|it| format!("    {it}")));
+    lines.extend(
+        system
+            .properties()
+            .failure
+            .iter()
+            .map(|it| format!("    {it}")),
+    );
     lines.join("\n")
 }
 

@@ -23,18 +23,18 @@ impl World {
 
     fn start_write(&mut self, index: NodeIndex) {
         if self.nodes[index].running().disk.start() {
-            let takes = self.dice.disk.range(0, self.knobs.disk_ms * 1_000) * MS / 1_000 + MS / 20;
+            let takes = self.rng.disk.range(0, self.knobs.disk_ms * 1_000) * MS / 1_000 + MS / 20;
             self.schedule(self.now + takes, index, NodeEvent::DiskDone);
         }
     }
 
     pub(super) fn disk_done(&mut self, index: NodeIndex) {
         let results = self.write_group(index);
-        let late = self.dice.disk.range(0, self.knobs.report_ms) * MS;
+        let late = self.rng.disk.range(0, self.knobs.report_ms) * MS;
         // Reports keep the order of their transactions.
-        let temper = &mut self.tempers[index];
-        temper.reported_at = temper.reported_at.max(self.now + late);
-        let at = temper.reported_at;
+        let disk = &mut self.disks[index];
+        disk.reported_at = disk.reported_at.max(self.now + late);
+        let at = disk.reported_at;
         self.schedule(at, index, NodeEvent::DiskReport(results));
         self.start_write(index);
     }
@@ -42,12 +42,12 @@ impl World {
     fn write_group(&mut self, index: NodeIndex) -> Outcomes {
         let node = &mut self.nodes[index];
         let commits = node.running().disk.finish();
-        let broken = self.dice.disk.below(100_000) < self.knobs.disk_fail_pcm;
-        if broken || self.tempers[index].full_until > self.now {
+        let broken = self.rng.disk.below(100_000) < self.knobs.disk_fail_pcm;
+        if broken || self.disks[index].full_until > self.now {
             trace!(self, index, "{} commits fail", commits.len());
             return failed(&commits, "the disk is full");
         }
-        let mut results = node.vault.write(&commits);
+        let mut results = node.storage.write(&commits);
         let kept = results.iter().any(|(_, result)| result.is_ok());
         self.checks.note_commits(index, &commits, kept);
         for commit in commits.iter().filter(|commit| !commit.control.is_empty()) {
@@ -72,19 +72,19 @@ impl World {
             let last = of_topic.next_back().and_then(|commit| commit.unreplicated);
             let unreplicated = last.map(|(author, from)| Unreplicated { author, from });
             let pruned = node
-                .vault
+                .storage
                 .store
                 .prune(report.topic, wall, unreplicated)
                 .expect("memory is written");
             report.summary = pruned.summary;
-            report.holes = node.vault.view(report.topic).hole_count();
+            report.holes = node.storage.view(report.topic).hole_count();
             self.checks.pruned(index, report.topic, &pruned.summary);
         }
     }
 
     pub(super) fn reported(&mut self, index: NodeIndex, results: Outcomes) {
         for (batch, result) in results {
-            self.tell(index, Input::Durable { batch, result });
+            self.push_input(index, Input::Durable { batch, result });
         }
     }
 

@@ -19,7 +19,7 @@ impl World {
             self.start_client(index, &connection, *open);
         } else if peer.is_none()
 // Some dials are refused immediately instead of timing out.
-|| (tries == 0 && self.dice.fault.chance(25)) || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN
+|| (tries == 0 && self.rng.fault.chance(25)) || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN
         {
             self.nodes[index].running().driver.unreachable(open.key);
         } else {
@@ -31,7 +31,7 @@ impl World {
 
     /// Reuses the node's connection to `peer`, even if it is silently dead, or opens one.
     fn connect(&mut self, index: NodeIndex, peer: NodeIndex) -> Option<Connection> {
-        let ends = [index, peer].map(|node| (node, self.nodes[node].life));
+        let ends = [index, peer].map(|node| (node, self.nodes[node].epoch));
         let known = self.network.connections.get(&pair(index, peer)).copied();
         if let Some(known) = known.filter(|known| known.ends.contains(&ends[0])) {
             return Some(known);
@@ -45,7 +45,7 @@ impl World {
         }
         let connection = Connection {
             id: self.network.next_id(),
-            binding: self.network.dice.bytes(),
+            binding: self.network.rng.bytes(),
             ends,
         };
         self.network
@@ -55,13 +55,13 @@ impl World {
     }
 
     /// Breaks a connection if it is still dead at its idle timeout.
-    pub(super) fn idle_out(&mut self, id: u64) {
+    pub(super) fn idle_timeout(&mut self, id: u64) {
         let found = self.network.connections.values().find(|c| c.id == id);
         let Some(connection) = found.copied() else {
             return;
         };
-        let [(one, life), (other, other_life)] = connection.ends;
-        let gone = !self.lives(one, life) || !self.lives(other, other_life);
+        let [(one, epoch), (other, other_life)] = connection.ends;
+        let gone = !self.is_current(one, epoch) || !self.is_current(other, other_life);
         if gone || self.cut_for_long(one, other) {
             self.break_connection(id, true);
         }
@@ -77,7 +77,7 @@ impl World {
     }
 
     /// Ends a connection and its streams, and optionally notifies both engines.
-    pub(crate) fn break_connection(&mut self, id: u64, tell: bool) {
+    pub(crate) fn break_connection(&mut self, id: u64, notify: bool) {
         let found = self.network.connections.iter().find(|(_, c)| c.id == id);
         let Some((pair, connection)) = found.map(|(pair, c)| (*pair, *c)) else {
             return;
@@ -91,16 +91,16 @@ impl World {
         {
             for end in stream.ends {
                 if let (Reader::Session(key), true) =
-                    (end.reader, self.nodes[end.node].life == end.life)
+                    (end.reader, self.nodes[end.node].epoch == end.epoch)
                 {
                     self.work.push_back(Work::Drive(end.node, key));
                 }
             }
         }
-        for (at, (node, life)) in connection.ends.into_iter().enumerate() {
+        for (at, (node, epoch)) in connection.ends.into_iter().enumerate() {
             let peer = self.node_id(connection.ends[1 - at].0);
-            if tell && self.nodes[node].life == life {
-                self.tell(node, Input::PeerLost { peer });
+            if notify && self.nodes[node].epoch == epoch {
+                self.push_input(node, Input::PeerLost { peer });
             }
         }
     }
@@ -108,7 +108,7 @@ impl World {
     /// Blocks one direction of a link. Each cut needs its own [`World::heal`].
     pub fn cut(&mut self, from: NodeIndex, to: NodeIndex) {
         let now = self.now;
-        self.checks.is_troubled(now);
+        self.checks.network_fault(now);
         let link = self.network.link(from, to);
         if link.cuts == 0 {
             link.cut_at = now;
@@ -117,11 +117,12 @@ impl World {
         let later = now + self.network.idle;
         if let Some(connection) = self.network.connections.get(&pair(from, to)) {
             let connection = connection.id;
-            self.queue.put(later, Event::IdleOut { connection });
+            self.queue.push(later, Event::IdleTimeout { connection });
         }
         for (topic, one, other) in self.overlay.links() {
             if pair(one, other) == pair(from, to) {
-                self.queue.put(later, Event::PartWays(topic, one, other));
+                self.queue
+                    .push(later, Event::NeighborTimeout(topic, one, other));
             }
         }
     }
@@ -131,34 +132,34 @@ impl World {
         assert!(link.cuts > 0, "only what is cut can heal");
         link.cuts -= 1;
         if link.cuts == 0 {
-            self.look_again(from, to, self.now + MS);
+            self.retry_delivery(from, to, self.now + MS);
         }
     }
 
     /// Stalls one direction of a link, then delivers its backlog.
     pub fn clog(&mut self, from: NodeIndex, to: NodeIndex, span: Time) {
         let until = self.now + span;
-        self.checks.is_troubled(self.now);
+        self.checks.network_fault(self.now);
         let link = self.network.link(from, to);
         link.clogged_until = link.clogged_until.max(until);
-        self.look_again(from, to, until);
+        self.retry_delivery(from, to, until);
     }
 
-    fn look_again(&mut self, from: NodeIndex, to: NodeIndex, at: Time) {
+    fn retry_delivery(&mut self, from: NodeIndex, to: NodeIndex, at: Time) {
         for (stream, end) in self.network.waiting(from, to) {
-            self.queue.put(at, Event::Arrive { stream, end });
+            self.queue.push(at, Event::Arrive { stream, end });
         }
     }
 
     /// Cuts all links between two groups.
-    pub fn part(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
+    pub fn partition(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.cut(one, other);
             self.cut(other, one);
         }
     }
 
-    pub fn join(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
+    pub fn reconnect(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.heal(one, other);
             self.heal(other, one);
@@ -166,8 +167,8 @@ impl World {
     }
 
     /// Returns whether there was a connection to break.
-    pub fn snap(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.checks.is_troubled(self.now);
+    pub fn disconnect(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
+        self.checks.network_fault(self.now);
         let Some(connection) = self.network.connections.get(&pair(one, other)) else {
             return false;
         };

@@ -13,8 +13,8 @@ use crate::event::NodeIndex;
 pub(crate) struct Meter {
     bytes: BTreeMap<(NodeIndex, NodeIndex), u64>,
     entries: BTreeMap<(NodeIndex, NodeIndex), u64>,
-    came: BTreeSet<(NodeIndex, TopicId, EntryHash)>,
-    doubles: BTreeMap<NodeIndex, u64>,
+    received: BTreeSet<(NodeIndex, TopicId, EntryHash)>,
+    duplicates: BTreeMap<NodeIndex, u64>,
 }
 
 impl Meter {
@@ -30,8 +30,8 @@ impl Meter {
     ) {
         *self.entries.entry((from, to)).or_default() += batch.entries.len() as u64;
         for entry in &batch.entries {
-            if !self.came.insert((to, topic, entry.hash())) {
-                *self.doubles.entry(to).or_default() += 1;
+            if !self.received.insert((to, topic, entry.hash())) {
+                *self.duplicates.entry(to).or_default() += 1;
             }
         }
     }
@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Entries that sessions delivered to a node more than once.
-    pub fn came_twice(&self, node: NodeIndex) -> u64 {
-        self.meter.doubles.get(&node).copied().unwrap_or(0)
+    pub fn duplicates_received(&self, node: NodeIndex) -> u64 {
+        self.meter.duplicates.get(&node).copied().unwrap_or(0)
     }
 }

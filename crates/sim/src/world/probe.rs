@@ -14,7 +14,7 @@ impl World {
     /// Runs after every event.
     pub(super) fn probe(&mut self) {
         self.checks.overdue(self.now);
-        if self.events.is_multiple_of(64) {
+        if self.event_count.is_multiple_of(64) {
             self.probe_memory();
         }
     }
@@ -76,9 +76,9 @@ impl World {
     }
 
     /// All events that a node emitted for a topic.
-    pub fn told(&self, index: NodeIndex, topic: usize) -> Vec<(Time, &SyncEvent)> {
+    pub fn events(&self, index: NodeIndex, topic: usize) -> Vec<(Time, &SyncEvent)> {
         let topic = self.topic(topic);
-        let all = self.checks.told.iter();
+        let all = self.checks.events.iter();
         let mine = all.filter(|(_, node, of, _)| *node == index && *of == topic);
         mine.map(|(at, _, _, event)| (*at, event)).collect()
     }
@@ -95,7 +95,7 @@ impl World {
     }
 
     pub(crate) fn view(&self, index: NodeIndex, topic: usize) -> Box<dyn View> {
-        self.nodes[index].vault.view(self.topic(topic))
+        self.nodes[index].storage.view(self.topic(topic))
     }
 
     pub fn read_log(&self, index: NodeIndex, topic: usize, after: Lsn) -> Vec<(Lsn, EntryHash)> {
@@ -123,7 +123,7 @@ impl World {
     }
 
     /// How many entries a node ever stored, including those removed since.
-    pub fn taken(&self, index: NodeIndex, topic: usize) -> usize {
-        self.checks.taken(index, self.topic(topic))
+    pub fn stored_count(&self, index: NodeIndex, topic: usize) -> usize {
+        self.checks.stored_count(index, self.topic(topic))
     }
 }

@@ -7,8 +7,8 @@ use osier_proto::{Message, Moved};
 use super::{Event, NodeEvent, Work, World};
 use crate::{
     event::NodeIndex,
-    network::{CLIENT, Piece, Reader, pair},
-    node::{Heard, Live},
+    network::{CLIENT, Chunk, Reader, pair},
+    node::{Transcript, Transport},
 };
 
 impl World {
@@ -16,22 +16,22 @@ impl World {
         let Some(stream) = self.network.streams.get(&id) else {
             return;
         };
-        let (node, life) = (stream.ends[end].node, stream.ends[end].life);
-        if !self.lives(node, life) {
+        let (node, epoch) = (stream.ends[end].node, stream.ends[end].epoch);
+        if !self.is_current(node, epoch) {
             // The node is gone. The sender finds out at the idle timeout.
             return;
         }
         match &stream.ends[end].reader {
             Reader::Session(key) => self.work.push_back(Work::Drive(node, *key)),
-            Reader::Door(_) => self.at_the_door(id, end),
-            Reader::Asked(_) | Reader::Gone => {}
+            Reader::AwaitingHello(_) => self.read_hello(id, end),
+            Reader::AwaitingGrant(_) | Reader::Gone => {}
         }
     }
 
     /// Takes the next chunk if it is due and the link is open.
-    fn next_piece(&mut self, id: u64, end: usize) -> Option<Piece> {
+    fn next_chunk(&mut self, id: u64, end: usize) -> Option<Chunk> {
         let stream = self.network.streams.get(&id)?;
-        let (due, _) = stream.ends[end].pieces.front()?;
+        let (due, _) = stream.ends[end].chunks.front()?;
         if *due > self.now {
             return None;
         }
@@ -42,14 +42,14 @@ impl World {
         }
         if link.clogged_until > self.now {
             let retry = Event::Arrive { stream: id, end };
-            self.queue.put(link.clogged_until, retry);
+            self.queue.push(link.clogged_until, retry);
             return None;
         }
         let window = self.network.window_bytes;
         let delay = self.network.draw_delay();
         let stream = self.network.streams.get_mut(&id)?;
-        let (_, piece) = stream.ends[end].pieces.pop_front()?;
-        if let Piece::Bytes(bytes) = &piece {
+        let (_, chunk) = stream.ends[end].chunks.pop_front()?;
+        if let Chunk::Bytes(bytes) = &chunk {
             let before = stream.ends[end].unread_bytes;
             stream.ends[end].unread_bytes -= bytes.len();
             // The writer is blocked until this window update reaches it.
@@ -57,27 +57,27 @@ impl World {
             if before >= window
                 && let Reader::Session(key) = writer.reader
             {
-                let wake = Event::Node(from, writer.life, NodeEvent::SessionWake(key));
-                self.queue.put(self.now + delay, wake);
+                let wake = Event::Node(from, writer.epoch, NodeEvent::SessionWake(key));
+                self.queue.push(self.now + delay, wake);
             }
         }
-        Some(piece)
+        Some(chunk)
     }
 
-    fn at_the_door(&mut self, id: u64, end: usize) {
-        while let Some(piece) = self.next_piece(id, end) {
-            let Piece::Bytes(bytes) = piece else {
+    fn read_hello(&mut self, id: u64, end: usize) {
+        while let Some(chunk) = self.next_chunk(id, end) {
+            let Chunk::Bytes(bytes) = chunk else {
                 return self.close_end(id, end);
             };
             let stream = self.network.streams.get_mut(&id).expect("just read");
-            let Reader::Door(decoder) = &mut stream.ends[end].reader else {
+            let Reader::AwaitingHello(decoder) = &mut stream.ends[end].reader else {
                 return;
             };
             decoder.push(&bytes);
             match decoder.next_message() {
                 Ok(None) => {}
                 Ok(Some(Message::Hello(hello))) => {
-                    stream.ends[end].reader = Reader::Asked(std::mem::take(decoder));
+                    stream.ends[end].reader = Reader::AwaitingGrant(std::mem::take(decoder));
                     let (node, peer) = (stream.ends[end].node, stream.ends[CLIENT].node);
                     let request = Input::SessionAsked {
                         ask: AskId(id),
@@ -85,7 +85,7 @@ impl World {
                         binding: self.network.connections[&pair(node, peer)].binding,
                         hello: Box::new(hello),
                     };
-                    return self.tell(node, request);
+                    return self.push_input(node, request);
                 }
                 Ok(Some(_)) | Err(_) => return self.close_end(id, end),
             }
@@ -96,53 +96,56 @@ impl World {
     pub(super) fn read_stream(
         &mut self,
         index: NodeIndex,
-        live: &mut Live,
+        transport: &mut Transport,
     ) -> Option<SessionInput> {
-        if live.told_closed {
+        if transport.input_closed {
             return None;
         }
         let last = loop {
-            match live.decoder.next_message() {
+            match transport.decoder.next_message() {
                 Ok(Some(message)) => {
-                    if live.end == CLIENT {
-                        note_heard(&mut live.heard, &message);
+                    if transport.end == CLIENT {
+                        record(&mut transport.transcript, &message);
                     }
                     if let Message::Entries(batch) = &message {
-                        self.meter.read((live.peer, index), live.topic, batch);
+                        self.meter
+                            .read((transport.peer, index), transport.topic, batch);
                     }
                     return Some(SessionInput::Message(message));
                 }
                 Ok(None) => {}
                 Err(error) => break SessionInput::Malformed(error),
             }
-            if std::mem::take(&mut live.bytes_read) {
-                let partial = live.decoder.partial_bytes();
+            if std::mem::take(&mut transport.bytes_read) {
+                let partial = transport.decoder.partial_bytes();
                 return Some(SessionInput::Moved(Moved::Read { partial }));
             }
-            match self.next_piece(live.stream, live.end) {
-                Some(Piece::Bytes(bytes)) => {
-                    live.decoder.push(&bytes);
-                    live.bytes_read = true;
+            match self.next_chunk(transport.stream, transport.end) {
+                Some(Chunk::Bytes(bytes)) => {
+                    transport.decoder.push(&bytes);
+                    transport.bytes_read = true;
                 }
-                None if self.network.streams.contains_key(&live.stream) => return None,
-                Some(Piece::Fin) | None => break SessionInput::Closed,
+                None if self.network.streams.contains_key(&transport.stream) => return None,
+                Some(Chunk::Fin) | None => break SessionInput::Closed,
             }
         };
-        live.told_closed = true;
+        transport.input_closed = true;
         Some(last)
     }
 }
 
-fn note_heard(heard: &mut Heard, message: &Message) {
+fn record(transcript: &mut Transcript, message: &Message) {
     match message {
-        Message::HelloAck(ack) if heard.ack.is_none() => heard.ack = Some(ack.clone()),
+        Message::HelloAck(ack) if transcript.ack.is_none() => transcript.ack = Some(ack.clone()),
         Message::Entries(entries) => {
-            heard.count += entries.entries.len() as u64;
-            heard.last = entries.entries.last().map(osier_core::WireEntry::hash);
+            transcript.count += entries.entries.len() as u64;
+            transcript.last = entries.entries.last().map(osier_core::WireEntry::hash);
         }
         Message::Complete(marker) => {
             if let Ok(marker) = marker.clone().verify(&mut KeyCache::new()) {
-                heard.markers.push((marker.signer(), marker.into_inner()));
+                transcript
+                    .markers
+                    .push((marker.signer(), marker.into_inner()));
             }
         }
         _ => {}

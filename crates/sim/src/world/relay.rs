@@ -6,26 +6,26 @@ use crate::{event::NodeIndex, relay};
 impl World {
     /// After any restart, the index must match the log.
     pub(super) fn check_index(&mut self, node: NodeIndex) {
-        let Some(index) = &self.nodes[node].vault.index else {
+        let Some(index) = &self.nodes[node].storage.index else {
             return;
         };
-        if self.dice.disk.chance(30) {
+        if self.rng.disk.chance(30) {
             relay::purge(index);
         }
-        if let Some(what) = relay::wrong(index) {
+        if let Some(what) = relay::inconsistency(index) {
             self.fail(format!("n{node}: {what}"));
         }
     }
 
     /// Describes how relays differ from each other or the oracle. A ring may have pruned deletions
     /// and replacements, so it is checked only against its own log.
-    pub fn shows_unlike(&self, core: &[NodeIndex]) -> Option<String> {
-        let events = self.events_published.as_ref()?;
+    pub fn relay_mismatch(&self, core: &[NodeIndex]) -> Option<String> {
+        let events = self.nostr.as_ref()?;
         let mut first = None;
         for node in core {
-            let vault = &self.nodes[*node].vault;
-            let index = vault.index.as_ref().expect("every node is a relay");
-            if let Some(what) = relay::wrong(index) {
+            let storage = &self.nodes[*node].storage;
+            let index = storage.index.as_ref().expect("every node is a relay");
+            if let Some(what) = relay::inconsistency(index) {
                 return Some(format!("n{node}: {what}"));
             }
             let topics = self.topics_of(*node);
@@ -35,14 +35,14 @@ impl World {
             {
                 continue;
             }
-            let shown = relay::shown(index);
-            let right = relay::should_show(events, vault, &topics);
-            if shown != right {
-                let (has, should) = (shown.len(), right.len());
+            let served = relay::served(index);
+            let right = relay::expected(events, storage, &topics);
+            if served != right {
+                let (has, should) = (served.len(), right.len());
                 return Some(format!("n{node} shows {has} events, and should {should}"));
             }
-            let (other, theirs) = first.get_or_insert_with(|| (*node, shown.clone()));
-            if *theirs != shown {
+            let (other, theirs) = first.get_or_insert_with(|| (*node, served.clone()));
+            if *theirs != served {
                 return Some(format!("n{other} and n{node} show other events"));
             }
         }

@@ -11,15 +11,15 @@ use super::{NodeEvent, Work, World};
 use crate::{
     clock::MS,
     event::{NodeIndex, Timer},
-    liar::{Telling, shown},
+    liar::{Liar, censored},
     network::{CLIENT, Connection, PROVIDER, Reader},
-    node::{Heard, Live},
+    node::{Transcript, Transport},
 };
 
 impl World {
     pub(super) fn start_client(&mut self, index: NodeIndex, link: &Connection, open: OpenSession) {
         let (key, topic, request) = (open.key, open.topic, open.request);
-        let (source, now) = (self.nodes[index].vault.source(), self.instant(index));
+        let (source, now) = (self.nodes[index].storage.source(), self.instant(index));
         let driver = &mut self.nodes[index].running().driver;
         if driver.connected(open, link.binding, source, now) {
             let stream = self.network.open(link, index, key);
@@ -38,11 +38,11 @@ impl World {
         let node = &mut self.nodes[index];
         let source = if let Some(lie) = node.spec.lie.filter(|lie| lie.omits()) {
             // A client cannot detect this lie alone, so it is not held to the real snapshot.
-            let id = StoreId::from_bytes(self.dice.liar.bytes());
-            shown(lie, &*node.vault.view(topic), client, id)
+            let id = StoreId::from_bytes(self.rng.liar.bytes());
+            censored(lie, &*node.storage.view(topic), client, id)
         } else {
             self.checks.granted(index, topic, session);
-            node.vault.source()
+            node.storage.source()
         };
         if node.running().driver.accept(grant, source, now) {
             self.attach(key, topic, stream, None);
@@ -55,34 +55,34 @@ impl World {
         let ends = &mut self.network.streams.get_mut(&stream).expect("open").ends;
         let (index, peer) = (ends[end].node, ends[1 - end].node);
         let decoder = match std::mem::replace(&mut ends[end].reader, Reader::Session(key)) {
-            Reader::Asked(rest) => rest,
+            Reader::AwaitingGrant(rest) => rest,
             _ => FrameDecoder::new(),
         };
         let node = &mut self.nodes[index];
         let lie = node.spec.lie.filter(|_| end == PROVIDER);
-        let live = Live {
+        let transport = Transport {
             topic,
             stream,
             end,
             peer,
             decoder,
             bytes_read: false,
-            told_closed: false,
-            telling: lie.map(|lie| Telling::new(lie, node.secret.clone())),
-            heard: Heard {
+            input_closed: false,
+            liar: lie.map(|lie| Liar::new(lie, node.secret.clone())),
+            transcript: Transcript {
                 request,
-                ..Heard::default()
+                ..Transcript::default()
             },
             timer: Timer::default(),
-            works_till: None,
+            work_done_at: None,
         };
-        node.running().sessions.insert(key, live);
+        node.running().sessions.insert(key, transport);
         let reached = Input::Reached {
             topic,
             peer: self.node_id(peer),
             address: format!("sim:{peer}"),
         };
-        self.tell(index, reached);
+        self.push_input(index, reached);
     }
 
     /// Runs a session until it blocks or ends.
@@ -90,7 +90,7 @@ impl World {
         let now = self.instant(index);
         let up = self.nodes[index].up.as_mut();
         // Taken out of the node while it runs, so that the whole world can be borrowed.
-        let Some((mut session, mut live)) = up.and_then(|up| {
+        let Some((mut session, mut transport)) = up.and_then(|up| {
             up.driver
                 .sessions
                 .remove(&key)
@@ -98,9 +98,9 @@ impl World {
         }) else {
             return;
         };
-        while let Some(action) = self.next_action(index, &mut session, &mut live) {
+        while let Some(action) = self.next_action(index, &mut session, &mut transport) {
             match action {
-                SessionAction::Send(message) => self.say(index, &mut live, message),
+                SessionAction::Send(message) => self.send(index, &mut transport, message),
                 SessionAction::Report(event) => {
                     if let (1, &SessionEvent::Ingest { batch, .. }) = (self.knobs.canary, &event) {
                         let too_early = SessionCommand::Durable {
@@ -110,27 +110,29 @@ impl World {
                         };
                         session.handle(SessionInput::Command(too_early), now);
                     }
-                    self.check_session_end(index, &live, &event);
-                    self.tell(index, Input::Session { key, event });
+                    self.check_session_end(index, &transport, &event);
+                    self.push_input(index, Input::Session { key, event });
                 }
             }
         }
         if session.machine().is_over() {
             trace!(self, index, "{key:?} is over");
-            return self.close_end(live.stream, live.end);
+            return self.close_end(transport.stream, transport.end);
         }
-        if session.machine().has_work() && live.works_till.is_none() {
-            let done = *live.works_till.insert(self.now + self.knobs.work_ms * MS);
+        if session.machine().has_work() && transport.work_done_at.is_none() {
+            let done = *transport
+                .work_done_at
+                .insert(self.now + self.knobs.work_ms * MS);
             self.schedule(done, index, NodeEvent::SessionWake(key));
         }
         let clock = self.nodes[index].clock;
         let deadline = session.machine().deadline().map(|at| clock.when(at));
-        if let Some(at) = live.timer.arm(deadline, self.now) {
+        if let Some(at) = transport.timer.arm(deadline, self.now) {
             self.schedule(at, index, NodeEvent::SessionWake(key));
         }
         let up = self.nodes[index].running();
         up.driver.sessions.insert(key, session);
-        up.sessions.insert(key, live);
+        up.sessions.insert(key, transport);
     }
 
     /// Has the real node's priorities: queued actions, then input, then bulk data and CPU work.
@@ -138,19 +140,23 @@ impl World {
         &mut self,
         index: NodeIndex,
         session: &mut SessionDriver,
-        live: &mut Live,
+        transport: &mut Transport,
     ) -> Option<SessionAction> {
         let now = self.instant(index);
         while !session.machine().has_output()
             && session.machine().wants_input()
-            && let Some(input) = self.read_stream(index, live)
+            && let Some(input) = self.read_stream(index, transport)
         {
             session.handle(input, now);
         }
-        let send = self.network.streams.get(&live.stream).is_some_and(|it| {
-            let far = &it.ends[1 - live.end];
-            !matches!(far.reader, Reader::Gone) && far.unread_bytes < self.network.window_bytes
-        });
+        let send = self
+            .network
+            .streams
+            .get(&transport.stream)
+            .is_some_and(|it| {
+                let far = &it.ends[1 - transport.end];
+                !matches!(far.reader, Reader::Gone) && far.unread_bytes < self.network.window_bytes
+            });
         let work = self.knobs.work_ms == 0;
         session.step(Capacity { send, work }, now)
     }
@@ -159,9 +165,13 @@ impl World {
         let now = self.instant(index);
         let up = self.nodes[index].running();
         if let Some(session) = up.driver.sessions.get_mut(&key)
-            && let Some(live) = up.sessions.get_mut(&key)
+            && let Some(transport) = up.sessions.get_mut(&key)
         {
-            if live.works_till.take_if(|done| *done <= self.now).is_some() {
+            if transport
+                .work_done_at
+                .take_if(|done| *done <= self.now)
+                .is_some()
+            {
                 session.handle(SessionInput::Work, now);
             }
             if session.machine().deadline().is_some_and(|at| at <= now) {

@@ -9,7 +9,7 @@ use super::{Event, NodeEvent, World, link::across};
 use crate::{
     clock::{MS, Time},
     event::NodeIndex,
-    gossip::{NEIGHBORS_MAX, REJOIN_WAIT_MAX, REJOIN_WAIT_MIN, Rumour},
+    gossip::{NEIGHBORS_MAX, Packet, REJOIN_WAIT_MAX, REJOIN_WAIT_MIN},
 };
 
 impl World {
@@ -24,48 +24,48 @@ impl World {
         let peers: BTreeSet<NodeIndex> = peers.collect();
         self.overlay.join(topic, index, &peers);
         for with in peers {
-            self.try_meet(index, topic, with);
+            self.request_neighbor(index, topic, with);
         }
-        self.plan_lonely(index, topic);
+        self.schedule_rejoin(index, topic);
     }
 
-    fn try_meet(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
+    fn request_neighbor(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
         let at = self.now + 2 * self.network.draw_delay() + MS;
-        self.schedule(at, index, NodeEvent::Meet { topic, with });
+        self.schedule(at, index, NodeEvent::AddNeighbor { topic, with });
     }
 
-    fn plan_lonely(&mut self, index: NodeIndex, topic: TopicId) {
+    fn schedule_rejoin(&mut self, index: NodeIndex, topic: TopicId) {
         if let Some(member) = self.overlay.member(topic, index)
-            && !member.lonely
+            && !member.rejoin
         {
-            member.lonely = true;
+            member.rejoin = true;
             let wait = REJOIN_WAIT_MIN;
-            self.schedule(self.now + wait, index, NodeEvent::Lonely { topic, wait });
+            self.schedule(self.now + wait, index, NodeEvent::Rejoin { topic, wait });
         }
     }
 
-    pub(super) fn lonely(&mut self, index: NodeIndex, topic: TopicId, wait: Time) {
+    pub(super) fn rejoin(&mut self, index: NodeIndex, topic: TopicId, wait: Time) {
         let Some(member) = self.overlay.member(topic, index) else {
             return;
         };
         if !member.neighbors.is_empty() {
-            member.lonely = false;
+            member.rejoin = false;
             return;
         }
         for with in member.remembered.clone() {
-            self.try_meet(index, topic, with);
+            self.request_neighbor(index, topic, with);
         }
         let (at, wait) = (self.now + wait, (wait * 2).min(REJOIN_WAIT_MAX));
-        self.schedule(at, index, NodeEvent::Lonely { topic, wait });
+        self.schedule(at, index, NodeEvent::Rejoin { topic, wait });
     }
 
-    pub(super) fn meet(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
-        if !self.network.connects(index, with) || !self.overlay.befriend(topic, index, with) {
+    pub(super) fn add_neighbor(&mut self, index: NodeIndex, topic: TopicId, with: NodeIndex) {
+        if !self.network.connects(index, with) || !self.overlay.link(topic, index, with) {
             return;
         }
         trace!(self, index, "neighbour of n{with} in {topic:?}");
-        self.tell_neighbor(index, topic, with, true);
-        self.tell_neighbor(with, topic, index, true);
+        self.notify_neighbor(index, topic, with, true);
+        self.notify_neighbor(with, topic, index, true);
         for node in [index, with] {
             let neighbors = self.neighbors(topic, node);
             if neighbors.len() > NEIGHBORS_MAX
@@ -79,7 +79,7 @@ impl World {
         if self.neighbors(topic, index).len() < 3
             && let Some(next) = self.pick_except(others, &[index])
         {
-            self.try_meet(index, topic, next);
+            self.request_neighbor(index, topic, next);
         }
     }
 
@@ -87,7 +87,7 @@ impl World {
         for (a, b) in [(one, other), (other, one)] {
             let member = self.overlay.member(topic, a);
             if member.is_some_and(|member| member.neighbors.remove(&b)) {
-                self.tell_neighbor(a, topic, b, false);
+                self.notify_neighbor(a, topic, b, false);
                 self.after_loss(a, topic, b);
             }
         }
@@ -95,25 +95,25 @@ impl World {
 
     /// Replaces a lost neighbour if few remain.
     fn after_loss(&mut self, index: NodeIndex, topic: TopicId, lost: NodeIndex) {
-        self.plan_lonely(index, topic);
+        self.schedule_rejoin(index, topic);
         if let Some(member) = self.overlay.member(topic, index)
             && member.neighbors.len() < 2
         {
             let passive = &member.remembered - &member.neighbors;
             if let Some(next) = self.pick_except(passive, &[lost]) {
-                self.try_meet(index, topic, next);
+                self.request_neighbor(index, topic, next);
             }
         }
     }
 
     /// Splits the overlay into two cliques that forget each other. Sessions are unaffected.
     pub fn split_swarm(&mut self, topic: usize, some: &[NodeIndex], others: &[NodeIndex]) {
-        self.checks.is_troubled(self.now);
+        self.checks.network_fault(self.now);
         let topic = self.topic(topic);
         for (one, other) in [across(some, some), across(others, others)].concat() {
-            if self.overlay.befriend(topic, one, other) {
-                self.tell_neighbor(one, topic, other, true);
-                self.tell_neighbor(other, topic, one, true);
+            if self.overlay.link(topic, one, other) {
+                self.notify_neighbor(one, topic, other, true);
+                self.notify_neighbor(other, topic, one, true);
             }
         }
         for (one, other) in [across(some, others), across(others, some)].concat() {
@@ -122,20 +122,20 @@ impl World {
             };
             member.remembered.remove(&other);
             if member.neighbors.remove(&other) {
-                self.tell_neighbor(one, topic, other, false);
+                self.notify_neighbor(one, topic, other, false);
             }
         }
         self.settle();
     }
 
-    fn tell_neighbor(&mut self, index: NodeIndex, topic: TopicId, peer: NodeIndex, up: bool) {
+    fn notify_neighbor(&mut self, index: NodeIndex, topic: TopicId, peer: NodeIndex, up: bool) {
         let peer = self.node_id(peer);
         let input = Input::Neighbor { topic, peer, up };
-        self.tell(index, input);
+        self.push_input(index, input);
     }
 
     /// Unlinks two neighbours if one has left or their link timed out.
-    pub(super) fn part_ways(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) {
+    pub(super) fn neighbor_timeout(&mut self, topic: TopicId, one: NodeIndex, other: NodeIndex) {
         let both = self.neighbors(topic, one).contains(&other)
             && self.neighbors(topic, other).contains(&one);
         if !both || self.cut_for_long(one, other) {
@@ -147,54 +147,56 @@ impl World {
     pub(super) fn leave_swarm(&mut self, index: NodeIndex, topic: TopicId, delay: Time) {
         if self.overlay.leave(topic, index).is_some() {
             for other in self.overlay.neighbors_of(topic, index) {
-                self.queue
-                    .put(self.now + delay, Event::PartWays(topic, index, other));
+                self.queue.push(
+                    self.now + delay,
+                    Event::NeighborTimeout(topic, index, other),
+                );
             }
         }
     }
 
-    pub(crate) fn spread(&mut self, index: NodeIndex, rumour: &Rumour) {
-        let Some(member) = self.overlay.member(rumour.topic, index) else {
+    pub(crate) fn broadcast(&mut self, index: NodeIndex, packet: &Packet) {
+        let Some(member) = self.overlay.member(packet.topic, index) else {
             return;
         };
-        member.seen.insert(rumour.name);
-        if self.overhears {
-            self.overheard.push(rumour.clone());
+        member.seen.insert(packet.id);
+        if self.records_gossip {
+            self.recorded_gossip.push(packet.clone());
         }
         for to in member.neighbors.clone() {
-            self.send_hop(index, to, rumour);
+            self.send_hop(index, to, packet);
         }
     }
 
-    pub(crate) fn send_hop(&mut self, from: NodeIndex, to: NodeIndex, rumour: &Rumour) {
-        let dice = &mut self.network.dice;
-        let lost = dice.chance(self.knobs.gossip_loss_pct);
-        let copies = 1 + u8::from(dice.chance(self.knobs.gossip_double_pct));
+    pub(crate) fn send_hop(&mut self, from: NodeIndex, to: NodeIndex, packet: &Packet) {
+        let rng = &mut self.network.rng;
+        let lost = rng.chance(self.knobs.gossip_loss_pct);
+        let copies = 1 + u8::from(rng.chance(self.knobs.gossip_double_pct));
         if lost || !self.network.passes(from, to) {
             return;
         }
         for _ in 0..copies {
-            let extra = self.network.dice.range(0, self.knobs.gossip_jitter_ms) * MS;
+            let extra = self.network.rng.range(0, self.knobs.gossip_jitter_ms) * MS;
             let clogged = self.network.link(from, to).clogged_until;
             let at = (self.now + self.network.draw_delay() + extra).max(clogged);
-            let rumour = rumour.clone();
-            self.schedule(at, to, NodeEvent::Gossip { from, rumour });
+            let packet = packet.clone();
+            self.schedule(at, to, NodeEvent::Gossip { from, packet });
         }
     }
 
-    pub(super) fn hop(&mut self, from: NodeIndex, to: NodeIndex, rumour: &Rumour) {
-        let Some(member) = self.overlay.member(rumour.topic, to) else {
+    pub(super) fn hop(&mut self, from: NodeIndex, to: NodeIndex, packet: &Packet) {
+        let Some(member) = self.overlay.member(packet.topic, to) else {
             return;
         };
-        let new = member.seen.insert(rumour.name);
+        let new = member.seen.insert(packet.id);
         if new {
             for other in &member.neighbors - &BTreeSet::from([from]) {
-                self.send_hop(to, other, rumour);
+                self.send_hop(to, other, packet);
             }
         }
-        if (new || self.network.dice.chance(self.knobs.gossip_double_pct)) && !self.gossip_deaf[to]
+        if (new || self.network.rng.chance(self.knobs.gossip_double_pct)) && !self.drops_gossip[to]
         {
-            self.tell_gossip(to, rumour);
+            self.deliver_gossip(to, packet);
         }
     }
 
@@ -211,6 +213,6 @@ impl World {
         except: &[NodeIndex],
     ) -> Option<NodeIndex> {
         let rest: Vec<_> = nodes.into_iter().filter(|n| !except.contains(n)).collect();
-        rest.get(self.network.dice.index(rest.len())).copied()
+        rest.get(self.network.rng.index(rest.len())).copied()
     }
 }

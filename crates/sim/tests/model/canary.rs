@@ -1,6 +1,6 @@
 //! The search must find one deliberate bug per property.
 
-use osier_sim::model::{Broken, Budget, Canary, Setup};
+use osier_sim::model::{Budget, Canary, Failure, Setup};
 
 use crate::search::{Found, search};
 
@@ -22,8 +22,11 @@ fn finds_a_false_complete() {
         ..Budget::default()
     };
     let found = found(Canary::ForgetfulDisk, budget);
-    assert!(matches!(found.broken, Some((Broken::FalseComplete(_), _))));
-    let told = [
+    assert!(matches!(
+        found.failure,
+        Some((Failure::FalseComplete(_), _))
+    ));
+    let events = [
         " 0       0 ms  the client opens the topic",
         " 1       0 ms  Hello to archive A arrives",
         " 2       0 ms  HelloAck from archive A arrives -> ProviderUp, SyncStarted",
@@ -36,24 +39,24 @@ fn finds_a_false_complete() {
         " 9       0 ms  Complete from archive B arrives -> SyncEnded, HistorySynced",
         "    false completion: 3 of 3 entries are not on disk",
     ];
-    assert_eq!(found.trace(), told.join("\n"));
+    assert_eq!(found.trace(), events.join("\n"));
 }
 
 /// `POL-17`: an engine without ticks misses its deadline.
 #[test]
-fn finds_a_wait_without_a_word() {
+fn finds_a_missed_deadline() {
     let budget = Budget {
         losses: 1,
-        quiets: 2,
+        idle_waits: 2,
         ..Budget::default()
     };
-    let found = found(Canary::Deaf, budget);
-    assert!(matches!(found.broken, Some((Broken::Overdue(_), _))));
+    let found = found(Canary::NoTicks, budget);
+    assert!(matches!(found.failure, Some((Failure::Overdue(_), _))));
 }
 
 /// `CMP-30`: a session's end is never reported.
 #[test]
 fn finds_a_session_without_an_end() {
     let found = found(Canary::LostEnd, Budget::default());
-    assert!(matches!(found.broken, Some((Broken::Ends(_), _))));
+    assert!(matches!(found.failure, Some((Failure::Ends(_), _))));
 }

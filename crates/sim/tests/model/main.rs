@@ -24,7 +24,7 @@ use strum::IntoEnumIterator;
 fn clean(name: &str, setup: Setup) {
     let found = search(setup);
     println!("{name}: {} states, {} steps", found.states, found.steps);
-    assert!(found.broken.is_none(), "{name}:\n{}", found.trace());
+    assert!(found.failure.is_none(), "{name}:\n{}", found.trace());
     assert!(found.synced, "{name}: complete is never reached");
 }
 
@@ -34,13 +34,13 @@ fn deep(budget: Budget) -> Budget {
     let raise = |n: u8| if n > 0 { n + more } else { 0 };
     Budget {
         losses: raise(budget.losses),
-        doubles: raise(budget.doubles),
-        overtakes: raise(budget.overtakes),
+        duplicates: raise(budget.duplicates),
+        reorders: raise(budget.reorders),
         crashes: raise(budget.crashes),
         disk_failures: raise(budget.disk_failures),
         writes: raise(budget.writes),
         waits: raise(budget.waits),
-        quiets: raise(budget.quiets),
+        idle_waits: raise(budget.idle_waits),
     }
 }
 
@@ -56,9 +56,9 @@ fn calm_with(budget: Budget) -> Setup {
 fn a_bad_network() {
     let budget = Budget {
         losses: 1,
-        doubles: 1,
-        overtakes: 1,
-        quiets: 1,
+        duplicates: 1,
+        reorders: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("a bad network", calm_with(budget));
@@ -69,7 +69,7 @@ fn a_bad_network() {
 fn a_slow_network() {
     let budget = Budget {
         waits: 1,
-        quiets: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("a slow network", calm_with(budget));
@@ -81,7 +81,7 @@ fn an_archive_dies() {
     let budget = Budget {
         losses: 1,
         crashes: 1,
-        quiets: 2,
+        idle_waits: 2,
         ..Budget::default()
     };
     clean("an archive dies", calm_with(budget));
@@ -94,7 +94,7 @@ fn an_archive_joined_empty() {
     for empty in 0..2 {
         let mut setup = calm_with(Budget {
             crashes: 1,
-            quiets: 1,
+            idle_waits: 1,
             ..Budget::default()
         });
         setup.joined_empty = Some(empty);
@@ -109,7 +109,7 @@ fn the_disk_fails() {
     let budget = Budget {
         losses: 1,
         disk_failures: 1,
-        quiets: 2,
+        idle_waits: 2,
         ..Budget::default()
     };
     clean("the disk fails", calm_with(budget));
@@ -121,7 +121,7 @@ fn an_archive_writes() {
     let budget = Budget {
         losses: 1,
         writes: 1,
-        quiets: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("an archive writes", calm_with(budget));
@@ -132,10 +132,10 @@ fn an_archive_writes() {
 #[test]
 fn three_histories() {
     let rules = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
-    for (rule, (losses, quiets)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
+    for (rule, (losses, idle_waits)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
         let budget = Budget {
             losses,
-            quiets,
+            idle_waits,
             ..Budget::default()
         };
         let setup = Setup {
@@ -149,11 +149,16 @@ fn three_histories() {
 
 /// Every lie except floods and endless streams, which have too many paths. Scenarios cover those.
 fn every_lie_of(liar: usize) {
-    let endless = |lie: &Lie| matches!(lie, Lie::NeverEnds | Lie::FloodsMarkers | Lie::Murmurs);
+    let endless = |lie: &Lie| {
+        matches!(
+            lie,
+            Lie::NeverEnds | Lie::FloodsMarkers | Lie::FloodsKeepAlives
+        )
+    };
     for lie in Lie::iter().filter(|lie| !endless(lie)) {
         let budget = Budget {
             // An archive that has begun to send is waited for, beside the honest one (`POL-6`).
-            quiets: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
+            idle_waits: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
             ..Budget::default()
         };
         let setup = Setup {
@@ -180,8 +185,8 @@ fn a_liar_and_a_bad_network() {
     for lie in [Lie::Withholds, Lie::EarlyMarker, Lie::Drips] {
         let budget = Budget {
             losses: 1,
-            doubles: 1,
-            quiets: 1,
+            duplicates: 1,
+            idle_waits: 1,
             ..Budget::default()
         };
         let setup = Setup {

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use osier_sim::model::{Broken, Cast, Facts, Scene, Setup, Step, tell};
+use osier_sim::model::{Failure, Fixture, Properties, Setup, Step, System, render_path};
 use stateright::{Checker, Model, Property};
 
 /// A state: the path to it, with the key that says when two paths lead to the same.
@@ -13,10 +13,10 @@ use stateright::{Checker, Model, Property};
 pub(crate) struct State {
     path: Vec<Step>,
     key: [u8; 32],
-    facts: Facts,
+    properties: Properties,
     steps: Vec<Step>,
     /// Cached for the first successor. The others replay the path.
-    live: Mutex<Option<Box<Scene>>>,
+    live: Mutex<Option<Box<System>>>,
 }
 
 impl Clone for State {
@@ -24,7 +24,7 @@ impl Clone for State {
         Self {
             path: self.path.clone(),
             key: self.key,
-            facts: self.facts.clone(),
+            properties: self.properties.clone(),
             steps: self.steps.clone(),
             live: Mutex::new(None),
         }
@@ -45,28 +45,28 @@ impl PartialEq for State {
 
 pub(crate) struct World {
     setup: Setup,
-    cast: Arc<Cast>,
+    fixture: Arc<Fixture>,
 }
 
 impl World {
-    fn replay(&self, state: &State) -> Box<Scene> {
+    fn replay(&self, state: &State) -> Box<System> {
         let live = state.live.lock().expect("nobody panics with it").take();
         live.unwrap_or_else(|| {
-            let mut scene = Box::new(Scene::new(&self.setup, &self.cast));
-            state.path.iter().for_each(|step| scene.take(*step));
-            assert_eq!(scene.key(), state.key, "the same path leads to the same");
-            scene
+            let mut system = Box::new(System::new(&self.setup, &self.fixture));
+            state.path.iter().for_each(|step| system.take(*step));
+            assert_eq!(system.key(), state.key, "the same path leads to the same");
+            system
         })
     }
 }
 
-fn state(scene: Box<Scene>, path: Vec<Step>) -> State {
+fn state(system: Box<System>, path: Vec<Step>) -> State {
     State {
         path,
-        key: scene.key(),
-        facts: scene.facts().clone(),
-        steps: scene.steps(),
-        live: Mutex::new(Some(scene)),
+        key: system.key(),
+        properties: system.properties().clone(),
+        steps: system.steps(),
+        live: Mutex::new(Some(system)),
     }
 }
 
@@ -75,8 +75,8 @@ impl Model for World {
     type Action = Step;
 
     fn init_states(&self) -> Vec<State> {
-        let scene = Scene::new(&self.setup, &self.cast);
-        vec![state(Box::new(scene), Vec::new())]
+        let system = System::new(&self.setup, &self.fixture);
+        vec![state(Box::new(system), Vec::new())]
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Step>) {
@@ -84,25 +84,27 @@ impl Model for World {
     }
 
     fn next_state(&self, last: &State, step: Step) -> Option<State> {
-        let mut scene = self.replay(last);
-        scene.take(step);
+        let mut system = self.replay(last);
+        system.take(step);
         let mut path = last.path.clone();
         path.push(step);
-        Some(state(scene, path))
+        Some(state(system, path))
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
             Property::always("complete is true", |_, state: &State| {
-                !matches!(state.facts.broken, Some(Broken::FalseComplete(_)))
+                !matches!(state.properties.failure, Some(Failure::FalseComplete(_)))
             }),
             Property::always("nobody waits without a word", |_, state: &State| {
-                !matches!(state.facts.broken, Some(Broken::Overdue(_)))
+                !matches!(state.properties.failure, Some(Failure::Overdue(_)))
             }),
             Property::always("each start has one end", |_, state: &State| {
-                !matches!(state.facts.broken, Some(Broken::Ends(_)))
+                !matches!(state.properties.failure, Some(Failure::Ends(_)))
             }),
-            Property::sometimes("complete is reached", |_, state: &State| state.facts.synced),
+            Property::sometimes("complete is reached", |_, state: &State| {
+                state.properties.synced
+            }),
         ]
     }
 }
@@ -112,25 +114,25 @@ pub(crate) struct Found {
     pub(crate) steps: usize,
     pub(crate) synced: bool,
     /// The first violation and its path.
-    pub(crate) broken: Option<(Broken, Vec<Step>)>,
+    pub(crate) failure: Option<(Failure, Vec<Step>)>,
     setup: Setup,
-    cast: Arc<Cast>,
+    fixture: Arc<Fixture>,
 }
 
 impl Found {
     /// The path to what is broken, one line a step.
     pub(crate) fn trace(&self) -> String {
-        let path = self.broken.as_ref().map_or(&[][..], |(_, path)| path);
-        tell(&self.setup, &self.cast, path)
+        let path = self.failure.as_ref().map_or(&[][..], |(_, path)| path);
+        render_path(&self.setup, &self.fixture, path)
     }
 }
 
 /// Tries every path.
 pub(crate) fn search(setup: Setup) -> Found {
-    let cast = Arc::new(Cast::default());
+    let fixture = Arc::new(Fixture::default());
     let world = World {
         setup: setup.clone(),
-        cast: Arc::clone(&cast),
+        fixture: Arc::clone(&fixture),
     };
     // Canaries use one thread, so that the counterexample is deterministic.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -138,18 +140,18 @@ pub(crate) fn search(setup: Setup) -> Found {
     let done = world.checker().threads(threads).spawn_bfs().join();
     let mut found = done.discoveries();
     let synced = found.remove("complete is reached").is_some();
-    let broken = found.into_values().map(|path| path.last_state().clone());
-    let broken = broken.min_by_key(|state| state.path.len());
-    let broken = broken.map(|state| {
-        let broken = state.facts.broken.expect("what is found is broken");
-        (broken, state.path)
+    let failure = found.into_values().map(|path| path.last_state().clone());
+    let failure = failure.min_by_key(|state| state.path.len());
+    let failure = failure.map(|state| {
+        let failure = state.properties.failure.expect("what is found is broken");
+        (failure, state.path)
     });
     Found {
         states: done.unique_state_count(),
         steps: done.state_count(),
         synced,
-        broken,
+        failure,
         setup,
-        cast,
+        fixture,
     }
 }

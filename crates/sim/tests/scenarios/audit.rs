@@ -53,15 +53,15 @@ fn a_deaf_client_audits_ever_less_often() {
     start_all(&mut world);
     world.publish(0, 0, 5);
     reaches(&mut world, 1, 5, 5 * SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.run_for(600 * SEC);
     let before = world.now();
     world.run_for(1_800 * SEC);
     no_violation(&world);
     let begun = sessions_begun(&world, 1, before);
     assert!((2..=8).contains(&begun), "{begun} audits");
-    let told = world.told(1, 0);
-    let news = told.into_iter().filter(|(at, event)| {
+    let events = world.events(1, 0);
+    let news = events.into_iter().filter(|(at, event)| {
         let of_session = matches!(
             event,
             SyncEvent::SyncStarted { .. } | SyncEvent::SyncEnded { .. }
@@ -73,18 +73,18 @@ fn a_deaf_client_audits_ever_less_often() {
 
 /// `GOS-4`: replaying one island's old gossip to the other does not suppress the audit.
 #[test]
-fn what_was_said_before_joins_no_islands() {
+fn replayed_gossip_does_not_suppress_audits() {
     let mut specs = vec![NodeSpec::peer(); 6];
     specs[0] = NodeSpec::archive();
     let mut world = world(specs);
     start_all(&mut world);
-    world.overhear(true);
+    world.record_gossip(true);
     world.run_for(20 * SEC);
-    world.overhear(false);
+    world.record_gossip(false);
     world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
     world.publish(0, 0, 3);
     for _ in 0..20 {
-        world.play_again(&[3, 4, 5]);
+        world.replay_gossip(&[3, 4, 5]);
         world.run_for(15 * SEC);
     }
     no_violation(&world);
@@ -95,7 +95,7 @@ fn what_was_said_before_joins_no_islands() {
 
 /// No write rate causes a resync while gossip keeps up.
 #[test]
-fn a_busy_topic_is_not_doubted() {
+fn a_busy_topic_needs_no_resync() {
     let mut world = world(vec![
         NodeSpec::archive(),
         NodeSpec::peer(),
@@ -110,8 +110,8 @@ fn a_busy_topic_is_not_doubted() {
     }
     no_violation(&world);
     for node in 1..3 {
-        let told = world.told(node, 0).into_iter();
-        let doubts = told.filter(|(at, e)| *at > before && matches!(e, SyncEvent::Behind { .. }));
+        let events = world.events(node, 0).into_iter();
+        let doubts = events.filter(|(at, e)| *at > before && matches!(e, SyncEvent::Behind { .. }));
         assert_eq!(doubts.count(), 0, "n{node}");
     }
 }

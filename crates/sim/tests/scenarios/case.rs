@@ -13,7 +13,7 @@ use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, World};
 use crate::{
     provider,
     support::{
-        entries, has_degraded, has_told, joined_through, no_violation, phase, reaches, seeded,
+        entries, has_degraded, has_emitted, joined_through, no_violation, phase, reaches, seeded,
         sessions_begun, start_all, synced, tuned, vouchers, world,
     },
 };
@@ -107,28 +107,28 @@ fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
 
 /// case PL-01: a synced node that was offline falls behind and syncs again.
 #[test]
-fn case_pl_01_who_was_away_is_behind_and_then_complete() {
+fn case_pl_01_a_returning_node_is_behind_and_then_complete() {
     let mut world = pair();
     start_all(&mut world);
     world.publish(0, 0, 5);
     reaches(&mut world, 1, 5, 5 * SEC);
     let cut = world.now();
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     for _ in 0..30 {
         world.publish(0, 0, 1);
         world.run_for(10 * SEC);
     }
     assert_ne!(phase(&world, 1), Some(TopicPhase::Synced));
     let healed = world.now();
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 1, 35, 20 * SEC);
     assert!(sessions_begun(&world, 1, healed) > 0, "a new round");
-    let told = world.told(1, 0).into_iter().filter(|(at, _)| *at > cut);
-    let told: Vec<_> = told.collect();
-    let place = |what: fn(&SyncEvent) -> bool| told.iter().position(|(_, event)| what(event));
+    let events = world.events(1, 0).into_iter().filter(|(at, _)| *at > cut);
+    let events: Vec<_> = events.collect();
+    let place = |what: fn(&SyncEvent) -> bool| events.iter().position(|(_, event)| what(event));
     let behind = place(|event| matches!(event, SyncEvent::Behind { .. }));
     let synced = place(|event| matches!(event, SyncEvent::HistorySynced(_)));
-    assert!(behind.is_some() && behind < synced, "{told:?}");
+    assert!(behind.is_some() && behind < synced, "{events:?}");
 }
 
 /// case PL-02: a session that keeps breaking is retried with backoff, reports each end and
@@ -142,7 +142,7 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], slow);
     world.start(0);
     world.publish_large(0, 0, 400, 2_000);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.start(1);
     let until = world.now() + 60 * SEC;
     let mut broken = 0;
@@ -151,20 +151,23 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
         if world.run_while(left, |world| sessions_begun(world, 1, 0) == broken) {
             broken += 1;
             world.run_for(300 * MS);
-            assert!(world.snap(0, 1), "it is under way");
+            assert!(world.disconnect(0, 1), "it is under way");
         }
     }
     no_violation(&world);
-    let told = world.told(1, 0).into_iter();
-    let told = told.filter(
+    let events = world.events(1, 0).into_iter();
+    let events = events.filter(
         |(_, event)| matches!(event, SyncEvent::SyncEnded { outcome, .. } if *outcome == "lost"),
     );
-    assert_eq!(told.count(), broken);
+    assert_eq!(events.count(), broken);
     assert!((3..=12).contains(&broken), "{broken} sessions in a minute");
     assert!(has_degraded(&world, 1, 0));
     assert_eq!(synced(&world, 1), []);
     reaches(&mut world, 1, 400, 120 * SEC);
-    assert!(world.came_twice(1) <= 5 * broken as u64, "it resumes");
+    assert!(
+        world.duplicates_received(1) <= 5 * broken as u64,
+        "it resumes"
+    );
 }
 
 /// case PL-05: every node stores and reports a fork before it is complete. Other authors are
@@ -181,7 +184,7 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     let common: Vec<_> = (0..4).map(|_| chain.next(b"common")).collect();
     world.deliver(1, common);
     (0..3).for_each(|node| reaches(&mut world, node, 4, 20 * SEC));
-    world.part(&[0, 1], &[2]);
+    world.partition(&[0, 1], &[2]);
     let pair = [chain.clone().next(b"one"), chain.next(b"other")];
     let mut hashes = pair.clone().map(|entry| entry.hash());
     hashes.sort_unstable();
@@ -190,27 +193,27 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     world.deliver(2, [other]);
     world.publish(1, 0, 3);
     reaches(&mut world, 0, 8, 20 * SEC);
-    world.join(&[0, 1], &[2]);
+    world.reconnect(&[0, 1], &[2]);
     for node in 0..3 {
         reaches(&mut world, node, 9, 60 * SEC);
         let log = world.read_log(node, 0, Lsn::START);
         let holds = |hash: &EntryHash| log.iter().any(|(_, held)| held == hash);
         assert!(hashes.iter().all(holds), "n{node}");
-        let told = world.told(node, 0).into_iter().map(|(_, event)| event);
-        let told: Vec<_> = told.collect();
-        let forks = told.iter().filter_map(|event| match event {
+        let events = world.events(node, 0).into_iter().map(|(_, event)| event);
+        let events: Vec<_> = events.collect();
+        let forks = events.iter().filter_map(|event| match event {
             SyncEvent::AuthorForked { one, other, .. } => Some([*one.min(other), *one.max(other)]),
             _ => None,
         });
         assert_eq!(forks.collect::<Vec<_>>(), [hashes], "n{node}");
-        let place = |what: fn(&SyncEvent) -> bool| told.iter().position(|event| what(event));
+        let place = |what: fn(&SyncEvent) -> bool| events.iter().position(|event| what(event));
         let forked = place(|event| matches!(event, SyncEvent::AuthorForked { .. }));
         let whole =
             |said: &SyncEvent| matches!(said, SyncEvent::HistorySynced(said) if said.entries == 9);
-        let synced = told.iter().position(|event| whole(event));
+        let synced = events.iter().position(|event| whole(event));
         assert!(
             synced.is_none_or(|synced| forked < Some(synced)),
-            "{told:?}"
+            "{events:?}"
         );
     }
     let states = [0, 1, 2].map(|node| world.state(node, 0).map(|state| state.state_hash));
@@ -282,8 +285,8 @@ fn case_pl_11_a_restart_is_met_with_few_sessions() {
     for node in 1..=clients {
         assert_eq!(phase(&world, node), Some(TopicPhase::Synced), "n{node}");
         let owner = world.node_id(0);
-        let told = world.told(node, 0).into_iter();
-        let with_owner = told.filter(|(at, event)| {
+        let events = world.events(node, 0).into_iter();
+        let with_owner = events.filter(|(at, event)| {
             let begun =
                 matches!(event, SyncEvent::SyncStarted { provider, .. } if *provider == owner);
             *at >= before && begun
@@ -306,8 +309,8 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     world.publish_large(0, 0, 100, 20_000);
     world.run_for(SEC);
     world.start(1);
-    world.run_while(20 * SEC, |world| world.taken(1, 0) < 30);
-    let before = world.taken(1, 0);
+    world.run_while(20 * SEC, |world| world.stored_count(1, 0) < 30);
+    let before = world.stored_count(1, 0);
     assert!((30..60).contains(&before), "{before}");
     world.crash(1);
     world.start(1);
@@ -316,10 +319,10 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
         world.publish(0, 0, 50);
     }
     reaches(&mut world, 1, 600, 90 * SEC);
-    assert_eq!(world.came_twice(1), 0, "nothing begins again");
+    assert_eq!(world.duplicates_received(1), 0, "nothing begins again");
     let mut last = BTreeMap::new();
     let (mut reached, mut steps) = (Vec::new(), 0);
-    for (_, event) in world.told(1, 0) {
+    for (_, event) in world.events(1, 0) {
         match event {
             SyncEvent::Progress {
                 session,
@@ -370,12 +373,12 @@ fn case_wi_01_an_owner_needs_no_grant() {
         matches!(event, SyncEvent::SyncEnded { provider, outcome: "drained", .. }
             if *provider == member)
     };
-    assert!(has_told(&world, 2, drained), "with a marker at the end");
+    assert!(has_emitted(&world, 2, drained), "with a marker at the end");
     assert_eq!(synced(&world, 2), [], "a plain member vouches for nobody");
     let shown = world.state(2, 0).expect("it runs").providers;
     let shown = shown.iter().find(|provider| provider.node == member);
     assert!(shown.is_some_and(|member| !member.trusted));
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::HistorySyncFailed { .. }
     )));
@@ -386,7 +389,7 @@ fn case_wi_01_an_owner_needs_no_grant() {
 
 /// case WI-02: every sync mode ends with an event.
 #[test]
-fn case_wi_02_every_way_ends_with_a_word() {
+fn case_wi_02_every_mode_ends_with_an_event() {
     // Nothing on either side; everything on one; the same; a little more; some on each side.
     let mut world = world(vec![
         NodeSpec::archive(),
@@ -401,11 +404,11 @@ fn case_wi_02_every_way_ends_with_a_word() {
     world.stop(1);
     world.start(1);
     reaches(&mut world, 1, 20, 20 * SEC);
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.publish(0, 0, 3);
     world.publish(1, 0, 4);
     world.run_for(40 * SEC);
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 1, 27, 90 * SEC);
     reaches(&mut world, 0, 27, 90 * SEC);
 }
@@ -451,7 +454,7 @@ fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     let mut world = pair();
     start_all(&mut world);
     world.run_for(3 * SEC);
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.flood_with_orphans(1, 6_000);
     assert_eq!(entries(&world, 1), 0);
     let waits = badly_signed(&world, 2_002, 3);
@@ -463,7 +466,7 @@ fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     world.run_for(SEC);
     let state = world.state(1, 0).expect("it runs");
     assert_eq!((state.entries, state.holes), (7, 0));
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 0, 7, 60 * SEC);
     reaches(&mut world, 1, 7, 60 * SEC);
 }
@@ -496,7 +499,7 @@ fn case_wi_12_what_may_not_wait_is_fetched_again() {
         let mut world = pair();
         let all = badly_signed(&world, 2_002, waiting);
         world.preload(0, all.clone());
-        world.part(&[0], &[1]);
+        world.partition(&[0], &[1]);
         start_all(&mut world);
         world.run_for(3 * SEC);
         world.deliver(1, all.clone());
@@ -504,7 +507,7 @@ fn case_wi_12_what_may_not_wait_is_fetched_again() {
         let state = world.state(1, 0).expect("it runs");
         assert_eq!(state.entries, at_once as u64);
         assert_eq!(state.holes > 0, waiting > share, "it knows what is missing");
-        world.join(&[0], &[1]);
+        world.reconnect(&[0], &[1]);
         reaches(&mut world, 1, all.len() as u64, 60 * SEC);
         assert_eq!(world.state(1, 0).map(|state| state.holes), Some(0));
     }

@@ -5,7 +5,7 @@ use osier_engine::{DegradedReason, SyncEvent, Synced, TopicPhase};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 
 use crate::support::{
-    coverages, entries, has_told, joined_through, made, no_violation, phase, reaches, start_all,
+    coverages, entries, has_emitted, joined_through, made, no_violation, phase, reaches, start_all,
     synced, world,
 };
 
@@ -52,8 +52,8 @@ fn client_fails(world: &mut World) -> String {
     no_violation(world);
     assert_eq!(coverages(world, CLIENT), []);
     assert_eq!(phase(world, CLIENT), Some(TopicPhase::Failed));
-    let told = world.told(CLIENT, 0).into_iter();
-    let reasons = told.filter_map(|(_, event)| match event {
+    let events = world.events(CLIENT, 0).into_iter();
+    let reasons = events.filter_map(|(_, event)| match event {
         SyncEvent::HistorySyncFailed { reasons } => reasons.first(),
         _ => None,
     });
@@ -84,7 +84,7 @@ fn an_archive_that_never_synced_completes_nobody() {
     assert_eq!(client_fails(&mut world), "it is still syncing itself");
 
     // The client never meets the owner: it has to notice that the archive has caught up.
-    world.part(&[OWNER], &[CLIENT]);
+    world.partition(&[OWNER], &[CLIENT]);
     world.start(OWNER);
     reaches(&mut world, CLIENT, 1_000, 30 * SEC);
     assert_eq!(first_complete(&world, CLIENT, 0), Some(1_000));
@@ -219,7 +219,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
             );
         }
         let has_failed = |event: &SyncEvent| matches!(event, SyncEvent::HistorySyncFailed { .. });
-        assert!(!has_told(&world, HOME, has_failed));
+        assert!(!has_emitted(&world, HOME, has_failed));
     }
 }
 
@@ -227,10 +227,10 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
 #[test]
 fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
     let mut world = home_in_sync();
-    world.deafen(HOME, true);
+    world.drop_gossip(HOME, true);
     world.publish(OWNER, 0, 5);
     world.run_for(50 * MS);
-    world.deafen(HOME, false);
+    world.drop_gossip(HOME, false);
     world.stop(OWNER);
     world.run_for(10 * SEC);
     assert_eq!(entries(&world, HOME), 100);
@@ -240,11 +240,11 @@ fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
 #[test]
 fn an_owner_that_is_back_with_more_ends_complete_until_that_has_arrived() {
     let mut world = home_in_sync();
-    world.part(&[OWNER], &[HOME]);
+    world.partition(&[OWNER], &[HOME]);
     world.run_for(60 * SEC);
     world.publish(OWNER, 0, 3_000);
     world.run_for(SEC);
-    world.join(&[OWNER], &[HOME]);
+    world.reconnect(&[OWNER], &[HOME]);
     assert!(world.run_while(90 * SEC, |world| entries(world, HOME) == 100));
     assert_eq!(complete(&world, HOME), None);
     world.crash(OWNER);

@@ -26,8 +26,8 @@ fn is_synced(world: &World, node: usize) -> bool {
 }
 
 fn covered_by(world: &World, node: usize) -> Vec<(osier_core::NodeId, Coverage)> {
-    let told = world.told(node, 0);
-    let synced = told.into_iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let synced = events.into_iter().filter_map(|(_, event)| match event {
         SyncEvent::HistorySynced(synced) => Some((synced.provider, synced.coverage)),
         _ => None,
     });
@@ -48,7 +48,7 @@ fn a_granted_archive_stands_in_for_its_owner() {
     world.start(1);
     world.publish(0, 0, 8);
     let granted = grant(&world, 1);
-    world.decree(0, 0, &granted);
+    world.publish_control(0, 0, &granted);
     world.run_for(10 * SEC);
     world.stop(0);
     world.start(2);
@@ -75,7 +75,7 @@ fn an_archive_without_a_grant_is_a_stranger() {
     assert_eq!(state.entries, 8, "entries are judged by themselves");
     assert_eq!(covered_by(&world, 2), []);
     let failed = |event: &SyncEvent| matches!(event, SyncEvent::HistorySyncFailed { .. });
-    assert!(world.told(2, 0).iter().any(|(_, event)| failed(event)));
+    assert!(world.events(2, 0).iter().any(|(_, event)| failed(event)));
 }
 
 /// A revoked provider no longer counts, even after it drained (`POL-6`).
@@ -85,11 +85,11 @@ fn a_revoked_archive_no_longer_counts() {
     world.start(0);
     world.start(1);
     let granted = grant(&world, 1);
-    world.decree(0, 0, &granted);
+    world.publish_control(0, 0, &granted);
     world.publish(0, 0, 8);
     world.run_for(5 * SEC);
     let revoked = revoke(&world, 1);
-    world.decree(0, 0, &revoked);
+    world.publish_control(0, 0, &revoked);
     world.run_for(5 * SEC);
     world.stop(0);
     world.start(2);
@@ -115,7 +115,7 @@ fn a_ring_that_restarts_still_knows_the_grant() {
         world.start(node);
     }
     let granted = grant(&world, 1);
-    world.decree(0, 0, &granted);
+    world.publish_control(0, 0, &granted);
     for _ in 0..12 {
         world.publish(0, 0, 1);
         world.run_for(SEC);

@@ -17,7 +17,7 @@ fn grant(world: &mut World, node: usize) {
         rank: 50,
         role: Role::Peer,
     };
-    world.decree(0, 0, &control);
+    world.publish_control(0, 0, &control);
 }
 
 fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
@@ -25,7 +25,7 @@ fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
         node: world.node_id(node),
         last,
     };
-    world.decree(0, 0, &control);
+    world.publish_control(0, 0, &control);
 }
 
 /// Expects the nodes to sync to the same state and entry count.
@@ -50,8 +50,8 @@ fn agree(world: &mut World, nodes: &[usize], count: u64) {
 }
 
 fn withdrawn(world: &World, node: usize) -> u64 {
-    let told = world.told(node, 0);
-    let counts = told.iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let counts = events.iter().filter_map(|(_, event)| match event {
         SyncEvent::Withdrawn { entries } => Some(*entries),
         _ => None,
     });
@@ -122,10 +122,10 @@ fn an_entry_that_overtakes_its_grant_waits() {
     // Node 2 hears no gossip and no owner while the grant is said.
     world.cut(0, 2);
     world.cut(2, 0);
-    world.deafen(2, true);
+    world.drop_gossip(2, true);
     grant(&mut world, 1);
     world.run_for(2 * SEC);
-    world.deafen(2, false);
+    world.drop_gossip(2, false);
     world.publish(1, 0, 5);
     world.run_for(2 * SEC);
     no_violation(&world);
@@ -151,7 +151,7 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     agree(&mut world, &[0, 1, 2, 3], 7);
     // Node 3 is away while the owner takes the last four back.
     world.stop(3);
-    let last = world.last_but(0, world.node_id(2), 4);
+    let last = world.revocation_point(0, world.node_id(2), 4);
     revoke(&mut world, 2, last);
     world.run_for(3 * SEC);
     world.publish(2, 0, 1);
@@ -167,7 +167,7 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     agree(&mut world, &[0, 1, 2, 3], 11);
     let forked = |event: &SyncEvent| matches!(event, SyncEvent::AuthorForked { .. });
     for node in 0..4 {
-        assert!(!world.told(node, 0).iter().any(|(_, event)| forked(event)));
+        assert!(!world.events(node, 0).iter().any(|(_, event)| forked(event)));
     }
 }
 

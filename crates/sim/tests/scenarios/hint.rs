@@ -5,7 +5,7 @@ use osier_engine::{BehindCause, SyncEvent, TopicPhase};
 use osier_sim::{NodeSpec, SEC, World};
 
 use crate::support::{
-    entries, has_told, no_violation, phase, reaches, sessions_begun, start_all, world,
+    entries, has_emitted, no_violation, phase, reaches, sessions_begun, start_all, world,
 };
 
 /// Owner, joiner, and a plain member; all hold five entries.
@@ -26,9 +26,9 @@ fn three() -> World {
 }
 
 fn is_behind_by_a_watermark(world: &World, node: usize) -> bool {
-    has_told(world, node, |event| {
+    has_emitted(world, node, |event| {
         let cause = BehindCause::Watermark;
-        matches!(event, SyncEvent::Behind { cause: told, .. } if *told == cause)
+        matches!(event, SyncEvent::Behind { cause: events, .. } if *events == cause)
     })
 }
 
@@ -36,11 +36,11 @@ fn is_behind_by_a_watermark(world: &World, node: usize) -> bool {
 #[test]
 fn watermark_ahead() {
     let mut world = three();
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.publish(0, 0, 4);
     world.run_for(SEC / 2);
     assert_eq!(entries(&world, 1), 5);
-    world.tell_watermark(0, 1, |_| {});
+    world.send_watermark(0, 1, |_| {});
     reaches(&mut world, 1, 9, 3 * SEC);
     assert!(is_behind_by_a_watermark(&world, 1));
 }
@@ -50,7 +50,7 @@ fn watermark_ahead() {
 fn watermark_behind() {
     let mut world = three();
     let before = world.now();
-    world.tell_watermark(0, 1, |said| {
+    world.send_watermark(0, 1, |said| {
         said.set.remove(&EntryHash::MIN);
         said.state = StateHash::from_bytes([3; 32]);
     });
@@ -67,7 +67,7 @@ fn watermark_forged() {
     let mut world = three();
     let before = world.now();
     for claimed in [1_u8, 2, 3] {
-        world.tell_watermark(2, 1, |said| {
+        world.send_watermark(2, 1, |said| {
             said.set.insert(&EntryHash::from_bytes([claimed; 32]));
             said.state = StateHash::from_bytes([claimed; 32]);
         });
@@ -77,7 +77,7 @@ fn watermark_forged() {
     assert!(!is_behind_by_a_watermark(&world, 1));
     let begun = sessions_begun(&world, 1, before);
     assert!(begun <= 3, "{begun}");
-    world.tell_watermark(0, 1, |said| {
+    world.send_watermark(0, 1, |said| {
         said.set.insert(&EntryHash::MIN);
         said.state = StateHash::from_bytes([9; 32]);
     });
@@ -89,12 +89,12 @@ fn watermark_forged() {
 
 /// GOS-8: the archive syncs with a node whose watermarks stay stale, ahead of the next audit.
 #[test]
-fn who_stays_behind_is_roused() {
+fn a_stale_peer_is_nudged() {
     let mut world = three();
     world.publish(1, 0, 1);
     // Its third Trickle interval has begun, and the archive has not spoken in it yet.
     world.run_for(21 * SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     let before = world.now();
     world.publish(2, 0, 3);
     reaches(&mut world, 0, 9, 5 * SEC);
@@ -102,7 +102,7 @@ fn who_stays_behind_is_roused() {
     no_violation(&world);
     assert!(held, "{:?}", world.state(1, 0));
     let deaf = world.node_id(1);
-    let asked = world.told(0, 0).into_iter().any(|(at, event)| {
+    let asked = world.events(0, 0).into_iter().any(|(at, event)| {
         let of_it = matches!(event, SyncEvent::SyncStarted { provider, .. } if *provider == deaf);
         at > before && of_it
     });
@@ -112,7 +112,7 @@ fn who_stays_behind_is_roused() {
 
 /// A slightly outdated watermark in a busy topic causes no session.
 #[test]
-fn who_comes_along_is_not_roused() {
+fn a_peer_that_keeps_up_is_not_nudged() {
     let mut world = three();
     let before = world.now();
     for _ in 0..60 {

@@ -17,7 +17,7 @@ mod restart;
 mod ring;
 mod scale;
 mod slow;
-mod stands;
+mod stays_synced;
 mod storm;
 mod support;
 mod swarm;
@@ -28,7 +28,7 @@ use osier_engine::{BehindCause, SyncEvent, TopicPhase};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
 use strum::IntoEnumIterator;
 use support::{
-    coverages, entries, has_degraded, has_told, joined_through, modes, no_violation, reaches,
+    coverages, entries, has_degraded, has_emitted, joined_through, modes, no_violation, reaches,
     start_all, synced, tuned, with_liar, world,
 };
 
@@ -83,7 +83,7 @@ fn replay_first_then_the_archive_appears() {
     assert!(
         world.run_while(20 * SEC, |world| !from(world)),
         "{:?}",
-        world.told(2, 0)
+        world.events(2, 0)
     );
     assert!(!coverages(&world, 2).iter().any(Coverage::is_complete));
     no_violation(&world);
@@ -92,7 +92,7 @@ fn replay_first_then_the_archive_appears() {
     assert!(
         world.run_while(90 * SEC, |world| !whole(world)),
         "{:?}",
-        world.told(2, 0)
+        world.events(2, 0)
     );
     reaches(&mut world, 2, 41, SEC);
 }
@@ -114,7 +114,7 @@ fn provider_dies_at_400_of_1000() {
     world.start(1);
     reaches(&mut world, 1, 1000, 120 * SEC);
     world.start(2);
-    world.run_while(60 * SEC, |world| world.taken(2, 0) < 400);
+    world.run_while(60 * SEC, |world| world.stored_count(2, 0) < 400);
     world.crash(0);
     reaches(&mut world, 2, 1000, 120 * SEC);
 }
@@ -141,7 +141,7 @@ fn case_ir_04_two_islands_become_one() {
     let mut world = joined_through(&[0, 4], specs);
     (0..6).for_each(|node| world.start(node));
     world.run_for(5 * SEC);
-    world.part(&[0, 1, 2], &[3, 4, 5]);
+    world.partition(&[0, 1, 2], &[3, 4, 5]);
     for _ in 0..6 {
         world.publish(1, 0, 2);
         world.publish(5, 0, 3);
@@ -149,7 +149,7 @@ fn case_ir_04_two_islands_become_one() {
     }
     (0..6).for_each(|node| assert!(entries(&world, node) < 30, "it is cut off"));
     let healed = world.now();
-    world.join(&[0, 1, 2], &[3, 4, 5]);
+    world.reconnect(&[0, 1, 2], &[3, 4, 5]);
     for node in 0..6 {
         reaches(&mut world, node, 30, 60 * SEC);
         // An archive was complete all along, and says so again once the other is not away.
@@ -189,7 +189,7 @@ fn a_ring_says_no_more_than_it_holds() {
     assert_eq!(state.phase, TopicPhase::Synced);
     assert!(!state.coverage.is_complete());
     assert!(!state.synced.unwrap().coverage.is_complete());
-    assert!(!has_told(&world, 1, |event| matches!(
+    assert!(!has_emitted(&world, 1, |event| matches!(
         event,
         SyncEvent::HistoryTruncated { .. }
     )));
@@ -260,7 +260,7 @@ fn case_pl_05_a_forked_author_stops_nobody() {
     assert_eq!(state(0), state(1));
     assert_eq!(state(1), state(2));
     for node in 0..3 {
-        assert!(has_told(&world, node, |e| matches!(
+        assert!(has_emitted(&world, node, |e| matches!(
             e,
             SyncEvent::AuthorForked { .. }
         )));
@@ -273,11 +273,11 @@ fn gossip_lag_leads_to_a_session() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
     start_all(&mut world);
     world.run_for(5 * SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.publish(0, 0, 50);
     world.run_for(SEC);
     assert_eq!(entries(&world, 1), 0);
-    world.tell_lagged(1);
+    world.notify_lag(1);
     reaches(&mut world, 1, 50, 3 * SEC);
     let behind = |e: &SyncEvent| {
         matches!(
@@ -288,12 +288,12 @@ fn gossip_lag_leads_to_a_session() {
             }
         )
     };
-    assert!(has_told(&world, 1, behind));
+    assert!(has_emitted(&world, 1, behind));
 }
 
 /// GOS-10: ephemeral items reach current members and are never stored.
 #[test]
-fn ephemeral_items_reach_who_is_there_and_stay_nowhere() {
+fn ephemeral_items_are_delivered_and_never_stored() {
     let specs = (0..5).map(|node| match node {
         0 => NodeSpec::archive(),
         _ => NodeSpec::peer(),
@@ -309,15 +309,15 @@ fn ephemeral_items_reach_who_is_there_and_stay_nowhere() {
         (0..4).map(state).collect::<Vec<_>>()
     };
     let before = states(&world);
-    (0..20_u8).for_each(|n| world.pass_on(1, 0, &[n; 100]));
+    (0..20_u8).for_each(|n| world.send_ephemeral(1, 0, &[n; 100]));
     world.run_for(5 * SEC);
     for (node, heard) in [(0, 20), (1, 0), (2, 20), (3, 20)] {
-        assert_eq!(world.heard_in_passing(node), heard, "node {node}");
+        assert_eq!(world.ephemerals_received(node), heard, "node {node}");
     }
     assert_eq!(states(&world), before);
     world.start(4);
     reaches(&mut world, 4, 3, 5 * SEC);
-    assert_eq!(world.heard_in_passing(4), 0);
+    assert_eq!(world.ephemerals_received(4), 0);
     no_violation(&world);
 }
 
@@ -336,15 +336,15 @@ fn no_network_then_network() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
     world.start(0);
     world.publish(0, 0, 9);
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.start(1);
     world.run_for(12 * SEC);
     no_violation(&world);
-    assert!(has_told(&world, 1, |e| matches!(
+    assert!(has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncFailed { .. }
     )));
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 1, 9, 70 * SEC);
 }
 
@@ -356,15 +356,15 @@ fn case_pl_02_a_session_that_breaks_half_way_goes_on() {
     world.start(0);
     world.publish_large(0, 0, 100, 20_000);
     world.start(1);
-    world.run_while(60 * SEC, |world| world.taken(1, 0) < 30);
-    let before = world.taken(1, 0);
+    world.run_while(60 * SEC, |world| world.stored_count(1, 0) < 30);
+    let before = world.stored_count(1, 0);
     assert!((30..90).contains(&before), "{before}");
-    assert!(world.snap(0, 1));
+    assert!(world.disconnect(0, 1));
     world.run_for(100 * MS);
     assert!(has_degraded(&world, 1, 0), "it is told at once");
     reaches(&mut world, 1, 100, 60 * SEC);
     assert!(modes(&world, 1).iter().any(|(_, resumed)| *resumed));
-    assert_eq!(world.came_twice(1), 0);
+    assert_eq!(world.duplicates_received(1), 0);
 }
 
 /// Entries and the token that covers them are lost together or not at all.
@@ -376,7 +376,7 @@ fn client_restarts_after_the_marker_and_before_persist() {
     world.start(0);
     world.publish(0, 0, 100);
     world.run_for(5 * SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     for at in [30, 60, 90, 200, 700] {
         world.start(1);
         world.run_for(at * MS);
@@ -416,10 +416,10 @@ fn token_resumes_after_a_crash_of_either_node() {
         start_all(&mut world);
         // Until the archive has asked in its turn: what it uploads comes without a token.
         world.run_for(5 * SEC);
-        world.deafen(1, true);
+        world.drop_gossip(1, true);
         world.publish(0, 0, 30);
         world.run_for(SEC);
-        world.tell_lagged(1);
+        world.notify_lag(1);
         reaches(&mut world, 1, 30, 10 * SEC);
         world.run_for(2 * SEC);
         if crashed == 1 {
@@ -432,7 +432,7 @@ fn token_resumes_after_a_crash_of_either_node() {
             world.start(0);
             world.publish(0, 0, 10);
             world.run_for(3 * SEC);
-            world.tell_lagged(1);
+            world.notify_lag(1);
         }
         reaches(&mut world, 1, 40, 80 * SEC);
         let resumed = |world: &World| modes(world, 1).iter().any(|(_, resumed)| *resumed);

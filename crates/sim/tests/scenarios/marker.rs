@@ -4,7 +4,7 @@ use osier_engine::SyncEvent;
 use osier_sim::{Lie, NodeSpec, SEC, World};
 
 use crate::support::{
-    alone_with_liar, entries, has_degraded, has_told, no_violation, reaches, start_all, synced,
+    alone_with_liar, entries, has_degraded, has_emitted, no_violation, reaches, start_all, synced,
     vouchers, with_liar, world,
 };
 
@@ -47,12 +47,12 @@ fn marker_after_all() {
     world.publish(0, 0, 30);
     world.start(1);
     reaches(&mut world, 1, 30, 10 * SEC);
-    let told = world.told(1, 0).into_iter().map(|(_, event)| event);
-    let told: Vec<_> = told.collect();
-    let place = |what: fn(&SyncEvent) -> bool| told.iter().position(|event| what(event));
+    let events = world.events(1, 0).into_iter().map(|(_, event)| event);
+    let events: Vec<_> = events.collect();
+    let place = |what: fn(&SyncEvent) -> bool| events.iter().position(|event| what(event));
     let came = place(|event| matches!(event, SyncEvent::Appended { .. }));
     let said = place(|event| matches!(event, SyncEvent::HistorySynced(_)));
-    assert!(came.is_some() && came < said, "{told:?}");
+    assert!(came.is_some() && came < said, "{events:?}");
 }
 
 /// An empty provider's marker completes the topic.
@@ -196,7 +196,7 @@ fn marker_that_never_comes() {
     no_violation(&world);
     assert_eq!(entries(&world, 1), 40, "what came stays");
     assert_eq!(synced(&world, 1), []);
-    assert!(has_told(&world, 1, |event| matches!(
+    assert!(has_emitted(&world, 1, |event| matches!(
         event,
         SyncEvent::HistorySyncFailed { .. }
     )));
@@ -204,8 +204,8 @@ fn marker_that_never_comes() {
 
 /// SES-13: keep-alives are not progress.
 #[test]
-fn marker_that_gives_way_to_signs_of_life() {
-    let mut world = alone_with_liar(Lie::Murmurs, |_| {});
+fn keep_alives_instead_of_a_marker() {
+    let mut world = alone_with_liar(Lie::FloodsKeepAlives, |_| {});
     world.run_for(10 * SEC);
     no_violation(&world);
     assert_eq!(synced(&world, 1), []);
@@ -220,8 +220,8 @@ fn flood_of_markers() {
 
 /// Malformed frames and invalid signatures.
 #[test]
-fn garbage_and_bent_entries_blame_the_liar() {
-    for lie in [Lie::Garbage, Lie::BentEntries] {
+fn garbage_and_bad_signatures_blame_the_liar() {
+    for lie in [Lie::Garbage, Lie::BadSignatures] {
         never_counts(lie);
     }
 }

@@ -56,7 +56,7 @@ fn minority(seed: u64, rule: Rule) -> Minority {
         (0..archives).any(|node| entries(world, node) < all)
     });
     assert!(full, "seed {seed}");
-    world.deafen(joiner, seed % 4 < 2);
+    world.drop_gossip(joiner, seed % 4 < 2);
     world.start(joiner);
     world.run_for(50 * SEC);
     no_violation(&world);

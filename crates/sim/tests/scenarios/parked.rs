@@ -27,13 +27,13 @@ fn grant(world: &mut World, node: usize) {
         rank: 10,
         role: Role::Archive,
     };
-    world.decree(0, 0, &control);
+    world.publish_control(0, 0, &control);
 }
 
 /// The sessions a node started with a provider.
 fn sessions(world: &World, node: usize, provider: NodeId) -> Vec<(Time, SessionId)> {
-    let told = world.told(node, 0);
-    let begun = told.into_iter().filter_map(|(at, event)| match event {
+    let events = world.events(node, 0);
+    let begun = events.into_iter().filter_map(|(at, event)| match event {
         SyncEvent::SyncStarted {
             provider: with,
             session,
@@ -45,8 +45,8 @@ fn sessions(world: &World, node: usize, provider: NodeId) -> Vec<(Time, SessionI
 }
 
 fn vouched(world: &World, node: usize) -> Option<(NodeId, Option<SessionId>)> {
-    let told = world.told(node, 0);
-    let mut synced = told.into_iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let mut synced = events.into_iter().filter_map(|(_, event)| match event {
         SyncEvent::HistorySynced(synced) => Some((synced.provider, synced.session)),
         _ => None,
     });
@@ -56,8 +56,8 @@ fn vouched(world: &World, node: usize) -> Option<(NodeId, Option<SessionId>)> {
 /// When the stranger's session drained, and its name.
 fn drained(world: &mut World, node: usize, provider: NodeId) -> (Time, SessionId) {
     let ended = |world: &World| {
-        let told = world.told(node, 0);
-        told.into_iter().find_map(|(at, event)| match event {
+        let events = world.events(node, 0);
+        events.into_iter().find_map(|(at, event)| match event {
             SyncEvent::SyncEnded {
                 provider: with,
                 session,
@@ -68,12 +68,12 @@ fn drained(world: &mut World, node: usize, provider: NodeId) -> (Time, SessionId
     };
     let done = world.run_while(30 * SEC, |world| ended(world).is_none());
     no_violation(world);
-    assert!(done, "{:?}", world.told(node, 0));
+    assert!(done, "{:?}", world.events(node, 0));
     ended(world).expect("just seen")
 }
 
 /// Within 10 s node 2 is synced by this provider, and by another session than this one.
-fn is_vouched_anew(world: &mut World, provider: NodeId, session: SessionId) {
+fn syncs_in_new_session(world: &mut World, provider: NodeId, session: SessionId) {
     let done = world.run_while(10 * SEC, |world| vouched(world, 2).is_none());
     no_violation(world);
     assert!(done, "{:?}", world.state(2, 0));
@@ -105,22 +105,22 @@ fn a_grant_after_61_seconds_asks_again() {
     world.run_until(at + 61 * SEC);
     let before = sessions(&world, 2, archive).len();
     grant(&mut world, 1);
-    is_vouched_anew(&mut world, archive, session);
+    syncs_in_new_session(&mut world, archive, session);
     assert!(sessions(&world, 2, archive).len() > before);
 }
 
 /// `CMP-33`: nor does it count when gossip was lost after its session began, although nobody was
 /// trusted then who could have been asked.
 #[test]
-fn a_parked_marker_does_not_count_over_a_doubt() {
+fn gossip_lag_invalidates_a_parked_marker() {
     let mut world = strangers();
     let archive = world.node_id(1);
     let (_, session) = drained(&mut world, 2, archive);
     world.run_for(SEC);
-    world.tell_lagged(2);
+    world.notify_lag(2);
     world.run_for(SEC);
     grant(&mut world, 1);
-    is_vouched_anew(&mut world, archive, session);
+    syncs_in_new_session(&mut world, archive, session);
 }
 
 /// A parked marker is in memory only: after a restart the provider is asked again, and a grant
@@ -165,7 +165,7 @@ fn a_grant_during_a_session_counts() {
     world.trust(2, 0, 0, None);
     let archive = world.node_id(1);
     let begun = world.run_while(30 * SEC, |world| sessions(world, 2, archive).is_empty());
-    assert!(begun, "{:?}", world.told(2, 0));
+    assert!(begun, "{:?}", world.events(2, 0));
     grant(&mut world, 1);
     let done = world.run_while(60 * SEC, |world| vouched(world, 2).is_none());
     no_violation(&world);
@@ -189,11 +189,11 @@ fn trust_taken_back_during_a_session_does_not_count() {
         }
         let archive = world.node_id(1);
         let begun = world.run_while(30 * SEC, |world| sessions(world, 2, archive).is_empty());
-        assert!(begun, "{:?}", world.told(2, 0));
+        assert!(begun, "{:?}", world.events(2, 0));
         if by_owner {
             let node = world.node_id(1);
             let control = Control::Revoke { node, last: None };
-            world.decree(0, 0, &control);
+            world.publish_control(0, 0, &control);
         } else {
             world.trust(2, 0, 1, None);
         }

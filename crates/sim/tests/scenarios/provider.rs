@@ -5,7 +5,7 @@ use osier_engine::{Convergence, Rule, SyncEvent, TopicPhase};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
 
 use crate::support::{
-    alone_with_liar, coverages, entries, has_degraded, has_told, no_violation, phase, reaches,
+    alone_with_liar, coverages, entries, has_degraded, has_emitted, no_violation, phase, reaches,
     sessions_begun, start_all, synced, tuned, vouchers, with_liar, world,
 };
 
@@ -22,8 +22,8 @@ fn provider_restarts_mid_stream() {
     world.start(0);
     world.publish_large(0, 0, 100, 20_000);
     world.start(1);
-    world.run_while(60 * SEC, |world| world.taken(1, 0) < 30);
-    let before = world.taken(1, 0);
+    world.run_while(60 * SEC, |world| world.stored_count(1, 0) < 30);
+    let before = world.stored_count(1, 0);
     assert!((30..90).contains(&before), "{before}");
     world.stop(0);
     world.run_for(SEC);
@@ -31,7 +31,7 @@ fn provider_restarts_mid_stream() {
     assert_eq!(synced(&world, 1), []);
     world.start(0);
     reaches(&mut world, 1, 100, 60 * SEC);
-    assert_eq!(world.came_twice(1), 0);
+    assert_eq!(world.duplicates_received(1), 0);
 }
 
 /// Endless fabricated entries count as progress but never complete. Memory does not grow with the
@@ -42,8 +42,8 @@ fn never_ending_stream() {
     world.run_for(60 * SEC);
     no_violation(&world);
     assert_eq!(synced(&world, 1), []);
-    let told = world.told(1, 0);
-    let last = told.iter().rev().find_map(|(at, event)| match event {
+    let events = world.events(1, 0);
+    let last = events.iter().rev().find_map(|(at, event)| match event {
         SyncEvent::Progress { .. } => Some(*at),
         _ => None,
     });
@@ -94,7 +94,7 @@ fn disagreeing(archives: usize, liar_rank: u16) -> World {
     for node in 0..archives {
         reaches(&mut world, node, 10 * archives as u64, 20 * SEC);
     }
-    world.deafen(archives, true);
+    world.drop_gossip(archives, true);
     world.start(archives);
     world
 }
@@ -112,7 +112,7 @@ fn divergence_is_rechecked_when_either_side_changes() {
         if is_local {
             world.deliver(2, [Chain::in_topic(77, world.topic(0)).next(b"new")]);
         } else {
-            world.tell_watermark(1, 2, |_| {});
+            world.send_watermark(1, 2, |_| {});
         }
         world.run_for(3 * SEC);
         no_violation(&world);
@@ -185,7 +185,7 @@ fn replay_only() {
         "a ring's word counts when nobody has more"
     );
     assert!(!said.iter().any(Coverage::is_complete));
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::HistoryTruncated { .. }
     )));
@@ -211,7 +211,7 @@ fn archive_dies_replay_remains() {
             .last()
             .is_some_and(Coverage::is_complete)
     );
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::ProviderDown { .. }
     )));
@@ -246,9 +246,9 @@ fn pruning_during_a_session() {
         world.run_for(20 * MS);
     }
     world.run_for(20 * SEC);
-    assert_eq!(world.taken(1, 0), 60);
+    assert_eq!(world.stored_count(1, 0), 60);
     world.stop(0);
-    world.deafen(2, true);
+    world.drop_gossip(2, true);
     world.start(2);
     world.run_while(30 * SEC, |world| world.entries_sent(1, 2) < 10);
     let half_way = world.entries_sent(1, 2);

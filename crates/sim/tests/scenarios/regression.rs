@@ -10,8 +10,8 @@ use osier_sim::{MS, NodeSpec, SEC, World};
 use crate::{
     case::badly_signed,
     support::{
-        coverages, has_told, joined_through, no_violation, phase, reaches, seeded, sessions_begun,
-        start_all, synced, tuned, vouchers, world,
+        coverages, has_emitted, joined_through, no_violation, phase, reaches, seeded,
+        sessions_begun, start_all, synced, tuned, vouchers, world,
     },
 };
 
@@ -35,13 +35,13 @@ fn dial_cancelled_for_a_faster_provider_is_retried() {
             |_| {},
         );
         fill_ring(&mut world);
-        world.part(&[0], &[2]);
-        world.deafen(0, true);
-        world.deafen(2, true);
+        world.partition(&[0], &[2]);
+        world.drop_gossip(0, true);
+        world.drop_gossip(2, true);
         world.start(2);
-        assert!(world.run_while(4 * SEC, |world| world.taken(2, 0) == 0));
+        assert!(world.run_while(4 * SEC, |world| world.stored_count(2, 0) == 0));
         world.run_for(SEC);
-        world.join(&[0], &[2]);
+        world.reconnect(&[0], &[2]);
         reaches(&mut world, 2, 20, 20 * SEC);
         assert_eq!(coverages(&world, 2).last(), Some(&Coverage::Complete));
     }
@@ -83,7 +83,7 @@ fn revocation_during_a_session_blames_no_honest_provider() {
         revoke(&mut world);
         world.run_for(5 * SEC);
         no_violation(&world);
-        assert!(has_told(&world, 1, |it| matches!(
+        assert!(has_emitted(&world, 1, |it| matches!(
             it,
             SyncEvent::Withdrawn { .. }
         )));
@@ -105,7 +105,7 @@ fn returning_stranger_is_asked_once_trusted() {
     world.trust(2, 0, 0, None);
     world.run_for(10 * SEC);
     world.split_swarm(0, &[0, 1], &[2]);
-    assert!(world.snap(1, 2));
+    assert!(world.disconnect(1, 2));
     world.run_for(10 * MS);
     world.trust(1, 0, 2, Some((10, Role::Archive)));
     world.run_for(200 * MS);
@@ -119,10 +119,10 @@ fn returning_stranger_is_asked_once_trusted() {
 fn ring_fetches_a_missed_grant_below_its_floor() {
     let mut world = tuned(archive_and_ring(), |knobs| knobs.granted = 1);
     fill_ring(&mut world);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     grant(&mut world);
     world.run_for(20 * MS);
-    world.deafen(1, false);
+    world.drop_gossip(1, false);
     publish_twenty(&mut world);
     world.deliver(0, chain(&world, AUTHOR, RECENT + 500, 1));
     world.run_for(30 * SEC);
@@ -182,7 +182,7 @@ fn fork_is_reported_again_after_a_revocation_and_a_new_grant() {
         world.run_for(SEC);
     }
     no_violation(&world);
-    let events = world.told(0, 0);
+    let events = world.events(0, 0);
     let forks = events
         .iter()
         .filter(|(_, it)| matches!(it, SyncEvent::AuthorForked { .. }));
@@ -198,7 +198,7 @@ fn watermark_of_the_snapshot_in_transfer_causes_no_resync() {
     world.run_for(SEC);
     world.start(1);
     assert!(world.run_while(SEC, |world| sessions_begun(world, 1, 0) == 0));
-    world.tell_watermark(0, 1, |_| {});
+    world.send_watermark(0, 1, |_| {});
     assert!(world.run_while(10 * SEC, |world| synced(world, 1).is_empty()));
     no_violation(&world);
     assert_eq!(sessions_begun(&world, 1, 0), 1);
@@ -214,7 +214,7 @@ fn watermark_of_a_drained_snapshot_causes_no_resync() {
     world.run_for(10 * SEC);
     assert!(world.disagreement(&[0, 1], 0).is_some());
     let before = world.now();
-    world.tell_watermark(0, 1, |_| {});
+    world.send_watermark(0, 1, |_| {});
     world.run_for(5 * SEC);
     no_violation(&world);
     assert_eq!(phase(&world, 1), Some(TopicPhase::Synced));
@@ -269,10 +269,10 @@ fn chain(world: &World, key: u64, time: u64, len: u64) -> Vec<Verified<Entry>> {
 
 fn grant(world: &mut World) {
     let (node, rank, role) = (secret(AUTHOR).node_id(), 200, Role::Peer);
-    world.decree(0, 0, &Control::Grant { node, rank, role });
+    world.publish_control(0, 0, &Control::Grant { node, rank, role });
 }
 
 fn revoke(world: &mut World) {
     let node = secret(AUTHOR).node_id();
-    world.decree(0, 0, &Control::Revoke { node, last: None });
+    world.publish_control(0, 0, &Control::Revoke { node, last: None });
 }

@@ -27,7 +27,7 @@ fn relays_show_the_same_after_crashes() {
     }
     reaches(&mut world, 0, written, 60 * SEC);
     reaches(&mut world, 1, written, 60 * SEC);
-    assert_eq!(world.shows_unlike(&[0, 1]), None);
+    assert_eq!(world.relay_mismatch(&[0, 1]), None);
 }
 
 /// Pruning removes events from a ring's index, but their effects on other events persist.
@@ -46,7 +46,7 @@ fn a_ring_drops_events_and_a_late_relay_shows_all() {
     world.start(2);
     reaches(&mut world, 2, 30, 60 * SEC);
     no_violation(&world);
-    assert_eq!(world.shows_unlike(&[0, 1, 2]), None);
+    assert_eq!(world.relay_mismatch(&[0, 1, 2]), None);
 }
 
 /// Bytes for six comparisons, 10 s apart, of a history that includes invalid items.
@@ -57,13 +57,13 @@ fn bytes_to_look_again(written: u64) -> u64 {
     world.run_for(2 * SEC);
     world.start(1);
     reaches(&mut world, 1, written, 60 * SEC);
-    assert_eq!(world.shows_unlike(&[0, 1]), None);
+    assert_eq!(world.relay_mismatch(&[0, 1]), None);
     assert_eq!(world.entries_sent(0, 1), written);
     world.run_for(10 * SEC);
     let moved = |world: &World| world.bytes_sent(0, 1) + world.bytes_sent(1, 0);
     let (before, begun) = (moved(&world), world.now());
     for _ in 0..6 {
-        world.tell_lagged(1);
+        world.notify_lag(1);
         world.run_for(10 * SEC);
         reaches(&mut world, 1, written, SEC);
     }

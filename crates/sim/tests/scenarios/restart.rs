@@ -27,9 +27,9 @@ fn client_restarts_with_parked_marker() {
     world.run_for(3 * SEC);
     let before = world.now();
     world.start(1);
-    let held = world.taken(1, 0);
-    world.run_while(20 * SEC, |world| world.taken(1, 0) == held);
-    assert!(world.taken(1, 0) < 160, "the marker is parked");
+    let held = world.stored_count(1, 0);
+    world.run_while(20 * SEC, |world| world.stored_count(1, 0) == held);
+    assert!(world.stored_count(1, 0) < 160, "the marker is parked");
     assert!(synced(&world, 1).iter().all(|(at, _)| *at < before));
     world.crash(1);
     world.run_for(SEC);
@@ -114,8 +114,8 @@ fn slow_watcher() {
         world.publish(1, 0, 2);
         world.run_for(300 * MS);
         // It looks at one event in seven, and at nothing in every other round.
-        let told = world.told(1, 0).into_iter().step_by(7);
-        let upto = told.filter_map(|(_, event)| match event {
+        let events = world.events(1, 0).into_iter().step_by(7);
+        let upto = events.filter_map(|(_, event)| match event {
             SyncEvent::Appended { upto, .. } => Some(*upto),
             _ => None,
         });

@@ -31,7 +31,7 @@ fn a_hundred_thousand_authors() {
     assert_eq!(world.entries_sent(0, 1) - before.1, 10);
     let bytes = world.bytes_sent(0, 1) - before.0;
     assert!(bytes < 200_000, "{bytes}");
-    assert_eq!(world.came_twice(1), 0);
+    assert_eq!(world.duplicates_received(1), 0);
 }
 
 fn start_both(world: &mut World) {
@@ -83,14 +83,14 @@ fn manifest_grows_while_joining() {
     let done = world.run_while(10 * SEC, |world| space(world, 1, &small) != synced_of(1, 2));
     assert!(done);
     // Another writer's work in the new topic is not here when the manifest names it.
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.run_for(30 * SEC);
     world.publish(0, 3, 5);
     assert!(matches!(
         space(&world, 1, &grown),
         SpaceVerdict::Pending { .. } | SpaceVerdict::ControlPending | SpaceVerdict::ControlDegraded
     ));
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     let done = world.run_while(90 * SEC, |world| space(world, 1, &grown) != synced_of(2, 3));
     no_violation(&world);
     assert!(done, "{:?}", space(&world, 1, &grown));
@@ -128,11 +128,11 @@ fn cold_join(ranked: [usize; 3], lies: [Option<Lie>; 2], tune: impl FnOnce(&mut 
     }
     world.publish_large(0, 0, ENTRIES, BODY_BYTES);
     let filled = world.run_while(60 * SEC, |world| {
-        (1..3).any(|node| world.taken(node, 0) < usize::try_from(ENTRIES).expect("few"))
+        (1..3).any(|node| world.stored_count(node, 0) < usize::try_from(ENTRIES).expect("few"))
     });
     assert!(filled);
     world.run_for(10 * SEC);
-    world.deafen(3, true);
+    world.drop_gossip(3, true);
     world.start(3);
     tune(&mut world);
     reaches(&mut world, 3, ENTRIES, 60 * SEC);
@@ -155,7 +155,7 @@ const TWICE_MAX: u64 = (64 * 1024 + 256 * 1024) / BODY_BYTES as u64 + 1;
 fn best_provider_carries_the_bulk() {
     let world = cold_join([0, 1, 2], [None, Some(Lie::WrongLast)], |_| {});
     assert_eq!(world.entries_sent(0, 3), ENTRIES);
-    assert_eq!(world.came_twice(3), 0);
+    assert_eq!(world.duplicates_received(3), 0);
     for other in [1, 2] {
         assert_eq!(world.entries_sent(other, 3), 0, "n{other}");
         let bytes = world.bytes_sent(other, 3) + world.bytes_sent(3, other);
@@ -173,9 +173,9 @@ fn a_slow_provider_is_hedged() {
     let sent = [0, 1, 2].map(|node| world.entries_sent(node, 3));
     assert!(sent[1] > 0, "the second is asked: {sent:?}");
     assert!(
-        world.came_twice(3) <= TWICE_MAX,
+        world.duplicates_received(3) <= TWICE_MAX,
         "{} {sent:?}",
-        world.came_twice(3)
+        world.duplicates_received(3)
     );
 }
 
@@ -186,9 +186,9 @@ fn a_lying_provider_is_hedged() {
         let world = cold_join([1, 0, 2], [Some(lie), Some(Lie::NoMarker)], |_| {});
         let sent = [1, 0, 2].map(|node| world.entries_sent(node, 3));
         assert!(
-            world.came_twice(3) <= TWICE_MAX,
+            world.duplicates_received(3) <= TWICE_MAX,
             "{lie:?} {} {sent:?}",
-            world.came_twice(3)
+            world.duplicates_received(3)
         );
     }
 }

@@ -4,7 +4,9 @@ use osier_core::Role;
 use osier_engine::{DegradedReason, SyncEvent};
 use osier_sim::{Knobs, Lie, MS, NodeSpec, SEC};
 
-use crate::support::{alone_with_liar, entries, has_told, no_violation, reaches, start_all, tuned};
+use crate::support::{
+    alone_with_liar, entries, has_emitted, no_violation, reaches, start_all, tuned,
+};
 
 /// A silent provider is reported and abandoned after five seconds.
 #[test]
@@ -12,14 +14,14 @@ fn provider_never_answers() {
     let mut world = alone_with_liar(Lie::NeverAnswers, |_| {});
     world.run_for(6 * SEC);
     no_violation(&world);
-    assert!(has_told(&world, 1, |e| matches!(
+    assert!(has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncDegraded {
             reason: DegradedReason::Timeout,
             ..
         }
     )));
-    assert!(has_told(&world, 1, |e| matches!(
+    assert!(has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncFailed { .. }
     )));
@@ -32,7 +34,7 @@ fn provider_answers_then_stalls() {
     world.run_for(7 * SEC);
     no_violation(&world);
     assert!(entries(&world, 1) >= 20);
-    assert!(has_told(&world, 1, |e| matches!(
+    assert!(has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncDegraded { .. }
     )));
@@ -45,7 +47,7 @@ fn one_entry_each_400_ms() {
     world.run_for(30 * SEC);
     no_violation(&world);
     assert_eq!(entries(&world, 1), 40);
-    assert!(!has_told(&world, 1, |e| matches!(
+    assert!(!has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncDegraded { .. }
     )));
@@ -65,7 +67,7 @@ fn a_batch_on_a_slow_link_is_no_silence() {
     world.start(1);
     reaches(&mut world, 1, 1_500, 60 * SEC);
     assert!(world.now() > 12 * SEC, "{}", world.now() / MS);
-    assert!(!has_told(&world, 1, |e| matches!(
+    assert!(!has_emitted(&world, 1, |e| matches!(
         e,
         SyncEvent::HistorySyncDegraded { .. }
     )));
@@ -86,18 +88,18 @@ fn a_slow_comparison_is_no_silence() {
         for node in 0..2 {
             reaches(&mut world, node, 2, 20 * SEC);
         }
-        world.part(&[0], &[1]);
+        world.partition(&[0], &[1]);
         world.run_for(20 * SEC);
         for _ in 0..2 {
             world.publish(writer, 0, 7_500);
             world.run_for(SEC);
         }
         let before = world.now();
-        world.join(&[0], &[1]);
+        world.reconnect(&[0], &[1]);
         for node in 0..2 {
             reaches(&mut world, node, 15_002, 90 * SEC);
-            let told = world.told(node, 0);
-            let silent = told.into_iter().filter(|(at, event)| {
+            let events = world.events(node, 0);
+            let silent = events.into_iter().filter(|(at, event)| {
                 let timeout = matches!(
                     event,
                     SyncEvent::HistorySyncDegraded {
@@ -122,12 +124,12 @@ fn a_long_burst_is_caught_up_on_now_and_then() {
     world.run_for(5 * SEC);
     for _ in 0..400 {
         world.publish(0, 0, 1);
-        world.tell_lagged(1);
+        world.notify_lag(1);
         world.run_for(50 * MS);
     }
     reaches(&mut world, 1, 400, 5 * SEC);
-    let told = world.told(1, 0).into_iter();
-    let behind = told.filter(|(_, event)| matches!(event, SyncEvent::Behind { .. }));
+    let events = world.events(1, 0).into_iter();
+    let behind = events.filter(|(_, event)| matches!(event, SyncEvent::Behind { .. }));
     let times = behind.count();
     assert!((3..=20).contains(&times), "told behind {times} times");
 }
@@ -146,7 +148,7 @@ fn a_long_transfer_releases_its_snapshots() {
     let age_max = osier_proto::limit::SESSION_AGE_MAX_MS * MS;
     assert!(world.now() > age_max);
     let mut began = 0;
-    for (at, event) in world.told(1, 0) {
+    for (at, event) in world.events(1, 0) {
         match event {
             SyncEvent::SyncStarted { .. } => began = at,
             SyncEvent::SyncEnded { outcome, .. } => {

@@ -72,8 +72,8 @@ pub(crate) fn reaches(world: &mut World, node: usize, count: u64, within: u64) {
         entries(world, node) < count || phase(world, node) != Some(TopicPhase::Synced)
     });
     no_violation(world);
-    let told: Vec<String> = world
-        .told(node, 0)
+    let events: Vec<String> = world
+        .events(node, 0)
         .iter()
         .map(|(at, e)| format!("{} {e:?}", at / MS))
         .collect();
@@ -82,29 +82,29 @@ pub(crate) fn reaches(world: &mut World, node: usize, count: u64, within: u64) {
         "n{node} has {} of {count} entries, {:?}:\n{}",
         entries(world, node),
         phase(world, node),
-        told.join("\n")
+        events.join("\n")
     );
 }
 
 pub(crate) fn coverages(world: &World, node: usize) -> Vec<Coverage> {
-    let told = world.told(node, 0);
-    let synced = told.into_iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let synced = events.into_iter().filter_map(|(_, event)| match event {
         SyncEvent::HistorySynced(synced) => Some(synced.coverage),
         _ => None,
     });
     synced.collect()
 }
 
-pub(crate) fn has_told(world: &World, node: usize, what: impl Fn(&SyncEvent) -> bool) -> bool {
+pub(crate) fn has_emitted(world: &World, node: usize, what: impl Fn(&SyncEvent) -> bool) -> bool {
     world
-        .told(node, 0)
+        .events(node, 0)
         .into_iter()
         .any(|(_, event)| what(event))
 }
 
 pub(crate) fn modes(world: &World, node: usize) -> Vec<(Mode, bool)> {
-    let told = world.told(node, 0);
-    let started = told.into_iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let started = events.into_iter().filter_map(|(_, event)| match event {
         SyncEvent::SyncStarted { mode, resumed, .. } => Some((*mode, *resumed)),
         _ => None,
     });
@@ -112,16 +112,16 @@ pub(crate) fn modes(world: &World, node: usize) -> Vec<(Mode, bool)> {
 }
 
 pub(crate) fn sessions_begun(world: &World, node: usize, after: u64) -> usize {
-    let told = world.told(node, 0);
-    let begun = told
+    let events = world.events(node, 0);
+    let begun = events
         .into_iter()
         .filter(|(at, event)| *at >= after && matches!(event, SyncEvent::SyncStarted { .. }));
     begun.count()
 }
 
 pub(crate) fn synced(world: &World, node: usize) -> Vec<(u64, Synced)> {
-    let told = world.told(node, 0).into_iter();
-    let synced = told.filter_map(|(at, event)| match event {
+    let events = world.events(node, 0).into_iter();
+    let synced = events.filter_map(|(at, event)| match event {
         SyncEvent::HistorySynced(synced) => Some((at, synced.clone())),
         _ => None,
     });
@@ -136,7 +136,7 @@ pub(crate) fn vouchers(world: &World, node: usize) -> Vec<NodeId> {
 
 pub(crate) fn has_degraded(world: &World, node: usize, other: usize) -> bool {
     let other = world.node_id(other);
-    has_told(world, node, |event| match event {
+    has_emitted(world, node, |event| match event {
         SyncEvent::HistorySyncDegraded { provider, .. } => *provider == other,
         _ => false,
     })
@@ -166,7 +166,7 @@ pub(crate) fn alone_with_liar(lie: Lie, tune: impl FnOnce(&mut Knobs)) -> World 
     world.start(0);
     world.publish(0, 0, 40);
     world.run_for(SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.start(1);
     world
 }

@@ -24,13 +24,15 @@ fn half_way(granted: bool, trusted: bool) -> World {
     world.start(1);
     if granted {
         let control = grant(&world);
-        world.decree(0, 0, &control);
+        world.publish_control(0, 0, &control);
     }
     world.publish_large(0, 0, ENTRIES, 20_000);
-    let full = world.run_while(60 * SEC, |world| (world.taken(1, 0) as u64) < ENTRIES);
+    let full = world.run_while(60 * SEC, |world| {
+        (world.stored_count(1, 0) as u64) < ENTRIES
+    });
     assert!(full);
     world.run_for(10 * SEC);
-    world.part(&[0], &[2]);
+    world.partition(&[0], &[2]);
     world.start(2);
     world.run_while(60 * SEC, |world| world.entries_sent(1, 2) < 20);
     let half_way = world.entries_sent(1, 2);
@@ -54,7 +56,11 @@ fn counts_from_now_on(mut world: World) {
     no_violation(&world);
     assert!(done, "{:?}", world.state(2, 0));
     assert!(entries(&world, 2) >= ENTRIES);
-    assert_eq!(world.came_twice(2), 0, "nothing is asked for again");
+    assert_eq!(
+        world.duplicates_received(2),
+        0,
+        "nothing is asked for again"
+    );
 }
 
 /// The session goes on, what it brings stays, and its marker counts no more.
@@ -73,7 +79,7 @@ fn counts_no_more(mut world: World) {
 fn grant_during_session() {
     let mut world = half_way(false, false);
     let control = grant(&world);
-    world.decree(0, 0, &control);
+    world.publish_control(0, 0, &control);
     counts_from_now_on(world);
 }
 
@@ -81,7 +87,7 @@ fn grant_during_session() {
 fn revoke_during_session() {
     let mut world = half_way(true, false);
     let node = world.node_id(1);
-    world.decree(0, 0, &Control::Revoke { node, last: None });
+    world.publish_control(0, 0, &Control::Revoke { node, last: None });
     counts_no_more(world);
 }
 

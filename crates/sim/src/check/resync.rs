@@ -6,7 +6,7 @@ use osier_core::SessionId;
 use osier_engine::SyncEvent;
 
 #[derive(Debug, Default)]
-pub(super) struct Doubt {
+pub(super) struct ResyncCheck {
     /// Open sessions, and whether each started after the last `Behind`.
     begun: BTreeSet<(SessionId, bool)>,
     behind: bool,
@@ -16,14 +16,14 @@ pub(super) struct Doubt {
     unvouched: bool,
 }
 
-impl Doubt {
+impl ResyncCheck {
     /// Returns the violation that `event` commits, if any.
-    pub(super) fn tell(&mut self, event: &SyncEvent) -> Option<&'static str> {
-        let said = matches!(
+    pub(super) fn observe(&mut self, event: &SyncEvent) -> Option<&'static str> {
+        let is_verdict = matches!(
             event,
             SyncEvent::HistorySynced(_) | SyncEvent::HistoryTruncated { .. }
         );
-        if self.unvouched && !said {
+        if self.unvouched && !is_verdict {
             return Some("caught up, and nobody says so");
         }
         match event {

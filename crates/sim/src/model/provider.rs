@@ -11,61 +11,61 @@ use osier_engine::{
 };
 use osier_proto::{Hello, Message, ProviderConfig, Refuse, TokenSeal, testing::MemorySource};
 
-use super::{CLIENT_KEY, Cast, Setup, key_of, line::Item};
+use super::{CLIENT_KEY, Fixture, Setup, key_of, stream::Frame};
 use crate::{
     clock::Time,
-    dice::{Dice, Purpose},
-    lean::BINDING,
-    liar::{Lie, Memory, Said, Telling},
+    liar::{Liar, LiarState, Lie, Outgoing},
+    memory_node::BINDING,
+    rng::{Rng, RngStream},
 };
 
 #[derive(Debug)]
-pub(super) struct Server {
+pub(super) struct Provider {
     pub(super) id: NodeId,
     pub(super) up: bool,
     secret: NodeSecret,
     source: Arc<MemorySource>,
     pub(super) completeness: Completeness,
     lie: Option<Lie>,
-    memory: Memory,
-    dice: Dice,
-    sessions: BTreeMap<u64, (SessionDriver, Option<Telling>)>,
+    memory: LiarState,
+    rng: Rng,
+    sessions: BTreeMap<u64, (SessionDriver, Option<Liar>)>,
     next: u64,
     /// The snapshot of each granted session.
-    pub(super) vouched: BTreeMap<SessionId, BTreeSet<EntryHash>>,
-    said: Vec<(u64, Item)>,
+    pub(super) snapshots: BTreeMap<SessionId, BTreeSet<EntryHash>>,
+    outgoing: Vec<(u64, Frame)>,
 }
 
-impl Server {
-    pub(super) fn new(server: usize, setup: &Setup, cast: &Cast) -> Self {
-        let secret = testing::secret(key_of(server));
-        let number = u8::try_from(server).expect("two archives");
-        let source = MemorySource::with(10 + number, cast.chosen(setup.holds[1 + server]));
-        let lie = setup.liar.filter(|(liar, _)| *liar == server);
+impl Provider {
+    pub(super) fn new(provider: usize, setup: &Setup, fixture: &Fixture) -> Self {
+        let secret = testing::secret(key_of(provider));
+        let number = u8::try_from(provider).expect("two archives");
+        let source = MemorySource::with(10 + number, fixture.chosen(setup.holds[1 + provider]));
+        let lie = setup.liar.filter(|(liar, _)| *liar == provider);
         Self {
             id: secret.node_id(),
             up: true,
             secret,
             source,
-            completeness: if setup.joined_empty == Some(server) {
+            completeness: if setup.joined_empty == Some(provider) {
                 Completeness::Partial
             } else {
                 Completeness::Complete { away: Vec::new() }
             },
             lie: lie.map(|(_, lie)| lie),
-            memory: Memory::default(),
-            dice: Dice::new(server as u64, Purpose::Liar),
+            memory: LiarState::default(),
+            rng: Rng::new(provider as u64, RngStream::Liar),
             sessions: BTreeMap::new(),
             next: 0,
-            vouched: BTreeMap::new(),
-            said: Vec::new(),
+            snapshots: BTreeMap::new(),
+            outgoing: Vec::new(),
         }
     }
 
     pub(super) fn accept(
         &mut self,
         hello: Hello,
-        cast: &Cast,
+        fixture: &Fixture,
         now: Instant,
     ) -> Result<u64, Refuse> {
         self.next += 1;
@@ -75,8 +75,8 @@ impl Server {
         let config = ProviderConfig {
             me: self.secret.clone(),
             client: testing::secret(CLIENT_KEY).node_id(),
-            topic: cast.ticket.topic(),
-            keys: cast.ticket.keys(),
+            topic: fixture.ticket.topic(),
+            keys: fixture.ticket.keys(),
             binding: BINDING,
             session: SessionId::from_bytes(name),
             role: Role::Archive,
@@ -87,10 +87,10 @@ impl Server {
         };
         let (session, key) = (config.session, self.next);
         let machine = SessionDriver::accept(config, hello, now)?;
-        let held = self.source.hashes(cast.ticket.topic());
-        self.vouched.insert(session, held);
-        let telling = self.lie.map(|lie| Telling::new(lie, self.secret.clone()));
-        self.sessions.insert(key, (machine, telling));
+        let held = self.source.hashes(fixture.ticket.topic());
+        self.snapshots.insert(session, held);
+        let liar = self.lie.map(|lie| Liar::new(lie, self.secret.clone()));
+        self.sessions.insert(key, (machine, liar));
         self.drive(key, now);
         Ok(key)
     }
@@ -102,7 +102,7 @@ impl Server {
     pub(super) fn crash(&mut self) {
         self.up = false;
         self.sessions.clear();
-        self.said.clear();
+        self.outgoing.clear();
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -115,15 +115,15 @@ impl Server {
     pub(super) fn on_time(&mut self, now: Instant) {
         let keys: Vec<u64> = self.sessions.keys().copied().collect();
         for key in keys {
-            self.hear(key, SessionInput::Tick, now);
+            self.handle_session(key, SessionInput::Tick, now);
         }
     }
 
-    pub(super) fn take_said(&mut self) -> Vec<(u64, Item)> {
-        std::mem::take(&mut self.said)
+    pub(super) fn take_outgoing(&mut self) -> Vec<(u64, Frame)> {
+        std::mem::take(&mut self.outgoing)
     }
 
-    pub(super) fn hear(&mut self, key: u64, input: SessionInput, now: Instant) {
+    pub(super) fn handle_session(&mut self, key: u64, input: SessionInput, now: Instant) {
         if let Some((session, _)) = self.sessions.get_mut(&key) {
             session.handle(input, now);
             self.drive(key, now);
@@ -131,10 +131,10 @@ impl Server {
     }
 
     fn drive(&mut self, key: u64, now: Instant) {
-        let (mut session, mut telling) = self.sessions.remove(&key).expect("an open session");
+        let (mut session, mut liar) = self.sessions.remove(&key).expect("an open session");
         while let Some(action) = session.step(Capacity::UNLIMITED, now) {
             match action {
-                SessionAction::Send(message) => self.say(key, message, telling.as_mut()),
+                SessionAction::Send(message) => self.send(key, message, liar.as_mut()),
                 SessionAction::Report(SessionEvent::Ingest { batch, entries, .. }) => {
                     for entry in &entries {
                         self.source.insert(entry);
@@ -150,24 +150,24 @@ impl Server {
             }
         }
         if session.machine().is_over() {
-            self.said.push((key, Item::Fin));
+            self.outgoing.push((key, Frame::Fin));
         } else {
-            self.sessions.insert(key, (session, telling));
+            self.sessions.insert(key, (session, liar));
         }
     }
 
-    fn say(&mut self, key: u64, message: Message, telling: Option<&mut Telling>) {
-        let Some(telling) = telling else {
-            return self.said.push((key, Item::Message(message)));
+    fn send(&mut self, key: u64, message: Message, liar: Option<&mut Liar>) {
+        let Some(liar) = liar else {
+            return self.outgoing.push((key, Frame::Message(message)));
         };
-        for said in telling.say(message, &mut self.memory, &mut self.dice) {
-            match said {
+        for outgoing in liar.corrupt(message, &mut self.memory, &mut self.rng) {
+            match outgoing {
                 // The search chooses the delay.
-                Said::Message(message) | Said::Later(message, _) => {
-                    self.said.push((key, Item::Message(message)));
+                Outgoing::Message(message) | Outgoing::Later(message, _) => {
+                    self.outgoing.push((key, Frame::Message(message)));
                 }
                 // A malformed frame ends the stream.
-                Said::Raw(_) => self.said.push((key, Item::Fin)),
+                Outgoing::Raw(_) => self.outgoing.push((key, Frame::Fin)),
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::{
     author::{Author, Hostility, hostile_authors},
     clock::Time,
     event::NodeIndex,
-    gossip::{Rumour, sign},
+    gossip::{Packet, sign},
     workload::Action,
 };
 
@@ -20,7 +20,7 @@ const CARRIER: u64 = 2_001;
 
 impl World {
     pub fn plan(&mut self, at: Time, action: Action) {
-        self.queue.put(at, Event::Act(action));
+        self.queue.push(at, Event::Action(action));
     }
 
     pub fn act(&mut self, action: &Action) {
@@ -31,7 +31,11 @@ impl World {
                 topic,
                 entries,
             } => self.publish(node, topic, entries),
-            Action::Decree { topic, who, word } => self.speak(topic, who, word),
+            Action::ChangeAccess {
+                topic,
+                author_index,
+                change,
+            } => self.change_access(topic, author_index, change),
             Action::Hostile { author, to } => self.hostile(author, to),
             Action::Start { node } if !self.is_up(node) => self.start(node),
             Action::Crash { node, wipe, span } if self.is_up(node) && !self.calm => {
@@ -45,8 +49,8 @@ impl World {
                 self.plan(self.now + span, Action::Start { node });
             }
             Action::BackUp { node } => {
-                let seed = self.dice.disk.bits();
-                self.nodes[node].vault.back_up(seed);
+                let seed = self.rng.disk.bits();
+                self.nodes[node].storage.back_up(seed);
             }
             Action::Restore { node, span } if self.is_up(node) && !self.calm => {
                 self.stop(node);
@@ -59,17 +63,17 @@ impl World {
             }
             Action::Heal { from, to } if !self.calm => self.heal(from, to),
             Action::Clog { from, to, span } if !self.calm => self.clog(from, to, span),
-            Action::Snap { one, other } if !self.calm => {
-                self.snap(one, other);
+            Action::Disconnect { one, other } if !self.calm => {
+                self.disconnect(one, other);
             }
             Action::Lag { node, span } if !self.calm => {
-                self.gossip_deaf[node] = true;
-                self.checks.is_troubled(self.now);
+                self.drops_gossip[node] = true;
+                self.checks.network_fault(self.now);
                 self.plan(self.now + span, Action::LagOver { node });
             }
             Action::LagOver { node } => self.lag_over(node),
             Action::DiskFull { node, span } if !self.calm => {
-                self.tempers[node].full_until = self.now + span;
+                self.disks[node].full_until = self.now + span;
             }
             Action::WallJump { node, by_ms } => self.nodes[node].clock.jump_wall(by_ms),
             _ => {}
@@ -79,7 +83,7 @@ impl World {
     /// Publishes `entries` entries in one command.
     pub fn publish(&mut self, index: NodeIndex, topic: usize, entries: u64) {
         let next = CommandId(self.next_command + 1);
-        if let Some(events) = &mut self.events_published {
+        if let Some(events) = &mut self.nostr {
             let entries = (0..entries).map(|_| events.items()).collect();
             return self.write(index, topic, Kind::NOSTR, entries);
         }
@@ -101,7 +105,7 @@ impl World {
     }
 
     /// Sends an ephemeral item (`GOS-10`).
-    pub fn pass_on(&mut self, index: NodeIndex, topic: usize, item: &[u8]) {
+    pub fn send_ephemeral(&mut self, index: NodeIndex, topic: usize, item: &[u8]) {
         self.command(index, topic, |command, topic| Input::PassOn {
             command,
             topic,
@@ -110,9 +114,9 @@ impl World {
         });
     }
 
-    pub fn heard_in_passing(&self, index: NodeIndex) -> usize {
-        let heard = self.passed.iter();
-        heard.filter(|(node, _)| *node == index).count()
+    pub fn ephemerals_received(&self, index: NodeIndex) -> usize {
+        let items = self.ephemerals.iter();
+        items.filter(|(node, _)| *node == index).count()
     }
 
     /// Does nothing while the node is down.
@@ -141,13 +145,13 @@ impl World {
     ) {
         self.next_command += 1;
         let (command, topic) = (CommandId(self.next_command), self.topic(topic));
-        self.checks.publishes(index, topic, command);
-        self.tell(index, input(command, topic));
+        self.checks.command_issued(index, topic, command);
+        self.push_input(index, input(command, topic));
         self.settle();
     }
 
     /// Publishes a control entry, which takes effect only if the node owns the topic.
-    pub fn decree(&mut self, index: NodeIndex, topic: usize, control: &Control) {
+    pub fn publish_control(&mut self, index: NodeIndex, topic: usize, control: &Control) {
         assert!(self.is_up(index), "n{index} is down");
         let items = vec![Bytes::from(control.to_bytes())];
         self.write(index, topic, Kind::CONTROL, vec![items]);
@@ -171,14 +175,14 @@ impl World {
     }
 
     /// Delivers a watermark signed by `from`, with its summary altered by `change`.
-    pub fn tell_watermark(
+    pub fn send_watermark(
         &mut self,
         from: NodeIndex,
         to: NodeIndex,
         change: impl FnOnce(&mut Summary),
     ) {
         let topic = self.topic(0);
-        let mut summary = self.nodes[from].vault.view(topic).summary();
+        let mut summary = self.nodes[from].storage.view(topic).summary();
         change(&mut summary);
         // The sequence number must exceed all that the node has used (`GOS-4`).
         let wall = self.nodes[from].clock.read(self.now).wall;
@@ -186,7 +190,7 @@ impl World {
         let sequence = (wall.as_millis() + 1) * 1_000 + self.next_command;
         let last = Lsn::new(u64::MAX);
         let body = Gossip::Watermark(Watermark { summary, last });
-        self.tell_gossip(to, &sign(&self.nodes[from].secret, topic, sequence, body));
+        self.deliver_gossip(to, &sign(&self.nodes[from].secret, topic, sequence, body));
         self.settle();
     }
 
@@ -195,9 +199,9 @@ impl World {
     }
 
     fn hostile(&mut self, author: usize, to: NodeIndex) {
-        for rumour in self.authors[author].act(&mut self.dice.liar) {
+        for packet in self.authors[author].act(&mut self.rng.liar) {
             let at = self.now + self.network.draw_delay();
-            self.schedule(at, to, NodeEvent::Gossip { from: to, rumour });
+            self.schedule(at, to, NodeEvent::Gossip { from: to, packet });
         }
     }
 
@@ -210,8 +214,8 @@ impl World {
     pub fn flood_with_orphans(&mut self, to: NodeIndex, entries: u64) {
         let mut author = Author::new(self.topic(0), Hostility::SignsBadly, 2_000);
         for _ in 0..entries {
-            let rumour = author.orphan();
-            self.tell_gossip(to, &rumour);
+            let packet = author.orphan();
+            self.deliver_gossip(to, &packet);
         }
         self.settle();
     }
@@ -222,44 +226,44 @@ impl World {
         for entry in entries {
             self.next_command += 1;
             let body = Gossip::Live(entry.to_wire());
-            self.tell_gossip(to, &sign(&secret(CARRIER), topic, self.next_command, body));
+            self.deliver_gossip(to, &sign(&secret(CARRIER), topic, self.next_command, body));
         }
         self.settle();
     }
 
-    pub fn overhear(&mut self, keeps: bool) {
-        self.overhears = keeps;
+    pub fn record_gossip(&mut self, keeps: bool) {
+        self.records_gossip = keeps;
     }
 
     /// Replays the recorded gossip. A real swarm filters duplicates for only 90 s.
-    pub fn play_again(&mut self, to: &[NodeIndex]) {
-        for rumour in self.overheard.clone() {
+    pub fn replay_gossip(&mut self, to: &[NodeIndex]) {
+        for packet in self.recorded_gossip.clone() {
             for node in to {
-                self.tell_gossip(*node, &rumour);
+                self.deliver_gossip(*node, &packet);
             }
         }
         self.settle();
     }
 
-    pub(super) fn tell_gossip(&mut self, to: NodeIndex, rumour: &Rumour) {
+    pub(super) fn deliver_gossip(&mut self, to: NodeIndex, packet: &Packet) {
         let input = Input::Gossip {
-            topic: rumour.topic,
-            bytes: rumour.bytes.clone(),
+            topic: packet.topic,
+            bytes: packet.bytes.clone(),
         };
-        self.tell(to, input);
+        self.push_input(to, input);
     }
 
     /// Restores a node's gossip and sends it a lag notice.
     pub fn lag_over(&mut self, index: NodeIndex) {
-        self.gossip_deaf[index] = false;
-        self.tell_lagged(index);
+        self.drops_gossip[index] = false;
+        self.notify_lag(index);
     }
 
     /// Sends a lag notice for each topic, without restoring gossip.
-    pub fn tell_lagged(&mut self, index: NodeIndex) {
+    pub fn notify_lag(&mut self, index: NodeIndex) {
         for topic in self.overlay.topics_of(index) {
             let synced = self.topic_state(index, topic).and_then(|it| it.synced);
-            self.tell(index, Input::GossipLagged { topic });
+            self.push_input(index, Input::GossipLagged { topic });
             self.settle();
             // A node that is synced without a session has no evidence to invalidate.
             if synced.is_some_and(|synced| synced.session.is_some()) {
@@ -269,9 +273,9 @@ impl World {
     }
 
     /// Sets whether gossip to a node is dropped.
-    pub fn deafen(&mut self, index: NodeIndex, deaf: bool) {
-        self.gossip_deaf[index] = deaf;
-        self.checks.is_troubled(self.now);
+    pub fn drop_gossip(&mut self, index: NodeIndex, deaf: bool) {
+        self.drops_gossip[index] = deaf;
+        self.checks.network_fault(self.now);
     }
 
     /// Ends all current faults and disables scheduled ones.
@@ -286,7 +290,7 @@ impl World {
                 self.network.link(from, to).clogged_until = self.now;
                 self.clog(from, to, 1);
             }
-            self.tempers[from].full_until = 0;
+            self.disks[from].full_until = 0;
         }
         self.knobs.disk_fail_pcm = 0;
         self.knobs.gossip_loss_pct = 0;

@@ -10,12 +10,12 @@ use super::End;
     clippy::large_enum_variant,
     reason = "a stream ends once, and has many messages"
 )]
-pub(super) enum Item {
+pub(super) enum Frame {
     Message(Message),
     Fin,
 }
 
-impl Item {
+impl Frame {
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Message(message) => message.name(),
@@ -39,19 +39,19 @@ impl Item {
 }
 
 #[derive(Debug)]
-pub(super) struct Line {
-    pub(super) server: usize,
+pub(super) struct Stream {
+    pub(super) provider: usize,
     pub(super) key: SessionKey,
     /// The archive's session, once granted.
     pub(super) session: Option<u64>,
-    to: [Vec<Item>; 2],
+    to: [Vec<Frame>; 2],
     gone: [bool; 2],
 }
 
-impl Line {
-    pub(super) fn new(server: usize, key: SessionKey) -> Self {
+impl Stream {
+    pub(super) fn new(provider: usize, key: SessionKey) -> Self {
         Self {
-            server,
+            provider,
             key,
             session: None,
             to: [Vec::new(), Vec::new()],
@@ -60,24 +60,24 @@ impl Line {
     }
 
     /// Messages in flight, oldest first.
-    pub(super) fn items(&self, to: End) -> &[Item] {
+    pub(super) fn items(&self, to: End) -> &[Frame] {
         &self.to[to as usize]
     }
 
     /// Drops messages to a closed end. Also drops keep-alives: time only advances while nothing
     /// arrives.
-    pub(super) fn send(&mut self, to: End, item: Item) {
-        let idle = matches!(item, Item::Message(Message::Alive(_)));
+    pub(super) fn send(&mut self, to: End, item: Frame) {
+        let idle = matches!(item, Frame::Message(Message::Alive(_)));
         if !idle && !self.gone[to as usize] {
             self.to[to as usize].push(item);
         }
     }
 
-    pub(super) fn take(&mut self, to: End, at: usize) -> Item {
+    pub(super) fn take(&mut self, to: End, at: usize) -> Frame {
         self.to[to as usize].remove(at)
     }
 
-    pub(super) fn double(&mut self, to: End, at: usize) {
+    pub(super) fn duplicate(&mut self, to: End, at: usize) {
         let copy = self.to[to as usize][at].clone();
         self.to[to as usize].push(copy);
     }
@@ -87,7 +87,7 @@ impl Line {
         if !self.is_gone(end) {
             self.gone[end as usize] = true;
             self.to[end as usize].clear();
-            self.send(end.other(), Item::Fin);
+            self.send(end.other(), Frame::Fin);
         }
     }
 
@@ -105,8 +105,8 @@ impl Line {
 impl End {
     pub(super) const fn other(self) -> Self {
         match self {
-            Self::Client => Self::Server,
-            Self::Server => Self::Client,
+            Self::Client => Self::Provider,
+            Self::Provider => Self::Client,
         }
     }
 }

@@ -2,14 +2,14 @@
 //! that one kind cannot mask another (swarm testing).
 
 use crate::{
-    dice::{Dice, Purpose},
     liar::Lie,
+    rng::{Rng, RngStream},
 };
 
 const NODES_MAX: u64 = 40;
 
 /// One run in this many is large, and costs about as much as thirty others.
-const CROWD_EVERY: u64 = 200;
+const LARGE_EVERY: u64 = 200;
 
 macro_rules! knobs {
     ($($(#[$doc:meta])* $name:ident: $calm:literal,)*) => {
@@ -149,71 +149,71 @@ knobs! {
 
 impl Knobs {
     pub fn draw(seed: u64) -> Self {
-        let mut dice = Dice::new(seed, Purpose::Swarm);
+        let mut rng = Rng::new(seed, RngStream::Knobs);
         let mut knobs = Self::calm();
-        draw_shape(&mut knobs, &mut dice);
-        draw_network(&mut knobs, &mut dice);
-        draw_faults(&mut knobs, &mut dice);
-        draw_hostile(&mut knobs, &mut dice);
-        draw_crowd(&mut knobs, &mut dice);
-        draw_losses(&mut knobs, &mut dice);
+        draw_shape(&mut knobs, &mut rng);
+        draw_network(&mut knobs, &mut rng);
+        draw_faults(&mut knobs, &mut rng);
+        draw_hostile(&mut knobs, &mut rng);
+        draw_large(&mut knobs, &mut rng);
+        draw_losses(&mut knobs, &mut rng);
         knobs
     }
 }
 
-fn draw_shape(knobs: &mut Knobs, dice: &mut Dice) {
-    knobs.nodes = *dice.pick(&[2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7, 12]);
-    knobs.topics = if dice.chance(20) { 2 } else { 1 };
-    knobs.archives = dice.range(0, 2).min(knobs.nodes);
-    if knobs.nodes > 2 && dice.chance(35) {
-        knobs.replays = dice.range(1, (knobs.nodes - 1).min(2));
-        knobs.ring = dice.range(5, 40);
+fn draw_shape(knobs: &mut Knobs, rng: &mut Rng) {
+    knobs.nodes = *rng.pick(&[2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 5, 6, 7, 12]);
+    knobs.topics = if rng.chance(20) { 2 } else { 1 };
+    knobs.archives = rng.range(0, 2).min(knobs.nodes);
+    if knobs.nodes > 2 && rng.chance(35) {
+        knobs.replays = rng.range(1, (knobs.nodes - 1).min(2));
+        knobs.ring = rng.range(5, 40);
     }
-    knobs.late = if dice.chance(60) {
-        dice.range(1, knobs.nodes - 1)
+    knobs.late = if rng.chance(60) {
+        rng.range(1, knobs.nodes - 1)
     } else {
         0
     };
-    knobs.writes = dice.range(1, 16);
-    knobs.burst = *dice.pick(&[1, 1, 2, 5, 12]);
-    knobs.backlog = *dice.pick(&[0, 0, 0, 10, 50, 120]);
-    knobs.rule = u64::from(dice.chance(25));
+    knobs.writes = rng.range(1, 16);
+    knobs.burst = *rng.pick(&[1, 1, 2, 5, 12]);
+    knobs.backlog = *rng.pick(&[0, 0, 0, 10, 50, 120]);
+    knobs.rule = u64::from(rng.chance(25));
     // Rings can disagree permanently on a hostile author's tips, which would block a majority.
-    if knobs.replays == 0 && dice.chance(8) {
+    if knobs.replays == 0 && rng.chance(8) {
         knobs.rule = 2;
     }
     // Never both: the relay oracle does not model revoked entries.
-    if dice.chance(15) {
+    if rng.chance(15) {
         knobs.granted = 1;
-        knobs.outsiders = u64::from(dice.chance(60));
+        knobs.outsiders = u64::from(rng.chance(60));
     } else {
-        knobs.relays = u64::from(dice.chance(20));
+        knobs.relays = u64::from(rng.chance(20));
     }
-    knobs.mutual = u64::from(dice.chance(40));
-    knobs.fault_s = dice.range(5, 40);
+    knobs.mutual = u64::from(rng.chance(40));
+    knobs.fault_s = rng.range(5, 40);
 }
 
-fn draw_network(knobs: &mut Knobs, dice: &mut Dice) {
-    knobs.delay_ms = *dice.pick(&[0, 1, 5, 20, 60, 150]);
-    knobs.jitter_ms = *dice.pick(&[0, 0, 2, 20, 80]);
-    knobs.bandwidth_kib = *dice.pick(&[0, 0, 0, 12, 64, 512]);
-    knobs.window_kib = *dice.pick(&[1, 16, 256, 1024]);
-    knobs.split_pct = *dice.pick(&[0, 0, 20, 100]);
-    knobs.gossip_loss_pct = *dice.pick(&[0, 0, 0, 5, 30, 100]);
-    knobs.gossip_double_pct = *dice.pick(&[0, 0, 10]);
-    knobs.gossip_jitter_ms = *dice.pick(&[0, 0, 20, 300]);
-    knobs.disk_ms = *dice.pick(&[0, 1, 1, 5, 30, 120]);
-    knobs.report_ms = *dice.pick(&[0, 0, 1, 20]);
-    knobs.work_ms = *dice.pick(&[0, 0, 0, 50, 400]);
-    knobs.idle_s = *dice.pick(&[5, 10, 15]);
-    knobs.drift_ppm = *dice.pick(&[0, 0, 100, 5_000]);
-    knobs.wall_skew_s = *dice.pick(&[0, 0, 2, 600, 100_000]);
+fn draw_network(knobs: &mut Knobs, rng: &mut Rng) {
+    knobs.delay_ms = *rng.pick(&[0, 1, 5, 20, 60, 150]);
+    knobs.jitter_ms = *rng.pick(&[0, 0, 2, 20, 80]);
+    knobs.bandwidth_kib = *rng.pick(&[0, 0, 0, 12, 64, 512]);
+    knobs.window_kib = *rng.pick(&[1, 16, 256, 1024]);
+    knobs.split_pct = *rng.pick(&[0, 0, 20, 100]);
+    knobs.gossip_loss_pct = *rng.pick(&[0, 0, 0, 5, 30, 100]);
+    knobs.gossip_double_pct = *rng.pick(&[0, 0, 10]);
+    knobs.gossip_jitter_ms = *rng.pick(&[0, 0, 20, 300]);
+    knobs.disk_ms = *rng.pick(&[0, 1, 1, 5, 30, 120]);
+    knobs.report_ms = *rng.pick(&[0, 0, 1, 20]);
+    knobs.work_ms = *rng.pick(&[0, 0, 0, 50, 400]);
+    knobs.idle_s = *rng.pick(&[5, 10, 15]);
+    knobs.drift_ppm = *rng.pick(&[0, 0, 100, 5_000]);
+    knobs.wall_skew_s = *rng.pick(&[0, 0, 2, 600, 100_000]);
 }
 
-fn draw_faults(knobs: &mut Knobs, dice: &mut Dice) {
+fn draw_faults(knobs: &mut Knobs, rng: &mut Rng) {
     let mut some = |percent, most| {
-        if dice.chance(percent) {
-            dice.range(1, most)
+        if rng.chance(percent) {
+            rng.range(1, most)
         } else {
             0
         }
@@ -236,12 +236,12 @@ fn draw_faults(knobs: &mut Knobs, dice: &mut Dice) {
     knobs.wall_jumps = some(25, 4);
 }
 
-fn draw_hostile(knobs: &mut Knobs, dice: &mut Dice) {
-    if dice.chance(45) {
-        knobs.liars = dice.range(1, (knobs.nodes / 3).max(2));
-        knobs.lie = dice.below(Lie::random_pool().count() as u64);
+fn draw_hostile(knobs: &mut Knobs, rng: &mut Rng) {
+    if rng.chance(45) {
+        knobs.liars = rng.range(1, (knobs.nodes / 3).max(2));
+        knobs.lie = rng.below(Lie::random_pool().count() as u64);
     }
-    let mut some = |percent| u64::from(dice.chance(percent));
+    let mut some = |percent| u64::from(rng.chance(percent));
     knobs.forkers = some(15);
     knobs.bad_signers = some(12);
     knobs.inventors = some(12);
@@ -249,34 +249,34 @@ fn draw_hostile(knobs: &mut Knobs, dice: &mut Dice) {
 }
 
 /// Archives that never synced, go offline, lose their disk or restore a backup.
-fn draw_losses(knobs: &mut Knobs, dice: &mut Dice) {
-    if !dice.chance(30) {
+fn draw_losses(knobs: &mut Knobs, rng: &mut Rng) {
+    if !rng.chance(30) {
         return;
     }
-    knobs.archives = dice.range(2, 3).min(knobs.nodes);
+    knobs.archives = rng.range(2, 3).min(knobs.nodes);
     knobs.replays = knobs.replays.min(knobs.nodes - knobs.archives);
-    knobs.absent = dice.range(1, knobs.archives);
-    knobs.restores = u64::from(dice.chance(25));
-    if dice.chance(25) {
+    knobs.absent = rng.range(1, knobs.archives);
+    knobs.restores = u64::from(rng.chance(25));
+    if rng.chance(25) {
         knobs.crashes = knobs.crashes.max(1);
         knobs.wipes = 1;
     }
 }
 
-fn draw_crowd(knobs: &mut Knobs, dice: &mut Dice) {
-    if dice.below(CROWD_EVERY) > 0 {
+fn draw_large(knobs: &mut Knobs, rng: &mut Rng) {
+    if rng.below(LARGE_EVERY) > 0 {
         return;
     }
-    knobs.nodes = dice.range(13, NODES_MAX);
-    knobs.archives = dice.range(1, 4);
-    knobs.liars = dice.range(0, knobs.archives.div_ceil(2));
+    knobs.nodes = rng.range(13, NODES_MAX);
+    knobs.archives = rng.range(1, 4);
+    knobs.liars = rng.range(0, knobs.archives.div_ceil(2));
     knobs.late = knobs.late.min(knobs.nodes / 3);
     // With mutual trust, all-to-all sessions would dominate the run.
     knobs.mutual = 0;
-    knobs.crashes = knobs.crashes.min(1) * dice.range(2, 10);
-    knobs.churns = knobs.churns.min(1) * dice.range(2, 8);
-    knobs.breaks = knobs.breaks.min(1) * dice.range(4, 30);
-    knobs.clogs = knobs.clogs.min(1) * dice.range(4, 20);
+    knobs.crashes = knobs.crashes.min(1) * rng.range(2, 10);
+    knobs.churns = knobs.churns.min(1) * rng.range(2, 8);
+    knobs.breaks = knobs.breaks.min(1) * rng.range(4, 30);
+    knobs.clogs = knobs.clogs.min(1) * rng.range(4, 20);
 }
 
 #[cfg(test)]

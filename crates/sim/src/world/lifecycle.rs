@@ -13,7 +13,7 @@ use osier_store::{Batch, ControlRow, Retention, TopicRecord};
 use super::{Event, World};
 use crate::{
     clock::MS,
-    disk::{Disk, Vault, tip},
+    disk::{Storage, WriteQueue, tip},
     driver::Driver,
     event::{NodeIndex, Timer},
     node::{NodeSpec, Running},
@@ -24,28 +24,28 @@ impl World {
     pub fn start(&mut self, index: NodeIndex) {
         assert!(!self.is_up(index), "n{index} is running");
         let node = &mut self.nodes[index];
-        node.life += 1;
+        node.epoch += 1;
         node.clock = node.clock.rebooted(self.now);
-        let seed = self.dice.node.bytes();
+        let seed = self.rng.node.bytes();
         node.up = Some(Running {
             driver: Driver::new(&node.secret, seed, node.clock.read(self.now)),
-            disk: Disk::default(),
+            disk: WriteQueue::default(),
             sessions: BTreeMap::new(),
             timer: Timer::default(),
         });
-        trace!(self, index, "starts, epoch {}", node.life);
-        let (vault, topics) = (&self.nodes[index].vault, self.topics_of(index));
-        self.checks.started(self.now, index, vault, &topics);
+        trace!(self, index, "starts, epoch {}", node.epoch);
+        let (storage, topics) = (&self.nodes[index].storage, self.topics_of(index));
+        self.checks.started(self.now, index, storage, &topics);
         self.check_index(index);
         for topic in topics {
             let setup = self.setup(index, topic);
             self.checks.opened(self.now, index, topic, setup.point.last);
-            self.tell(index, Input::Open(Box::new(setup)));
+            self.push_input(index, Input::Open(Box::new(setup)));
         }
         // Peers soon notice that their connections from before the restart are dead.
         for connection in self.network.connections_of(index) {
-            let at = self.now + self.dice.fault.range(1, 2_000) * MS;
-            self.queue.put(at, Event::IdleOut { connection });
+            let at = self.now + self.rng.fault.range(1, 2_000) * MS;
+            self.queue.push(at, Event::IdleTimeout { connection });
         }
         self.settle();
     }
@@ -55,11 +55,11 @@ impl World {
         let mut tickets = self.topics.iter();
         let ticket = tickets.find(|it| it.topic() == id).expect("added").clone();
         let node = &self.nodes[index];
-        let (spec, vault) = (&node.spec, &node.vault);
+        let (spec, storage) = (&node.spec, &node.storage);
         let is_made_here = index == 0 && !self.checks.has_lost_disk(index);
-        keep_record(vault, &ticket, spec, is_made_here);
-        let view = vault.view(id);
-        let cut_off = vault
+        keep_record(storage, &ticket, spec, is_made_here);
+        let view = storage.view(id);
+        let cut_off = storage
             .store
             .cut_off_tip(id, node.id)
             .expect("memory can be read");
@@ -67,10 +67,10 @@ impl World {
             let id = self.nodes[*peer].id;
             (id, Some((*rank, *role)))
         });
-        let edited = vault.trust.iter().filter(|((of, _), _)| *of == id);
+        let edited = storage.trust.iter().filter(|((of, _), _)| *of == id);
         let trust = own_trust.chain(edited.map(|((_, peer), entry)| (*peer, *entry)));
-        let tokens = vault.store.tokens(id).expect("memory can be read");
-        let words = vault.store.control(id).expect("memory can be read");
+        let tokens = storage.store.tokens(id).expect("memory can be read");
+        let words = storage.store.control(id).expect("memory can be read");
         let words = words.iter().map(ControlRow::said);
         let mut words = AccessList::read(words);
         if spec.outsider {
@@ -91,8 +91,8 @@ impl World {
             holes: view.hole_count(),
             newest: self.checks.newest(index, id),
             own_tip: tip(&*view, node.id).max(cut_off),
-            notes: vault.store.notes(id).expect("memory can be read"),
-            forks: vault.store.forks(id).expect("memory can be read"),
+            notes: storage.store.notes(id).expect("memory can be read"),
+            forks: storage.store.forks(id).expect("memory can be read"),
         }
     }
 
@@ -102,15 +102,15 @@ impl World {
         let up = self.nodes[index].up.take();
         // Half of the crashes interrupt a write.
         let mut torn = up.map(|mut up| up.disk.finish()).unwrap_or_default();
-        if self.dice.disk.chance(50) {
+        if self.rng.disk.chance(50) {
             torn.clear();
         }
-        let (writes, seed) = (self.dice.disk.below(12), self.dice.disk.bits());
-        self.nodes[index].vault.crash(&torn, writes, seed);
+        let (writes, seed) = (self.rng.disk.below(12), self.rng.disk.bits());
+        self.nodes[index].storage.crash(&torn, writes, seed);
         self.checks.stopped(self.now, index);
         let later = self.now + self.network.idle;
         for connection in self.network.connections_of(index) {
-            self.queue.put(later, Event::IdleOut { connection });
+            self.queue.push(later, Event::IdleTimeout { connection });
         }
         for topic in self.overlay.topics_of(index) {
             self.leave_swarm(index, topic, self.network.idle);
@@ -120,11 +120,11 @@ impl World {
     /// Stops gracefully: flushes writes, then closes sessions and connections.
     pub fn stop(&mut self, index: NodeIndex) {
         trace!(self, index, "stops");
-        self.tell(index, Input::Stop);
+        self.push_input(index, Input::Stop);
         self.settle();
         self.flush(index);
         for topic in self.topics_of(index) {
-            self.tell(index, Input::Close { topic });
+            self.push_input(index, Input::Close { topic });
         }
         self.settle();
         for connection in self.network.connections_of(index) {
@@ -139,9 +139,9 @@ impl World {
     pub fn wipe(&mut self, index: NodeIndex) {
         assert!(!self.is_up(index), "n{index} is running");
         trace!(self, index, "loses its disk");
-        let is_relay = self.events_published.is_some();
-        let id = StoreId::from_bytes(self.dice.node.bytes());
-        self.nodes[index].vault = Vault::new(id, is_relay);
+        let is_relay = self.nostr.is_some();
+        let id = StoreId::from_bytes(self.rng.node.bytes());
+        self.nodes[index].storage = Storage::new(id, is_relay);
         self.checks.wiped(index);
     }
 
@@ -152,12 +152,12 @@ impl World {
         batch.extend(entries);
         let record = CompletenessRecord::new(true, Timestamp::from_millis(0));
         batch.keep_note(self.topic(0), Note::Completeness(record));
-        self.nodes[index].vault.put(&batch);
+        self.nodes[index].storage.put(&batch);
     }
 
     pub(super) fn restore(&mut self, index: NodeIndex) {
-        let id = StoreId::from_bytes(self.dice.node.bytes());
-        if self.nodes[index].vault.restore(id) {
+        let id = StoreId::from_bytes(self.rng.node.bytes());
+        if self.nodes[index].storage.restore(id) {
             trace!(self, index, "is restored from a backup");
             self.checks.wiped(index);
         }
@@ -180,9 +180,9 @@ impl World {
 }
 
 /// Creates the store's record of a topic on the first start.
-fn keep_record(vault: &Vault, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
+fn keep_record(storage: &Storage, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
     let topic = ticket.topic();
-    let known = vault.store.topic(topic).expect("memory can be read");
+    let known = storage.store.topic(topic).expect("memory can be read");
     if known.is_some() {
         return;
     }
@@ -204,9 +204,9 @@ fn keep_record(vault: &Vault, ticket: &Ticket, spec: &NodeSpec, is_made_here: bo
     };
     let kept = if is_made_here {
         let start = Timestamp::from_millis(0);
-        vault.store.create_topic(topic, &record, start)
+        storage.store.create_topic(topic, &record, start)
     } else {
-        vault.store.set_topic(topic, &record)
+        storage.store.set_topic(topic, &record)
     };
     kept.expect("memory can be written");
 }

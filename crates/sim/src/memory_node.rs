@@ -25,7 +25,7 @@ use crate::{
 pub(crate) const BINDING: [u8; 32] = [5; 32];
 
 #[derive(Debug, Clone)]
-pub(crate) struct LeanSpec {
+pub(crate) struct MemoryNodeSpec {
     pub(crate) secret: NodeSecret,
     pub(crate) ticket: Ticket,
     pub(crate) role: Role,
@@ -35,7 +35,7 @@ pub(crate) struct LeanSpec {
 
 /// What the node needs its host to do.
 #[derive(Debug)]
-pub(crate) enum Act {
+pub(crate) enum HostAction {
     /// An engine output other than a session command or grant.
     Output(Output),
     /// The request's stream now belongs to this session.
@@ -50,26 +50,26 @@ pub enum Canary {
     /// Failed writes are reported as durable.
     ForgetfulDisk,
     /// The engine's deadlines are ignored.
-    Deaf,
+    NoTicks,
     /// The engine never learns that a client session ended.
     LostEnd,
 }
 
 #[derive(Debug)]
-pub(crate) struct Lean {
+pub(crate) struct MemoryNode {
     pub(crate) driver: Driver,
-    pub(crate) spec: LeanSpec,
+    pub(crate) spec: MemoryNodeSpec,
     pub(crate) canary: Option<Canary>,
     source: Arc<MemorySource>,
     tokens: BTreeMap<NodeId, Token>,
     notes: TopicNotes,
     inputs: VecDeque<Input>,
-    acts: VecDeque<Act>,
+    actions: VecDeque<HostAction>,
 }
 
-impl Lean {
+impl MemoryNode {
     /// The node is idle until [`Self::start`].
-    pub(crate) fn new(spec: LeanSpec, source: Arc<MemorySource>) -> Self {
+    pub(crate) fn new(spec: MemoryNodeSpec, source: Arc<MemorySource>) -> Self {
         Self {
             driver: Driver::new(&spec.secret, [0; 32], Clock::default().read(0)),
             spec,
@@ -78,7 +78,7 @@ impl Lean {
             tokens: BTreeMap::new(),
             notes: TopicNotes::default(),
             inputs: VecDeque::new(),
-            acts: VecDeque::new(),
+            actions: VecDeque::new(),
         }
     }
 
@@ -87,7 +87,7 @@ impl Lean {
         self.driver = Driver::new(&self.spec.secret, seed, Clock::default().read(now));
         let view = self.source.snapshot(self.spec.ticket.topic());
         let log = read_log(&view, Lsn::START);
-        self.tell(Input::Open(Box::new(TopicSetup {
+        self.push_input(Input::Open(Box::new(TopicSetup {
             ticket: self.spec.ticket.clone(),
             role: self.spec.role,
             rule: self.spec.rule,
@@ -105,11 +105,11 @@ impl Lean {
     }
 
     /// Queues an input for the next [`Self::poll`].
-    pub(crate) fn tell(&mut self, input: Input) {
+    pub(crate) fn push_input(&mut self, input: Input) {
         self.inputs.push_back(input);
     }
 
-    pub(crate) fn hear(&mut self, key: SessionKey, input: SessionInput, now: Time) {
+    pub(crate) fn handle_session(&mut self, key: SessionKey, input: SessionInput, now: Time) {
         self.driver
             .handle_session(key, input, Instant::from_nanos(now));
     }
@@ -131,7 +131,7 @@ impl Lean {
             Err(DiskError("the disk is full".to_owned()))
         };
         let batch = commit.batch;
-        self.tell(Input::Durable { batch, result });
+        self.push_input(Input::Durable { batch, result });
     }
 
     pub(crate) fn deadline(&self) -> Option<Time> {
@@ -142,8 +142,8 @@ impl Lean {
         let due: Vec<_> = self.timers().filter(|(at, _)| *at <= now).collect();
         for (_, session) in due {
             match session {
-                Some(key) => self.hear(key, SessionInput::Tick, now),
-                None => self.tell(Input::Tick),
+                Some(key) => self.handle_session(key, SessionInput::Tick, now),
+                None => self.push_input(Input::Tick),
             }
             self.settle(now);
         }
@@ -157,13 +157,13 @@ impl Lean {
         sessions
             .iter()
             .map(|(key, session)| (session.machine().deadline(), Some(*key)))
-            .chain((self.canary != Some(Canary::Deaf)).then(|| (engine.deadline(), None)))
+            .chain((self.canary != Some(Canary::NoTicks)).then(|| (engine.deadline(), None)))
             .filter_map(|(at, key)| Some((at?.as_nanos(), key)))
     }
 
-    pub(crate) fn poll(&mut self, now: Time) -> Option<Act> {
+    pub(crate) fn poll(&mut self, now: Time) -> Option<HostAction> {
         self.settle(now);
-        self.acts.pop_front()
+        self.actions.pop_front()
     }
 
     /// Runs the engine and sessions until they all wait for the host.
@@ -172,14 +172,14 @@ impl Lean {
         loop {
             match self.driver.poll(now.at) {
                 Some(Effect::Output(Output::GrantSession(grant))) => {
-                    let accepted = Act::Accepted(grant.ask, grant.key);
+                    let accepted = HostAction::Accepted(grant.ask, grant.key);
                     if self.driver.accept(grant, self.source.clone(), now.at) {
-                        self.acts.push_back(accepted);
+                        self.actions.push_back(accepted);
                     }
                 }
-                Some(Effect::Output(output)) => self.acts.push_back(Act::Output(output)),
+                Some(Effect::Output(output)) => self.actions.push_back(HostAction::Output(output)),
                 Some(Effect::Runnable(key)) => self.drive(key, now.at),
-                Some(Effect::Report(key, event)) => self.tell(Input::Session { key, event }),
+                Some(Effect::Report(key, event)) => self.push_input(Input::Session { key, event }),
                 None => match self.inputs.pop_front() {
                     Some(input) => self.driver.handle(input, now),
                     None => return,
@@ -194,7 +194,9 @@ impl Lean {
         };
         while let Some(action) = session.step(Capacity::UNLIMITED, now) {
             match action {
-                SessionAction::Send(message) => self.acts.push_back(Act::Send(key, message)),
+                SessionAction::Send(message) => {
+                    self.actions.push_back(HostAction::Send(key, message))
+                }
                 SessionAction::Report(SessionEvent::ClientEnded(_))
                     if self.canary == Some(Canary::LostEnd) => {}
                 SessionAction::Report(event) => {
@@ -204,7 +206,7 @@ impl Lean {
         }
         if session.machine().is_over() {
             self.driver.sessions.remove(&key);
-            self.acts.push_back(Act::Close(key));
+            self.actions.push_back(HostAction::Close(key));
         }
     }
 }

@@ -4,7 +4,7 @@ use osier_core::Role;
 use osier_engine::SyncEvent;
 use osier_sim::{Lie, NodeSpec, SEC};
 
-use crate::support::{coverages, has_told, no_violation, reaches, world};
+use crate::support::{coverages, has_emitted, no_violation, reaches, world};
 
 /// A ring vouches while the only archive keeps failing. Retries must not emit `Behind`.
 #[test]
@@ -29,7 +29,7 @@ fn a_provider_that_fails_again_takes_nothing_back() {
     no_violation(&world);
     assert!(!coverages(&world, 3).is_empty(), "the ring's word is told");
     let degraded = |e: &SyncEvent| matches!(e, SyncEvent::HistorySyncDegraded { .. });
-    assert!(has_told(&world, 3, degraded), "the archive fails");
+    assert!(has_emitted(&world, 3, degraded), "the archive fails");
     let behind = |e: &SyncEvent| matches!(e, SyncEvent::Behind { .. });
-    assert!(!has_told(&world, 3, behind), "{:?}", world.told(3, 0));
+    assert!(!has_emitted(&world, 3, behind), "{:?}", world.events(3, 0));
 }

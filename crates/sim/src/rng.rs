@@ -2,28 +2,28 @@
 //! others as little as possible.
 
 use rand_chacha::ChaCha8Rng;
-use rand_core::{Rng, SeedableRng};
+use rand_core::{Rng as _, SeedableRng};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Swarm,
+pub(crate) enum RngStream {
+    Knobs,
     Node,
     Network,
     Fault,
     Workload,
     Liar,
     Disk,
-    Events,
+    NostrWorkload,
     Granting,
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Dice(ChaCha8Rng);
+pub(crate) struct Rng(ChaCha8Rng);
 
-impl Dice {
-    pub(crate) fn new(seed: u64, purpose: Purpose) -> Self {
+impl Rng {
+    pub(crate) fn new(seed: u64, stream: RngStream) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(purpose as u64);
+        rng.set_stream(stream as u64);
         Self(rng)
     }
 

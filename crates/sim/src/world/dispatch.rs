@@ -10,7 +10,7 @@ use crate::{
     clock::MS,
     driver::Effect,
     event::NodeIndex,
-    gossip::{GOODBYE, name_of, rumour},
+    gossip::{LEAVE_DELAY, packet, packet_id},
     network::{CLIENT, PROVIDER, pair},
 };
 
@@ -29,9 +29,9 @@ impl World {
         let (clock, now) = (self.nodes[index].clock, self.instant(index));
         while let Some(effect) = self.nodes[index].running().driver.poll(now) {
             match effect {
-                Effect::Output(output) => self.carry_out(index, output),
+                Effect::Output(output) => self.execute(index, output),
                 Effect::Runnable(key) => self.work.push_back(Work::Drive(index, key)),
-                Effect::Report(key, event) => self.tell(index, Input::Session { key, event }),
+                Effect::Report(key, event) => self.push_input(index, Input::Session { key, event }),
             }
         }
         let up = self.nodes[index].running();
@@ -43,11 +43,11 @@ impl World {
 
     pub(super) fn wake(&mut self, index: NodeIndex) {
         if self.nodes[index].running().timer.fire(self.now) {
-            self.tell(index, Input::Tick);
+            self.push_input(index, Input::Tick);
         }
     }
 
-    fn carry_out(&mut self, index: NodeIndex, output: Output) {
+    fn execute(&mut self, index: NodeIndex, output: Output) {
         match output {
             Output::Commit(commit) => self.commit(index, commit),
             Output::OpenSession(open) => self.open_session(index, Box::new(open)),
@@ -64,11 +64,11 @@ impl World {
                 topic, bootstrap, ..
             } => self.join_swarm(index, topic, bootstrap),
             Output::JoinPeers { topic, peers } => self.join_swarm(index, topic, peers),
-            Output::LeaveGossip { topic } => self.leave_swarm(index, topic, GOODBYE),
-            Output::Broadcast { topic, bytes } => self.spread(index, &rumour(topic, bytes)),
+            Output::LeaveGossip { topic } => self.leave_swarm(index, topic, LEAVE_DELAY),
+            Output::Broadcast { topic, bytes } => self.broadcast(index, &packet(topic, bytes)),
             Output::Ephemeral { item, .. } => {
                 trace!(self, index, "-> hears {item:?}");
-                self.passed.push((index, item));
+                self.ephemerals.push((index, item));
             }
             Output::Emit { topic, upto, event } => {
                 trace!(self, index, "-> {event:?} upto {}", upto.get());
@@ -107,7 +107,9 @@ impl fmt::Display for Brief<'_> {
                 let (topic, set) = (setup.ticket.topic(), setup.summary.set);
                 write!(f, "open {topic:?} as {} with {set:?}", setup.role)
             }
-            Input::Gossip { topic, bytes } => write!(f, "gossip {topic:?} {:016x}", name_of(bytes)),
+            Input::Gossip { topic, bytes } => {
+                write!(f, "gossip {topic:?} {:016x}", packet_id(bytes))
+            }
             Input::SessionAsked {
                 ask, peer, hello, ..
             } => {
