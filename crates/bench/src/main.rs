@@ -14,8 +14,8 @@
 )]
 
 mod args;
+mod baseline;
 mod dataset;
-mod limits;
 mod pair;
 mod process;
 mod relay;
@@ -32,7 +32,7 @@ fn main() -> Result<()> {
     if let Some(child) = &args.child {
         return match child.strip_prefix(relay::CHILD) {
             Some(folder) => relay::child(folder),
-            None => row::p1::child(child),
+            None => row::cold_join::child(child),
         };
     }
     let mut report = Report::default();

@@ -17,7 +17,7 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungsten
 
 use crate::{
     process::{self, Server},
-    report::Must,
+    report::Threshold,
 };
 
 /// Prefix of the `--child` argument that starts a relay.
@@ -27,7 +27,7 @@ const BUILDER: &str = "builder-relay";
 
 pub(crate) const AUTHORS: u8 = 200;
 
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(crate) struct Target {
@@ -97,8 +97,8 @@ impl Target {
     }
 
     /// Thresholds apply only to Osier.
-    pub(crate) fn must(&self, must: Must) -> Option<Must> {
-        self.is_ours.then_some(must)
+    pub(crate) fn threshold(&self, threshold: Threshold) -> Option<Threshold> {
+        self.is_ours.then_some(threshold)
     }
 
     /// `None` for a relay that was started externally.
@@ -128,7 +128,7 @@ impl Target {
 pub(crate) struct Client(pub(crate) WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl Client {
-    pub(crate) async fn say(&mut self, text: String) -> Result<()> {
+    pub(crate) async fn send(&mut self, text: String) -> Result<()> {
         Ok(self.0.send(Message::text(text)).await?)
     }
 
@@ -144,7 +144,7 @@ impl Client {
                 }
             }
         };
-        let text = tokio::time::timeout(PATIENCE, text).await;
+        let text = tokio::time::timeout(TIMEOUT, text).await;
         text.context("the relay has said nothing for a minute")?
     }
 

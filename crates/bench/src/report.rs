@@ -6,30 +6,30 @@ use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Must {
+pub(crate) enum Threshold {
     AtLeast(f64),
     AtMost(f64),
 }
 
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct Measurement {
     row: String,
     size: u64,
     what: String,
     value: f64,
     unit: &'static str,
-    must: Option<Must>,
+    threshold: Option<Threshold>,
 }
 
-impl Line {
-    pub(crate) fn require(&mut self, must: impl Into<Option<Must>>) {
-        self.must = must.into();
+impl Measurement {
+    pub(crate) fn require(&mut self, threshold: impl Into<Option<Threshold>>) {
+        self.threshold = threshold.into();
     }
 
     fn is_missed(&self) -> bool {
-        !self.must.is_none_or(|must| match must {
-            Must::AtLeast(bound) => self.value >= bound,
-            Must::AtMost(bound) => self.value <= bound,
+        !self.threshold.is_none_or(|threshold| match threshold {
+            Threshold::AtLeast(bound) => self.value >= bound,
+            Threshold::AtMost(bound) => self.value <= bound,
         })
     }
 }
@@ -43,7 +43,7 @@ struct Saved {
 pub(crate) struct Report {
     /// The row that new measurements belong to.
     pub(crate) row: String,
-    lines: Vec<Line>,
+    lines: Vec<Measurement>,
 }
 
 impl Report {
@@ -54,16 +54,16 @@ impl Report {
         what: impl Into<String>,
         value: f64,
         unit: &'static str,
-    ) -> &mut Line {
+    ) -> &mut Measurement {
         let (row, what) = (self.row.clone(), what.into());
         eprintln!("{row} {size}: {what} {} {unit}", number(value));
-        self.lines.push(Line {
+        self.lines.push(Measurement {
             row,
             size,
             what,
             value,
             unit,
-            must: None,
+            threshold: None,
         });
         self.lines.last_mut().expect("just pushed")
     }
@@ -75,9 +75,9 @@ impl Report {
         );
         for line in &self.lines {
             let mark = if line.is_missed() { "  MISSED" } else { "" };
-            let must = match line.must {
-                Some(Must::AtLeast(bound)) => format!(">= {}", number(bound)),
-                Some(Must::AtMost(bound)) => format!("<= {}", number(bound)),
+            let threshold = match line.threshold {
+                Some(Threshold::AtLeast(bound)) => format!(">= {}", number(bound)),
+                Some(Threshold::AtMost(bound)) => format!("<= {}", number(bound)),
                 None => String::new(),
             };
             println!(
@@ -87,7 +87,7 @@ impl Report {
                 line.what,
                 number(line.value),
                 line.unit,
-                must,
+                threshold,
             );
         }
         self.print_growth();
@@ -123,7 +123,7 @@ impl Report {
     }
 
     fn by_name(&self) -> BTreeMap<String, f64> {
-        let name = |line: &Line| format!("{} {} {}", line.row, line.size, line.what);
+        let name = |line: &Measurement| format!("{} {} {}", line.row, line.size, line.what);
         self.lines
             .iter()
             .map(|line| (name(line), line.value))

@@ -1,13 +1,13 @@
 //! The benchmark rows.
 
-pub(crate) mod p1;
-mod p2;
-mod p3;
-mod p4;
-mod p5;
-mod p7;
+pub(crate) mod cold_join;
+mod cold_open;
+mod order_index;
 mod relay;
-mod s1;
+mod resume;
+mod small_difference;
+mod swarm;
+mod synced_latency;
 
 use std::path::Path;
 
@@ -24,11 +24,11 @@ use crate::{
 impl Row {
     pub(crate) fn run(self, args: &Args, report: &mut Report) -> Result<()> {
         match self {
-            Self::P1 => p1::run(&args.sizes(&[20_000, 200_000, 1_000_000]), report),
-            Self::P2 => p2::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::P3 => p3::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::P4 => p4::run(report),
-            Self::P5 => p5::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::P1 => cold_join::run(&args.sizes(&[20_000, 200_000, 1_000_000]), report),
+            Self::P2 => small_difference::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::P3 => resume::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::P4 => synced_latency::run(report),
+            Self::P5 => order_index::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::B1 => relay::ingest(&args.sizes(&[20_000]), &args.peers()?, report),
             Self::B2 => relay::request(&args.sizes(&[20_000, 100_000]), &args.peers()?, report),
             Self::B3 => relay::fan_out(&args.sizes(&[100, 1_000, 10_000]), &args.peers()?, report),
@@ -36,8 +36,8 @@ impl Row {
             Self::B5 => relay::count(&args.sizes(&[20_000, 100_000]), &args.peers()?, report),
             Self::B6 => relay::compare(&args.sizes(&[100_000, 1_000_000]), &args.peers()?, report),
             Self::B7 => relay::churn(&args.sizes(&[100, 1_000]), &args.peers()?, report),
-            Self::S1 => s1::run(&args.sizes(&[1_000]), report),
-            Self::P7 => p7::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
+            Self::S1 => swarm::run(&args.sizes(&[1_000]), report),
+            Self::P7 => cold_open::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! B1 to B7: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
 //! depends on the machine's load.
 
-mod compare;
-mod listen;
+mod fan_out;
 mod live;
+mod negentropy;
 
 use std::{
     sync::Arc,
@@ -17,13 +17,13 @@ use tokio::{runtime::Runtime, sync::Semaphore, task::JoinSet};
 use tokio_tungstenite::tungstenite::Message;
 
 pub(super) use self::{
-    compare::compare,
-    listen::{churn, fan_out, idle},
+    fan_out::{churn, fan_out, idle},
+    negentropy::compare,
 };
 use super::median;
 use crate::{
     relay::{AUTHORS, Client, Peers, Target, notes},
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 /// Unacknowledged events per connection.
@@ -32,9 +32,9 @@ const PAGE: u64 = 500;
 
 /// One measurement per relay, Osier first.
 #[derive(Debug, Default)]
-struct Race(Vec<(String, f64)>);
+struct Comparison(Vec<(String, f64)>);
 
-impl Race {
+impl Comparison {
     fn add(&mut self, target: &Target, value: f64) {
         self.0.push((target.name.clone(), value));
     }
@@ -64,7 +64,7 @@ impl Race {
 pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         for connections in [1, 10] {
-            let mut race = Race::default();
+            let mut comparison = Comparison::default();
             for target in Target::all(peers)? {
                 let frames = frames(&notes(size));
                 let before = target.cpu();
@@ -74,15 +74,15 @@ pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resul
                 let name = &target.name;
                 let what = format!("{name}: events taken, {connections} connections");
                 report.add(size, what, rate, "events/s");
-                race.add(&target, rate);
+                comparison.add(&target, rate);
                 if let Some(us) = spent(before, target.cpu(), size) {
                     let what = format!("{name}: CPU an event, {connections} connections");
-                    let must = target.must(Must::AtMost(50.0));
-                    report.add(size, what, us, "us").require(must);
+                    let threshold = target.threshold(Threshold::AtMost(50.0));
+                    report.add(size, what, us, "us").require(threshold);
                 }
             }
             let what = format!("events taken, {connections} connections");
-            race.rates(report, size, &what);
+            comparison.rates(report, size, &what);
         }
     }
     Ok(())
@@ -91,28 +91,28 @@ pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resul
 /// B2: repeated queries for the newest 500 events of a kind.
 pub(super) fn request(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
-        let mut race = Race::default();
+        let mut comparison = Comparison::default();
         for target in filled(size, peers)? {
             let before = target.cpu();
-            let times = Runtime::new()?.block_on(ask(&target, 200))?;
+            let times = Runtime::new()?.block_on(query_pages(&target, 200))?;
             let name = &target.name;
             let total: f64 = times.iter().sum();
             let rate = 200.0 * PAGE as f64 / total;
-            race.add(&target, rate);
+            comparison.add(&target, rate);
             let what = format!("{name}: events of pages of 500, one connection");
             report.add(size, what, rate, "events/s");
             let what = format!("{name}: a page of 500, median");
-            let must = target.must(Must::AtMost(1.0));
+            let threshold = target.threshold(Threshold::AtMost(1.0));
             report
                 .add(size, what, median(times) * 1e3, "ms")
-                .require(must);
+                .require(threshold);
             if let Some(us) = spent(before, target.cpu(), 200 * PAGE) {
                 let what = format!("{name}: CPU an event of a page");
-                let must = target.must(Must::AtMost(1.5));
-                report.add(size, what, us, "us").require(must);
+                let threshold = target.threshold(Threshold::AtMost(1.5));
+                report.add(size, what, us, "us").require(threshold);
             }
         }
-        race.rates(report, size, "events of pages of 500");
+        comparison.rates(report, size, "events of pages of 500");
     }
     Ok(())
 }
@@ -128,15 +128,15 @@ pub(super) fn count(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result
             ("a kind", "{\"kinds\":[1]}".to_owned(), size),
             ("an author", of_author, share),
         ] {
-            let mut race = Race::default();
+            let mut comparison = Comparison::default();
             for target in &targets {
                 let times = Runtime::new()?.block_on(count_often(target, &filter, expected))?;
                 let ms = median(times) * 1e3;
-                race.add(target, ms);
+                comparison.add(target, ms);
                 let what = format!("{}: count of {of}, median", target.name);
                 report.add(size, what, ms, "ms");
             }
-            race.times(report, size, &format!("count of {of}"));
+            comparison.times(report, size, &format!("count of {of}"));
         }
     }
     Ok(())
@@ -204,13 +204,13 @@ async fn publish_part(client: Client, frames: Vec<String>, window: usize) -> Res
 }
 
 /// Returns each query's duration in seconds.
-async fn ask(target: &Target, times: u32) -> Result<Vec<f64>> {
+async fn query_pages(target: &Target, times: u32) -> Result<Vec<f64>> {
     let mut client = target.connect().await?;
     let mut spent = Vec::new();
     for n in 0..times {
         let begun = Instant::now();
         client
-            .say(format!(
+            .send(format!(
                 "[\"REQ\",\"{n}\",{{\"kinds\":[1],\"limit\":{PAGE}}}]"
             ))
             .await?;
@@ -226,7 +226,7 @@ async fn ask(target: &Target, times: u32) -> Result<Vec<f64>> {
         }
         spent.push(begun.elapsed().as_secs_f64());
         ensure!(events == PAGE, "a page has {events} events");
-        client.say(format!("[\"CLOSE\",\"{n}\"]")).await?;
+        client.send(format!("[\"CLOSE\",\"{n}\"]")).await?;
     }
     Ok(spent)
 }
@@ -236,7 +236,7 @@ async fn count_often(target: &Target, filter: &str, expected: u64) -> Result<Vec
     let mut spent = Vec::new();
     for n in 0..50 {
         let begun = Instant::now();
-        client.say(format!("[\"COUNT\",\"{n}\",{filter}]")).await?;
+        client.send(format!("[\"COUNT\",\"{n}\",{filter}]")).await?;
         let frame = client.until("[\"COUNT\"").await?;
         spent.push(begun.elapsed().as_secs_f64());
         let answer: serde_json::Value = serde_json::from_str(frame.to_text()?)?;

@@ -38,7 +38,7 @@ impl Audience {
         }
     }
 
-    fn whose(self, event: u64) -> u64 {
+    fn author_of(self, event: u64) -> u64 {
         event * STRIDE % self.subscribers
     }
 
@@ -65,7 +65,7 @@ pub(super) async fn publish_to(
     let subscribers = usize::try_from(audience.subscribers)?;
     let mut wanted: Vec<BTreeSet<u64>> = vec![BTreeSet::new(); subscribers];
     for event in 0..LIVE {
-        wanted[usize::try_from(audience.whose(event))?].insert(event);
+        wanted[usize::try_from(audience.author_of(event))?].insert(event);
     }
     wanted.resize(
         wanted.len() + usize::try_from(audience.crowd)?,
@@ -73,7 +73,7 @@ pub(super) async fn publish_to(
     );
     // Relays drop duplicates, so events must differ from another measurement's in the same second.
     let begun = SystemTime::now().duration_since(UNIX_EPOCH)?;
-    let events = (0..LIVE).map(|n| event(n, audience.whose(n), begun));
+    let events = (0..LIVE).map(|n| event(n, audience.author_of(n), begun));
     let events: Vec<Event> = events.collect();
     let clients = subscribe(target, audience).await?;
     let clock = Arc::new(Clock::start());
@@ -87,8 +87,8 @@ pub(super) async fn publish_to(
         Pace::Burst => publish_part(publisher, frames(&events), BURST_WINDOW).await?,
     }
     let (mut delays, mut listeners) = (Vec::new(), Vec::new());
-    while let Some(heard) = tasks.join_next().await {
-        let (client, own) = heard??;
+    while let Some(latencies) = tasks.join_next().await {
+        let (client, own) = latencies??;
         listeners.push(client);
         delays.extend(own);
     }
@@ -112,7 +112,7 @@ pub(super) async fn subscribe(target: &Target, audience: Audience) -> Result<Vec
             "{\"kinds\":[1],\"limit\":0}".to_owned()
         };
         let mut client = target.connect().await?;
-        client.say(format!("[\"REQ\",\"s\",{filter}]")).await?;
+        client.send(format!("[\"REQ\",\"s\",{filter}]")).await?;
         client.until("[\"EOSE\"").await?;
         clients.push(client);
     }
@@ -126,10 +126,10 @@ pub(super) fn author(n: u64) -> EventKey {
     EventKey::from_bytes(&bytes).expect("below the order of the curve")
 }
 
-fn event(n: u64, whose: u64, begun: Duration) -> Event {
+fn event(n: u64, author_of: u64, begun: Duration) -> Event {
     let words = "words of a note ".repeat(12);
     let content = format!("{n} {} {words}", begun.as_nanos());
-    testing::draft(begun.as_secs(), 1, &[], &content).sign(&author(whose))
+    testing::draft(begun.as_secs(), 1, &[], &content).sign(&author(author_of))
 }
 
 /// The send time of each event.
@@ -162,7 +162,7 @@ async fn publish_paced(mut client: Client, frames: Vec<String>, clock: &Clock) -
     for (sent, frame) in clock.sent.iter().zip(frames) {
         ticks.tick().await;
         sent.store(clock.nanos(), Ordering::Relaxed);
-        client.say(frame).await?;
+        client.send(frame).await?;
         let answer = client.until("[\"OK\"").await?;
         ensure!(
             answer.to_text()?.contains(",true,"),

@@ -7,7 +7,7 @@ use super::{put, store};
 use crate::{
     dataset::{BATCH, Writer, ticket},
     pair, process,
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 const MISSING: u64 = 10;
@@ -50,8 +50,8 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let round_trips = f64::from(cost.round_trips);
     report
         .add(size, "round trips to the verdict", round_trips, "")
-        .require(Must::AtMost(5.0));
-    let must = (size <= 1_000_000).then_some(Must::AtMost(20.0));
+        .require(Threshold::AtMost(5.0));
+    let threshold = (size <= 1_000_000).then_some(Threshold::AtMost(20.0));
     report
         .add(
             size,
@@ -59,7 +59,7 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
             overhead as f64 / 1e3,
             "KB",
         )
-        .require(must);
+        .require(threshold);
     for (who, spent) in [("client", cost.client), ("provider", cost.provider)] {
         let ms = spent.as_secs_f64() * 1e3;
         report.add(size, format!("{who}'s machine, first"), ms, "ms");
@@ -67,7 +67,7 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let mib = grown as f64 / f64::from(1 << 20);
     report
         .add(size, "memory grown by the session", mib, "MiB")
-        .require(Must::AtMost(200.0));
+        .require(Threshold::AtMost(200.0));
 
     let again = pair::session(&ours, &theirs, None)?;
     for (who, spent) in [("client", again.client), ("provider", again.provider)] {
@@ -81,6 +81,6 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
             f64::from(again.round_trips),
             "",
         )
-        .require(Must::AtMost(1.0));
+        .require(Threshold::AtMost(1.0));
     Ok(())
 }

@@ -7,7 +7,7 @@ use super::{put, store};
 use crate::{
     dataset::{Writer, secret, ticket},
     pair,
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 const LACKS: [u64; 3] = [0, 100, 10_000];
@@ -56,11 +56,11 @@ fn show(size: u64, lacks: u64, cost: &pair::Cost, report: &mut Report) {
     let trips = f64::from(cost.round_trips);
     report
         .add(size, what("round trips"), trips, "")
-        .require(Must::AtMost(1.0));
+        .require(Threshold::AtMost(1.0));
     let overhead = (cost.bytes - cost.entry_bytes) as f64;
     report
         .add(size, what("bytes beside entries"), overhead, "B")
-        .require(Must::AtMost(1024.0));
+        .require(Threshold::AtMost(1024.0));
     let ms = cost.provider.as_secs_f64() * 1e3;
     report.add(size, what("provider's machine"), ms, "ms");
 }

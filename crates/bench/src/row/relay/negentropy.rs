@@ -7,10 +7,10 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use osier_reconcile::{FrameLimit, Item, MemoryInitiator};
 use tokio::runtime::Runtime;
 
-use super::{Race, frames, median, publish, spent};
+use super::{Comparison, frames, median, publish, spent};
 use crate::{
     relay::{Client, Peers, Target, notes_of},
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 const MISSING: u64 = 5;
@@ -24,7 +24,7 @@ const PEER_SIZE_MAX: u64 = 200_000;
 const FRAME_BYTES: usize = 60_000;
 
 #[derive(Default)]
-struct Compared {
+struct RunCost {
     /// Seconds spent waiting for the relay.
     waited: f64,
     rounds: u64,
@@ -33,19 +33,19 @@ struct Compared {
 
 pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
-        let mut races = [Race::default(), Race::default()];
+        let mut comparisons = [Comparison::default(), Comparison::default()];
         let mut targets = Target::all(peers)?;
         targets.retain(|target| target.is_ours || size <= PEER_SIZE_MAX);
         for target in targets {
             let own = fill(&target, size)?;
             let filters = [("{}", "{}"), ("kinds", "{\"kinds\":[1]}")];
-            for ((of, filter), race) in filters.into_iter().zip(&mut races) {
+            for ((of, filter), comparison) in filters.into_iter().zip(&mut comparisons) {
                 let ms = measure(&target, (of, filter), &own, size, report)?;
-                race.add(&target, ms);
+                comparison.add(&target, ms);
             }
         }
-        for (race, of) in races.iter().zip(["{}", "kinds"]) {
-            race.times(report, size, &format!("comparison of {of}"));
+        for (comparison, of) in comparisons.iter().zip(["{}", "kinds"]) {
+            comparison.times(report, size, &format!("comparison of {of}"));
         }
     }
     Ok(())
@@ -53,16 +53,16 @@ pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report)
 
 /// The client's set and the expected differences.
 #[derive(Default)]
-struct Own {
+struct ClientSet {
     items: Vec<Item>,
     have: Vec<[u8; 32]>,
     need: Vec<[u8; 32]>,
 }
 
-fn fill(target: &Target, size: u64) -> Result<Own> {
+fn fill(target: &Target, size: u64) -> Result<ClientSet> {
     let runtime = Runtime::new()?;
     let step = size / MISSING;
-    let mut own = Own::default();
+    let mut own = ClientSet::default();
     for from in (0..size).step_by(usize::try_from(PART)?) {
         let part = from..(from + PART).min(size);
         let events = notes_of(size, part.clone());
@@ -92,7 +92,7 @@ fn fill(target: &Target, size: u64) -> Result<Own> {
 fn measure(
     target: &Target,
     (of, filter): (&str, &str),
-    own: &Own,
+    own: &ClientSet,
     size: u64,
     report: &mut Report,
 ) -> Result<f64> {
@@ -107,9 +107,13 @@ fn measure(
     let cpu = spent(before, target.cpu(), u64::from(TIMES));
     let name = &target.name;
     let ms = median(all.iter().map(|it| it.waited * 1e3).collect());
-    let must = target.must(Must::AtMost(4.0)).filter(|_| of == "{}");
+    let threshold = target
+        .threshold(Threshold::AtMost(4.0))
+        .filter(|_| of == "{}");
     let label = |what| format!("{name}: comparison of {of}, {what}");
-    report.add(size, label("median"), ms, "ms").require(must);
+    report
+        .add(size, label("median"), ms, "ms")
+        .require(threshold);
     report.add(size, label("first"), first.waited * 1e3, "ms");
     if let Some(us) = cpu {
         report.add(size, label("CPU"), us / 1e3, "ms");
@@ -120,16 +124,16 @@ fn measure(
 }
 
 /// Reconciles once and checks the result.
-async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
+async fn run(client: &mut Client, filter: &str, own: &ClientSet) -> Result<RunCost> {
     let limit = FrameLimit::new(FRAME_BYTES)?;
     let (mut initiator, frame) = MemoryInitiator::start(&own.items, limit)?;
     let (mut have, mut need) = (Vec::new(), Vec::new());
-    let mut done = Compared::default();
+    let mut done = RunCost::default();
     let mut text = format!("[\"NEG-OPEN\",\"n\",{filter},\"{}\"]", HEX.encode(&frame));
     loop {
         let begun = Instant::now();
         done.bytes += text.len() as u64;
-        client.say(text).await?;
+        client.send(text).await?;
         let answer = client.until("[\"NEG-").await?;
         done.waited += Duration::as_secs_f64(&begun.elapsed());
         let answer = answer.to_text()?;
@@ -144,7 +148,7 @@ async fn run(client: &mut Client, filter: &str, own: &Own) -> Result<Compared> {
         let Some(next) = progress.next else { break };
         text = format!("[\"NEG-MSG\",\"n\",\"{}\"]", HEX.encode(&next));
     }
-    client.say("[\"NEG-CLOSE\",\"n\"]".to_owned()).await?;
+    client.send("[\"NEG-CLOSE\",\"n\"]".to_owned()).await?;
     for ids in [&mut have, &mut need] {
         ids.sort_unstable();
         ids.dedup();

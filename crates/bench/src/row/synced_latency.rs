@@ -4,10 +4,10 @@ use anyhow::Result;
 use tokio::runtime::Runtime;
 
 use super::{
+    cold_join::{archive, join},
     median,
-    p1::{archive, join},
 };
-use crate::report::{Must, Report};
+use crate::report::{Report, Threshold};
 
 const ROUNDS: usize = 9;
 const SIZE: u64 = 1_000;
@@ -27,7 +27,7 @@ pub(super) fn run(report: &mut Report) -> Result<()> {
     let (latency, total) = (median(latencies), median(totals));
     report
         .add(SIZE, "last entry shown to the word", latency, "ms")
-        .require(Must::AtMost(6.0));
+        .require(Threshold::AtMost(6.0));
     report.add(SIZE, "join to the word", total, "ms");
     Ok(())
 }

@@ -13,14 +13,14 @@ use tokio::runtime::Runtime;
 
 use super::put;
 use crate::{
+    baseline,
     dataset::{Writer, secret, ticket},
-    limits,
     process::{self, Server},
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 const AUTHORS: u64 = 1_000;
-const PATIENCE: Duration = Duration::from_mins(10);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
     for &size in sizes {
@@ -33,9 +33,9 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let archive = folder.path().join("archive");
     let sample = fill(&archive, size)?;
-    let plain = limits::redb_rows(folder.path(), &sample)?;
-    let strict = limits::strict_verifications(&sample[0]);
-    let rule_v = limits::rule_v(&sample[0]);
+    let plain = baseline::redb_rows(folder.path(), &sample)?;
+    let strict = baseline::strict_verifications(&sample[0]);
+    let chain_verifications = baseline::chain_verifications(&sample[0]);
     drop(sample);
 
     let provider = serve(&archive)?;
@@ -47,11 +47,16 @@ fn measure(size: u64, report: &mut Report) -> Result<()> {
     report.add(size, "cold join", rate, "entries/s");
     report
         .add(size, "of plain redb rows", rate / plain, "x")
-        .require(Must::AtLeast(0.6));
+        .require(Threshold::AtLeast(0.6));
     report
         .add(size, "of strict verification", rate / strict, "x")
-        .require(Must::AtLeast(1.0));
-    report.add(size, "of rule V on one core", rate / rule_v, "x");
+        .require(Threshold::AtLeast(1.0));
+    report.add(
+        size,
+        "of rule V on one core",
+        rate / chain_verifications,
+        "x",
+    );
     report.add(size, "client CPU an entry", cpu, "us");
     let resident = process::resident_bytes() as f64 / f64::from(1 << 20);
     report.add(size, "client resident at the end", resident, "MiB");
@@ -111,7 +116,7 @@ pub(super) async fn join(folder: &Path, provider: &Server, size: u64) -> Result<
     let mut entries = 0;
     let mut last = begun;
     let synced = loop {
-        let event = tokio::time::timeout(PATIENCE, watch.next()).await?;
+        let event = tokio::time::timeout(TIMEOUT, watch.next()).await?;
         match event.context("the stream ended before history was synced")? {
             Event::Entry { .. } => {
                 entries += 1;

@@ -9,7 +9,7 @@ use osier_store::Store;
 use super::{put, store};
 use crate::{
     dataset::{Writer, ticket},
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
@@ -34,7 +34,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         anyhow::ensure!(summary.set.count() == size, "everything durable is there");
         report
             .add(size, "open after a kill, and a summary", ms, "ms")
-            .require(Must::AtMost(50.0));
+            .require(Threshold::AtMost(50.0));
     }
     Ok(())
 }

@@ -6,7 +6,7 @@
 use anyhow::{Result, ensure};
 use osier_sim::crowd::{ARCHIVES, measure};
 
-use crate::report::{Must, Report};
+use crate::report::{Report, Threshold};
 
 pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
     for &size in sizes {
@@ -28,7 +28,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         ] {
             report
                 .add(size, format!("engines: {what}"), value, unit)
-                .require(max.map(Must::AtMost));
+                .require(max.map(Threshold::AtMost));
         }
     }
     Ok(())

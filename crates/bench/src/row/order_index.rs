@@ -7,9 +7,9 @@ use osier_proto::View;
 
 use super::{put, store};
 use crate::{
+    baseline,
     dataset::{Writer, ticket},
-    limits,
-    report::{Must, Report},
+    report::{Report, Threshold},
 };
 
 const SPANS: u64 = 1_000;
@@ -31,11 +31,11 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
             spent += begun.elapsed().as_secs_f64();
         }
         let ours = size as f64 / spent;
-        let plain = limits::redb_rows(folder.path(), &sample)?;
+        let plain = baseline::redb_rows(folder.path(), &sample)?;
         report.add(size, "insert into the whole store", ours, "entries/s");
         report
             .add(size, "of plain redb rows", ours / plain, "x")
-            .require(Must::AtLeast(0.7));
+            .require(Threshold::AtLeast(0.7));
         fingerprints(&store, size, report)?;
     }
     Ok(())
@@ -73,6 +73,6 @@ fn fingerprints(store: &osier_store::Store, size: u64, report: &mut Report) -> R
     let each = begun.elapsed().as_secs_f64() * 1e6 / SPANS as f64;
     report
         .add(size, "fingerprint of a random span", each, "us")
-        .require(Must::AtMost(200.0));
+        .require(Threshold::AtMost(200.0));
     Ok(())
 }

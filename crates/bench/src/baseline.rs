@@ -25,7 +25,7 @@ pub(crate) fn strict_verifications(entries: &[Verified<Entry>]) -> f64 {
 }
 
 /// Entries per second on one core, authenticating a batch through its hash links.
-pub(crate) fn rule_v(entries: &[Verified<Entry>]) -> f64 {
+pub(crate) fn chain_verifications(entries: &[Verified<Entry>]) -> f64 {
     let wire: Vec<_> = entries.iter().map(|entry| entry.to_wire()).collect();
     let count = wire.len();
     let start = Instant::now();
