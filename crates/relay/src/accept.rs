@@ -1,5 +1,4 @@
-//! Taking TCP connections. So many may shake hands at once (`NOS-47`): who opens many and says
-//! nothing costs itself, and not the others.
+//! Accepts TCP connections and limits concurrent handshakes (`NOS-47`).
 
 use std::{
     net::IpAddr,
@@ -10,16 +9,14 @@ use std::{
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
-use crate::{connection_limiter::Full, http, quota::Place, server::Front};
+use crate::{connection_limiter::LimitReached, http, quota::ClientAddr, server::Frontend};
 
-/// Time until accepting is tried again after a failure.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Time between two warnings: what is wrong goes on for long, and once is enough to be read.
+/// Overload tends to last, so its warnings are throttled.
 const WARN_EVERY: Duration = Duration::from_mins(1);
 
-/// Takes connections until told to stop.
-pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: CancellationToken) {
+pub(crate) async fn run(listener: TcpListener, frontend: Arc<Frontend>, stop: CancellationToken) {
     let mut warned = None;
     loop {
         let accepted = tokio::select! {
@@ -28,41 +25,41 @@ pub(crate) async fn run(listener: TcpListener, front: Arc<Front>, stop: Cancella
         };
         match accepted {
             Ok((stream, from)) => {
-                if let Err(Full::All) = greet(&front, &stop, stream, from.ip())
+                if let Err(LimitReached::All) = spawn_handshake(&frontend, &stop, stream, from.ip())
                     && is_due(&mut warned)
                 {
                     tracing::warn!("too many handshakes at once: new connections are closed");
                 }
             }
             Err(error) => {
-                // Out of file descriptors, most likely: those that close make room.
+                // Most likely out of file descriptors: wait for connections to close.
                 if is_due(&mut warned) {
                     tracing::warn!(%error, "cannot accept a connection; check `ulimit -n`");
                 }
-                tokio::time::sleep(AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }
 }
 
-/// Serves a connection up to its upgrade, in a task of its own; closes it if there are too many.
-fn greet(
-    front: &Arc<Front>,
+/// Spawns the HTTP handshake, or closes the connection if too many are in progress.
+fn spawn_handshake(
+    frontend: &Arc<Frontend>,
     stop: &CancellationToken,
     stream: TcpStream,
     from: IpAddr,
-) -> Result<(), Full> {
-    // A proxy that is believed speaks for many, as this machine does.
-    let is_shared = front.proxies.has(from);
-    let place = if is_shared {
-        Place::HERE
+) -> Result<(), LimitReached> {
+    // A trusted proxy carries many clients, so it has no per-address limit.
+    let is_shared = frontend.proxies.contains(from);
+    let address = if is_shared {
+        ClientAddr::LOOPBACK
     } else {
-        Place::of(from)
+        ClientAddr::of(from)
     };
-    let permit = front.handshakes.enter(place)?;
-    let (own, stop) = (Arc::clone(front), stop.clone());
-    front.tasks.spawn(async move {
-        // Nothing that is half done keeps the relay from stopping.
+    let permit = frontend.handshakes.acquire(address)?;
+    let (own, stop) = (Arc::clone(frontend), stop.clone());
+    frontend.tasks.spawn(async move {
+        // An unfinished handshake must not delay shutdown.
         stop.run_until_cancelled(http::serve(own, stream, from))
             .await;
         drop(permit);

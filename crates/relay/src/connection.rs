@@ -1,261 +1,206 @@
-//! One client: a small task that carries frames to the machine and what the machine asks to the
-//! rest of the relay.
+//! The per-client task: feeds frames to the protocol state machine and executes its outputs.
 //!
-//! It waits for three things at once: mail, a frame of the client, room to write. A client that
-//! does not read is not read from, and nothing more is looked up for it.
+//! Backpressure: while a client does not read, we neither read from it nor scan for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     future::poll_fn,
-    ops::Bound,
+    ops::{Bound, ControlFlow},
     sync::Arc,
     task::Poll,
 };
 
 use osier_nostr::{
-    Connection as Machine, ConnectionId, Event, EventForged, EventId, Generation, Input, Output,
-    Published, Purpose, Reason, Settings, UnverifiedEvent,
+    Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
+    Purpose, Reason, ScanEnd, Settings, UnverifiedEvent,
 };
-use tokio_tungstenite::tungstenite::{
-    Error, Message,
-    error::{CapacityError, ProtocolError},
-};
+use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::{
     limit,
-    peer::{CloseReason, ConnectionEvent, Live, Peer, Rest, Scanned},
-    quota::Place,
+    peer::{ConnectionEvent, Peer},
+    quota::ClientAddr,
     relay::Relay,
-    scan::{Cursor, Read, Session, Wanted, Work},
-    socket::Socket,
+    scan::{Cursor, Read, Reply, RequestGuard, Session, Work},
+    socket::{CloseReason, Socket},
 };
 
-/// A connection that runs.
 pub(crate) struct Connection {
     relay: Arc<Relay>,
-    /// Where the client comes from.
-    place: Place,
+    address: ClientAddr,
     peer: Arc<Peer>,
     machine: Machine,
     socket: Socket,
-    /// Answers that are being read. None while a reader has the cursor; else the client has to read
-    /// before it goes on.
+    /// Running scans. `None` while a reader thread has the cursor.
     scans: BTreeMap<Generation, Option<Box<Cursor>>>,
-    /// The one of them that went on last.
+    /// The scan resumed last, for round-robin.
     resumed: Generation,
-    /// Negentropy sessions. None while a reader has one.
-    sessions: BTreeMap<Generation, Option<Box<Session>>>,
-    /// Requests for which something is read. What is dropped here is given up (`NOS-47`).
-    wanted: BTreeMap<Generation, Wanted>,
-    /// Subscriptions that are registered for live events.
+    /// Negentropy sessions waiting for the client's next frame.
+    sessions: BTreeMap<Generation, Box<Session>>,
+    /// Requests with reads in progress. Dropping the guard cancels them (`NOS-47`).
+    guards: BTreeMap<Generation, RequestGuard>,
+    /// Subscriptions registered for live events.
     live: BTreeSet<Generation>,
-    todo: VecDeque<Output>,
-    /// Events that are being verified.
+    outputs: VecDeque<Output>,
+    /// Number of events at the verifiers.
     verifying: usize,
 }
 
-/// What a connection woke for.
-enum Woke {
-    ConnectionEvent,
-    /// A paused answer may go on.
-    Room,
+enum Wakeup {
+    Inbox,
+    /// A paused scan can continue.
+    Writable,
     Frame(Option<Result<Message, Error>>),
     Failed,
 }
 
-/// How a connection ends.
-enum End {
-    /// The client has gone, or the socket failed.
-    Gone,
-    /// We close it.
-    Close(u16, &'static str),
-}
-
 impl Connection {
-    /// A connection whose handshake is done; the challenge goes out at once.
+    /// Registers an upgraded connection and queues its `AUTH` challenge.
     pub(crate) fn open(
         relay: Arc<Relay>,
-        (id, place): (ConnectionId, Place),
+        address: ClientAddr,
+        settings: Arc<Settings>,
         challenge: &str,
         socket: Socket,
     ) -> Box<Self> {
         let mut out = Vec::new();
-        let settings = Arc::clone(&relay.settings);
-        let machine = Machine::open(id, settings, challenge, &mut out);
+        let id = relay.next_connection();
+        let mut machine = Machine::open(id, Arc::clone(&relay.settings), challenge, &mut out);
+        machine.hold_to(settings);
         let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
         let peer = Arc::new(peer);
-        relay.hub.enter(&peer);
+        relay.hub.register(&peer);
         Box::new(Self {
             relay,
-            place,
+            address,
             peer,
             machine,
             socket,
             scans: BTreeMap::new(),
             resumed: Generation(0),
             sessions: BTreeMap::new(),
-            wanted: BTreeMap::new(),
+            guards: BTreeMap::new(),
             live: BTreeSet::new(),
-            todo: out.into(),
+            outputs: out.into(),
             verifying: 0,
         })
     }
 
-    /// Holds the client to other settings than the relay's usual ones.
-    pub(crate) fn hold_to(&mut self, settings: Arc<Settings>) {
-        self.machine.hold_to(settings);
-    }
-
-    /// Runs until either side ends it.
-    ///
-    /// In a box, since tens of thousands of tasks hold one, and a future holds its arguments twice.
+    /// Boxed because a future stores its arguments twice, and there is one per connection.
     pub(crate) async fn run(mut self: Box<Self>) {
-        let end = self.serve().await;
-        // Whoever waits for no answer has published all the same.
-        let _ = tokio::time::timeout(limit::CLOSE_WITHIN, self.take_in()).await;
+        let reason = self.serve().await;
+        // A client may disconnect without waiting for `OK`. Its events still count.
+        let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, self.finish_verifying()).await;
         self.handle(Input::Gone);
-        self.carry_out();
-        self.relay.hub.leave(self.peer.id);
-        match end {
-            End::Close(code, sentence) => Box::pin(self.socket.close(code, sentence)).await,
-            End::Gone => Box::pin(self.socket.end()).await,
-        }
+        self.execute_outputs();
+        self.relay.hub.unregister(self.peer.id);
+        Box::pin(self.socket.close(reason)).await;
     }
 
-    async fn serve(&mut self) -> End {
+    /// Returns why we close the connection, or `None` if the client left.
+    async fn serve(&mut self) -> Option<CloseReason> {
         loop {
-            self.carry_out();
-            let end = match self.wake().await {
-                Woke::ConnectionEvent => self.mail(),
-                Woke::Room => {
-                    self.resume();
-                    None
+            self.execute_outputs();
+            match self.wake().await {
+                Wakeup::Inbox => {
+                    if let Some(reason) = self.drain_inbox() {
+                        return Some(reason);
+                    }
                 }
-                Woke::Frame(Some(Ok(message))) => self.message(&message),
-                Woke::Frame(Some(Err(error))) => Some(closing(&error)),
-                Woke::Frame(None) | Woke::Failed => Some(End::Gone),
-            };
-            if let Some(end) = end {
-                return end;
+                Wakeup::Writable => self.resume(),
+                Wakeup::Frame(Some(Ok(message))) => self.message(&message),
+                Wakeup::Frame(Some(Err(error))) => return CloseReason::of_read_error(&error),
+                Wakeup::Frame(None) | Wakeup::Failed => return None,
             }
         }
     }
 
-    /// Waits for the events that the client sent before it went, and has them stored.
-    async fn take_in(&mut self) {
+    /// Waits for pending verifications and queues their events for storage.
+    async fn finish_verifying(&mut self) {
         while self.verifying > 0 {
             poll_fn(|cx| {
-                self.peer.wake_by(cx.waker());
-                if self.peer.has_mail(false) {
+                self.peer.register_waker(cx.waker());
+                if self.peer.has_events(false) {
                     Poll::Ready(())
                 } else {
                     Poll::Pending
                 }
             })
             .await;
-            for mail in self.peer.take_mail() {
-                if let ConnectionEvent::Verified {
-                    purpose,
-                    id,
-                    outcome,
-                } = mail
-                {
+            for event in self.peer.take_events() {
+                if let ConnectionEvent::Verified(purpose, id, outcome) = event {
                     self.verified(purpose, id, outcome);
                 }
             }
-            self.carry_out();
+            self.execute_outputs();
         }
     }
 
-    async fn wake(&mut self) -> Woke {
+    async fn wake(&mut self) -> Wakeup {
         poll_fn(|cx| {
-            self.peer.wake_by(cx.waker());
+            self.peer.register_waker(cx.waker());
             let Ok(wrote) = self.socket.write(cx) else {
-                return Poll::Ready(Woke::Failed);
+                return Poll::Ready(Wakeup::Failed);
             };
             self.peer
-                .waits(!wrote.all, wrote.some, || self.relay.clock.millis());
-            let waiting = self.socket.waiting_bytes();
-            if self.peer.has_mail(waiting < limit::OUT_BYTES_LOW) {
-                return Poll::Ready(Woke::ConnectionEvent);
+                .track_writes(!wrote.all, wrote.some, || self.relay.clock.millis());
+            let waiting = self.socket.queued_bytes();
+            if self.peer.has_events(waiting < limit::OUT_BYTES_LOW) {
+                return Poll::Ready(Wakeup::Inbox);
             }
-            // One answer at a time goes on: each may bring as much as there is room for.
+            // Resume one scan at a time: a single chunk can fill the output buffer.
             let paused = !self.scans.is_empty() && self.scans.values().all(Option::is_some);
             if paused && waiting < limit::OUT_BYTES_LOW {
-                return Poll::Ready(Woke::Room);
+                return Poll::Ready(Wakeup::Writable);
             }
             let reads = waiting < limit::OUT_BYTES_HIGH
                 && self.machine.wants_input()
-                && self.peer.may_read()
+                && self.peer.can_queue_read()
                 && self.relay.ingest.has_room(&self.peer);
-            self.peer.listens(reads, || self.relay.clock.millis());
+            self.peer.set_reading(reads, || self.relay.clock.millis());
             if reads {
-                return self.socket.read(cx).map(Woke::Frame);
+                return self.socket.read(cx).map(Wakeup::Frame);
             }
             Poll::Pending
         })
         .await
     }
 
-    fn message(&mut self, message: &Message) -> Option<End> {
-        self.peer.heard(self.relay.clock.millis());
+    fn message(&mut self, message: &Message) {
+        self.peer.record_input(self.relay.clock.millis());
         match message {
             Message::Text(text) => self.handle(Input::Text(text)),
             Message::Binary(_) => self.handle(Input::Binary),
-            // Pings are answered, and a close is completed, by the library.
+            // tungstenite answers pings and close frames.
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) | Message::Close(_) => {}
         }
-        None
     }
 
-    /// Handles all mail. What comes behind a farewell counts too: events of the client may be in
-    /// it.
-    fn mail(&mut self) -> Option<End> {
+    /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
+    fn drain_inbox(&mut self) -> Option<CloseReason> {
         let mut end = None;
-        for mail in self.peer.take_mail() {
-            match mail {
-                ConnectionEvent::Verified {
-                    purpose,
-                    id,
-                    outcome,
-                } => self.verified(purpose, id, outcome),
+        for event in self.peer.take_events() {
+            match event {
+                ConnectionEvent::Verified(purpose, id, outcome) => {
+                    self.verified(purpose, id, outcome);
+                }
                 ConnectionEvent::Published { id, outcome } => {
                     self.handle(Input::Published { id, outcome });
                 }
-                ConnectionEvent::Scanned(scanned) => self.scanned(*scanned),
-                ConnectionEvent::Counted {
-                    generation,
-                    outcome,
-                } => {
-                    let outcome = outcome.map(|answer| *answer);
-                    self.done(generation);
-                    self.handle(Input::Counted {
-                        generation,
-                        outcome,
-                    });
-                }
-                ConnectionEvent::NegAnswered {
-                    generation,
-                    outcome,
-                    session,
-                } => {
-                    if let Some(own) = self.sessions.get_mut(&generation) {
-                        *own = session;
-                        self.handle(Input::NegAnswered {
-                            generation,
-                            outcome,
-                        });
-                    }
-                }
+                ConnectionEvent::Read(generation, reply) => self.on_reply(generation, *reply),
                 ConnectionEvent::Lost => self.lost(),
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
-                ConnectionEvent::Close(farewell) => end = end.or_else(|| Some(close(farewell))),
+                ConnectionEvent::Close(reason) => end = end.or(Some(reason)),
             }
         }
-        if end.is_none() && self.socket.waiting_bytes() < limit::OUT_BYTES_LOW {
+        if end.is_none() && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
             for (generation, live) in self.peer.take_live(limit::OUT_BYTES_LOW) {
-                self.live(generation, &live);
+                self.handle(Input::Live {
+                    generation,
+                    event: &live.event,
+                    commit: live.commit,
+                });
             }
         }
         end
@@ -275,52 +220,57 @@ impl Connection {
             outcome,
         });
         if purpose == Purpose::Authenticate {
-            self.peer.speaks_for(self.machine.viewer());
+            self.peer.set_viewer(self.machine.viewer());
         }
     }
 
-    /// Live events were lost: every subscription is told so.
     fn lost(&mut self) {
         for generation in self.live.clone() {
             self.handle(Input::Lagged { generation });
         }
     }
 
-    fn live(&mut self, generation: Generation, live: &Live) {
-        self.handle(Input::Live {
-            generation,
-            event: &live.event,
-            commit: live.commit,
-        });
-    }
-
-    /// A part of an answer; it goes on if the client reads.
-    fn scanned(&mut self, scanned: Scanned) {
-        let Scanned {
-            generation,
-            events,
-            rest,
-        } = scanned;
-        if !self.scans.contains_key(&generation) {
+    fn on_reply(&mut self, generation: Generation, reply: Reply) {
+        // The request may have been closed while the reply was queued.
+        if !self.guards.contains_key(&generation) {
             return;
         }
-        for event in &events {
-            self.handle(Input::Stored { generation, event });
-        }
-        match rest {
-            Rest::More(cursor) => {
-                self.scans.insert(generation, Some(cursor));
+        match reply {
+            Reply::Scan(events, next) => {
+                for event in &events {
+                    self.handle(Input::Stored { generation, event });
+                }
+                match next {
+                    ControlFlow::Continue(cursor) => {
+                        self.scans.insert(generation, Some(cursor));
+                    }
+                    ControlFlow::Break(end) => {
+                        self.finish_request(generation);
+                        self.handle(Input::ScanEnded { generation, end });
+                    }
+                }
             }
-            Rest::Ended(end) => {
-                self.scans.remove(&generation);
-                self.done(generation);
-                self.handle(Input::ScanEnded { generation, end });
+            Reply::Count(outcome) => {
+                self.finish_request(generation);
+                self.handle(Input::Counted {
+                    generation,
+                    outcome: outcome.map(|answer| *answer),
+                });
+            }
+            Reply::Neg(outcome) => {
+                let outcome = outcome.map(|(session, frame)| {
+                    self.sessions.insert(generation, session);
+                    frame
+                });
+                self.handle(Input::NegAnswered {
+                    generation,
+                    outcome,
+                });
             }
         }
     }
 
-    /// Lets the next answer go on that waited for the client. They take turns: one that finds
-    /// little keeps no other waiting.
+    /// Resumes paused scans round-robin, so that a sparse scan cannot starve the others.
     fn resume(&mut self) {
         let Some(generation) = next_after(&self.scans, self.resumed) else {
             return;
@@ -328,22 +278,21 @@ impl Connection {
         self.resumed = generation;
         let cursor = self.scans.get_mut(&generation).and_then(Option::take);
         if let Some(cursor) = cursor {
-            self.read(generation, Work::Scan { cursor });
+            self.read(generation, Work::Scan(cursor));
         }
     }
 
     fn handle(&mut self, input: Input<'_>) {
         let mut out = Vec::new();
         self.machine.handle(self.relay.clock.now(), input, &mut out);
-        self.todo.extend(out);
+        self.outputs.extend(out);
     }
 
-    /// Carries out what the machine has asked for, and what that leads to.
-    fn carry_out(&mut self) {
-        while let Some(output) = self.todo.pop_front() {
+    fn execute_outputs(&mut self) {
+        while let Some(output) = self.outputs.pop_front() {
             match output {
                 Output::Send(frame) => {
-                    self.relay.tally.note(&frame);
+                    self.relay.counters.record(&frame);
                     self.socket.push(frame);
                 }
                 Output::Verify { purpose, event } => self.verify(purpose, event),
@@ -362,48 +311,43 @@ impl Connection {
                     viewer,
                 } => {
                     self.scans.insert(generation, None);
-                    self.read(generation, Work::Open { pages, viewer });
+                    self.read(generation, Work::StartScan(pages, viewer));
                 }
                 Output::Mark { generation } => self.mark(generation),
                 Output::Count {
                     generation,
                     filters,
                     viewer,
-                } => self.read(generation, Work::Count { filters, viewer }),
+                } => self.read(generation, Work::StartCount(filters, viewer)),
                 Output::NegOpen {
                     generation,
                     filter,
                     viewer,
                     frame,
-                } => {
-                    self.sessions.insert(generation, None);
-                    self.read(
-                        generation,
-                        Work::Compare {
-                            filter,
-                            viewer,
-                            frame,
-                        },
-                    );
-                }
+                } => self.read(generation, Work::NegOpen(filter, viewer, frame)),
                 Output::NegFrame { generation, frame } => self.neg_frame(generation, frame),
                 Output::Stop { generation } => self.stop(generation),
             }
         }
-        // Most connections have nothing to do: what held it is given back.
-        self.todo = VecDeque::new();
+        // Most connections are idle: free the buffer.
+        self.outputs = VecDeque::new();
     }
 
-    /// A request that reads nothing is as of now; the place is read here, not by a reader, so that
-    /// the client's next frame comes after it.
+    /// Ends a request for no stored events. The commit is read here rather than on a reader thread,
+    /// so that it precedes the client's next frame.
     fn mark(&mut self, generation: Generation) {
-        let end = self.relay.mark();
+        let end = ScanEnd::Done {
+            drained: true,
+            more: false,
+            synced: true,
+            commit: self.relay.index.commit(),
+        };
         self.handle(Input::ScanEnded { generation, end });
     }
 
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
         let now = self.relay.clock.now().instant;
-        let refusal = self.relay.quota.of_place(self.place, now);
+        let refusal = self.relay.quota.charge_address(self.address, now);
         if let Some(reason) = refusal.or_else(|| self.relay.ingest.refusal()) {
             return self.refuse(event.claimed_id(), reason);
         }
@@ -411,13 +355,11 @@ impl Connection {
         self.relay.ingest.verify(&self.peer, purpose, event);
     }
 
-    /// Has a verified event stored, or told to who listens.
     fn publish(&mut self, event: Event) {
         let now = self.relay.clock.now().instant;
-        match self.relay.quota.of_key(event.pubkey(), now) {
+        match self.relay.quota.charge_key(event.pubkey(), now) {
             Some(reason) => self.refuse(event.id(), reason),
-            None if event.kind().is_ephemeral() => self.relay.ingest.pass(&self.peer, event),
-            None => self.relay.ingest.append(&self.peer, event),
+            None => self.relay.ingest.publish(&self.peer, event),
         }
     }
 
@@ -427,24 +369,24 @@ impl Connection {
     }
 
     fn read(&mut self, generation: Generation, work: Work) {
-        let wanted = self.wanted.entry(generation).or_default();
-        let read = Read::new(&self.peer, generation, wanted, work);
+        let guard = self.guards.entry(generation).or_default();
+        let read = Read::new(&self.peer, generation, guard, work);
         self.relay.readers.submit(read);
-        // Requests that hold a snapshot end by time (`NOS-47`).
+        // Requests that hold a snapshot have a deadline (`NOS-47`).
         self.peer.want_ticks(true);
     }
 
-    /// Nothing is read any more for a request.
-    fn done(&mut self, generation: Generation) {
-        self.wanted.remove(&generation);
-        self.peer.want_ticks(!self.wanted.is_empty());
+    fn finish_request(&mut self, generation: Generation) {
+        self.scans.remove(&generation);
+        self.sessions.remove(&generation);
+        self.guards.remove(&generation);
+        self.peer.want_ticks(!self.guards.is_empty());
     }
 
     fn neg_frame(&mut self, generation: Generation, frame: Vec<u8>) {
-        // The two ends take turns, so the session is at home.
-        let session = self.sessions.get_mut(&generation).and_then(Option::take);
-        if let Some(session) = session {
-            self.read(generation, Work::Answer { session, frame });
+        // The two sides alternate, so no reader thread has the session now.
+        if let Some(session) = self.sessions.remove(&generation) {
+            self.read(generation, Work::NegAnswer(session, frame));
         }
     }
 
@@ -452,59 +394,39 @@ impl Connection {
         if self.live.remove(&generation) {
             self.relay.hub.unsubscribe(self.machine.key(generation));
         }
-        self.scans.remove(&generation);
-        self.sessions.remove(&generation);
-        self.done(generation);
+        self.finish_request(generation);
     }
 }
 
-/// The one after the last, in a ring.
+/// The key after `last`, wrapping around.
 fn next_after<T>(all: &BTreeMap<Generation, T>, last: Generation) -> Option<Generation> {
     let after = (Bound::Excluded(last), Bound::Unbounded);
     let next = all.range(after).next().or_else(|| all.first_key_value());
     next.map(|(generation, _)| *generation)
 }
 
-fn close(farewell: CloseReason) -> End {
-    End::Close(farewell.code(), farewell.sentence())
-}
-
-/// What to tell a client whose frames cannot be read.
-fn closing(error: &Error) -> End {
-    match error {
-        Error::Capacity(CapacityError::MessageTooLong { .. }) => End::Close(
-            1009,
-            "a message is longer than max_message_length of NIP-11",
-        ),
-        Error::Utf8(_) => End::Close(1007, "a text message is not UTF-8"),
-        Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => End::Gone,
-        Error::Protocol(_) => End::Close(1002, "a frame breaks the WebSocket protocol"),
-        _ => End::Gone,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
-    /// NOS-47: nothing is read for a request that was closed or replaced, or whose client
-    /// has gone; and while something is, the connection is told of time.
+    /// NOS-47: closing or replacing a request, or disconnecting, cancels its reads. The connection
+    /// gets ticks only while reads are in progress.
     #[tokio::test(flavor = "multi_thread")]
-    async fn what_is_closed_is_wanted_no_more() {
-        let bench = Bench::with_notes(1).await;
-        let (mut connection, _client) = bench.connect().await;
+    async fn closing_a_request_cancels_its_reads() {
+        let fixture = Fixture::with_notes(1).await;
+        let (mut connection, _client) = fixture.connect().await;
         let mut say = |text: &str| {
             connection.handle(Input::Text(text));
-            connection.carry_out();
-            connection.peer.look(0, 9, 9);
+            connection.execute_outputs();
+            connection.peer.check_timeouts(0, 9, 9);
             let ticks = connection
                 .peer
-                .take_mail()
+                .take_events()
                 .iter()
                 .any(|it| matches!(it, ConnectionEvent::Tick));
-            assert_eq!(ticks, !connection.wanted.is_empty(), "{text}");
-            connection.wanted.keys().map(|it| it.0).collect::<Vec<_>>()
+            assert_eq!(ticks, !connection.guards.is_empty(), "{text}");
+            connection.guards.keys().map(|it| it.0).collect::<Vec<_>>()
         };
         assert_eq!(say(r#"["REQ","a",{}]"#), [1]);
         assert_eq!(say(r#"["REQ","a",{"kinds":[1]}]"#), [2], "it is replaced");
@@ -516,38 +438,38 @@ mod tests {
         assert_eq!(say(r#"["COUNT","a",{}]"#), [5]);
         assert_eq!(say(r#"["REQ","a",{}]"#), [5, 6]);
         connection.handle(Input::Gone);
-        connection.carry_out();
-        assert!(connection.wanted.is_empty());
+        connection.execute_outputs();
+        assert!(connection.guards.is_empty());
         drop(connection);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
-    /// An event that was checked as the relay said goodbye is stored all the same.
+    /// An event verified during shutdown is still stored.
     #[tokio::test(flavor = "multi_thread")]
-    async fn mail_behind_a_farewell_is_read() {
-        let bench = Bench::with_notes(0).await;
-        let (mut connection, _client) = bench.connect().await;
-        connection.carry_out();
+    async fn events_queued_after_a_close_are_handled() {
+        let fixture = Fixture::with_notes(0).await;
+        let (mut connection, _client) = fixture.connect().await;
+        connection.execute_outputs();
         connection.verifying = 1;
         let event = osier_nostr::testing::note(1, 1, "x");
         connection
             .peer
-            .post(ConnectionEvent::Close(CloseReason::Stopping));
-        connection.peer.post(ConnectionEvent::Verified {
-            purpose: Purpose::Publish,
-            id: event.id(),
-            outcome: Ok(Box::new(event.clone())),
-        });
-        let end = connection.mail();
-        assert!(matches!(end, Some(End::Close(1001, _))));
+            .post(ConnectionEvent::Close(CloseReason::Shutdown));
+        connection.peer.post(ConnectionEvent::Verified(
+            Purpose::Publish,
+            event.id(),
+            Ok(Box::new(event.clone())),
+        ));
+        let end = connection.drain_inbox();
+        assert_eq!(end, Some(CloseReason::Shutdown));
         assert_eq!(connection.verifying, 0);
-        assert_eq!(connection.todo, [Output::Append(event)]);
+        assert_eq!(connection.outputs, [Output::Append(event)]);
         drop(connection);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     #[test]
-    fn answers_take_turns() {
+    fn scans_resume_round_robin() {
         let mut all: BTreeMap<Generation, u8> = [1, 4, 9].map(|n| (Generation(n), 0)).into();
         let mut last = Generation(0);
         let mut next = |all: &BTreeMap<Generation, u8>| {

@@ -1,62 +1,57 @@
-//! Ephemeral events: to those who listen now, here and at other nodes of the topic (`NOS-32`).
+//! Delivers ephemeral events to current subscribers without storing them (`NOS-32`).
 //!
-//! What another node passes on is judged here like what a client sends: its signature, its signer's
-//! rate, and what hides it. Nothing is stored.
+//! Events from other nodes get the same checks as a client's: signature, rate and visibility.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{Event, EventId, Prefix, PublicKey, Published, Reason, read_ephemeral_item};
+use parking_lot::Mutex;
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use crate::{clock::Clock, hub::Hub, limit, rates::Rates, scan::trouble};
+use crate::{clock::Clock, hub::Hub, limit, rate_limiter::RateLimiter, scan::index_failure};
 
-/// What judges ephemeral events and hands them out.
 #[derive(Debug)]
 pub(crate) struct Ephemeral {
     index: EventIndex,
     hub: Arc<Hub>,
     clock: Clock,
     secp: Secp256k1<VerifyOnly>,
-    memory: Mutex<Memory>,
+    state: Mutex<State>,
 }
 
 #[derive(Debug)]
-struct Memory {
+struct State {
     seen: Seen,
-    signers: Rates<PublicKey>,
+    signers: RateLimiter<PublicKey>,
 }
 
 impl Ephemeral {
-    /// Has seen nothing.
     pub(crate) fn new(index: EventIndex, hub: Arc<Hub>, clock: Clock) -> Self {
-        let signers = Rates::new(limit::EPHEMERAL_PER_SIGNER, limit::EPHEMERAL_SIGNERS_MAX);
+        let signers = RateLimiter::new(limit::EPHEMERAL_PER_SIGNER, limit::EPHEMERAL_SIGNERS_MAX);
         Self {
             index,
             hub,
             clock,
             secp: Secp256k1::verification_only(),
-            memory: Mutex::new(Memory {
+            state: Mutex::new(State {
                 seen: Seen::default(),
                 signers,
             }),
         }
     }
 
-    /// An item that another node has passed on. What is wrong with it is no fault that could be
-    /// told to anybody: it goes to nobody. Reads the index, so not on a thread that must not wait.
-    pub(crate) fn hear(&self, kind: Kind, item: &[u8]) {
+    /// Handles an item from another node. Invalid items are dropped, as there is no client to
+    /// answer. Blocks on the index.
+    pub(crate) fn receive_remote(&self, kind: Kind, item: &[u8]) {
         if kind != Kind::NOSTR || self.hub.is_idle() {
             return;
         }
         let Ok(event) = read_ephemeral_item(item) else {
             return;
         };
-        if self.lock().seen.has(&event.claimed_id()) {
+        if self.state.lock().seen.contains(&event.claimed_id()) {
             return;
         }
         let Ok(event) = event.verify(&self.secp) else {
@@ -67,17 +62,17 @@ impl Ephemeral {
         }
     }
 
-    /// Why a verified event of a client goes to nobody; none if it may.
+    /// Returns the answer for an event that must not be delivered.
     pub(crate) fn admit(&self, event: &Event) -> Option<Published> {
         let now = self.clock.now();
         {
-            let mut memory = self.lock();
-            if memory.seen.has(&event.id()) {
+            let mut state = self.state.lock();
+            if state.seen.contains(&event.id()) {
                 return Some(Published::Duplicate);
             }
-            if !memory.signers.take(event.pubkey(), now.instant) {
-                let sentence = "too many ephemeral events of this key; slow down";
-                let reason = Reason::new(Prefix::RateLimited, sentence);
+            if !state.signers.take(event.pubkey(), now.instant) {
+                let message = "too many ephemeral events of this key; slow down";
+                let reason = Reason::new(Prefix::RateLimited, message);
                 return Some(Published::Refused(reason));
             }
         }
@@ -88,28 +83,23 @@ impl Ephemeral {
         match admission {
             Ok(Admission::Hidden(hidden)) => Some(Published::Refused(hidden.reason())),
             Ok(Admission::New | Admission::Held) => None,
-            Err(error) => Some(Published::Refused(trouble(&error))),
+            Err(error) => Some(Published::Refused(index_failure(&error))),
         }
     }
 
-    /// Gives an event to every subscription of this node that it matches; how many those are. None
-    /// if it has come some other way meanwhile: it is handed out once.
+    /// Returns the number of subscriptions reached, or `None` if another copy got there first.
     pub(crate) fn deliver(&self, event: Event) -> Option<usize> {
-        let is_new = self.lock().seen.note(event.id());
+        let is_new = self.state.lock().seen.insert(event.id());
         is_new.then(|| self.hub.publish(event, None))
     }
 
-    /// An event that went to nobody may be tried again.
+    /// Allows a retry of an event that reached nobody.
     pub(crate) fn forget(&self, id: &EventId) {
-        self.lock().seen.forget(id);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().seen.forget(id);
     }
 }
 
-/// Ids that have come of late, in two generations: when the young one is full it is the old one.
+/// Recently seen ids, in two generations to bound memory.
 #[derive(Debug, Default)]
 struct Seen {
     young: BTreeSet<EventId>,
@@ -117,13 +107,13 @@ struct Seen {
 }
 
 impl Seen {
-    fn has(&self, id: &EventId) -> bool {
+    fn contains(&self, id: &EventId) -> bool {
         self.young.contains(id) || self.old.contains(id)
     }
 
-    /// True if the id was not known.
-    fn note(&mut self, id: EventId) -> bool {
-        if self.has(&id) {
+    /// Returns whether the id is new.
+    fn insert(&mut self, id: EventId) -> bool {
+        if self.contains(&id) {
             return false;
         }
         if self.young.len() >= limit::EPHEMERAL_SEEN_MAX / 2 {
@@ -141,25 +131,25 @@ impl Seen {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::Bench;
+    use crate::testing::Fixture;
 
-    /// NOS-32: of two that come at the same moment, both judged already, one is handed out.
+    /// NOS-32: of two copies admitted concurrently, one is delivered.
     #[tokio::test(flavor = "multi_thread")]
     async fn an_event_is_handed_out_once() {
-        let bench = Bench::with_notes(0).await;
+        let fixture = Fixture::with_notes(0).await;
         let hub = Arc::new(Hub::new(1));
-        let ephemeral = Ephemeral::new(bench.index.clone(), hub, bench.clock);
+        let ephemeral = Ephemeral::new(fixture.index.clone(), hub, fixture.clock);
         let event = osier_nostr::testing::event(1, 1, 20_001, &[], "");
         assert!(ephemeral.admit(&event).is_none() && ephemeral.admit(&event).is_none());
         assert_eq!(ephemeral.deliver(event.clone()), Some(0));
         assert_eq!(ephemeral.deliver(event.clone()), None);
         assert_eq!(ephemeral.admit(&event), Some(Published::Duplicate));
         drop(ephemeral);
-        bench.stop().await;
+        fixture.stop().await;
     }
 
     #[test]
-    fn what_came_of_late_is_known_and_the_rest_forgotten() {
+    fn only_recent_ids_are_remembered() {
         let mut seen = Seen::default();
         let id = |n: u32| {
             let mut bytes = [0; 32];
@@ -168,12 +158,12 @@ mod tests {
         };
         let most = u32::try_from(limit::EPHEMERAL_SEEN_MAX).unwrap();
         for n in 0..most * 2 {
-            assert!(seen.note(id(n)) && !seen.note(id(n)));
-            assert!(seen.has(&id(n)) && seen.has(&id(n.saturating_sub(most / 2))));
+            assert!(seen.insert(id(n)) && !seen.insert(id(n)));
+            assert!(seen.contains(&id(n)) && seen.contains(&id(n.saturating_sub(most / 2))));
             assert!(seen.young.len() + seen.old.len() <= limit::EPHEMERAL_SEEN_MAX);
         }
-        assert!(!seen.has(&id(0)));
+        assert!(!seen.contains(&id(0)));
         seen.forget(&id(most));
-        assert!(!seen.has(&id(most)));
+        assert!(!seen.contains(&id(most)));
     }
 }

@@ -1,9 +1,9 @@
-//! A connection as the rest of the relay sees it: an inbox with bounds, and when it was last heard.
+//! The state that a connection shares with other threads: its inbox and liveness timestamps.
 
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     task::Waker,
@@ -11,165 +11,94 @@ use std::{
 
 use futures_util::task::AtomicWaker;
 use osier_nostr::{
-    Commit, ConnectionId, CountAnswer, Event, EventForged, EventId, Generation, Published, Purpose,
-    Reason, ScanEnd,
-    nip::{nip17::Viewer, nip77::NegEnd},
+    Commit, ConnectionId, Event, EventForged, EventId, Generation, Published, Purpose,
+    nip::nip17::Viewer,
 };
+use parking_lot::Mutex;
 
-use crate::{
-    limit,
-    scan::{Cursor, Session},
-};
+use crate::{limit, scan::Reply, socket::CloseReason};
 
-/// What comes for a connection from elsewhere in the relay.
 #[derive(Debug)]
 pub(crate) enum ConnectionEvent {
-    /// An event has been checked.
-    Verified {
-        purpose: Purpose,
-        /// The id that it claims.
-        id: EventId,
-        /// What came of it.
-        outcome: Result<Box<Event>, EventForged>,
-    },
-    /// An event has been stored, or not.
+    /// The id is the one that the event claims.
+    Verified(Purpose, EventId, Result<Box<Event>, EventForged>),
     Published {
         id: EventId,
-        /// What came of it.
         outcome: Published,
     },
-    /// A part of an answer has been read.
-    Scanned(Box<Scanned>),
-    /// A count has been made.
-    Counted {
-        /// For which request.
-        generation: Generation,
-        /// The answer, or why there is none.
-        outcome: Result<Box<CountAnswer>, Reason>,
-    },
-    /// A negentropy session has answered.
-    NegAnswered {
-        /// For which request.
-        generation: Generation,
-        /// The frame, or why the session is over.
-        outcome: Result<Vec<u8>, NegEnd>,
-        /// The session, for its next frame.
-        session: Option<Box<Session>>,
-    },
+    Read(Generation, Box<Reply>),
     /// Live events were lost.
     Lost,
-    /// Time has passed.
     Tick,
-    /// Ask the client for a sign of life.
     Ping,
-    /// Close the connection.
     Close(CloseReason),
 }
 
-/// A part of the stored events of a request.
-#[derive(Debug)]
-pub(crate) struct Scanned {
-    /// For which request.
-    pub(crate) generation: Generation,
-    /// What was found, in order.
-    pub(crate) events: Vec<Event>,
-    /// How to go on, or how it ended.
-    pub(crate) rest: Rest,
-}
-
-/// What follows a part of an answer.
-#[derive(Debug)]
-pub(crate) enum Rest {
-    /// More, from here.
-    More(Box<Cursor>),
-    Ended(ScanEnd),
-}
-
-/// A new event, as it goes to subscriptions.
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) event: Event,
-    /// The batch that made it durable; none if it is ephemeral.
+    /// `None` for ephemeral events.
     pub(crate) commit: Option<Commit>,
 }
 
-/// Why the relay closes a connection: a WebSocket close code and a sentence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum CloseReason {
-    /// The relay stops.
-    Stopping,
-    /// Nothing has been heard for too long.
-    Gone,
-    /// Nothing that waits has been taken for too long.
-    Stalled,
-    /// Too many live events wait.
-    Unread,
-}
-
-/// The shared part of a connection.
 #[derive(Debug)]
 pub(crate) struct Peer {
-    /// Its name.
     pub(crate) id: ConnectionId,
     inbox: Mutex<Inbox>,
-    /// Whom it speaks for.
     viewer: Mutex<Viewer>,
     waker: AtomicWaker,
-    /// When a frame last came, in milliseconds of the relay's clock.
-    heard_ms: AtomicU64,
-    /// When it was last asked for a sign of life.
-    asked_ms: AtomicU64,
-    /// Since when bytes wait that the client does not take; 0 when none do.
+    /// Timestamps are milliseconds on the relay's clock.
+    last_input_ms: AtomicU64,
+    last_ping_ms: AtomicU64,
+    /// When writing last made progress, or 0 if no output is queued.
     waiting_since_ms: AtomicU64,
-    /// Whether it has a request that ends by time.
+    /// Whether a request has a deadline.
     wants_ticks: AtomicBool,
-    /// Whether frames of the client are read now.
-    listens: AtomicBool,
-    /// Reads for it that wait or run.
+    /// False while input is paused.
+    reading: AtomicBool,
+    /// Queued and running index reads.
     reads: AtomicUsize,
-    /// Bytes of its events that wait to be verified or stored; the room for them counts.
-    pub(crate) publishing: AtomicUsize,
-    /// Records that its negentropy sessions hold; the room for them counts.
-    pub(crate) comparing: Arc<AtomicU64>,
+    /// This client's share of the ingest budget.
+    pub(crate) ingest_bytes: AtomicUsize,
+    /// This client's share of the negentropy memory budget.
+    pub(crate) neg_records: Arc<AtomicU64>,
 }
 
 #[derive(Debug, Default)]
 struct Inbox {
-    mail: VecDeque<ConnectionEvent>,
+    events: VecDeque<ConnectionEvent>,
     live: VecDeque<(Generation, Arc<Live>)>,
     live_bytes: usize,
     overflowed: bool,
 }
 
 impl Peer {
-    /// A connection that has just been heard.
     pub(crate) fn new(id: ConnectionId, viewer: Viewer, now_ms: u64) -> Self {
         Self {
             id,
             inbox: Mutex::default(),
             viewer: Mutex::new(viewer),
             waker: AtomicWaker::new(),
-            heard_ms: AtomicU64::new(now_ms),
-            asked_ms: AtomicU64::new(now_ms),
+            last_input_ms: AtomicU64::new(now_ms),
+            last_ping_ms: AtomicU64::new(now_ms),
             waiting_since_ms: AtomicU64::new(0),
             wants_ticks: AtomicBool::new(false),
-            listens: AtomicBool::new(true),
+            reading: AtomicBool::new(true),
             reads: AtomicUsize::new(0),
-            publishing: AtomicUsize::new(0),
-            comparing: Arc::default(),
+            ingest_bytes: AtomicUsize::new(0),
+            neg_records: Arc::default(),
         }
     }
 
-    /// Puts something into the inbox. Its sender bounds how much it sends: each is an answer to
-    /// something that the connection has asked for, which is counted there.
-    pub(crate) fn post(&self, mail: ConnectionEvent) {
-        self.lock().mail.push_back(mail);
+    /// Needs no limit of its own: the connection limits the requests that these events answer.
+    pub(crate) fn post(&self, event: ConnectionEvent) {
+        self.inbox.lock().events.push_back(event);
         self.waker.wake();
     }
 
-    /// Puts a live event into the inbox; with too many of them the connection is closed.
+    /// Queues a live event, or closes the connection if too many are queued.
     pub(crate) fn deliver(&self, generation: Generation, live: &Arc<Live>) {
-        let mut inbox = self.lock();
+        let mut inbox = self.inbox.lock();
         if inbox.overflowed {
             return;
         }
@@ -179,8 +108,8 @@ impl Peer {
             inbox.live = VecDeque::new();
             inbox.live_bytes = 0;
             inbox
-                .mail
-                .push_front(ConnectionEvent::Close(CloseReason::Unread));
+                .events
+                .push_front(ConnectionEvent::Close(CloseReason::Overflow));
         } else {
             inbox.live.push_back((generation, Arc::clone(live)));
         }
@@ -188,32 +117,29 @@ impl Peer {
         self.waker.wake();
     }
 
-    /// It has authenticated a key.
-    pub(crate) fn speaks_for(&self, viewer: &Viewer) {
-        let mut own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
-        own.clone_from(viewer);
+    pub(crate) fn set_viewer(&self, viewer: &Viewer) {
+        self.viewer.lock().clone_from(viewer);
     }
 
-    /// Whether the client may see an event. Keys are only ever added.
+    /// Keys are only ever added, so `true` stays valid while the event is queued.
     pub(crate) fn sees(&self, event: &Event) -> bool {
-        let own = self.viewer.lock().unwrap_or_else(PoisonError::into_inner);
-        own.sees(event)
+        self.viewer.lock().sees(event)
     }
 
-    /// Whether something is in the inbox; live events count only if there is room for them.
-    pub(crate) fn has_mail(&self, room: bool) -> bool {
-        let inbox = self.lock();
-        !inbox.mail.is_empty() || room && !inbox.live.is_empty()
+    /// Live events count only if the output buffer has `room`.
+    pub(crate) fn has_events(&self, room: bool) -> bool {
+        let inbox = self.inbox.lock();
+        !inbox.events.is_empty() || room && !inbox.live.is_empty()
     }
 
-    /// Takes all mail. What held it is given back to the allocator, since most inboxes stay empty.
-    pub(crate) fn take_mail(&self) -> VecDeque<ConnectionEvent> {
-        std::mem::take(&mut self.lock().mail)
+    /// Takes the allocation too, since most inboxes stay empty.
+    pub(crate) fn take_events(&self) -> VecDeque<ConnectionEvent> {
+        std::mem::take(&mut self.inbox.lock().events)
     }
 
-    /// Takes live events, up to so many bytes.
+    /// Takes live events up to `bytes`, but at least one.
     pub(crate) fn take_live(&self, bytes: usize) -> Vec<(Generation, Arc<Live>)> {
-        let mut inbox = self.lock();
+        let mut inbox = self.inbox.lock();
         let mut taken = Vec::new();
         let mut room = bytes;
         while let Some((_, live)) = inbox.live.front() {
@@ -231,48 +157,43 @@ impl Peer {
         taken
     }
 
-    /// Who is woken by mail. To be called before looking for it.
-    pub(crate) fn wake_by(&self, waker: &Waker) {
+    /// Call before checking the inbox, or a wakeup may be lost.
+    pub(crate) fn register_waker(&self, waker: &Waker) {
         self.waker.register(waker);
     }
 
-    /// Wakes the connection to look again at what it may do.
     pub(crate) fn wake(&self) {
         self.waker.wake();
     }
 
-    /// The client has sent a frame.
-    pub(crate) fn heard(&self, now_ms: u64) {
-        self.heard_ms.store(now_ms, Ordering::Relaxed);
+    pub(crate) fn record_input(&self, now_ms: u64) {
+        self.last_input_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    /// A read for this connection waits from now on.
-    pub(crate) fn read_begins(&self) {
+    pub(crate) fn read_started(&self) {
         self.reads.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// It has been done, or given up.
     pub(crate) fn read_ended(&self) {
         if self.reads.fetch_sub(1, Ordering::SeqCst) >= limit::READS_MAX {
             self.waker.wake();
         }
     }
 
-    /// Whether one more may wait; if not, the connection is woken when it may.
-    pub(crate) fn may_read(&self) -> bool {
+    /// Whether another index read may be queued. If not, the connection is woken later.
+    pub(crate) fn can_queue_read(&self) -> bool {
         self.reads.load(Ordering::SeqCst) < limit::READS_MAX
     }
 
-    /// Whether frames of the client are read now. Where they are not, for whatever reason, it
-    /// cannot be heard, and its silence says nothing.
-    pub(crate) fn listens(&self, listens: bool, now_ms: impl FnOnce() -> u64) {
-        if self.listens.swap(listens, Ordering::Relaxed) != listens && listens {
-            self.heard(now_ms());
+    /// Resuming input restarts the idle timer.
+    pub(crate) fn set_reading(&self, reading: bool, now_ms: impl FnOnce() -> u64) {
+        if self.reading.swap(reading, Ordering::Relaxed) != reading && reading {
+            self.record_input(now_ms());
         }
     }
 
-    /// Whether bytes wait that the client has to take, as of now.
-    pub(crate) fn waits(&self, waiting: bool, progress: bool, now_ms: impl FnOnce() -> u64) {
+    /// Starts, restarts or clears the stall timer.
+    pub(crate) fn track_writes(&self, waiting: bool, progress: bool, now_ms: impl FnOnce() -> u64) {
         let since = self.waiting_since_ms.load(Ordering::Relaxed);
         if !waiting {
             if since != 0 {
@@ -284,61 +205,34 @@ impl Peer {
         }
     }
 
-    /// Whether the connection is to be told of time.
     pub(crate) fn want_ticks(&self, wants: bool) {
         self.wants_ticks.store(wants, Ordering::Relaxed);
     }
 
-    /// Looks at how long nothing has happened, and does something about it.
-    pub(crate) fn look(&self, now_ms: u64, ping_after_ms: u64, gone_after_ms: u64) {
-        let heard = now_ms.saturating_sub(self.heard_ms.load(Ordering::Relaxed));
-        let asked = now_ms.saturating_sub(self.asked_ms.load(Ordering::Relaxed));
+    pub(crate) fn check_timeouts(&self, now_ms: u64, ping_after_ms: u64, idle_timeout_ms: u64) {
+        let idle_ms = now_ms.saturating_sub(self.last_input_ms.load(Ordering::Relaxed));
+        let since_ping_ms = now_ms.saturating_sub(self.last_ping_ms.load(Ordering::Relaxed));
         let waiting_since = self.waiting_since_ms.load(Ordering::Relaxed);
-        let stalled_after = u64::try_from(limit::STALLED_AFTER.as_millis()).unwrap_or(u64::MAX);
+        let stalled_after = u64::try_from(limit::STALL_TIMEOUT.as_millis()).unwrap_or(u64::MAX);
         if waiting_since != 0 && now_ms.saturating_sub(waiting_since) >= stalled_after {
             self.post(ConnectionEvent::Close(CloseReason::Stalled));
-        } else if !self.listens.load(Ordering::Relaxed) {
-            // What it is not let say is not missed.
-        } else if heard >= gone_after_ms {
-            self.post(ConnectionEvent::Close(CloseReason::Gone));
-        } else if heard >= ping_after_ms && asked >= ping_after_ms {
-            self.asked_ms.store(now_ms, Ordering::Relaxed);
+        } else if !self.reading.load(Ordering::Relaxed) {
+            // We have paused reading, so the client's silence means nothing.
+        } else if idle_ms >= idle_timeout_ms {
+            self.post(ConnectionEvent::Close(CloseReason::Idle));
+        } else if idle_ms >= ping_after_ms && since_ping_ms >= ping_after_ms {
+            self.last_ping_ms.store(now_ms, Ordering::Relaxed);
             self.post(ConnectionEvent::Ping);
         }
         if self.wants_ticks.load(Ordering::Relaxed) {
             self.post(ConnectionEvent::Tick);
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Inbox> {
-        self.inbox.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-/// What a live event is charged with while it waits. Its text is shared, and charged to each.
+/// The event is shared, but charged in full to each inbox.
 fn size(live: &Live) -> usize {
     live.event.json().len() + 64
-}
-
-impl CloseReason {
-    /// The close code of RFC 6455 and its registry.
-    pub(crate) const fn code(self) -> u16 {
-        match self {
-            Self::Stopping => 1001,
-            Self::Gone | Self::Stalled => 1008,
-            Self::Unread => 1013,
-        }
-    }
-
-    /// What the client is told; at most 123 bytes.
-    pub(crate) const fn sentence(self) -> &'static str {
-        match self {
-            Self::Stopping => "the relay stops",
-            Self::Gone => "nothing was heard from you, not even an answer to pings",
-            Self::Stalled => "you do not read what you have asked for",
-            Self::Unread => "too many live events wait for you; connect and subscribe again",
-        }
-    }
 }
 
 #[cfg(test)]
@@ -364,72 +258,72 @@ mod tests {
         for _ in 0..fits {
             peer.deliver(Generation(1), &event);
         }
-        assert!(peer.take_mail().is_empty());
+        assert!(peer.take_events().is_empty());
         assert_eq!(peer.take_live(usize::MAX).len(), fits);
         for _ in 0..fits + 9 {
             peer.deliver(Generation(1), &event);
         }
-        let mail = peer.take_mail();
+        let event = peer.take_events();
         assert!(
             matches!(
-                mail.front(),
-                Some(ConnectionEvent::Close(CloseReason::Unread))
+                event.front(),
+                Some(ConnectionEvent::Close(CloseReason::Overflow))
             ),
-            "{mail:?}"
+            "{event:?}"
         );
-        assert_eq!(mail.len(), 1);
+        assert_eq!(event.len(), 1);
         assert!(peer.take_live(usize::MAX).is_empty());
     }
 
     #[test]
-    fn live_events_wait_for_room_and_mail_does_not() {
+    fn only_live_events_wait_for_room() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
         (0..3).for_each(|_| peer.deliver(Generation(1), &live(1_000)));
-        assert!(!peer.has_mail(false) && peer.has_mail(true));
+        assert!(!peer.has_events(false) && peer.has_events(true));
         assert_eq!(peer.take_live(2_500).len(), 1);
         assert_eq!(peer.take_live(1).len(), 1, "at least one");
         peer.post(ConnectionEvent::Tick);
-        assert!(peer.has_mail(false));
+        assert!(peer.has_events(false));
     }
 
     /// NR-28.
     #[test]
-    fn silence_is_asked_about_and_then_ends_the_connection() {
+    fn idle_clients_are_pinged_then_closed() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let look = |now| {
-            peer.look(now, 30, 90);
-            peer.take_mail().pop_front()
+        let check_timeouts = |now| {
+            peer.check_timeouts(now, 30, 90);
+            peer.take_events().pop_front()
         };
-        assert!(look(29).is_none());
-        assert!(matches!(look(31), Some(ConnectionEvent::Ping)));
-        assert!(look(40).is_none(), "once in a while");
-        peer.heard(41);
-        assert!(look(70).is_none());
-        assert!(matches!(look(75), Some(ConnectionEvent::Ping)));
-        assert!(matches!(look(106), Some(ConnectionEvent::Ping)));
+        assert!(check_timeouts(29).is_none());
+        assert!(matches!(check_timeouts(31), Some(ConnectionEvent::Ping)));
+        assert!(check_timeouts(40).is_none(), "once in a while");
+        peer.record_input(41);
+        assert!(check_timeouts(70).is_none());
+        assert!(matches!(check_timeouts(75), Some(ConnectionEvent::Ping)));
+        assert!(matches!(check_timeouts(106), Some(ConnectionEvent::Ping)));
         assert!(matches!(
-            look(131),
-            Some(ConnectionEvent::Close(CloseReason::Gone))
+            check_timeouts(131),
+            Some(ConnectionEvent::Close(CloseReason::Idle))
         ));
     }
 
-    /// A client that reads slowly is not read from, so its answers to pings are not seen.
+    /// Input from a slow reader is paused, so its pongs go unseen.
     #[test]
-    fn who_is_not_listened_to_is_not_silent() {
+    fn paused_clients_do_not_time_out() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let look = |now| {
-            peer.look(now, 30, 90);
-            peer.take_mail().pop_front()
+        let check_timeouts = |now| {
+            peer.check_timeouts(now, 30, 90);
+            peer.take_events().pop_front()
         };
-        peer.listens(false, || 10);
-        assert!(look(31).is_none() && look(500).is_none());
-        peer.listens(true, || 600);
-        assert!(look(629).is_none());
-        assert!(matches!(look(631), Some(ConnectionEvent::Ping)));
-        peer.listens(true, || 650);
+        peer.set_reading(false, || 10);
+        assert!(check_timeouts(31).is_none() && check_timeouts(500).is_none());
+        peer.set_reading(true, || 600);
+        assert!(check_timeouts(629).is_none());
+        assert!(matches!(check_timeouts(631), Some(ConnectionEvent::Ping)));
+        peer.set_reading(true, || 650);
         assert!(matches!(
-            look(691),
-            Some(ConnectionEvent::Close(CloseReason::Gone))
+            check_timeouts(691),
+            Some(ConnectionEvent::Close(CloseReason::Idle))
         ));
     }
 
@@ -438,41 +332,29 @@ mod tests {
     fn reads_that_wait_have_a_bound() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
         for _ in 0..limit::READS_MAX {
-            assert!(peer.may_read());
-            peer.read_begins();
+            assert!(peer.can_queue_read());
+            peer.read_started();
         }
-        assert!(!peer.may_read());
+        assert!(!peer.can_queue_read());
         peer.read_ended();
-        assert!(peer.may_read());
+        assert!(peer.can_queue_read());
     }
 
     #[test]
     fn a_client_that_takes_nothing_is_closed() {
         let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let after = u64::try_from(limit::STALLED_AFTER.as_millis()).unwrap();
+        let after = u64::try_from(limit::STALL_TIMEOUT.as_millis()).unwrap();
         let closes = |now| {
-            peer.heard(now);
-            peer.look(now, after * 9, after * 9);
-            !peer.take_mail().is_empty()
+            peer.record_input(now);
+            peer.check_timeouts(now, after * 9, after * 9);
+            !peer.take_events().is_empty()
         };
-        peer.waits(true, true, || 5);
-        peer.waits(true, false, || 500);
+        peer.track_writes(true, true, || 5);
+        peer.track_writes(true, false, || 500);
         assert!(!closes(after + 4) && closes(after + 5));
-        peer.waits(true, true, || 700);
+        peer.track_writes(true, true, || 700);
         assert!(!closes(after + 5));
-        peer.waits(false, false, || 800);
+        peer.track_writes(false, false, || 800);
         assert!(!closes(after * 3));
-    }
-
-    #[test]
-    fn a_farewell_fits_into_a_close_frame() {
-        for farewell in [
-            CloseReason::Stopping,
-            CloseReason::Gone,
-            CloseReason::Stalled,
-            CloseReason::Unread,
-        ] {
-            assert!(farewell.sentence().len() <= 123);
-        }
     }
 }

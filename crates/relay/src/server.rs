@@ -1,4 +1,4 @@
-//! Listening, and ending.
+//! Starts and stops the relay.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -14,70 +14,67 @@ use crate::{
     connection_limiter::ConnectionLimiter,
     ephemeral::Ephemeral,
     error::RelayError,
-    feed::{Feeder, Stretch},
-    figures::Figures,
+    feed::{Feeder, LogRange},
     hub::Hub,
     import::Importer,
     ingest::{Appender, EphemeralForwarder},
     limit,
+    metric::Figures,
     mirror::Mirror,
     proxies::Proxies,
     purge,
     relay::{Relay, cores},
     settings::Settings,
     target::Target,
-    topics::{Completion, Feed, Followed},
+    topics::{Completion, Feed, TopicWatcher},
     workers::Workers,
 };
 
-/// The event index of a node that is to be opened, and the settings of its relay.
+/// The event index and relay settings, before the node is opened.
 #[derive(Debug, Clone)]
 pub struct Bridge {
     settings: Settings,
     db: Arc<EventDb>,
 }
 
-/// An open node with its event index up to date: what it can be used for besides a relay.
+/// An open node whose event index is up to date.
 #[derive(Debug, Clone)]
 pub struct Attached {
     settings: Settings,
     osier: Osier,
-    index: EventIndex,
+    pub(crate) index: EventIndex,
     clock: Clock,
 }
 
-/// A relay that runs. Dropping it ends it: clients are told, and nobody waits until they have read.
+/// A running relay. Dropping it closes all connections without waiting for them.
 #[derive(Debug)]
 pub struct Server {
     target: watch::Sender<Target>,
     address: SocketAddr,
-    front: Arc<Front>,
+    frontend: Arc<Frontend>,
     stop: CancellationToken,
-    /// Accepting, following, looking for silence.
     tasks: JoinSet<()>,
 }
 
-/// What the front of the relay needs.
+/// State of the listener and the HTTP handshake.
 #[derive(Debug)]
-pub(crate) struct Front {
+pub(crate) struct Frontend {
     pub(crate) relay: Arc<Relay>,
     pub(crate) limiter: Arc<ConnectionLimiter>,
-    /// Who has connected by TCP and is not through the door yet.
+    /// Connections not yet upgraded.
     pub(crate) handshakes: Arc<ConnectionLimiter>,
-    /// Whose word counts on where clients come from.
     pub(crate) proxies: Proxies,
-    /// Connections, from the first byte.
+    /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
-    /// Time for a handshake.
-    pub(crate) handshake_within: Duration,
-    /// What clients at the plain URLs are held to.
+    pub(crate) handshake_timeout: Duration,
+    /// Settings for clients of the `/plain` URL.
     plain: Arc<osier_nostr::Settings>,
     identity: Identity,
     completion: Arc<Completion>,
 }
 
-impl Front {
-    /// What clients that come to this path are held to (`NOS-60`).
+impl Frontend {
+    /// The settings for a URL path (`NOS-60`).
     pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
         let last = path.trim_end_matches('/').rsplit('/').next();
         match last {
@@ -86,20 +83,18 @@ impl Front {
         }
     }
 
-    /// The document of NIP-11 at a path as of now.
     pub(crate) fn document(&self, path: &str) -> String {
         let forever = Retention {
             kinds: Vec::new(),
             time_s: None,
             count: None,
         };
-        let topics = self.completion.shown();
+        let topics = self.completion.nip11_states();
         nip11::document(&self.identity, self.settings(path), &[forever], &topics)
     }
 }
 
 impl Bridge {
-    /// A relay with these settings.
     pub fn new(settings: Settings) -> Self {
         let db = EventDb::new(settings.index());
         Self { settings, db }
@@ -110,12 +105,8 @@ impl Bridge {
         Arc::clone(&self.db) as Arc<dyn Projection>
     }
 
-    /// Brings the index up to what the node's log holds; from here on a check of the node looks at
-    /// it too. `progress` is told how many entries have been looked at, and of how many. Needs a
-    /// multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the store cannot be read or written.
+    /// Catches the index up with the log and adds it to the node's integrity check. `progress`
+    /// receives entries done and total. Needs a multi-threaded runtime.
     pub fn attach(
         self,
         osier: &Osier,
@@ -124,7 +115,7 @@ impl Bridge {
         let Self { settings, db } = self;
         let store = osier.store()?;
         let attach = || db.attach(&store, progress);
-        let index = tokio::task::block_in_place(attach).map_err(RelayError::Index)?;
+        let index = tokio::task::block_in_place(attach)?;
         let checked = index.clone();
         osier.check_also(move || check(&checked));
         Ok(Attached {
@@ -140,11 +131,11 @@ fn check(index: &EventIndex) -> Result<Vec<String>, String> {
     let report = index
         .check(&mut |_, _| {})
         .map_err(|error| error.to_string())?;
-    let told = report
+    let mut faults: Vec<String> = report
         .findings
         .iter()
-        .map(|it| format!("event index, table {}: {}", it.table, it.what));
-    let mut faults: Vec<String> = told.collect();
+        .map(|it| format!("event index, table {}: {}", it.table, it.what))
+        .collect();
     if report.more > 0 {
         faults.push(format!("and {} more in the event index", report.more));
     }
@@ -152,34 +143,22 @@ fn check(index: &EventIndex) -> Result<Vec<String>, String> {
 }
 
 impl Attached {
-    /// The same, with a relay that listens elsewhere.
     #[must_use]
     pub fn listen(mut self, listen: SocketAddr) -> Self {
         self.settings.listen = listen;
         self
     }
 
-    /// The event index.
-    #[cfg(test)]
-    pub(crate) fn index(&self) -> &EventIndex {
-        &self.index
-    }
-
-    /// Takes events in that come from elsewhere than a client.
     pub fn importer(&self) -> Importer {
         Importer::new(self.index.clone(), self.clock)
     }
 
-    /// Mirrors other relays.
     pub fn mirror(&self) -> Mirror {
         Mirror::new(self.index.clone(), self.clock)
     }
 
-    /// Serves clients. Events that they publish go to `target`; what they read is of all topics
-    /// that are served. Needs a multi-threaded tokio runtime.
-    ///
-    /// # Errors
-    /// If the address is taken, or the node's topics cannot be read.
+    /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
+    /// multi-threaded runtime.
     pub async fn serve(self, target: impl Into<Target>) -> Result<Server, RelayError> {
         let Self {
             settings,
@@ -193,30 +172,27 @@ impl Attached {
         let address = listener.local_addr().map_err(bind)?;
 
         let hub = Arc::new(Hub::new(cores()));
-        let feeds = feeds(&index, &hub, clock)?;
-        let ephemeral = Ephemeral::new(index.clone(), Arc::clone(&hub), clock);
-        let ephemeral = Arc::new(ephemeral);
-        let heard = Arc::clone(&ephemeral);
-        let followed = Followed::start(osier, settings.topics.clone(), feeds, heard).await?;
+        let feed = start_feed(&index, &hub, clock)?;
+        let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
+        let served = settings.topics.clone();
+        let watcher = TopicWatcher::start(osier, served, feed, Arc::clone(&ephemeral)).await?;
         let nostr = settings.enforced(address);
-        let completion = followed.completion();
-        let shown = Arc::clone(&completion);
-        let relay = Relay::start(clock, nostr, hub, index.clone(), completion);
+        let relay = Relay::start(clock, nostr, hub, index.clone(), watcher.completion());
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         let purging = purge::run(index.clone(), clock, settings.drop_hidden);
         let (retarget, target) = watch::channel(target.into());
         let forwarder = EphemeralForwarder {
-            waiting: relay.ingest.passing(),
+            waiting: Arc::clone(&relay.ingest.to_forward),
             target: target.clone(),
             ephemeral,
         };
         let appender = Appender {
-            waiting: relay.ingest.waiting(),
+            waiting: Arc::clone(&relay.ingest.to_append),
             index,
             target,
             clock,
         };
-        let front = Arc::new(Front {
+        let frontend = Arc::new(Frontend {
             plain: Arc::new(osier_nostr::Settings::clone(&relay.settings).plain()),
             relay,
             limiter: ConnectionLimiter::new(
@@ -229,68 +205,65 @@ impl Attached {
             ),
             proxies: settings.proxies.clone(),
             tasks: TaskTracker::new(),
-            handshake_within: settings.handshake_within,
+            handshake_timeout: settings.handshake_timeout,
             identity: settings.identity.clone(),
-            completion: shown,
+            completion: watcher.completion(),
         });
         let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
-        tasks.spawn(accept::run(listener, Arc::clone(&front), stop.clone()));
-        tasks.spawn(followed.run());
+        tasks.spawn(accept::run(listener, Arc::clone(&frontend), stop.clone()));
+        tasks.spawn(watcher.run());
         tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
-        tasks.spawn(look(Arc::clone(&front), settings));
+        tasks.spawn(check_timeouts(Arc::clone(&frontend), settings));
         Ok(Server {
             target: retarget,
             address,
-            front,
+            frontend,
             stop,
             tasks,
         })
     }
 }
 
-/// The thread that takes new events to subscriptions.
-fn feeds(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
+fn start_feed(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, RelayError> {
     let feeder = Feeder {
         index: index.clone(),
         hub: Arc::clone(hub),
         clock,
     };
-    let run = move |stretch: Stretch| feeder.run(stretch);
+    let run = move |range: LogRange| feeder.run(range);
     let workers = Workers::start("osier-feed", 1, 64, run).map_err(RelayError::Thread)?;
     Ok(Arc::new(workers))
 }
 
 impl Server {
-    /// Events that are published from now on go to this target.
+    /// Changes where published events go.
     pub fn retarget(&self, target: Target) {
         self.target.send_modify(|old| old.reroute(target));
     }
 
-    /// Where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// What it is doing, for as long as it runs.
     pub fn figures(&self) -> Figures {
-        Figures::of(&self.front.relay)
+        Figures::of(&self.frontend.relay)
     }
 
-    /// Tells clients, and stops. Takes some seconds at most; nothing of it holds the store then.
+    /// Closes all connections and releases the store, within a few seconds.
     pub async fn shutdown(mut self) {
         self.end();
-        self.front.tasks.close();
-        let patience = limit::CLOSE_WITHIN * 2;
-        let _ = tokio::time::timeout(patience, self.front.tasks.wait()).await;
+        self.frontend.tasks.close();
+        let patience = limit::CLOSE_TIMEOUT * 2;
+        let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
         self.tasks.shutdown().await;
     }
 
     fn end(&self) {
         self.stop.cancel();
-        self.front.relay.hub.close();
+        self.frontend.relay.hub.close();
     }
 }
 
@@ -300,15 +273,15 @@ impl Drop for Server {
     }
 }
 
-/// Looks for silence now and then, at some connections at a time.
-async fn look(front: Arc<Front>, settings: Settings) {
+async fn check_timeouts(frontend: Arc<Frontend>, settings: Settings) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let (ping, gone) = (millis(settings.ping_after), millis(settings.gone_after));
-    let mut ticks = tokio::time::interval(settings.look_every / limit::LOOK_PARTS);
+    let (ping, gone) = (millis(settings.ping_after), millis(settings.idle_timeout));
+    let mut ticks =
+        tokio::time::interval(settings.timeout_check_interval / limit::TIMEOUT_CHECK_GROUPS);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    for part in (0..limit::LOOK_PARTS).cycle() {
+    for part in (0..limit::TIMEOUT_CHECK_GROUPS).cycle() {
         ticks.tick().await;
-        let now = front.relay.clock.millis();
-        front.relay.hub.look(part, now, ping, gone);
+        let now = frontend.relay.clock.millis();
+        frontend.relay.hub.check_timeouts(part, now, ping, gone);
     }
 }

@@ -1,132 +1,126 @@
-//! One request to another relay, from its message to its end.
+//! Drives one request to another relay.
 
 use osier_nostr::{
     Asking, ClientMessage, Ending, EventId, Filter, Step, SubscriptionId, UnverifiedEvent,
 };
 
-use super::{Link, MirrorError, words};
+use super::{Link, MirrorError, Result, reason_text};
 use crate::limit;
 
-/// What a relay sent for a request.
 #[derive(Debug, Default)]
 pub(super) struct Page {
-    /// Events that match, in the order in which they came.
+    /// Matching events in order of arrival.
     pub(super) events: Vec<UnverifiedEvent>,
-    /// Events that cannot be read here, with the reasons.
+    /// Malformed events, with their parse errors.
     pub(super) unreadable: Vec<(Option<EventId>, String)>,
 }
 
-/// How a page ended that has an end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PageEnd {
-    /// The relay said that it has sent everything.
+    /// The relay hinted `finish`.
     Drained,
-    /// There may be more; or there is.
+    /// Possibly truncated; certainly if `more`.
     Cut { more: bool },
 }
 
 impl Link {
-    /// Asks for stored events. What has come is in the page, also when this fails.
+    /// Requests stored events. `page` is valid even after an error.
     pub(super) async fn read(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         filter: &Filter,
         page: &mut Page,
-    ) -> Result<PageEnd, MirrorError> {
-        let (id, end) = self.subscribe(doing, filter, page).await?;
-        self.send(doing, &ClientMessage::Close { id }).await?;
+    ) -> Result<PageEnd> {
+        let (id, end) = self.subscribe(action, filter, page).await?;
+        self.send(action, &ClientMessage::Close { id }).await?;
         Ok(end)
     }
 
-    /// The same, and leaves the request open: live events follow.
+    /// Like `read`, but leaves the subscription open.
     pub(super) async fn subscribe(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         filter: &Filter,
         page: &mut Page,
-    ) -> Result<(SubscriptionId, PageEnd), MirrorError> {
+    ) -> Result<(SubscriptionId, PageEnd)> {
         let id = self.next_id();
-        let (now, patience) = (self.now(), self.for_asking());
+        let (now, patience) = (self.now(), self.request_timeout());
         let (mut asking, request) = Asking::read(id.clone(), filter.clone(), patience, now);
-        let end = self.page(doing, (&mut asking, &request), page).await;
+        let end = self.page(action, (&mut asking, &request), page).await;
         page.unreadable.extend(self.unreadable());
         Ok((id, end?))
     }
 
     async fn page(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         (asking, request): (&mut Asking, &ClientMessage),
         page: &mut Page,
-    ) -> Result<PageEnd, MirrorError> {
-        self.begin(doing, asking, request).await?;
+    ) -> Result<PageEnd> {
+        self.begin(action, asking, request).await?;
         let mut bytes = 0;
         loop {
-            match self.step(doing, asking, request).await? {
+            match self.step(action, asking, request).await? {
                 Step::Event(event) => {
                     bytes += event.size();
                     page.events.push(event);
-                    // It may never stop: the rest is asked for when this has been taken in.
+                    // The relay may never stop. Store this much, then ask for the rest.
                     if bytes > limit::MIRROR_PAGE_BYTES {
                         return Ok(PageEnd::Cut { more: true });
                     }
                 }
                 Step::Ended(Ending::Drained) => return Ok(PageEnd::Drained),
                 Step::Ended(Ending::Cut { more }) => return Ok(PageEnd::Cut { more }),
-                Step::Ended(ending) => return Err(self.ended(doing, &ending)),
+                Step::Ended(ending) => return Err(self.ended(action, &ending)),
                 Step::None | Step::Frame(_) | Step::Counted(_) | Step::Authenticate(_) => {}
             }
         }
     }
 
-    /// The error that an end without an answer is.
-    pub(super) fn ended(&self, doing: &'static str, ending: &Ending) -> MirrorError {
+    pub(super) fn ended(&self, action: &'static str, ending: &Ending) -> MirrorError {
         match ending {
-            Ending::Refused(reason) => self.refused(doing, &words(reason)),
+            Ending::Refused(reason) => self.refused(action, &reason_text(reason)),
             Ending::Silent { notice } => {
-                let notice = notice.as_ref().map(words).unwrap_or_default();
-                self.silent(doing, &notice)
+                let notice = notice.as_ref().map(reason_text).unwrap_or_default();
+                self.silent(action, &notice)
             }
-            Ending::Drained | Ending::Cut { .. } => self.silent(doing, ""),
+            Ending::Drained | Ending::Cut { .. } => self.silent(action, ""),
         }
     }
 
-    /// How long a relay may say nothing, for the machine of a request.
-    pub(super) fn for_asking(&self) -> osier::Duration {
-        let millis = u64::try_from(self.patience().as_millis()).unwrap_or(u64::MAX);
+    pub(super) fn request_timeout(&self) -> osier::Duration {
+        let millis = u64::try_from(self.patience.as_millis()).unwrap_or(u64::MAX);
         osier::Duration::from_millis(millis)
     }
 
-    /// Sends a request.
     pub(super) async fn begin(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
-    ) -> Result<(), MirrorError> {
-        if let Some(challenge) = self.challenge() {
+    ) -> Result<()> {
+        if let Some(challenge) = &self.challenge {
             asking.challenged(challenge);
         }
-        self.send(doing, request).await
+        self.send(action, request).await
     }
 
-    /// Gives the machine the next message, or the time. A wall is seen to here: we say who we are,
-    /// and ask again.
+    /// Feeds the request a message or a tick. On `auth-required:`, authenticates and resends it.
     pub(super) async fn step(
         &mut self,
-        doing: &'static str,
+        action: &'static str,
         asking: &mut Asking,
         request: &ClientMessage,
-    ) -> Result<Step, MirrorError> {
-        let message = self.next(doing, limit::MIRROR_TICK).await?;
+    ) -> Result<Step> {
+        let message = self.next(action, limit::MIRROR_TICK).await?;
         let now = self.now();
         match message.map_or(Step::None, |message| asking.handle(now, message)) {
-            // Time passes while the relay speaks of something else, too (`NOS-72`).
+            // Unrelated messages do not extend the deadline (`NOS-72`).
             Step::None => Ok(asking.tick(now)),
             Step::Authenticate(challenge) => {
-                self.authenticate(doing, &challenge).await?;
+                self.authenticate(action, &challenge).await?;
                 asking.again(self.now());
-                self.send(doing, request).await?;
+                self.send(action, request).await?;
                 Ok(Step::None)
             }
             step => Ok(step),

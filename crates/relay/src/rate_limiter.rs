@@ -1,23 +1,21 @@
-//! How often each of many may do something: a bucket a key, and a bounded number of them.
+//! A token bucket per key, in bounded memory.
 
 use std::collections::BTreeMap;
 
 use osier::Instant;
 use osier_nostr::{Bucket, Rate};
 
-/// Buckets in two generations: what is used moves to the young one; when that is half full the old
-/// one is forgotten. Who comes under a new key is let in as one who comes for the first time, so a
-/// bound by key holds back a key, and a bound by address whoever makes many.
+/// Two generations approximate LRU eviction. An unknown key starts with a full bucket, so only a
+/// per-address limit stops a client that keeps changing keys.
 #[derive(Debug)]
-pub(crate) struct Rates<K> {
+pub(crate) struct RateLimiter<K> {
     rate: Rate,
     keys_max: usize,
     young: BTreeMap<K, Bucket>,
     old: BTreeMap<K, Bucket>,
 }
 
-impl<K: Ord> Rates<K> {
-    /// So often each, remembering so many.
+impl<K: Ord> RateLimiter<K> {
     pub(crate) fn new(rate: Rate, keys_max: usize) -> Self {
         Self {
             rate,
@@ -27,7 +25,7 @@ impl<K: Ord> Rates<K> {
         }
     }
 
-    /// Whether this one may do it once more now; if so, it has.
+    /// Takes a token if there is one.
     pub(crate) fn take(&mut self, key: K, now: Instant) -> bool {
         let mut bucket = self
             .young
@@ -59,23 +57,24 @@ mod tests {
 
     #[test]
     fn each_key_has_its_own_share() {
-        let mut rates = Rates::new(Rate::per_second(1, 3), 100);
-        let taken = |rates: &mut Rates<u32>, key| (0..9).filter(|_| rates.take(key, at(5))).count();
+        let mut rates = RateLimiter::new(Rate::per_second(1, 3), 100);
+        let taken =
+            |rates: &mut RateLimiter<u32>, key| (0..9).filter(|_| rates.take(key, at(5))).count();
         assert_eq!((taken(&mut rates, 1), taken(&mut rates, 2)), (3, 3));
         assert_eq!(taken(&mut rates, 1), 0);
         assert!(rates.take(1, at(1_005)) && !rates.take(1, at(1_005)));
     }
 
     #[test]
-    fn the_table_has_a_bound_and_keeps_who_is_held_back() {
-        let mut rates = Rates::new(Rate::per_minute(1, 1), 100);
+    fn eviction_keeps_limited_keys() {
+        let mut rates = RateLimiter::new(Rate::per_minute(1, 1), 100);
         assert!(rates.take(0, at(0)));
         for key in 1..10_000 {
             assert!(rates.take(key, at(1)));
             assert!(!rates.take(0, at(1)), "who goes on asking is not forgotten");
             assert!(rates.young.len() + rates.old.len() <= 100);
         }
-        // A minute later all of them are forgotten before any that is still held back.
+        // Refilled buckets are evicted before those still in use.
         for key in 0..60 {
             rates.take(20_000 + key, at(120_000));
         }
