@@ -195,7 +195,7 @@ impl MemoryNode {
         while let Some(action) = session.step(Capacity::UNLIMITED, now) {
             match action {
                 SessionAction::Send(message) => {
-                    self.actions.push_back(HostAction::Send(key, message))
+                    self.actions.push_back(HostAction::Send(key, message));
                 }
                 SessionAction::Report(SessionEvent::ClientEnded(_))
                     if self.canary == Some(Canary::LostEnd) => {}

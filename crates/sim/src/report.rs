@@ -19,7 +19,7 @@ impl Totals {
     pub(crate) fn add(&mut self, seed: u64, outcome: Outcome) {
         self.seeds += 1;
         self.virtual_s += outcome.virtual_time / SEC;
-        self.events += outcome.events;
+        self.events += outcome.event_count;
         self.drained += outcome.sessions.0;
         self.undrained += outcome.sessions.1;
         if outcome.violation.is_some() {

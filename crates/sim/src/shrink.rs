@@ -64,7 +64,7 @@ pub fn command(seed: u64, knobs: &Knobs) -> String {
     for name in Knobs::NAMES {
         if own.get(name) != knobs.get(name) {
             let value = knobs.get(name).expect("a name of the list");
-            write!(words, " --set {name}={value}").expect("a string takes all");
+            write!(words, " --set {name}={value}").expect("infallible");
         }
     }
     words

@@ -36,7 +36,7 @@ impl Trace {
         }
         self.line.clear();
         let (ms, us) = (now / 1_000_000, now / 1_000 % 1_000);
-        writeln!(self.line, "{ms:>7}.{us:03} n{node} {what}").expect("a string takes all");
+        writeln!(self.line, "{ms:>7}.{us:03} n{node} {what}").expect("infallible");
         self.hasher.update(self.line.as_bytes());
         self.lines += 1;
         if self.mode == TraceMode::Print {

@@ -84,7 +84,7 @@ fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_c
 
 /// Gives the archive the topic owner's key.
 fn write_key(home: &Home) -> Result<()> {
-    let digits = data_encoding::HEXLOWER.encode(&secret(0).to_bytes());
+    let digits = data_encoding::HEXLOWER.encode(&*secret(0).to_bytes());
     let mut options = std::fs::OpenOptions::new();
     options.write(true).create_new(true);
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);

@@ -44,7 +44,7 @@ impl Checks {
             .iter()
             .find(|(_, watch)| watch.due.is_some_and(|due| now > due));
         if let Some(((node, topic), _)) = late {
-            let what = format!("n{node}: {topic:?} waits past its deadline without a word");
+            let what = format!("n{node}: {topic:?} emitted no event by its deadline");
             self.fail(now, what);
         }
     }
@@ -200,10 +200,10 @@ impl EventCheck {
                 from, upto: last, ..
             } => {
                 if last < from {
-                    return Some(format!("a stretch from {from:?} to {last:?}"));
+                    return Some(format!("Appended from {from:?} to {last:?}"));
                 }
                 if *last > upto {
-                    return Some("a stretch beyond the log".to_owned());
+                    return Some("Appended beyond the log".to_owned());
                 }
                 self.delivered = self.delivered.max(*last);
                 self.progress(now, slack);
@@ -247,7 +247,7 @@ impl EventCheck {
             SyncEvent::Behind { .. } => self.expect_by(now, now + START + SEC + slack),
             SyncEvent::AuthorForked { author, .. } => {
                 if !self.forked.insert(*author) {
-                    return Some(format!("{author:?} is told to have forked twice"));
+                    return Some(format!("the fork of {author:?} is reported twice"));
                 }
             }
             // A fork is reported again if its author is revoked and granted again.

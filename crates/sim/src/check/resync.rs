@@ -24,7 +24,7 @@ impl ResyncCheck {
             SyncEvent::HistorySynced(_) | SyncEvent::HistoryTruncated { .. }
         );
         if self.unvouched && !is_verdict {
-            return Some("caught up, and nobody says so");
+            return Some("CaughtUp without HistorySynced");
         }
         match event {
             SyncEvent::Behind { .. } => {
@@ -46,7 +46,7 @@ impl ResyncCheck {
             SyncEvent::HistorySynced(synced) => {
                 let alone = synced.session.is_none();
                 if self.behind && !self.asked && !alone {
-                    return Some("synced again, and nobody was asked since it fell behind");
+                    return Some("HistorySynced without a new session after Behind");
                 }
                 (self.behind, self.unvouched) = (false, false);
             }

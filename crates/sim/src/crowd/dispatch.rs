@@ -73,7 +73,7 @@ impl Crowd {
     fn execute(&mut self, node: NodeIndex, action: HostAction) {
         match action {
             HostAction::Output(Output::Commit(commit)) => {
-                self.members[node].node.stored(&commit, true)
+                self.members[node].node.stored(&commit, true);
             }
             HostAction::Output(Output::OpenSession(open)) => {
                 self.members[node].watch.asked(self.now, SLACK);
@@ -103,7 +103,7 @@ impl Crowd {
                 }
             }
             HostAction::Output(Output::JoinGossip { .. } | Output::JoinPeers { .. }) => {
-                self.join(node)
+                self.join(node);
             }
             HostAction::Output(Output::Broadcast { bytes, .. }) => self.broadcast(node, bytes),
             HostAction::Output(Output::Emit { event, .. }) => self.on_event(node, &event),
@@ -183,7 +183,7 @@ impl Crowd {
         }
         match (endpoint.key, message) {
             (Some(key), message) => {
-                self.handle_session(endpoint.node, key, SessionInput::Message(message))
+                self.handle_session(endpoint.node, key, SessionInput::Message(message));
             }
             (None, Message::Hello(hello)) => {
                 let request = Input::SessionAsked {

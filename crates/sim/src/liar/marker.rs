@@ -31,7 +31,7 @@ impl Liar {
             }
             Lie::FloodsMarkers => return self.flood(&marker, rng),
             _ => resigned(&marker, &self.secret, |content| {
-                self.corrupt_fields(content, rng)
+                self.corrupt_fields(content, rng);
             }),
         };
         memory.marker = Some(marker);

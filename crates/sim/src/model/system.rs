@@ -231,7 +231,7 @@ impl System {
         self.record_input(1 + provider, b"hear", &at);
         match (session, item) {
             (Some(session), item) => {
-                self.providers[provider].handle_session(session, item.into_input(), now)
+                self.providers[provider].handle_session(session, item.into_input(), now);
             }
             (None, Frame::Message(Message::Hello(hello))) => {
                 match self.providers[provider].accept(hello, &self.fixture, now) {
@@ -280,7 +280,7 @@ impl System {
             let next = self.client.deadline().into_iter().chain(providers).min();
             let next = next.unwrap_or(Time::MAX);
             if let Some(due) = self.watch.due().filter(|due| *due < next) {
-                let what = format!("nothing was told by {} ms", due / crate::clock::MS);
+                let what = format!("no event by {} ms", due / crate::clock::MS);
                 return self.fail(Failure::Overdue(what));
             }
             if next == Time::MAX {
@@ -418,7 +418,7 @@ impl System {
             .filter(|stream| !stream.is_gone(End::Client));
         let begun = self.watch.open_sessions();
         if self.disk.is_empty() && begun > open.count() {
-            let what = format!("{begun} are told to have begun, and machines are done");
+            let what = format!("{begun} sessions look open, but fewer are running");
             self.fail(Failure::Ends(what));
         }
     }

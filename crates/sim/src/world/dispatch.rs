@@ -67,7 +67,7 @@ impl World {
             Output::LeaveGossip { topic } => self.leave_swarm(index, topic, LEAVE_DELAY),
             Output::Broadcast { topic, bytes } => self.broadcast(index, &packet(topic, bytes)),
             Output::Ephemeral { item, .. } => {
-                trace!(self, index, "-> hears {item:?}");
+                trace!(self, index, "-> ephemeral {item:?}");
                 self.ephemerals.push((index, item));
             }
             Output::Emit { topic, upto, event } => {

@@ -32,7 +32,7 @@ impl World {
                     self.write_chunk(transport.stream, end, chunk);
                 }
                 Outgoing::Raw(bytes) => {
-                    self.write_chunk(transport.stream, end, Chunk::Bytes(bytes))
+                    self.write_chunk(transport.stream, end, Chunk::Bytes(bytes));
                 }
             }
         }

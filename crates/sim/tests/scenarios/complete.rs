@@ -106,13 +106,13 @@ fn an_archive_that_was_off_says_when_it_was_complete_and_who_is_away() {
 fn an_archive_that_still_sends_is_waited_for() {
     // Cut off while it was in sync, the home archive calls its 100 entries complete.
     let mut cut_off = home_in_sync();
-    cut_off.part(&[OWNER], &[HOME]);
+    cut_off.partition(&[OWNER], &[HOME]);
     cut_off.run_for(60 * SEC);
     cut_off.publish(OWNER, 0, 900);
     cut_off.run_for(SEC);
     assert!(complete(&cut_off, HOME).is_some());
     let mut was_off = home_outdated();
-    was_off.part(&[OWNER], &[HOME]);
+    was_off.partition(&[OWNER], &[HOME]);
     was_off.start(HOME);
     for mut world in [cut_off, was_off] {
         world.start(CLIENT);
