@@ -113,14 +113,17 @@ fn a_grant_after_61_seconds_asks_again() {
 /// trusted then who could have been asked.
 #[test]
 fn gossip_lag_invalidates_a_parked_marker() {
-    let mut world = strangers();
-    let archive = world.node_id(1);
-    let (_, session) = drained(&mut world, 2, archive);
-    world.run_for(SEC);
-    world.notify_lag(2);
-    world.run_for(SEC);
-    grant(&mut world, 1);
-    syncs_in_new_session(&mut world, archive, session);
+    // The grant arrives before or after the session that the lag itself causes.
+    for wait in [0, SEC] {
+        let mut world = strangers();
+        let archive = world.node_id(1);
+        let (_, session) = drained(&mut world, 2, archive);
+        world.run_for(SEC);
+        world.notify_lag(2);
+        world.run_for(wait);
+        grant(&mut world, 1);
+        syncs_in_new_session(&mut world, archive, session);
+    }
 }
 
 /// A parked marker is in memory only: after a restart the provider is asked again, and a grant

@@ -105,6 +105,9 @@ fn divergence_is_rechecked_when_either_side_changes() {
     for is_local in [true, false] {
         let mut world = disagreeing(2, 10);
         world.run_for(20 * SEC);
+        // Sessions opened by the archives would hide a missing recheck.
+        world.drop_gossip(0, true);
+        world.drop_gossip(1, true);
         let before = world.now();
         world.run_for(2 * SEC);
         assert_eq!(phase(&world, 2), Some(TopicPhase::Diverged));

@@ -35,11 +35,14 @@ fn dial_cancelled_for_a_faster_provider_is_retried() {
             |_| {},
         );
         fill_ring(&mut world);
-        world.partition(&[0], &[2]);
+        world.partition(&[0, 1], &[2]);
         world.drop_gossip(0, true);
         world.drop_gossip(2, true);
         world.start(2);
-        assert!(world.run_while(4 * SEC, |world| world.stored_count(2, 0) == 0));
+        // The first dial times out, so only a timer can bring the owner back.
+        world.run_for(7 * SEC);
+        world.reconnect(&[1], &[2]);
+        assert!(world.run_while(10 * SEC, |world| world.stored_count(2, 0) == 0));
         world.run_for(SEC);
         world.reconnect(&[0], &[2]);
         reaches(&mut world, 2, 20, 20 * SEC);
@@ -104,11 +107,14 @@ fn returning_stranger_is_asked_once_trusted() {
     world.start(2);
     world.trust(2, 0, 0, None);
     world.run_for(10 * SEC);
+    // The partition keeps gossip from reconnecting first.
+    world.partition(&[0, 1], &[2]);
     world.split_swarm(0, &[0, 1], &[2]);
     assert!(world.disconnect(1, 2));
-    world.run_for(10 * MS);
+    world.run_for(50 * MS);
+    world.reconnect(&[1], &[2]);
     world.trust(1, 0, 2, Some((10, Role::Archive)));
-    world.run_for(200 * MS);
+    world.run_for(600 * MS);
     world.trust(2, 0, 1, Some((10, Role::Archive)));
     reaches(&mut world, 2, 8, 200 * MS);
     assert_eq!(vouchers(&world, 2).last(), Some(&world.node_id(1)));
@@ -170,11 +176,13 @@ fn only_disk_loss_excuses_different_tips() {
 
 #[test]
 fn fork_is_reported_again_after_a_revocation_and_a_new_grant() {
-    let mut world = tuned(vec![NodeSpec::archive()], |knobs| knobs.granted = 1);
+    let mut world = tuned(archive_and_ring(), |knobs| knobs.granted = 1);
     world.start(0);
-    for _ in 0..2 {
+    for round in 0..2 {
+        // This occupies the disk, so the grant and the branches share a transaction.
+        world.trust(0, 0, 1, None);
         grant(&mut world);
-        for time in [OLD, RECENT] {
+        for time in [OLD + round, RECENT + round] {
             world.deliver(0, chain(&world, AUTHOR, time, 1));
         }
         world.run_for(SEC);
