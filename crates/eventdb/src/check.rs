@@ -1,46 +1,42 @@
-//! Is the index what the log says (`NOS-101`): every table is computed again from the log and
-//! compared.
+//! Recomputes every table from the log and compares it with the index (`NOS-101`).
 //!
-//! Reads one snapshot, twice. Memory grows with what events have done to others (addresses,
-//! deletions), not with events.
+//! Makes two passes over one snapshot. Memory grows with the number of effects, not of events.
 
-mod fact;
-mod sum;
+mod aggregate;
+mod effect;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::TopicId;
-use osier_nostr::{ENTRY_KIND, Event, hidden_from_all, read_item};
-use osier_store::{Item, ItemPlace, Lsn, RangeSet, RangeSets, TopicNo};
+use osier_nostr::{Event, Ledger, hidden_from_all, read_item};
+use osier_store::{ItemPlace, Lsn, RangeSet, RangeSets, TopicNo};
 use redb::ReadableTableMetadata;
 
 use crate::{
     build::{Entries, read_entries},
-    db::looked_at,
-    error::EventDbError,
+    db::{indexed_through, items},
+    error::{Context, EventDbError},
     facet,
     index::EventIndex,
     key, limit, meta,
-    row::{EventRow, Expires, FacetRow},
+    row::{EventRow, FacetRow},
     schema, sets,
-    view::{EventView, Inner},
+    view::{EventView, Snapshot},
 };
 
-/// What a check found.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CheckReport {
-    /// Entries looked at.
+    /// Log entries read.
     pub entries: u64,
     /// Events in the index.
     pub events: u64,
-    /// What is wrong, at most [`crate::limit::FINDINGS_MAX`]. Building the index anew mends it;
-    /// that it was wrong is a fault of ours, or of the disk.
+    /// At most [`crate::limit::FINDINGS_MAX`] mismatches. Each is a bug or disk damage, which a
+    /// rebuild repairs.
     pub findings: Vec<Finding>,
-    /// How many more there are.
+    /// The number of mismatches beyond that limit.
     pub more: u64,
 }
 
-/// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
     pub table: &'static str,
@@ -48,7 +44,6 @@ pub struct Finding {
 }
 
 impl CheckReport {
-    /// Whether nothing is wrong.
     pub fn is_clean(&self) -> bool {
         self.findings.is_empty()
     }
@@ -66,61 +61,46 @@ impl CheckReport {
         table: &'static str,
         what: &str,
         stored: &T,
-        right: &T,
+        expected: &T,
     ) {
-        if stored != right {
-            self.find(
-                table,
-                format!("{what}: {stored:?} is stored, {right:?} is right"),
-            );
+        if stored != expected {
+            let what = format!("{what}: found {stored:?}, expected {expected:?}");
+            self.find(table, what);
         }
     }
 }
 
 impl EventIndex {
-    /// Computes every table again from the log and compares. Each signature is checked again: some
-    /// 30 microseconds an event, on all cores. `progress` is told how many entries have been looked
-    /// at, and of how many; each is looked at twice.
-    ///
-    /// # Errors
-    /// Our disk is at fault; what can be read and is wrong is a finding.
+    /// Checks the index and verifies every signature, at about 30 microseconds each on all cores.
+    /// `progress` gets the entries done and the total, counting both passes. Mismatches are
+    /// findings, not errors.
     pub fn check(&self, progress: &mut dyn FnMut(u64, u64)) -> Result<CheckReport, EventDbError> {
-        let fail = |cause| EventDbError::new("check", cause);
         let view = self.view()?;
-        let topics = self.store.topic_numbers(&view.inner().txn);
-        let topics = topics.map_err(|cause| EventDbError::new("check", cause))?;
-        let topics = topics
-            .into_iter()
-            .filter(|(topic, _)| self.db.serves(topic))
-            .collect();
-        let run = || -> Result<CheckReport, redb::Error> {
-            let mut checking = Checking::new(&view, topics, progress)?;
-            checking.run()?;
-            Ok(checking.report)
-        };
-        run().map_err(fail)
+        let topics = self.topics(&view.snapshot().txn).context("check")?;
+        let mut checker = Checker::new(&view, topics, progress).context("check")?;
+        checker.run().context("check")?;
+        Ok(checker.report)
     }
 }
 
-/// A check under way.
-struct Checking<'a> {
-    inner: &'a Inner,
+struct Checker<'a> {
+    snapshot: &'a Snapshot,
     topics: Vec<(TopicId, TopicNo)>,
     report: CheckReport,
     progress: &'a mut dyn FnMut(u64, u64),
-    /// Entries to look at, both times together.
+    /// Entries to read in both passes together.
     total: u64,
     done: u64,
-    /// Items of entries that are no events.
+    /// Items that are not valid events.
     invalid: BTreeSet<ItemPlace>,
-    facts: fact::Right,
-    /// Whether the log has lost some of what it held.
+    effects: Ledger,
+    /// Whether entries or bodies have left the log.
     pruned: bool,
     sets: BTreeMap<u32, RangeSet>,
-    right: Totals,
+    expected: Totals,
 }
 
-/// Rows that there must be.
+/// Expected row counts.
 #[derive(Debug, Default)]
 struct Totals {
     events: u64,
@@ -130,70 +110,70 @@ struct Totals {
     sets: BTreeMap<u32, u64>,
 }
 
-impl<'a> Checking<'a> {
+impl<'a> Checker<'a> {
     fn new(
         view: &'a EventView,
         topics: Vec<(TopicId, TopicNo)>,
         progress: &'a mut dyn FnMut(u64, u64),
     ) -> Result<Self, redb::Error> {
-        let inner = view.inner();
-        // Sets of their own: those that are kept in memory would hide damage on the disk.
+        let snapshot = view.snapshot();
+        // Bypass the cached sets, which would mask damage on disk.
         let from_disk = RangeSets::new(schema::ORDER, schema::CHUNK);
         let mut sets = BTreeMap::new();
-        for set in sets::all(inner.db.settings()) {
-            sets.insert(set, from_disk.open(&inner.txn, set, 0)?);
+        for set in sets::all(snapshot.db.settings()) {
+            sets.insert(set, from_disk.open(&snapshot.txn, set, 0)?);
         }
-        let (mut total, mut pruned) = (0, meta::forgets(&inner.tables.meta)?);
+        let (mut total, mut pruned) = (0, meta::is_pruned(&snapshot.tables.meta)?);
         for (_, number) in &topics {
-            let end = inner.items.log_end(*number)?;
+            let end = snapshot.items.log_end(*number)?;
             total += 2 * end.entries;
             pruned |= end.pruned > 0;
         }
         Ok(Self {
-            inner,
+            snapshot,
             topics,
             report: CheckReport::default(),
             progress,
             total,
             done: 0,
             invalid: BTreeSet::new(),
-            facts: fact::Right::default(),
+            effects: Ledger::default(),
             pruned,
             sets,
-            right: Totals::default(),
+            expected: Totals::default(),
         })
     }
 
     fn run(&mut self) -> Result<(), redb::Error> {
-        self.each_page(|own, topic, entries| {
-            own.learn(topic, entries);
+        self.each_page(|checker, topic, entries| {
+            checker.learn(topic, entries);
             Ok(())
         })?;
-        self.facts
-            .compare(self.inner, self.pruned, &mut self.report)?;
+        let ledger = std::mem::take(&mut self.effects);
+        effect::compare(ledger, &self.snapshot.tables, self.pruned, &mut self.report)?;
         self.report.entries = self.done;
         self.each_page(Self::compare)?;
         self.check_totals()?;
-        sum::check_sets(&self.sets, &self.right.sets, &mut self.report);
-        sum::check_sketches(self.inner, &mut self.report)?;
+        aggregate::check_sets(&self.sets, &self.expected.sets, &mut self.report);
+        aggregate::check_sketches(self.snapshot, &mut self.report)?;
         self.check_progress()
     }
 
     fn each_page(
         &mut self,
-        mut look: impl FnMut(&mut Self, TopicNo, &Entries) -> Result<(), redb::Error>,
+        mut visit: impl FnMut(&mut Self, TopicNo, &Entries) -> Result<(), redb::Error>,
     ) -> Result<(), redb::Error> {
         for (_, number) in self.topics.clone() {
             let mut after = Lsn::START;
             loop {
                 let (entries_max, bytes_max) = (limit::CATCH_UP_ENTRIES, limit::CATCH_UP_BYTES);
                 let page = self
-                    .inner
+                    .snapshot
                     .items
                     .entries(number, after, entries_max, bytes_max)?;
                 let Some((last, _)) = page.last() else { break };
                 after = *last;
-                look(self, number, &read_entries(&page)?)?;
+                visit(self, number, &read_entries(&page)?)?;
                 self.done += page.len() as u64;
                 (self.progress)(self.done, self.total.max(self.done));
             }
@@ -201,38 +181,43 @@ impl<'a> Checking<'a> {
         Ok(())
     }
 
-    /// The first time: which items are events, and what they do to others.
+    /// First pass: finds the valid events and their effects.
     fn learn(&mut self, topic: TopicNo, entries: &Entries) {
-        let named = entries.iter().map(|(lsn, entry)| (*lsn, &**entry));
-        let arrivals = self.inner.db.judged_anew(topic, named);
-        let mut valid = arrivals.iter().map(|arrival| arrival.place).peekable();
-        for (place, _) in items(topic, entries) {
-            if valid.next_if_eq(&place).is_none() {
-                self.invalid.insert(place);
+        // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
+        let batch = self
+            .snapshot
+            .db
+            .verifier
+            .events(None, items(topic, entries));
+        let mut valid = batch.iter().map(|logged| logged.position).peekable();
+        for (position, _) in items(topic, entries) {
+            if valid.next_if_eq(&position).is_none() {
+                self.invalid.insert(position);
             }
         }
-        // What was dropped cannot say again what it did.
+        // The effects of a dropped body cannot be recomputed.
         let mut items = entries.iter().flat_map(|(_, entry)| entry.items());
         self.pruned |= items.any(|item| item.bytes().is_none());
-        for arrival in &arrivals {
-            self.facts
-                .record(&arrival.event, &self.inner.db.settings().urls);
+        for logged in &batch {
+            self.effects
+                .record_event(&logged.event, &self.snapshot.db.settings().urls);
         }
     }
 
-    /// The second time: which rows each event must have.
+    /// Second pass: checks each event's rows.
     fn compare(&mut self, topic: TopicNo, entries: &Entries) -> Result<(), redb::Error> {
-        let purged = meta::purged(&self.inner.tables.meta)?;
-        for (place, text) in items(topic, entries) {
-            if self.invalid.contains(&place) {
+        let purged = meta::purged(&self.snapshot.tables.meta)?;
+        for (position, text) in items(topic, entries) {
+            if self.invalid.contains(&position) {
                 continue;
             }
-            // It was read the first time.
-            let Ok(event) = read_item(text) else { continue };
+            // The first pass verified it.
+            let Ok(event) = read_item(&text) else {
+                continue;
+            };
             let event = event.trust_stored();
-            let facts = crate::fact::read(&self.inner.tables);
-            let hidden = hidden_from_all(&event, &facts, purged)?;
-            let row = self.inner.row(&event.id())?;
+            let hidden = hidden_from_all(&event, &self.snapshot.tables, purged)?;
+            let row = self.snapshot.row(&event.id())?;
             match (hidden, row) {
                 (Some(_), None) => {}
                 (Some(hidden), Some(_)) => {
@@ -243,7 +228,7 @@ impl<'a> Checking<'a> {
                     let what = format!("{:?} is missing", event.id());
                     self.report.find("nostr_event", what);
                 }
-                (None, Some(row)) => self.compare_event(&event, place, &row)?,
+                (None, Some(row)) => self.compare_event(&event, position, &row)?,
             }
         }
         Ok(())
@@ -252,129 +237,72 @@ impl<'a> Checking<'a> {
     fn compare_event(
         &mut self,
         event: &Event,
-        place: ItemPlace,
+        position: ItemPlace,
         row: &EventRow,
     ) -> Result<(), redb::Error> {
-        let id = event.id();
-        if row.place != place {
-            self.right.copies += 1;
-            let held = self
-                .inner
-                .tables
-                .copy
-                .get(&key::copy(&id, &place))?
-                .is_some();
-            if !held || place < row.place {
-                self.report
-                    .find("nostr_copy", format!("{id:?} at {place:?} is not known"));
+        let (tables, settings) = (&self.snapshot.tables, self.snapshot.db.settings());
+        let (id, time, report) = (event.id(), event.created_at(), &mut self.report);
+        if row.position != position {
+            self.expected.copies += 1;
+            if tables.copy.get(&key::copy(&id, &position))?.is_none() || position < row.position {
+                report.find("nostr_copy", format!("{id:?} at {position:?} is not known"));
             }
             return Ok(());
         }
-        self.right.events += 1;
-        let expires = Expires::of(event);
-        let right = EventRow {
-            time: event.created_at(),
-            kind: event.kind(),
-            expires,
-            place,
-        };
-        self.report
-            .expect("nostr_event", &format!("{id:?}"), row, &right);
-        if let Some(at) = expires.get() {
-            self.right.expiries += 1;
-            let held = self
-                .inner
-                .tables
-                .expiry
-                .get(&key::expiry(at, &id))?
-                .is_some();
-            self.report
-                .expect("nostr_expiry", &format!("a row of {id:?}"), &held, &true);
+        self.expected.events += 1;
+        let what = format!("a row of {id:?}");
+        let expected = EventRow::new(event, position);
+        report.expect("nostr_event", &what, row, &expected);
+        if let Some(at) = expected.expires.get() {
+            self.expected.expiries += 1;
+            let found = tables.expiry.get(&key::expiry(at, &id))?.is_some();
+            report.expect("nostr_expiry", &what, &found, &true);
         }
-        self.compare_facets(event)?;
-        for set in sets::of(self.inner.db.settings(), event) {
-            *self.right.sets.entry(set).or_default() += 1;
-            let item: Item = key::item(event.created_at(), &id);
-            let held = match self.sets.get(&set) {
-                Some(items) => items.from(&item, 1)?.first() == Some(&item),
-                None => false,
-            };
-            self.report
-                .expect(schema::ORDER, &format!("{id:?} in set {set}"), &held, &true);
+        for (facet, expected) in facet::of(settings, event) {
+            self.expected.facets += 1;
+            let row = tables.facet.get(&key::facet(&facet, time, id.as_bytes()))?;
+            let found = row.map(|row| FacetRow::decode(row.value()));
+            report.expect("nostr_facet", &what, &found, &Some(expected));
+        }
+        for set in sets::of(settings, event) {
+            *self.expected.sets.entry(set).or_default() += 1;
+            let item = key::item(time, &id);
+            let found = self.sets[&set].from(&item, 1)?.first() == Some(&item);
+            report.expect(
+                schema::ORDER,
+                &format!("{id:?} in set {set}"),
+                &found,
+                &true,
+            );
         }
         Ok(())
     }
 
-    fn compare_facets(&mut self, event: &Event) -> Result<(), redb::Error> {
-        for (of, right) in facet::of(self.inner.db.settings(), event) {
-            self.right.facets += 1;
-            let key = key::facet(&of, event.created_at(), event.id().as_bytes());
-            let row = self
-                .inner
-                .tables
-                .facet
-                .get(&key)?
-                .map(|row| FacetRow::decode(row.value()));
-            let what = format!("a row of {:?}", event.id());
-            self.report.expect("nostr_facet", &what, &row, &Some(right));
-        }
-        Ok(())
-    }
-
-    /// Each table has the rows that were found above, and no more.
+    /// Detects extra rows.
     fn check_totals(&mut self) -> Result<(), redb::Error> {
-        let tables = &self.inner.tables;
+        let tables = &self.snapshot.tables;
         let report = &mut self.report;
         report.events = tables.event.len()?;
-        let rows = "number of rows";
-        report.expect(
-            "nostr_event",
-            rows,
-            &tables.event.len()?,
-            &self.right.events,
-        );
-        report.expect("nostr_copy", rows, &tables.copy.len()?, &self.right.copies);
-        report.expect(
-            "nostr_facet",
-            rows,
-            &tables.facet.len()?,
-            &self.right.facets,
-        );
-        report.expect(
-            "nostr_expiry",
-            rows,
-            &tables.expiry.len()?,
-            &self.right.expiries,
-        );
-        Ok(())
-    }
-
-    /// How far the log has been looked at.
-    fn check_progress(&mut self) -> Result<(), redb::Error> {
-        for (topic, number) in &self.topics {
-            let last = self.inner.items.log_end(*number)?.last;
-            let looked_at = looked_at(&self.inner.tables.topic, *number)?;
-            let what = format!("the last entry of {topic:?} that was looked at");
-            self.report.expect("nostr_topic", &what, &looked_at, &last);
+        for (table, found, expected) in [
+            ("nostr_event", tables.event.len()?, self.expected.events),
+            ("nostr_copy", tables.copy.len()?, self.expected.copies),
+            ("nostr_facet", tables.facet.len()?, self.expected.facets),
+            ("nostr_expiry", tables.expiry.len()?, self.expected.expiries),
+        ] {
+            report.expect(table, "number of rows", &found, &expected);
         }
         Ok(())
     }
-}
 
-/// The items of entries that may hold events, with their places, in order.
-fn items(topic: TopicNo, entries: &Entries) -> impl Iterator<Item = (ItemPlace, &[u8])> {
-    let carriers = entries
-        .iter()
-        .filter(|(_, entry)| entry.header().kind() == ENTRY_KIND);
-    carriers.flat_map(move |(lsn, entry)| {
-        let numbered = entry.items().iter().zip(0_u16..);
-        numbered.filter_map(move |(item, number)| {
-            let place = ItemPlace {
-                topic,
-                lsn: *lsn,
-                item: number,
-            };
-            item.bytes().map(|bytes| (place, &**bytes))
-        })
-    })
+    /// Checks that each topic is indexed to the end of its log.
+    fn check_progress(&mut self) -> Result<(), redb::Error> {
+        for (topic, number) in &self.topics {
+            let last = self.snapshot.items.log_end(*number)?.last;
+            let indexed_through = indexed_through(&self.snapshot.tables.topic, *number)?;
+            let what = format!("the last indexed entry of {topic:?}");
+            self.report
+                .expect("nostr_topic", &what, &indexed_through, &last);
+        }
+        Ok(())
+    }
 }

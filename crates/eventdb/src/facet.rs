@@ -1,6 +1,6 @@
-//! Under what an event is found (`NOS-101`).
+//! The facets under which an event is indexed (`NOS-101`).
 
-use osier_nostr::{Event, Letter, PublicKey, nip::nip45::HllRule};
+use osier_nostr::{Event, Letter, PublicKey, Tag};
 
 use crate::{
     key::{self, Facet},
@@ -8,15 +8,15 @@ use crate::{
     settings::Settings,
 };
 
-/// Whether nobody but those involved may see the event.
+/// Whether only the signer and recipients may see the event.
 pub(crate) fn is_gated(settings: &Settings, event: &Event) -> bool {
     settings.gate.covers(event.kind())
 }
 
-/// The facets of an event, sorted, each once, with the row that it has there.
+/// An event's facets and their rows, sorted and deduplicated.
 ///
-/// What is gated is found under those involved and nowhere else: no query of others comes across
-/// it (`NOS-27`).
+/// Gated events are indexed only under the keys involved, so other queries never meet them
+/// (`NOS-27`).
 pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     let plain = FacetRow {
         kind: event.kind(),
@@ -35,15 +35,16 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
             (key::author(&event.pubkey()), plain),
             (key::kind(event.kind()), plain),
         ];
-        let indexed = event.tags().iter().filter_map(|tag| tag.indexed());
-        facets.extend(
-            indexed
-                .filter(|(letter, value)| can_be_asked(*letter, value))
-                .map(|(letter, value)| {
-                    let row = with_sketch(settings.hll_rule, plain, value, &event.pubkey());
-                    (key::tag(letter, value), row)
-                }),
-        );
+        let rule = settings.hll_rule;
+        for (letter, value) in event.tags().iter().filter_map(Tag::indexed) {
+            if is_queryable(letter, value) {
+                // Storing the signer's contribution lets a count sketch without loading events.
+                let mut row = plain;
+                (row.register, row.rank) =
+                    rule.contribution(rule.offset_of_value(value), &event.pubkey());
+                facets.push((key::tag(letter, value), row));
+            }
+        }
         facets
     };
     facets.sort_unstable_by_key(|(facet, _)| *facet);
@@ -51,17 +52,7 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     facets
 }
 
-/// Filters ask for ids and keys in hex only (`NOS-10`): other values would be rows in vain.
-pub(crate) fn can_be_asked(letter: Letter, value: &str) -> bool {
-    !letter.holds_hex() || PublicKey::from_hex(value).is_some()
-}
-
-/// What the signer adds to the sketch of a filter whose first tag has this value first.
-fn with_sketch(rule: HllRule, plain: FacetRow, value: &str, signer: &PublicKey) -> FacetRow {
-    let (register, rank) = rule.contribution(rule.offset_of_value(value), signer);
-    FacetRow {
-        register,
-        rank,
-        ..plain
-    }
+/// Filters accept only hex for `#e` and `#p`, so other values need no rows (`NOS-10`).
+pub(crate) fn is_queryable(letter: Letter, value: &str) -> bool {
+    !letter.requires_hex() || PublicKey::from_hex(value).is_some()
 }

@@ -1,59 +1,53 @@
-//! The disk thread: owns every write, and merges what waits into one store transaction. What else
-//! there is to do for a long time is done in steps, one after each merge, and while nothing waits.
+//! The disk thread merges queued commits into store transactions. Long maintenance jobs run in
+//! steps, one after each transaction and continuously while idle.
 //!
-//! The driver never waits for it. Its queue may grow by what one arrival asks for beyond the
-//! bound; while it is over, the driver takes nothing more from peers.
+//! The driver never blocks on this thread. The queue's limit is soft: while it is exceeded, the
+//! driver stops reading from peers.
 
 use std::{
     collections::VecDeque,
-    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     thread::JoinHandle,
     time::{Duration, Instant},
 };
 
 use osier_core::{Forks, TopicId};
-use osier_engine::{Commit, DiskError, RingReport, TopicReport};
+use osier_engine::{Commit, DiskError, Input, RingReport, TopicReport};
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::mpsc;
 
 use crate::{
-    driver_event::{DiskAnswer, DriverEvent},
     error::NodeError,
     limit::{
-        COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_LOOKED_AT_EVERY, MERGE_BYTES_MAX,
+        COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL, MERGE_BYTES_MAX,
         MERGE_ENTRIES_MAX,
     },
     log_throttle::LogThrottle,
     metric::SharedCounters,
 };
 
-/// What one commit did, by topic.
 type Outcome = Result<Vec<TopicReport>, DiskError>;
 
-/// Puts rows on disk: the store, or a test's stand-in.
-pub(crate) trait Rows: Send + 'static {
-    /// All rows of all commits in one transaction, in order; what it did for each, by topic.
-    ///
-    /// # Errors
-    /// Nothing was kept.
+/// The disk thread's view of the store, which tests replace.
+pub(crate) trait Writer: Send + 'static {
+    /// Writes all commits atomically, in order, and returns the reports of each.
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError>;
 
-    /// A topic in which the last writes and steps of tidying have changed who has forked; told
-    /// before the answers, so that who hears of a fork finds it in the topic's state.
+    /// Takes the next topic whose set of forked authors has changed.
     fn changed_forks(&mut self) -> Option<(TopicId, Forks)> {
         None
     }
 
-    /// Whether there is anything to tidy.
-    fn is_untidy(&self) -> bool;
+    fn needs_maintenance(&self) -> bool;
 
-    /// One step of tidying, for which commits have to wait; a ring that it has changed.
-    fn tidy(&mut self) -> Option<RingReport>;
+    /// Runs one maintenance step. Returns a report if it pruned a ring.
+    fn maintain(&mut self) -> Option<RingReport>;
 
-    /// Why nothing can be written or read any more; none while it can.
+    /// The cause of a permanent failure, if there has been one.
     fn failure(&self) -> Option<String>;
 }
 
-/// The thread; gives why it ended before it was told to.
+/// Resolves to the cause if the disk failed.
 pub(crate) type DiskThread = JoinHandle<Option<String>>;
 
 /// The driver's end of the disk thread.
@@ -62,7 +56,7 @@ pub(crate) struct Disk {
     queue: Arc<Queue>,
     thread: Option<DiskThread>,
     pushed: u64,
-    answered: u64,
+    finished: u64,
 }
 
 #[derive(Debug, Default)]
@@ -79,15 +73,15 @@ struct State {
 }
 
 impl Disk {
-    /// Starts the thread; answers go to `answers`, which ends when the thread does.
+    /// Starts the thread. The `events` channel closes when it exits.
     pub(crate) fn start(
-        rows: impl Rows,
-        answers: mpsc::Sender<DriverEvent>,
+        writer: impl Writer,
+        events: mpsc::Sender<Input>,
         counters: SharedCounters,
     ) -> Result<Self, NodeError> {
         let queue = Arc::new(Queue::default());
         let taken = Arc::clone(&queue);
-        let work = move || run(rows, &taken, &answers, &counters);
+        let work = move || run(writer, &taken, &events, &counters);
         let thread = std::thread::Builder::new()
             .name("osier-disk".to_owned())
             .spawn(work)
@@ -96,14 +90,13 @@ impl Disk {
             queue,
             thread: Some(thread),
             pushed: 0,
-            answered: 0,
+            finished: 0,
         })
     }
 
-    /// Puts a commit behind those that wait.
     pub(crate) fn push(&mut self, commit: Commit) {
         self.pushed += 1;
-        let mut state = self.queue.lock();
+        let mut state = self.queue.state.lock();
         assert!(!state.closed, "nothing is committed after the close");
         state.bytes += bytes(&commit);
         state.commits.push_back(commit);
@@ -111,36 +104,33 @@ impl Disk {
         self.queue.changed.notify_one();
     }
 
-    /// Takes note of an answer.
-    pub(crate) fn answered(&mut self) {
+    pub(crate) fn on_finished(&mut self) {
         assert!(self.in_flight() > 0, "every answer is to a commit");
-        self.answered += 1;
+        self.finished += 1;
     }
 
-    /// Commits without an answer so far.
     pub(crate) fn in_flight(&self) -> u64 {
-        self.pushed - self.answered
+        self.pushed - self.finished
     }
 
-    /// How many commits there have been.
     pub(crate) fn pushed(&self) -> u64 {
         self.pushed
     }
 
-    /// Whether the first so many are answered. Answers keep the order.
-    pub(crate) fn has_answered(&self, commits: u64) -> bool {
-        self.answered >= commits
+    /// Whether the first `commits` commits have finished. They finish in order.
+    pub(crate) fn has_finished(&self, commits: u64) -> bool {
+        self.finished >= commits
     }
 
-    /// Whether so much waits that nothing more should be taken from peers.
+    /// Whether the driver should stop reading from peers.
     pub(crate) fn is_behind(&self) -> bool {
-        let state = self.queue.lock();
+        let state = self.queue.state.lock();
         state.commits.len() >= COMMITS_WAITING_MAX || state.bytes >= COMMIT_BYTES_WAITING_MAX
     }
 
-    /// Lets the thread end once it has written what waits, and gives it to be joined.
+    /// Lets the thread exit once the queue is empty.
     pub(crate) fn close(&mut self) -> Option<DiskThread> {
-        self.queue.lock().closed = true;
+        self.queue.state.lock().closed = true;
         self.queue.changed.notify_one();
         self.thread.take()
     }
@@ -153,16 +143,12 @@ impl Drop for Disk {
 }
 
 impl Queue {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Waits for commits, at most for so long, and takes as many as go into one transaction, which
-    /// may be none; nothing at the end.
-    fn take(&self, at_most: Duration) -> Option<Vec<Commit>> {
+    /// Takes one transaction's worth of commits, which is empty after a timeout. Returns `None`
+    /// once the queue is closed and drained.
+    fn take(&self, timeout: Duration) -> Option<Vec<Commit>> {
         let idle = |state: &mut State| state.commits.is_empty() && !state.closed;
-        let waited = self.changed.wait_timeout_while(self.lock(), at_most, idle);
-        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
+        self.changed.wait_while_for(&mut state, idle, timeout);
         if state.commits.is_empty() && state.closed {
             return None;
         }
@@ -187,74 +173,73 @@ impl State {
     }
 }
 
-/// Rough size of a commit, and never zero, so that many small ones count too.
+/// Approximate size. The fixed overhead makes empty commits count too.
 fn bytes(commit: &Commit) -> usize {
     let entries: usize = commit.entries.iter().map(|entry| entry.size()).sum();
     entries + 64
 }
 
-/// Writes what comes until the queue is closed, or until the disk has failed: then it gives the
-/// reason, and who still waits learns it by the end of the answers.
+/// Runs until the queue closes or the disk fails, and returns the cause of a failure.
 fn run(
-    mut rows: impl Rows,
+    mut writer: impl Writer,
     queue: &Queue,
-    answers: &mpsc::Sender<DriverEvent>,
+    events: &mpsc::Sender<Input>,
     counters: &SharedCounters,
 ) -> Option<String> {
-    let mut refused = LogThrottle::default();
-    // A driver that is gone wants no answer; what waits is written all the same.
-    let tell = |arrival| drop(answers.blocking_send(arrival));
+    let mut throttle = LogThrottle::default();
+    // Queued commits are still written after the driver has exited.
+    let send = |input| drop(events.blocking_send(input));
     loop {
-        let idle = if rows.is_untidy() {
+        let idle = if writer.needs_maintenance() {
             Duration::ZERO
         } else {
-            DISK_LOOKED_AT_EVERY
+            DISK_CHECK_INTERVAL
         };
         let commits = queue.take(idle)?;
         counters.disk_commits.add(commits.len() as u64);
-        let outcomes = write(&mut rows, &commits, counters);
+        let outcomes = write(&mut writer, &commits, counters);
         assert_eq!(outcomes.len(), commits.len(), "every commit has an outcome");
-        // A write that works shows that the disk does, and nothing else is done with it.
-        let works = !commits.is_empty() && outcomes.iter().all(Result::is_ok) && !rows.is_untidy();
-        while let Some((topic, forks)) = rows.changed_forks() {
-            tell(DriverEvent::Forks { topic, forks });
+        // A successful write makes the failure check redundant, unless maintenance follows.
+        let healthy = !commits.is_empty()
+            && outcomes.iter().all(Result::is_ok)
+            && !writer.needs_maintenance();
+        // Forks go first, so they are in the topic's state by the time their event is emitted.
+        while let Some((topic, forks)) = writer.changed_forks() {
+            send(Input::Forks { topic, forks });
         }
         for (commit, result) in commits.iter().zip(outcomes) {
             if let Err(error) = &result {
                 counters.disk_failures.one();
-                if let Some(commits) = refused.one(Instant::now()) {
-                    tracing::warn!(%error, commits, "the disk does not take what came");
+                if let Some(commits) = throttle.hit(Instant::now()) {
+                    tracing::warn!(%error, commits, "cannot write to the store");
                 }
             }
-            let answer = DiskAnswer {
-                batch: commit.batch,
-                result,
-            };
-            tell(DriverEvent::Disk(answer));
+            let batch = commit.batch;
+            send(Input::Durable { batch, result });
         }
-        if let Some(report) = rows.tidy() {
-            tell(DriverEvent::Pruned(report));
+        if let Some(report) = writer.maintain() {
+            send(Input::Pruned(report));
         }
-        if !works && let Some(cause) = rows.failure() {
+        if !healthy && let Some(cause) = writer.failure() {
             return Some(cause);
         }
     }
 }
 
-/// Writes a merge; if it fails, each commit by itself, so that one does not take others with it.
-fn write(rows: &mut impl Rows, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
+/// If the merged transaction fails, retries each commit alone to isolate the bad one.
+fn write(writer: &mut impl Writer, commits: &[Commit], counters: &SharedCounters) -> Vec<Outcome> {
     if commits.is_empty() {
         return Vec::new();
     }
     let entries: usize = commits.iter().map(|commit| commit.entries.len()).sum();
     counters.disk_entries.add(entries as u64);
     counters.disk_transactions.one();
-    match rows.write(commits) {
+    match writer.write(commits) {
         Ok(reports) => reports.into_iter().map(Ok).collect(),
         Err(error) if commits.len() == 1 => vec![Err(error)],
         Err(_) => commits
             .chunks(1)
-            .flat_map(|commit| write(rows, commit, counters))
+            .flat_map(|commit| write(writer, commit, counters))
             .collect(),
     }
 }
@@ -283,13 +268,13 @@ mod tests {
         }
     }
 
-    /// Stands still until told, then notes the batches of each transaction; refuses batch 13.
+    /// Blocks until released, then records each transaction's batches. Rejects batch 13.
     struct Slow {
         go: sync::Receiver<()>,
         seen: sync::SyncSender<Vec<u64>>,
     }
 
-    impl Rows for Slow {
+    impl Writer for Slow {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             self.go.recv().unwrap();
             let batches: Vec<u64> = commits.iter().map(|commit| commit.batch.0).collect();
@@ -300,11 +285,11 @@ mod tests {
             Ok(vec![Vec::new(); commits.len()])
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             false
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -313,23 +298,23 @@ mod tests {
         }
     }
 
-    /// Has a few steps to tidy; tells when the first one has begun, and ends it when told.
-    struct Untidy {
+    /// Needs a few maintenance steps, and blocks in the first until released.
+    struct Maintaining {
         steps: u64,
         begun: sync::SyncSender<()>,
         go: sync::Receiver<()>,
     }
 
-    impl Rows for Untidy {
+    impl Writer for Maintaining {
         fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Ok(vec![Vec::new(); commits.len()])
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             self.steps > 0
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             if self.steps == 3 {
                 self.begun.send(()).unwrap();
                 self.go.recv().unwrap();
@@ -348,19 +333,19 @@ mod tests {
         }
     }
 
-    /// The disk of a node that only serves: a read has failed.
+    /// A read has failed on a node that never writes.
     struct Unreadable;
 
-    impl Rows for Unreadable {
+    impl Writer for Unreadable {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             unreachable!("nothing is written")
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             true
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -369,19 +354,19 @@ mod tests {
         }
     }
 
-    /// Fails for good at the first write.
+    /// Fails permanently at the first write.
     struct Broken;
 
-    impl Rows for Broken {
+    impl Writer for Broken {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Err(DiskError("broken".to_owned()))
         }
 
-        fn is_untidy(&self) -> bool {
+        fn needs_maintenance(&self) -> bool {
             false
         }
 
-        fn tidy(&mut self) -> Option<RingReport> {
+        fn maintain(&mut self) -> Option<RingReport> {
             None
         }
 
@@ -390,59 +375,60 @@ mod tests {
         }
     }
 
-    /// Nobody may wait for a thread that writes no more.
     #[test]
-    fn a_disk_that_has_failed_ends_the_answers_and_says_why() {
-        let (answers, mut answered) = mpsc::channel(16);
-        let mut disk = Disk::start(Broken, answers, SharedCounters::default()).unwrap();
+    fn a_write_failure_stops_the_thread_with_its_cause() {
+        let (events, mut finished) = mpsc::channel(16);
+        let mut disk = Disk::start(Broken, events, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
-        let answer = answered.blocking_recv();
-        assert!(matches!(answer, Some(DriverEvent::Disk(answer)) if answer.result.is_err()));
+        let answer = finished.blocking_recv();
+        assert!(matches!(
+            answer,
+            Some(Input::Durable { result: Err(_), .. })
+        ));
         disk.push(commit(2, 1));
-        assert!(answered.blocking_recv().is_none());
+        assert!(finished.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
         assert_eq!(cause.as_deref(), Some("broken for good"));
     }
 
     #[test]
-    fn a_disk_that_fails_without_a_write_ends_the_answers_too() {
-        let (answers, mut answered) = mpsc::channel(16);
-        let mut disk = Disk::start(Unreadable, answers, SharedCounters::default()).unwrap();
-        assert!(answered.blocking_recv().is_none());
+    fn a_read_failure_stops_the_thread() {
+        let (events, mut finished) = mpsc::channel(16);
+        let mut disk = Disk::start(Unreadable, events, SharedCounters::default()).unwrap();
+        assert!(finished.blocking_recv().is_none());
         let cause = disk.close().unwrap().join().unwrap();
         assert_eq!(cause.as_deref(), Some("unreadable"));
     }
 
-    /// A long prune holds up nobody's entries: what waits is written after each step.
     #[test]
-    fn what_waits_is_answered_before_the_next_step_of_tidying() {
+    fn commits_run_between_maintenance_steps() {
         let (begun, has_begun) = sync::sync_channel(1);
-        let (go, told) = sync::sync_channel(1);
-        let (answers, mut answered) = mpsc::channel(16);
-        let rows = Untidy {
+        let (go, released) = sync::sync_channel(1);
+        let (events, mut finished) = mpsc::channel(16);
+        let writer = Maintaining {
             steps: 3,
             begun,
-            go: told,
+            go: released,
         };
-        let mut disk = Disk::start(rows, answers, SharedCounters::default()).unwrap();
+        let mut disk = Disk::start(writer, events, SharedCounters::default()).unwrap();
         has_begun.recv().unwrap();
         disk.push(commit(7, 1));
         go.send(()).unwrap();
-        let order = (0..4).map(|_| match answered.blocking_recv() {
-            Some(DriverEvent::Disk(answer)) => answer.batch.0,
-            Some(DriverEvent::Pruned(report)) => report.holes,
+        let order = (0..4).map(|_| match finished.blocking_recv() {
+            Some(Input::Durable { batch, .. }) => batch.0,
+            Some(Input::Pruned(report)) => report.holes,
             other => panic!("{other:?}"),
         });
         assert_eq!(order.collect::<Vec<_>>(), [2, 7, 1, 0]);
     }
 
     #[test]
-    fn what_waits_is_merged_in_order_and_a_failure_stays_with_its_commit() {
-        let (go, told) = sync::sync_channel(16);
+    fn commits_merge_in_order_and_fail_individually() {
+        let (go, released) = sync::sync_channel(16);
         let (seen, transactions) = sync::sync_channel(16);
-        let (answers, mut answered) = mpsc::channel(16);
-        let rows = Slow { go: told, seen };
-        let mut disk = Disk::start(rows, answers, SharedCounters::default()).unwrap();
+        let (events, mut finished) = mpsc::channel(16);
+        let writer = Slow { go: released, seen };
+        let mut disk = Disk::start(writer, events, SharedCounters::default()).unwrap();
         disk.push(commit(1, 1));
         go.send(()).unwrap();
         assert_eq!(transactions.recv().unwrap(), [1]);
@@ -464,9 +450,9 @@ mod tests {
         (0..3).for_each(|_| go.send(()).unwrap());
         disk.close().unwrap().join().unwrap();
         let mut failed = Vec::new();
-        while let Ok(DriverEvent::Disk(answer)) = answered.try_recv() {
-            if answer.result.is_err() {
-                failed.push(answer.batch.0);
+        while let Ok(Input::Durable { batch, result }) = finished.try_recv() {
+            if result.is_err() {
+                failed.push(batch.0);
             }
         }
         assert_eq!(failed, [13]);

@@ -1,12 +1,10 @@
-//! How a node begins: socket, disk thread, gossip, driver.
+//! Startup: wires the socket, disk thread and gossip to the driver.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_engine::{Engine, EngineConfig};
 use osier_store::Store;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -18,21 +16,21 @@ use crate::{
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
-    handle::{Held, Inner},
+    handle::{Inner, Resources},
     limit::{
-        ARRIVALS_WAITING_MAX, COMMANDS_WAITING_MAX, DISK_ANSWERS_WAITING_MAX, GOSSIP_WAITING_MAX,
+        COMMANDS_WAITING_MAX, DISK_RESULTS_WAITING_MAX, GOSSIP_SPARE_AFTER, GOSSIP_WAITING_MAX,
+        NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
     net::{Acceptor, Bound, Connections, bind},
-    rows::StoreRows,
     shared::Shared,
     shutdown,
+    store_writer::StoreWriter,
     watch::Watchers,
 };
 
-/// Starts everything; the driver runs until the handle's commands end or one says stop. Connections
-/// of peers are taken from when the second value is told that the topics are open: who asks for one
-/// before would hear that it is not known here.
+/// Inbound connections wait until the returned sender fires. Open the topics first, or early peers
+/// would be told that they are unknown.
 pub(crate) async fn start(
     config: NodeConfig,
     store: Store,
@@ -40,8 +38,8 @@ pub(crate) async fn start(
     let clock = Clock::start();
     let counters = SharedCounters::default();
     let (commands_in, commands) = mpsc::channel(COMMANDS_WAITING_MAX);
-    let (disk_in, from_disk) = mpsc::channel(DISK_ANSWERS_WAITING_MAX);
-    let (network_in, network) = mpsc::channel(ARRIVALS_WAITING_MAX);
+    let (disk_in, from_disk) = mpsc::channel(DISK_RESULTS_WAITING_MAX);
+    let (network_in, network) = mpsc::channel(NETWORK_EVENTS_WAITING_MAX);
     let (gossip_in, gossip) = mpsc::channel(GOSSIP_WAITING_MAX);
     let seed = random_bytes()?;
 
@@ -50,8 +48,8 @@ pub(crate) async fn start(
         book,
         own,
     } = bind(&config).await?;
-    let rows = StoreRows::new(store.clone(), clock);
-    let disk = Disk::start(rows, disk_in, Arc::clone(&counters))?;
+    let writer = StoreWriter::new(store.clone(), clock);
+    let disk = Disk::start(writer, disk_in, Arc::clone(&counters))?;
     let shared = Arc::new(Shared::new(
         config.secret.clone(),
         Arc::new(store.clone()),
@@ -59,18 +57,17 @@ pub(crate) async fn start(
         Arc::clone(&counters),
         network_in,
     ));
-    let connections = Connections::new(endpoint.clone(), book.clone(), shared);
-    let connections = Arc::new(connections);
-    let gossip_seed = random_bytes()?;
+    let connections = Arc::new(Connections::new(endpoint.clone(), book.clone(), shared));
     let swarms = Swarms::start(
         &endpoint,
         book,
         gossip_in,
         Arc::clone(&counters),
-        gossip_seed,
+        random_bytes()?,
+        GOSSIP_SPARE_AFTER,
     );
     let acceptor = Acceptor::new(Arc::clone(&connections), swarms.clone());
-    let (open_door, opened) = oneshot::channel();
+    let (start_accepting, opened) = oneshot::channel();
     let acceptor = tokio::spawn(async move {
         if opened.await.is_ok() {
             acceptor.run().await;
@@ -83,7 +80,7 @@ pub(crate) async fn start(
         seed,
     };
     let watchers = Watchers::new(Arc::clone(&counters));
-    let arrivals = DriverQueues {
+    let queues = DriverQueues {
         disk: from_disk,
         commands,
         network,
@@ -102,18 +99,18 @@ pub(crate) async fn start(
         sessions: BTreeMap::new(),
         asks: BTreeMap::new(),
         replies: BTreeMap::new(),
-        last_command: 0,
         closing: std::collections::VecDeque::new(),
     };
-    let why = shutdown::Why::default();
-    let task = shutdown::run_to_end(driver, arrivals, acceptor, Arc::clone(&why));
+    let stop_reason = shutdown::StopReason::default();
+    let task = shutdown::run_to_end(driver, queues, acceptor, Arc::clone(&stop_reason));
     tokio::spawn(task);
     let inner = Inner {
         id,
-        why,
+        stop_reason,
         commands: commands_in,
+        next_command: 1.into(),
         counters,
-        held: Mutex::new(Some(Held { own, store })),
+        resources: Mutex::new(Some(Resources { own, store })),
     };
-    Ok((inner, open_door))
+    Ok((inner, start_accepting))
 }

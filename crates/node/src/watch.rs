@@ -1,4 +1,4 @@
-//! Those who follow a topic: each has a bounded queue, and is told when it was too slow.
+//! Delivers topic events to watchers through bounded queues.
 
 use std::{
     collections::BTreeMap,
@@ -17,13 +17,11 @@ use osier_proto::Lsn;
 use tokio::sync::{Notify, mpsc};
 
 use crate::{
-    driver_event::Told,
     error::NodeError,
     limit::{WATCHER_EVENTS_MAX, WATCHERS_PER_TOPIC_MAX},
     metric::SharedCounters,
 };
 
-/// All watchers of a node.
 #[derive(Debug)]
 pub(crate) struct Watchers {
     topics: BTreeMap<TopicId, Vec<Watcher>>,
@@ -31,20 +29,20 @@ pub(crate) struct Watchers {
     ready: Arc<Notify>,
 }
 
-/// What a watcher sees of a topic, as [`SyncEvent`]s in order, each with the place in the log up to
-/// which entries precede it. Starts with the present state; ends when the topic is closed.
+/// A topic's [`SyncEvent`]s in order, each with the log position that it follows. Starts with the
+/// current state and ends when the topic is closed.
 ///
-/// Bounded: a watcher that falls behind is told `Lagged` with the number of events left out, then
-/// the present state. Entries are never left out, for they are read from the log.
+/// A slow reader gets `Lagged` with the number of skipped events, then the current state. Entries
+/// are never skipped, because they are read from the log.
 #[derive(Debug)]
 pub struct EventStream {
-    events: mpsc::Receiver<Told>,
+    events: mpsc::Receiver<(Lsn, SyncEvent)>,
     behind: Arc<AtomicBool>,
     ready: Arc<Notify>,
 }
 
 impl EventStream {
-    /// The next event; none when the topic is closed or the node has stopped. Cancel-safe.
+    /// The next event, or `None` once the topic is closed or the node has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<(Lsn, SyncEvent)> {
         std::future::poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
     }
@@ -63,15 +61,15 @@ impl Stream for EventStream {
     }
 }
 
-/// Events that may still wait for a watcher which counts as having caught up.
+/// Queue length at which a lagging watcher resumes.
 const CAUGHT_UP: usize = WATCHER_EVENTS_MAX / 2;
 
 #[derive(Debug)]
 struct Watcher {
-    queue: mpsc::Sender<Told>,
-    /// Events left out since the queue was last known to have room.
+    queue: mpsc::Sender<(Lsn, SyncEvent)>,
+    /// Events skipped since the queue overflowed.
     missed: u64,
-    /// Whether any were, for the reader.
+    /// Mirrors `missed > 0` for the reader.
     behind: Arc<AtomicBool>,
 }
 
@@ -82,7 +80,6 @@ impl Watcher {
 }
 
 impl Watchers {
-    /// Nobody yet.
     pub(crate) fn new(counters: SharedCounters) -> Self {
         Self {
             topics: BTreeMap::new(),
@@ -91,12 +88,11 @@ impl Watchers {
         }
     }
 
-    /// Wakes when a watcher that was too slow has caught up.
+    /// Notified when a lagging watcher has room again.
     pub(crate) fn ready(&self) -> Arc<Notify> {
         Arc::clone(&self.ready)
     }
 
-    /// A new watcher, whose first item is the present state.
     pub(crate) fn add(
         &mut self,
         topic: TopicId,
@@ -123,18 +119,17 @@ impl Watchers {
         })
     }
 
-    /// Tells everyone who follows the topic.
-    pub(crate) fn tell(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
+    pub(crate) fn deliver(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
         let Some(watchers) = self.topics.get_mut(&topic) else {
             return;
         };
         for watcher in watchers.iter_mut() {
-            // Once something was left out, the rest is summed up by the state that follows.
+            // After one skipped event, skip all until `catch_up` sends a fresh state.
             if watcher.missed > 0 || watcher.queue.try_send((upto, event.clone())).is_err() {
                 watcher.missed += 1;
                 watcher.behind.store(true, Ordering::SeqCst);
                 if watcher.has_caught_up() {
-                    // It emptied its queue before it could see that it is behind.
+                    // The reader may have drained its queue before it could see the flag.
                     self.ready.notify_one();
                 }
                 self.counters.watcher_events_missed.one();
@@ -143,7 +138,7 @@ impl Watchers {
         watchers.retain(|watcher| !watcher.queue.is_closed());
     }
 
-    /// Gives those who were too slow and have caught up a word on it, and the present state.
+    /// Sends `Lagged` and the current state to lagging watchers that have room again.
     pub(crate) fn catch_up(&mut self, state: impl Fn(TopicId) -> Option<TopicState>) {
         for (topic, watchers) in &mut self.topics {
             for watcher in watchers.iter_mut().filter(|watcher| watcher.missed > 0) {
@@ -154,12 +149,12 @@ impl Watchers {
                 let lagged = SyncEvent::Lagged {
                     missed: watcher.missed,
                 };
-                let told = watcher.queue.try_send((state.upto, lagged)).is_ok()
+                let sent = watcher.queue.try_send((state.upto, lagged)).is_ok()
                     && watcher
                         .queue
                         .try_send((state.upto, SyncEvent::State(Box::new(state))))
                         .is_ok();
-                if told {
+                if sent {
                     watcher.missed = 0;
                     watcher.behind.store(false, Ordering::SeqCst);
                 }
@@ -167,7 +162,7 @@ impl Watchers {
         }
     }
 
-    /// The topic is closed: its watchers' streams end.
+    /// Ends the topic's streams.
     pub(crate) fn remove(&mut self, topic: TopicId) {
         self.topics.remove(&topic);
     }
@@ -211,7 +206,7 @@ mod tests {
             state_hash: StateHash::empty(),
         };
         for _ in 0..WATCHER_EVENTS_MAX + 9 {
-            watchers.tell(topic(), Lsn::START, &caught_up);
+            watchers.deliver(topic(), Lsn::START, &caught_up);
         }
         watchers.catch_up(|_| Some(state(7)));
         for _ in 0..WATCHER_EVENTS_MAX {
@@ -232,7 +227,7 @@ mod tests {
         let (upto, last) = events.events.try_recv().unwrap();
         let summed_up = SyncEvent::State(Box::new(state(7)));
         assert_eq!((upto, last), (Lsn::new(7), summed_up));
-        watchers.tell(topic(), Lsn::START, &caught_up);
+        watchers.deliver(topic(), Lsn::START, &caught_up);
         assert_eq!(events.events.try_recv().unwrap().1, caught_up);
     }
 }

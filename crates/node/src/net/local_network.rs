@@ -1,13 +1,11 @@
 //! Finds peers on the local network by multicast DNS.
 //!
-//! The library joins the multicast group once, when it starts, and without a network it logs a
-//! warning for each question that it cannot send. So it runs only while there is a network, and
-//! starts anew when the machine's addresses change.
+//! The library joins the multicast group only at startup, and logs a warning per query while
+//! offline. So it runs only while there is a network, and restarts when our addresses change.
 
 use std::{
     collections::BTreeSet,
     net::{IpAddr, SocketAddr},
-    sync::{Mutex, PoisonError},
 };
 
 use futures_util::stream::BoxStream;
@@ -16,15 +14,15 @@ use iroh::{
     address_lookup::{AddressLookup, EndpointData, Error, Item},
 };
 use iroh_mdns_address_lookup::MdnsAddressLookup;
+use parking_lot::Mutex;
 
 /// Keeps our nodes apart from other iroh applications on the local network.
 const SERVICE: &str = "osier";
 
-/// Questions and answers on the network that the machine is in now.
 #[derive(Debug)]
 pub(super) struct LocalNetwork {
     me: EndpointId,
-    /// Addresses that the operator names: they say nothing of the machine's network.
+    /// Configured external addresses, which do not show that a network is up.
     announced: BTreeSet<IpAddr>,
     state: Mutex<State>,
 }
@@ -37,7 +35,7 @@ struct State {
 }
 
 impl LocalNetwork {
-    /// Silent until the endpoint says where it is.
+    /// Inactive until the endpoint publishes its addresses.
     pub(super) fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>) -> Self {
         Self {
             me,
@@ -47,9 +45,9 @@ impl LocalNetwork {
     }
 
     fn start(&self) -> Option<MdnsAddressLookup> {
-        let service = MdnsAddressLookup::builder().service_name(SERVICE);
-        let service = service.build(self.me);
-        service
+        MdnsAddressLookup::builder()
+            .service_name(SERVICE)
+            .build(self.me)
             .inspect_err(|error| {
                 let error = format!("{error:#}");
                 tracing::warn!(%error, "cannot ask the local network for peers");
@@ -64,9 +62,9 @@ impl AddressLookup for LocalNetwork {
         let reached_at = own.ip_addrs().map(SocketAddr::ip);
         let of_network = |ip: &IpAddr| !ip.is_loopback() && !self.announced.contains(ip);
         let addresses: BTreeSet<IpAddr> = reached_at.filter(of_network).collect();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.addresses != addresses {
-            // The old one leaves its group before the new one joins.
+            // Leave the multicast group before joining it again.
             state.service = None;
             state.service = if addresses.is_empty() {
                 None
@@ -81,7 +79,7 @@ impl AddressLookup for LocalNetwork {
     }
 
     fn resolve(&self, peer: EndpointId) -> Option<BoxStream<'static, Result<Item, Error>>> {
-        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.lock();
         state.service.as_ref()?.resolve(peer)
     }
 }
@@ -107,7 +105,7 @@ mod tests {
         let announced = "203.0.113.5".parse().unwrap();
         let network = LocalNetwork::new(me, [announced]);
         network.publish(&own(&["127.0.0.1:4919", "[::1]:4919", "203.0.113.5:4919"]));
-        assert!(network.state.lock().unwrap().service.is_none());
+        assert!(network.state.lock().service.is_none());
         assert!(network.resolve(me).is_none());
     }
 }

@@ -1,4 +1,4 @@
-//! Reading an event: one pass, every bound checked as it goes (`NOS-1`).
+//! Parses an event in one pass, checking limits as it goes (`NOS-1`).
 
 use super::{EventDraft, UnverifiedEvent};
 use crate::{
@@ -10,34 +10,25 @@ use crate::{
     time::Seconds,
 };
 
-/// Why a text is not an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum EventMalformed {
-    /// Not the JSON that was expected.
     #[error(transparent)]
     Json(#[from] Malformed),
-    /// A field that an event must have.
     #[error("{0} is missing")]
     Missing(&'static str),
-    /// A field that is there twice: readers disagree on which one counts.
+    /// Refused because parsers disagree on which value counts.
     #[error("{0} is there twice")]
-    Twice(&'static str),
-    /// `id`, `pubkey` or `sig` in another form.
+    DuplicateKey(&'static str),
     #[error("{0} is not lower-case hex of the right length")]
     NotHex(&'static str),
-    /// `kind` or `created_at` outside its range.
     #[error("{0} is out of range")]
     OutOfRange(&'static str),
-    /// A tag without a name.
     #[error("a tag is empty")]
     EmptyTag,
-    /// More than [`limit::EVENT_TAGS_MAX`].
     #[error("more than {} tags", limit::EVENT_TAGS_MAX)]
     TooManyTags,
-    /// More than [`limit::TAG_VALUES_MAX`].
     #[error("a tag has more than {} strings", limit::TAG_VALUES_MAX)]
     TagTooLong,
-    /// More than [`limit::EVENT_JSON_BYTES_MAX`].
     #[error("longer than {} bytes", limit::EVENT_JSON_BYTES_MAX)]
     TooLong,
 }
@@ -54,10 +45,7 @@ struct Parts {
 }
 
 impl UnverifiedEvent {
-    /// Reads a text that holds an event and nothing else.
-    ///
-    /// # Errors
-    /// If it breaks a rule of form; whoever sent it is at fault.
+    /// Parses a text that contains exactly one event.
     pub fn parse(text: &str) -> Result<Self, EventMalformed> {
         let mut reader = Reader::new(text);
         let event = Self::read(&mut reader)?;
@@ -65,7 +53,7 @@ impl UnverifiedEvent {
         Ok(event)
     }
 
-    /// Reads an event that stands in a message.
+    /// Parses an event embedded in a message.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, EventMalformed> {
         let mut parts = Parts::default();
         reader.object(|reader, key| parts.field(reader, key))?;
@@ -80,29 +68,21 @@ impl UnverifiedEvent {
 impl Parts {
     fn field(&mut self, reader: &mut Reader<'_>, key: &str) -> Result<(), EventMalformed> {
         match key {
-            "id" => once(&mut self.id, "id", hex(reader, "id", EventId::from_hex)?),
-            "pubkey" => once(
-                &mut self.pubkey,
-                "pubkey",
-                hex(reader, "pubkey", PublicKey::from_hex)?,
-            ),
-            "sig" => once(
-                &mut self.signature,
-                "sig",
-                hex(reader, "sig", Signature::from_hex)?,
-            ),
+            "id" => hex(&mut self.id, "id", reader, EventId::from_hex),
+            "pubkey" => hex(&mut self.pubkey, "pubkey", reader, PublicKey::from_hex),
+            "sig" => hex(&mut self.signature, "sig", reader, Signature::from_hex),
             "created_at" => {
                 let seconds = number(reader, "created_at")?;
                 let seconds = Seconds::new(seconds).ok_or(EventMalformed::OutOfRange("created_at"));
-                once(&mut self.created_at, "created_at", seconds?)
+                set_once(&mut self.created_at, "created_at", seconds?)
             }
             "kind" => {
                 let kind = u16::try_from(number(reader, "kind")?);
                 let kind = kind.map_err(|_| EventMalformed::OutOfRange("kind"))?;
-                once(&mut self.kind, "kind", EventKind::new(kind))
+                set_once(&mut self.kind, "kind", EventKind::new(kind))
             }
-            "tags" => once(&mut self.tags, "tags", tags(reader)?),
-            "content" => once(&mut self.content, "content", reader.string()?.into_owned()),
+            "tags" => set_once(&mut self.tags, "tags", tags(reader)?),
+            "content" => set_once(&mut self.content, "content", reader.string()?.into_owned()),
             _ => Ok(reader.skip()?),
         }
     }
@@ -122,19 +102,21 @@ impl Parts {
     }
 }
 
-fn once<T>(place: &mut Option<T>, name: &'static str, value: T) -> Result<(), EventMalformed> {
-    match place.replace(value) {
+fn set_once<T>(slot: &mut Option<T>, name: &'static str, value: T) -> Result<(), EventMalformed> {
+    match slot.replace(value) {
         None => Ok(()),
-        Some(_) => Err(EventMalformed::Twice(name)),
+        Some(_) => Err(EventMalformed::DuplicateKey(name)),
     }
 }
 
 fn hex<T>(
-    reader: &mut Reader<'_>,
+    slot: &mut Option<T>,
     name: &'static str,
-    read: fn(&str) -> Option<T>,
-) -> Result<T, EventMalformed> {
-    read(&reader.string()?).ok_or(EventMalformed::NotHex(name))
+    reader: &mut Reader<'_>,
+    decode: fn(&str) -> Option<T>,
+) -> Result<(), EventMalformed> {
+    let value = decode(&reader.string()?).ok_or(EventMalformed::NotHex(name))?;
+    set_once(slot, name, value)
 }
 
 fn number(reader: &mut Reader<'_>, name: &'static str) -> Result<u64, EventMalformed> {

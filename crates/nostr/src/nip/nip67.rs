@@ -1,68 +1,68 @@
 //! NIP-67, hints at `EOSE`: <https://github.com/nostr-protocol/nips/blob/master/67.md>.
 //!
-//! The merged text has `finish` and `more`; `auth` is the third that clients know.
+//! The hints are `finish`, `more` and `auth`.
 
 use crate::escape;
 
-/// What a relay says of the stored events that it has not sent.
+/// A relay's statement about stored events that it has not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Hints {
-    /// Everything that matches, and that this client may see, has been sent.
+    /// Every visible match has been sent.
     pub finish: bool,
-    /// There is more that matches.
+    /// There are more matches.
     pub more: bool,
     /// Another key might see more.
     pub auth: bool,
 }
 
-/// What is known when a scan ends.
+/// The inputs to [`Hints::decide`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "five facts that do not depend on each other"
 )]
-pub struct ScanFacts {
-    /// Every filter was read to its end: the look-ahead found nothing behind the page.
+pub struct ScanSummary {
+    /// Every filter was read to its end.
     pub drained: bool,
     /// The look-ahead found more than was sent.
     pub more: bool,
-    /// Something that matches may have been withheld from this viewer.
+    /// Gated matches may have been withheld from this viewer.
     pub withheld: bool,
-    /// A challenge is out, so that another key could be shown.
+    /// A challenge was sent, so the client can authenticate another key.
     pub challenged: bool,
-    /// Every topic that could hold matches is complete, or nobody asks for that.
+    /// Every served topic is complete, or the settings don't require it.
     pub synced: bool,
 }
 
 impl Hints {
-    /// The words for what is known, and none where nothing is (`NOS-60`).
-    pub const fn decide(facts: ScanFacts) -> Self {
-        let auth = facts.withheld && facts.challenged;
+    /// Sets only the hints that are certain (`NOS-60`).
+    pub const fn decide(scan: ScanSummary) -> Self {
+        let auth = scan.withheld && scan.challenged;
         Self {
-            finish: facts.drained && !facts.more && facts.synced && (!facts.withheld || auth),
-            more: facts.more,
+            finish: scan.drained && !scan.more && scan.synced && (!scan.withheld || auth),
+            more: scan.more,
             auth,
         }
     }
 
-    /// The third element of `EOSE`; none when there is nothing to say (`NOS-60`).
+    /// The third element of `EOSE`, or `None` without hints (`NOS-60`).
     pub fn to_json(self) -> Option<String> {
-        let words = [
+        let hints = [
             ("finish", self.finish),
             ("more", self.more),
             ("auth", self.auth),
         ];
-        let said: Vec<&str> = words
+        let set: Vec<&str> = hints
             .iter()
-            .filter(|(_, said)| *said)
-            .map(|(word, _)| *word)
+            .filter(|(_, set)| *set)
+            .map(|(name, _)| *name)
             .collect();
         let mut out = String::new();
-        escape::push_list(&mut out, said.iter().copied(), escape::push_string);
-        (!said.is_empty()).then_some(out)
+        escape::push_list(&mut out, set.iter().copied(), escape::push_string);
+        (!set.is_empty()).then_some(out)
     }
 
-    /// Takes in a hint of a relay; one that is not known is ignored (`NOS-60`).
+    /// Sets a hint by name, ignoring unknown ones (`NOS-60`).
     pub fn read(&mut self, hint: &str) {
         match hint {
             "finish" => self.finish = true,
@@ -72,8 +72,7 @@ impl Hints {
         }
     }
 
-    /// Whether a client that got these has everything: only `finish` says so, and only if nothing
-    /// else contradicts it (`NOS-60`).
+    /// Whether the client has everything: `finish`, and no hint that contradicts it (`NOS-60`).
     pub const fn is_complete(self) -> bool {
         self.finish && !self.more && !self.auth
     }
@@ -88,23 +87,23 @@ mod tests {
     fn finish_is_said_only_when_everything_holds() {
         for bits in 0_u8..32 {
             let bit = |n: u8| bits & (1 << n) != 0;
-            let facts = ScanFacts {
+            let scan = ScanSummary {
                 drained: bit(0),
                 more: bit(1),
                 withheld: bit(2),
                 challenged: bit(3),
                 synced: bit(4),
             };
-            let hints = Hints::decide(facts);
-            let silent = facts.withheld && !facts.challenged;
+            let hints = Hints::decide(scan);
+            let silent = scan.withheld && !scan.challenged;
             assert_eq!(
                 hints.finish,
                 bit(0) && !bit(1) && bit(4) && !silent,
-                "{facts:?}"
+                "{scan:?}"
             );
-            assert_eq!(hints.more, facts.more);
-            assert_eq!(hints.auth, facts.withheld && facts.challenged);
-            assert!(!facts.withheld || !hints.is_complete(), "{facts:?}");
+            assert_eq!(hints.more, scan.more);
+            assert_eq!(hints.auth, scan.withheld && scan.challenged);
+            assert!(!scan.withheld || !hints.is_complete(), "{scan:?}");
         }
     }
 

@@ -1,9 +1,9 @@
-//! Writing a filter: one text for one meaning (`NOS-10`).
+//! Canonical filter serialization (`NOS-10`).
 
 use std::fmt;
 
 use super::{Filter, TagCondition};
-use crate::escape;
+use crate::{escape, time::Seconds};
 
 impl Filter {
     /// Its canonical JSON: `ids`, `authors`, `kinds`, tags, `since`, `until`, `limit`, without
@@ -30,8 +30,8 @@ impl Filter {
             push_tag(&mut out, condition, first);
         }
         let numbers = [
-            ("since", self.since.map(super::super::time::Seconds::get)),
-            ("until", self.until.map(super::super::time::Seconds::get)),
+            ("since", self.since.map(Seconds::get)),
+            ("until", self.until.map(Seconds::get)),
             ("limit", self.limit),
         ];
         for (key, number) in numbers {

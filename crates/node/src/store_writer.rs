@@ -1,4 +1,4 @@
-//! Commits as rows of the store, and what came of each; what the store has to tidy besides.
+//! Translates engine commits into store batches, and runs store maintenance.
 
 mod merge;
 
@@ -11,26 +11,25 @@ use osier_store::{
 };
 
 use self::merge::{Merge, new_entries};
-use crate::{clock::Clock, disk::Rows, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
+use crate::{clock::Clock, disk::Writer, limit::PRUNE_EVERY_ENTRIES, topic::trust_row};
 
-/// The store as the disk thread sees it.
 #[derive(Debug)]
-pub(crate) struct StoreRows {
+pub(crate) struct StoreWriter {
     store: Store,
     clock: Clock,
     /// New entries of each topic since it was last pruned.
     unpruned: BTreeMap<TopicId, usize>,
-    /// Rings that hold more than they keep after one step, with what is unheard in them.
+    /// Rings that need more prune steps, each with the unreplicated entries to spare.
     pruning: BTreeMap<TopicId, Option<Unreplicated>>,
-    /// Whether a removal of a topic may have been cut off by the end of the last run.
+    /// The previous run may have exited in the middle of removing a topic.
     has_leftovers: bool,
-    /// Whether an older release may have left forks that are not listed.
+    /// An older release may have stored forks without listing them.
     has_unlisted: bool,
-    /// Topics in which other authors have forked than was told.
+    /// Topics with unreported changes to their forks.
     forked: BTreeSet<TopicId>,
 }
 
-impl Rows for StoreRows {
+impl Writer for StoreWriter {
     fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
         let batch = batch_of(commits);
         let committed = if batch.is_empty() {
@@ -39,12 +38,12 @@ impl Rows for StoreRows {
             self.store.commit(&batch)
         };
         let committed = committed.map_err(|error| DiskError(error.to_string()))?;
-        for (topic, made) in &committed.topics {
-            if !made.forked.is_empty() || !made.removed.is_empty() {
+        for (topic, result) in &committed.topics {
+            if !result.forked.is_empty() || !result.removed.is_empty() {
                 self.forked.insert(*topic);
             }
         }
-        // From here on nothing may fail: what is durable is told as durable.
+        // The batch is durable, so nothing below may return an error.
         let mut merge = Merge::new(committed);
         let reports = commits.iter().map(|commit| self.report(commit, &mut merge));
         Ok(reports.collect())
@@ -54,29 +53,29 @@ impl Rows for StoreRows {
         while let Some(topic) = self.forked.pop_first() {
             match self.store.forks(topic) {
                 Ok(forks) => return Some((topic, forks)),
-                Err(error) => tracing::warn!(?topic, %error, "cannot read who has forked"),
+                Err(error) => tracing::warn!(?topic, %error, "cannot read forked authors"),
             }
         }
         None
     }
 
-    fn is_untidy(&self) -> bool {
+    fn needs_maintenance(&self) -> bool {
         let to_do = self.has_leftovers || self.has_unlisted;
         to_do || !self.pruning.is_empty() || !self.forked.is_empty()
     }
 
-    fn tidy(&mut self) -> Option<RingReport> {
+    fn maintain(&mut self) -> Option<RingReport> {
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
-            return self.prune_on(topic, unreplicated);
+            return self.continue_prune(topic, unreplicated);
         }
         if self.has_leftovers {
             self.has_leftovers = self.store.clear_removed().unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot remove what is left of a topic");
+                tracing::warn!(%error, "cannot finish removing a topic");
                 false
             });
         } else if self.has_unlisted {
             let found = self.store.list_forks().unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot list who has forked");
+                tracing::warn!(%error, "cannot list forked authors");
                 None
             });
             self.has_unlisted = found.is_some();
@@ -90,8 +89,8 @@ impl Rows for StoreRows {
     }
 }
 
-impl StoreRows {
-    /// Writes to this store; the clock is for rings that keep history by age.
+impl StoreWriter {
+    /// The clock is needed for retention by age.
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         Self {
             store,
@@ -132,7 +131,7 @@ impl StoreRows {
         }]
     }
 
-    /// Rings lose what they do not keep, now and then. What one step leaves is tidied.
+    /// Periodically runs one prune step on a ring, and leaves the rest to maintenance.
     fn prune(&mut self, commit: &Commit, committed: &mut CommittedTopic) -> Result<(), StoreError> {
         let topic = commit.topic;
         let unreplicated = commit
@@ -161,8 +160,7 @@ impl StoreRows {
         Ok(())
     }
 
-    /// One more step.
-    fn prune_on(
+    fn continue_prune(
         &mut self,
         topic: TopicId,
         unreplicated: Option<Unreplicated>,
@@ -197,11 +195,11 @@ fn batch_of(commits: &[Commit]) -> Batch {
         if let Some((provider, token)) = &commit.token {
             batch.keep_token(commit.topic, *provider, token.clone());
         }
-        for word in &commit.control {
+        for record in &commit.control {
             let row = ControlRow {
-                seq: word.seq,
-                hash: word.hash,
-                bytes: word.control.to_bytes().into(),
+                seq: record.seq,
+                hash: record.hash,
+                bytes: record.control.to_bytes().into(),
             };
             batch.keep_control(commit.topic, row);
         }
@@ -240,14 +238,14 @@ mod tests {
         }
     }
 
-    fn rows() -> (StoreRows, Store) {
+    fn writer() -> (StoreWriter, Store) {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-        (StoreRows::new(store.clone(), Clock::start()), store)
+        (StoreWriter::new(store.clone(), Clock::start()), store)
     }
 
     #[test]
     fn every_commit_of_a_merge_has_its_own_entries_and_the_state_after_all() {
-        let (mut rows, store) = rows();
+        let (mut writer, store) = writer();
         let (mut a, mut b) = (Chain::new(1), Chain::new(2));
         let shared = a.next(b"1");
         let first = commit(1, vec![shared.clone(), a.next(b"2")]);
@@ -257,7 +255,7 @@ mod tests {
         trust.trust = Some((node, None));
         trust.token = Some((node, Token(vec![7])));
 
-        let outcomes = rows.write(&[first, second, trust]).unwrap();
+        let outcomes = writer.write(&[first, second, trust]).unwrap();
         let [first, second, trust] = outcomes.try_into().unwrap();
         let [first] = first.try_into().unwrap();
         let [second] = second.try_into().unwrap();
@@ -273,41 +271,41 @@ mod tests {
     }
 
     #[test]
-    fn a_hole_is_told_to_the_commit_that_opened_it() {
-        let (mut rows, _store) = rows();
+    fn a_hole_is_attributed_to_the_commit_that_opened_it() {
+        let (mut writer, _store) = writer();
         let (mut a, mut b) = (Chain::new(1), Chain::new(2));
         let missing = a.next(b"1");
         let whole = commit(1, vec![b.next(b"x")]);
         let gap = commit(2, vec![a.next(b"2")]);
-        let outcomes = rows.write(&[whole, gap]).unwrap();
+        let outcomes = writer.write(&[whole, gap]).unwrap();
         let opened = |reports: &Vec<TopicReport>| reports[0].holes_opened;
         assert_eq!(outcomes.iter().map(opened).collect::<Vec<_>>(), [0, 1]);
-        let outcomes = rows.write(&[commit(3, vec![missing])]).unwrap();
+        let outcomes = writer.write(&[commit(3, vec![missing])]).unwrap();
         assert_eq!(outcomes.iter().map(opened).collect::<Vec<_>>(), [0]);
         assert_eq!(outcomes[0][0].holes, 0);
     }
 
     #[test]
-    fn a_fork_is_told_once() {
-        let (mut rows, _store) = rows();
+    fn a_fork_is_reported_once() {
+        let (mut writer, _store) = writer();
         let mut a = Chain::new(1);
         a.next(b"1");
         let mut other = a.clone();
         let mut start = Chain::new(1);
-        let outcomes = rows
+        let outcomes = writer
             .write(&[
                 commit(1, vec![start.next(b"1"), a.next(b"left")]),
                 commit(2, vec![other.next(b"right")]),
             ])
             .unwrap();
-        let told: usize = outcomes.iter().map(|outcome| outcome[0].forked.len()).sum();
-        assert_eq!(told, 1);
+        let reported: usize = outcomes.iter().map(|outcome| outcome[0].forked.len()).sum();
+        assert_eq!(reported, 1);
     }
 
-    /// A topic that is joined anew as a ring may have a long history to drop.
+    /// A topic rejoined as a ring may have a long history to drop.
     #[test]
     fn a_long_prune_goes_on_after_the_commit() {
-        let (mut rows, store) = rows();
+        let (mut writer, store) = writer();
         let entries = 20_000;
         let record = TopicRecord {
             ticket: Vec::new(),
@@ -318,15 +316,15 @@ mod tests {
         store.set_topic(topic(), &record).unwrap();
         let mut chain = Chain::new(1);
         let history = (0..entries).map(|_| chain.next(b"x")).collect();
-        let outcomes = rows.write(&[commit(1, history)]).unwrap();
+        let outcomes = writer.write(&[commit(1, history)]).unwrap();
         let after_one = outcomes[0][0].summary.set.count();
         assert!(after_one > 10 && after_one < entries, "{after_one} entries");
-        // What comes meanwhile finds the prune under way.
-        let outcomes = rows.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
+        // This commit arrives while the prune is in progress.
+        let outcomes = writer.write(&[commit(2, vec![chain.next(b"y")])]).unwrap();
         assert_eq!(outcomes[0][0].summary.set.count(), after_one + 1);
         let mut last = None;
-        while rows.is_untidy() {
-            last = rows.tidy().or(last);
+        while writer.needs_maintenance() {
+            last = writer.maintain().or(last);
         }
         let last = last.unwrap();
         assert_eq!(last.summary.set.count(), 10);
