@@ -1,7 +1,7 @@
 //! The promise to applications: never "complete" when it is not, never waiting without saying why.
 
 use osier_core::{Coverage, OrderKey, SessionId, TopicId};
-use osier_engine::{BehindCause, SyncEvent, Synced};
+use osier_engine::{BehindCause, ProviderOutcome, SyncEvent, Synced};
 use osier_proto::Lsn;
 
 use super::{Checks, EventCheck, LogPrefix};
@@ -230,7 +230,7 @@ impl EventCheck {
                 session, outcome, ..
             } => {
                 // That was progress, and the other archives are still to be asked (`POL-6`).
-                if *outcome == "drained" {
+                if *outcome == <&str>::from(ProviderOutcome::Drained) {
                     self.due_max = now + ANSWER;
                 }
                 if self.begun.remove(session).is_none() || !self.ended.insert(*session) {

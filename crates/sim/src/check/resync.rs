@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use osier_core::SessionId;
-use osier_engine::SyncEvent;
+use osier_engine::{ProviderOutcome, SyncEvent};
 
 #[derive(Debug, Default)]
 pub(super) struct ResyncCheck {
@@ -40,7 +40,7 @@ impl ResyncCheck {
             } => {
                 let since = self.begun.remove(&(*session, true));
                 self.begun.remove(&(*session, false));
-                self.asked |= since && *outcome == "drained";
+                self.asked |= since && *outcome == <&str>::from(ProviderOutcome::Drained);
             }
             SyncEvent::CaughtUp { .. } => self.unvouched = true,
             SyncEvent::HistorySynced(synced) => {

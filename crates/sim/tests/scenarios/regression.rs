@@ -93,7 +93,7 @@ fn revocation_during_a_session_blames_no_honest_provider() {
     }
 }
 
-/// An untrusted peer is not redialled. If it returns as a client and is then trusted, it is asked.
+/// A peer that was lost while untrusted, and returns as a client, is asked without a backoff.
 #[test]
 fn returning_stranger_is_asked_once_trusted() {
     let mut world = joined_through(
@@ -114,9 +114,11 @@ fn returning_stranger_is_asked_once_trusted() {
     world.run_for(50 * MS);
     world.reconnect(&[1], &[2]);
     world.trust(1, 0, 2, Some((10, Role::Archive)));
-    world.run_for(600 * MS);
+    let sent = world.bytes_sent(1, 2);
+    world.run_for(200 * MS);
     world.trust(2, 0, 1, Some((10, Role::Archive)));
-    reaches(&mut world, 2, 8, 200 * MS);
+    assert!(world.run_while(SEC, |world| world.bytes_sent(1, 2) == sent));
+    reaches(&mut world, 2, 8, 60 * MS);
     assert_eq!(vouchers(&world, 2).last(), Some(&world.node_id(1)));
 }
 
