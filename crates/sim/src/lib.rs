@@ -6,8 +6,8 @@
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
 //!
-//! All three build their nodes on `driver`, the last two through `memory_node`. None uses threads, real
-//! clocks or randomly ordered maps, so a seed replays a failure.
+//! All three build on `driver`, the last two through `memory_node`. None uses threads,
+//! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
 //! world plays them over its `network`, `gossip`, `disk` and `clock` models, with byzantine

@@ -4,7 +4,7 @@
 //! Machines cannot be cloned, so the search represents a state by its path and replays that on a
 //! new [`System`].
 //!
-//! Paths merge when their [`System::key`] is equal. The key covers each actor's timed input history,
+//! Paths merge when their [`System::key`] is equal. It covers each actor's timed input history,
 //! the messages in flight and the remaining faults. Actors are deterministic, so equal keys have
 //! equal futures; every replay verifies this by reaching the recorded key. Equivalent states may
 //! have different keys, which only costs time.

@@ -95,6 +95,8 @@ fn a_stale_peer_is_nudged() {
     // Its third Trickle interval has begun, and the archive has not spoken in it yet.
     world.run_for(21 * SEC);
     world.drop_gossip(1, true);
+    // Node 2 is a neighbour too, and must not get there before the archive.
+    world.drop_gossip(2, true);
     let before = world.now();
     world.publish(2, 0, 3);
     reaches(&mut world, 0, 9, 5 * SEC);

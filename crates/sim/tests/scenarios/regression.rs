@@ -68,7 +68,7 @@ fn ring_stores_a_write_that_races_with_pruning() {
     assert_eq!(own.count(), 3);
 }
 
-/// `ENT-10`: a revocation removes an entry while a session fetches the badly signed predecessor that
+/// `ENT-10`: an entry is revoked while a session fetches the badly signed predecessor that
 /// it authenticates. The provider must not be blamed.
 #[test]
 fn revocation_during_a_session_blames_no_honest_provider() {
@@ -199,7 +199,7 @@ fn fork_is_reported_again_after_a_revocation_and_a_new_grant() {
     assert_eq!(forks.count(), 2);
 }
 
-/// `GOS-8`: on a slow link, a watermark of the snapshot in transfer must not invalidate the session.
+/// `GOS-8`: on a slow link, a watermark of the snapshot in transfer must not restart the session.
 #[test]
 fn watermark_of_the_snapshot_in_transfer_causes_no_resync() {
     let mut world = tuned(archive_and_ring(), |knobs| knobs.bandwidth_kib = 12);
