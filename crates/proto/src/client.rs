@@ -1,60 +1,58 @@
-//! The client's session machine: asks, receives, uploads, and judges the provider's marker.
+//! The client side of a session: requests, receives, uploads, and verifies the marker.
 //!
 //! ```text
-//! Asked -> Granted (finding -> receiving -> marker parked -> judged) -> uploads' tail -> over
+//! Asked -> Granted (finding -> receiving -> marker parked -> verified) -> Tail -> Over
 //! ```
 //!
-//! `ClientEnded` comes once, as soon as the marker is judged: uploads may still be on their way
-//! then, for the marker does not speak of them.
+//! `ClientEnded` is emitted as soon as the marker is checked. Uploads may continue after that.
 
-mod judge;
 mod receive;
 mod upload;
+mod verify;
 
 use std::sync::Arc;
 
-pub use judge::Evidence;
-use judge::{Judgement, Parked, Repair, Withheld};
 use osier_core::{
-    EntryHash, Instant, KeyCache, NodeId, OrderKey, RequestId, Role, SessionId, TopicId, TopicKeys,
+    EntryHash, Instant, NodeId, OrderKey, RequestId, Role, StateHash, TopicId, TopicKeys,
 };
-use receive::{Finding, Vouching};
+use receive::{Finding, Remote};
 use upload::Upload;
+pub use verify::Evidence;
+use verify::{Counted, ParkedMarker, Repair, Verification, Withheld};
 
 use crate::{
+    channel::Channel,
     fault::{Fault, Incompatible, Rule},
     intake::Intake,
+    liveness::Moved,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
-    output::{ClientEnd, Outbox, SessionOutput, Started},
+    output::{ClientEnd, SessionOutput, Started},
     peer_address::PeerAddress,
     proof,
     session::Session,
-    timer::{Moved, Watch},
     token::Token,
-    version::{SPOKEN, WIRE_VERSION_1},
+    version::SUPPORTED,
     view::{Source, View, ViewError},
     window,
 };
 
-/// What a client session is made of.
 pub struct ClientConfig {
     pub me: NodeId,
-    /// The node asked: the connection's authenticated peer.
+    /// The connection's authenticated peer.
     pub provider: NodeId,
     pub topic: TopicId,
     pub keys: TopicKeys,
     /// Exported from the connection's TLS session.
     pub binding: [u8; 32],
-    /// A name for the request: random, never used before.
+    /// Random and never reused.
     pub request: RequestId,
     /// This node's role in the topic.
     pub role: Role,
-    /// The token of the last session with this provider.
+    /// The resume token from the last session with this provider.
     pub token: Option<Token>,
-    /// Where snapshots come from.
     pub source: Arc<dyn Source>,
-    /// Other nodes of the topic to tell the provider of.
+    /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
 }
 
@@ -68,52 +66,59 @@ impl std::fmt::Debug for ClientConfig {
     }
 }
 
-/// One session, asked for.
+/// The client's state machine, driven through [`Session`].
 pub struct ClientSession {
     config: ClientConfig,
-    /// What was held when asking; what the provider was told, and what ranges compare.
+    /// The snapshot described in `Hello`, against which the difference is computed.
     view: Box<dyn View>,
-    ours: Summary,
     state: State,
-    outbox: Outbox,
-    watch: Watch,
-    keys: KeyCache,
+    channel: Channel,
 }
 
 #[derive(Debug)]
 enum State {
-    /// The `Hello` is out.
+    /// `Hello` was sent.
     Asked,
-    /// Under way.
     Granted(Box<Granted>),
-    /// `ClientEnded` is out; what is left is to send what the provider lacks.
+    /// `ClientEnded` was emitted, and only uploads remain.
     Tail(Upload),
     Over,
 }
 
-/// A granted session.
 #[derive(Debug)]
 struct Granted {
     ack: HelloAck,
-    /// As begun, or `Ranges` once heads were not enough.
+    /// The summary sent in `Hello`.
+    ours: Summary,
+    /// Differs from `ack.mode` after a fallback from heads to ranges.
     mode: Mode,
     finding: Finding,
     intake: Intake,
-    /// How many entries the provider will send in all, once known.
+    /// The total number of entries to receive, once known.
     expected: Option<u64>,
     upload: Upload,
-    vouching: Vouching,
-    parked: Option<Box<Parked>>,
+    remote: Remote,
+    parked: Option<Box<ParkedMarker>>,
+    /// Set once the marker's counts match, so that a later repair cannot upset them.
+    counted: Option<Counted>,
     repair: Repair,
     withheld: Withheld,
 }
 
 impl Granted {
+    fn reply(&self, verdict: Verdict, state: StateHash) -> Message {
+        Message::Received(Received {
+            session: self.ack.session,
+            verdict,
+            state,
+        })
+    }
+
     fn floor(&self) -> Option<OrderKey> {
         self.ack.window.map(|window| window.floor)
     }
 
-    fn at(&self) -> &'static str {
+    fn state_name(&self) -> &'static str {
         match (&self.parked, &self.finding) {
             (Some(_), _) => "a marker is judged",
             (None, Finding::HeadsAwaited) => "heads are awaited",
@@ -127,50 +132,33 @@ impl Granted {
 
 impl std::fmt::Debug for ClientSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "ClientSession({:?}, {})", self.config, self.at())
+        write!(f, "ClientSession({:?}, {})", self.config, self.state_name())
     }
 }
 
 impl ClientSession {
-    /// Takes a snapshot and asks for a session (`SES-2`).
-    ///
-    /// # Errors
-    /// When our own store cannot be read.
+    /// Takes a snapshot and queues `Hello` (`SES-2`).
     pub fn new(config: ClientConfig, now: Instant) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
-        let ours = view.summary();
         let proof = config
             .keys
             .proof(config.me, config.provider, &config.binding, config.request);
         let hello = Hello {
-            versions: SPOKEN.to_vec(),
+            versions: SUPPORTED.to_vec(),
             request: config.request,
             proof,
             role: config.role,
-            summary: ours,
+            summary: view.summary(),
             token: config.token.clone(),
         };
         let mut session = Self {
             config,
             view,
-            ours,
             state: State::Asked,
-            outbox: Outbox::default(),
-            watch: Watch::new(now),
-            keys: KeyCache::new(),
+            channel: Channel::new(now),
         };
-        session.send(Message::Hello(hello), now);
+        session.channel.send(Message::Hello(hello), now);
         Ok(session)
-    }
-
-    /// The session's name, once granted and until it has its end.
-    pub fn session(&self) -> Option<SessionId> {
-        self.granted().map(|granted| granted.ack.session)
-    }
-
-    /// How the difference is found, once granted and until the end.
-    pub fn mode(&self) -> Option<Mode> {
-        self.granted().map(|granted| granted.mode)
     }
 
     fn granted(&self) -> Option<&Granted> {
@@ -180,39 +168,29 @@ impl ClientSession {
         }
     }
 
-    fn at(&self) -> &'static str {
+    fn state_name(&self) -> &'static str {
         match &self.state {
             State::Asked => "a grant is awaited",
-            State::Granted(granted) => granted.at(),
+            State::Granted(granted) => granted.state_name(),
             State::Tail(_) => "the last uploads are sent",
             State::Over => "over",
         }
     }
 
     fn unexpected(&self, message: &'static str) -> Fault {
-        Rule::Unexpected {
-            message,
-            at: self.at(),
-        }
-        .into()
+        Fault::unexpected(message, self.state_name())
     }
 
-    fn send(&mut self, message: Message, now: Instant) {
-        self.watch.spoke(now);
-        self.outbox.push(SessionOutput::Send(message));
-    }
-
-    /// Tells that the session gets on although no entry has come, now and then.
-    fn progress_slowly(&mut self, now: Instant) {
-        if self.has_ended() || !self.watch.tells(now) {
+    /// Reports progress other than received entries, at a limited rate.
+    fn report_progress(&mut self, now: Instant) {
+        if self.has_ended() || !self.channel.liveness.should_report(now) {
             return;
         }
         let granted = self.granted();
-        let progress = SessionOutput::Progress {
+        self.channel.push(SessionOutput::Progress {
             received: granted.map_or(0, |granted| granted.intake.arrived().count()),
             expected: granted.and_then(|granted| granted.expected),
-        };
-        self.outbox.push(progress);
+        });
     }
 
     fn has_ended(&self) -> bool {
@@ -222,7 +200,16 @@ impl ClientSession {
     fn end(&mut self, end: ClientEnd) {
         assert!(!self.has_ended(), "a session ends once");
         self.state = State::Over;
-        self.outbox.push(SessionOutput::ClientEnded(end));
+        self.channel.push(SessionOutput::ClientEnded(end));
+    }
+
+    /// Stops the session. If only uploads were left, its earlier result stands.
+    fn abort(&mut self, end: ClientEnd) {
+        if self.has_ended() {
+            self.state = State::Over;
+        } else {
+            self.end(end);
+        }
     }
 
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
@@ -231,7 +218,23 @@ impl ClientSession {
             (State::Over, _) | (State::Tail(_), Message::Alive(_)) => Ok(()),
             (State::Asked, Message::HelloAck(ack)) => self.on_ack(ack, now),
             (State::Asked, Message::Refuse(refuse)) => self.on_refuse(&refuse),
-            (State::Granted(_), message) => self.on_granted(message, now),
+            (State::Granted(granted), Message::Alive(alive)) => {
+                // A keep-alive is progress only while the provider has something to compare.
+                let is_comparing =
+                    granted.finding.awaits_provider() && alive.phase == Phase::Finding;
+                if is_comparing && self.channel.liveness.within_compare_limit(now) {
+                    self.report_progress(now);
+                }
+                Ok(())
+            }
+            (State::Granted(granted), Message::Failed(marker)) => {
+                let reason = granted.open_failure(marker, &self.config)?;
+                self.end(ClientEnd::Failed(reason));
+                Ok(())
+            }
+            (State::Granted(granted), message) => {
+                granted.on_message(message, &self.config, &*self.view, &mut self.channel, now)
+            }
             (State::Asked | State::Tail(_), _) => Err(self.unexpected(name)),
         }
     }
@@ -248,7 +251,7 @@ impl ClientSession {
     }
 
     fn on_ack(&mut self, ack: HelloAck, now: Instant) -> Result<(), Fault> {
-        if !SPOKEN.contains(&ack.version) {
+        if !SUPPORTED.contains(&ack.version) {
             return Err(Incompatible::WireVersion(ack.version).into());
         }
         let config = &self.config;
@@ -263,12 +266,11 @@ impl ClientSession {
         if !proven {
             return Err(Rule::Proof.into());
         }
-        check_mode(&self.ours, &ack, config.token.is_some())?;
+        let ours = self.view.summary();
+        check_mode(&ours, &ack, config.token.is_some())?;
         let peers = std::mem::take(&mut self.config.peers);
-        if ack.version > WIRE_VERSION_1 && !peers.is_empty() {
-            self.send(Message::Peers(peers), now);
-        }
-        self.outbox.push(SessionOutput::Started(Started {
+        self.channel.send_peers(peers, ack.version, now);
+        self.channel.push(SessionOutput::Started(Started {
             session: ack.session,
             mode: ack.mode,
             role: ack.role,
@@ -286,50 +288,51 @@ impl ClientSession {
                 Mode::Resume | Mode::Heads | Mode::Ranges => None,
             },
             upload: Upload::begin(ack.mode),
-            vouching: Vouching::default(),
+            remote: Remote::default(),
             parked: None,
+            counted: None,
             repair: Repair::Unused,
             withheld: Withheld::default(),
             ack,
+            ours,
         }));
         Ok(())
     }
 
-    /// Judges what was gathered, if it is time: enough came, all that is to come has, or a marker
-    /// waits for it.
-    fn admit(&mut self, now: Instant) -> Result<(), Fault> {
+    /// Authenticates the buffered entries if the buffer is due or no more are expected.
+    fn flush(&mut self, now: Instant) -> Result<(), Fault> {
         let State::Granted(granted) = &mut self.state else {
             return Ok(());
         };
         let all = granted.expected == Some(granted.intake.arrived().count());
-        let last = all || granted.parked.is_some() || granted.vouching.closed;
+        let last = all || granted.parked.is_some() || granted.remote.closed;
         if last || granted.intake.is_due(now) {
-            let ingest = granted.intake.admit(&*self.config.source, &*self.view)?;
-            self.outbox.extend(ingest.map(SessionOutput::Ingest));
+            let ingest = granted.intake.flush(&*self.config.source, &*self.view)?;
+            self.channel.extend(ingest.map(SessionOutput::Ingest));
         }
         Ok(())
     }
 
-    /// Judges a parked marker as far as that is possible now.
-    fn settle(&mut self, now: Instant) {
-        if !matches!(&self.state, State::Granted(granted) if granted.parked.is_some()) {
+    /// Checks the parked marker, if any, and acts on the result.
+    fn advance(&mut self, now: Instant) {
+        let State::Granted(granted) = &mut self.state else {
             return;
-        }
-        match self.judge(now) {
-            Ok(Judgement::Wait) => {}
-            Ok(Judgement::Ask(hashes)) => self.ask_again(hashes, now),
-            Ok(Judgement::Drained(evidence)) => {
+        };
+        match granted.verify_marker(&self.config, &*self.view, now) {
+            Ok(Verification::Wait) => {}
+            Ok(Verification::Ask(hashes)) => self.channel.send(granted.request_repair(hashes), now),
+            Ok(Verification::Drained(evidence)) => {
                 self.conclude(Verdict::Drained, ClientEnd::Drained(evidence), now);
             }
-            Ok(Judgement::Cut(reason)) => {
+            Ok(Verification::Cut(reason)) => {
                 self.conclude(Verdict::Cut, ClientEnd::Cut { reason }, now);
             }
-            Ok(Judgement::Lost) => self.end(ClientEnd::Lost),
-            Err(fault) => self.end_by(fault, now),
+            Ok(Verification::Lost) => self.end(ClientEnd::Lost),
+            Err(fault) => self.fail(fault, now),
         }
     }
 
-    /// The one end, and the last word to the provider; uploads go on.
+    /// Ends the session and sends the verdict to the provider. Uploads continue.
     fn conclude(&mut self, verdict: Verdict, end: ClientEnd, now: Instant) {
         let state = match self.config.source.view(self.config.topic) {
             Ok(view) => view.summary().state,
@@ -338,48 +341,23 @@ impl ClientSession {
         let State::Granted(granted) = std::mem::replace(&mut self.state, State::Asked) else {
             unreachable!("only a granted session is concluded");
         };
-        let session = granted.ack.session;
         self.end(end);
+        self.channel.send(granted.reply(verdict, state), now);
         if !granted.upload.is_done() {
             self.state = State::Tail(granted.upload);
         }
-        self.send(
-            Message::Received(Received {
-                session,
-                verdict,
-                state,
-            }),
-            now,
-        );
     }
 
-    fn end_by(&mut self, fault: Fault, now: Instant) {
-        if self.has_ended() {
-            self.state = State::Over;
-            return;
+    fn fail(&mut self, fault: Fault, now: Instant) {
+        // Tell the provider that its marker was rejected, so that it can log that.
+        if let Some(granted) = self.granted()
+            && granted.parked.is_some()
+            && fault.blames_peer()
+        {
+            let reply = granted.reply(Verdict::Rejected, granted.ours.state);
+            self.channel.send(reply, now);
         }
-        // A marker that does not bind is answered, so that the provider can log it.
-        let parked = matches!(&self.state, State::Granted(granted) if granted.parked.is_some());
-        if let (Some(session), true) = (self.session(), parked && fault.blames_peer()) {
-            let (verdict, state) = (Verdict::Rejected, self.ours.state);
-            self.send(
-                Message::Received(Received {
-                    session,
-                    verdict,
-                    state,
-                }),
-                now,
-            );
-        }
-        self.end(ClientEnd::Fault(fault));
-    }
-
-    fn store_failed(&mut self, now: Instant) {
-        let error = ViewError {
-            doing: "storing a batch",
-            cause: "the batch was not stored".to_owned(),
-        };
-        self.end_by(error.into(), now);
+        self.abort(ClientEnd::Fault(fault));
     }
 
     fn phase(&self) -> Phase {
@@ -405,7 +383,7 @@ impl ClientSession {
     }
 }
 
-/// What both sides have said rules some modes out (`SES-5`).
+/// Rejects a mode or window that contradicts the two summaries (`SES-5`).
 fn check_mode(ours: &Summary, ack: &HelloAck, token_shown: bool) -> Result<(), Rule> {
     let theirs = &ack.summary;
     let possible = match ack.mode {
@@ -431,32 +409,34 @@ impl Session for ClientSession {
         if self.is_over() {
             return;
         }
-        let is_sign_of_life = matches!(message, Message::Alive(_));
-        self.watch.heard_message(is_sign_of_life, now);
-        if !is_sign_of_life {
-            self.progress_slowly(now);
+        let is_keep_alive = matches!(message, Message::Alive(_));
+        self.channel.liveness.on_message(is_keep_alive, now);
+        if !is_keep_alive {
+            self.report_progress(now);
         }
         let taken = self.on_message(message, now);
-        if let Err(fault) = taken.and_then(|()| self.admit(now)) {
-            return self.end_by(fault, now);
+        if let Err(fault) = taken.and_then(|()| self.flush(now)) {
+            return self.fail(fault, now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_moved(&mut self, bytes: Moved, now: Instant) {
-        if !self.is_over() && self.watch.moved_bytes(bytes, now) {
-            self.progress_slowly(now);
+        if !self.is_over() && self.channel.liveness.on_bytes(bytes, now) {
+            self.report_progress(now);
         }
     }
 
     fn work(&mut self, now: Instant) -> bool {
-        match self.compare(now) {
-            Ok(worked) => worked,
-            Err(fault) => {
-                self.end_by(fault, now);
-                true
-            }
+        let State::Granted(granted) = &mut self.state else {
+            return false;
+        };
+        match granted.compare(&*self.view, &mut self.channel, now) {
+            Ok(false) => return false,
+            Ok(true) => self.report_progress(now),
+            Err(fault) => self.fail(fault, now),
         }
+        true
     }
 
     fn has_work(&self) -> bool {
@@ -472,86 +452,74 @@ impl Session for ClientSession {
 
     fn durable(&mut self, batch: u64, ok: bool, now: Instant) {
         let was_blocked = !self.wants_input();
-        self.watch.moved(now);
+        self.channel.liveness.on_progress(now);
         let State::Granted(granted) = &mut self.state else {
             return;
         };
         if !ok {
-            return self.store_failed(now);
+            return self.fail(ViewError::not_stored().into(), now);
         }
         let source = &*self.config.source;
         match granted.intake.durable(batch, source, &*self.view) {
-            Ok(ingest) => self.outbox.extend(ingest.map(SessionOutput::Ingest)),
-            Err(error) => return self.end_by(error.into(), now),
+            Ok(ingest) => self.channel.extend(ingest.map(SessionOutput::Ingest)),
+            Err(error) => return self.fail(error.into(), now),
         }
         if granted.mode == Mode::Empty {
-            // Nothing was held when it began, so nothing is compared with that. A store reuses no
-            // page that an older snapshot could read: a long join would blow its file up.
+            // An empty snapshot is not needed for comparison, so replace it. It would stop the
+            // store from reusing pages, and bloat the file during a long first sync.
             match source.view(self.config.topic) {
                 Ok(view) => self.view = view,
-                Err(error) => return self.end_by(error.into(), now),
+                Err(error) => return self.fail(error.into(), now),
             }
         }
         if was_blocked && self.wants_input() {
-            self.watch.heard(now);
+            self.channel.liveness.on_received(now);
         }
-        self.settle(now);
+        self.advance(now);
     }
 
     fn stream_closed(&mut self, now: Instant) {
         match &mut self.state {
-            State::Over => {}
-            State::Tail(_) => self.state = State::Over,
-            State::Asked => self.end(ClientEnd::Lost),
+            State::Asked | State::Tail(_) | State::Over => self.abort(ClientEnd::Lost),
             State::Granted(granted) => {
-                granted.vouching.closed = true;
+                granted.remote.closed = true;
                 let is_parked = granted.parked.is_some();
-                if let Err(fault) = self.admit(now) {
-                    return self.end_by(fault, now);
+                if let Err(fault) = self.flush(now) {
+                    return self.fail(fault, now);
                 }
                 if !is_parked {
                     return self.end(ClientEnd::Lost);
                 }
-                self.settle(now);
+                self.advance(now);
             }
         }
     }
 
     fn fault(&mut self, fault: Fault, now: Instant) {
-        if !self.is_over() {
-            self.end_by(fault, now);
-        }
+        self.fail(fault, now);
     }
 
     fn cancel(&mut self, reason: FailureReason, _now: Instant) {
-        if self.has_ended() {
-            self.state = State::Over;
-        } else {
-            self.end(ClientEnd::Failed(reason));
-        }
+        self.abort(ClientEnd::Failed(reason));
     }
 
     fn on_time(&mut self, now: Instant) {
         if self.is_over() {
             return;
         }
-        if let Err(fault) = self.admit(now) {
-            return self.end_by(fault, now);
+        if let Err(fault) = self.flush(now) {
+            return self.fail(fault, now);
         }
-        self.settle(now);
-        if !self.is_over() && now >= self.watch.gone_at(self.wants_input()) {
-            if self.has_ended() {
-                self.state = State::Over;
-            } else {
-                self.end(ClientEnd::Silent);
-            }
+        self.advance(now);
+        if !self.is_over() && now >= self.channel.liveness.timeout_at(self.wants_input()) {
+            self.abort(ClientEnd::Silent);
         }
-        if !self.is_over() && now >= self.watch.alive_at() && !self.outbox.has_sends() {
+        if !self.is_over() && self.channel.needs_keep_alive(now) {
             let alive = Alive {
                 phase: self.phase(),
                 sent: self.sent(),
             };
-            self.send(Message::Alive(alive), now);
+            self.channel.send(Message::Alive(alive), now);
         }
     }
 
@@ -559,24 +527,26 @@ impl Session for ClientSession {
         if self.is_over() {
             return None;
         }
-        let deadline = self.watch.deadline(self.wants_input());
+        let deadline = self.channel.liveness.deadline(self.wants_input());
         let granted = self.granted();
-        let gathered = granted.and_then(|granted| granted.intake.judged_at());
-        let parked = granted.and_then(Granted::judged_at);
-        let sooner = gathered.into_iter().chain(parked).min();
-        Some(sooner.map_or(deadline, |sooner| deadline.min(sooner)))
+        let buffered = granted.and_then(|granted| granted.intake.deadline());
+        let parked = granted.and_then(Granted::deadline);
+        [Some(deadline), buffered, parked]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn poll(&mut self) -> Option<SessionOutput> {
-        self.outbox.pop()
+        self.channel.pop()
     }
 
     fn has_output(&self) -> bool {
-        !self.outbox.is_empty()
+        !self.channel.is_empty()
     }
 
     fn poll_bulk(&mut self, now: Instant) -> Option<Message> {
-        if self.outbox.has_sends() {
+        if self.channel.has_sends() {
             return None;
         }
         let upload = match &mut self.state {
@@ -587,13 +557,13 @@ impl Session for ClientSession {
         let message = match upload.next_bulk(&*self.view) {
             Ok(message) => message,
             Err(error) => {
-                self.end_by(error.into(), now);
+                self.fail(error.into(), now);
                 return None;
             }
         };
         if message.is_some() {
-            self.watch.spoke(now);
-            self.watch.moved(now);
+            self.channel.liveness.on_sent(now);
+            self.channel.liveness.on_progress(now);
         }
         if matches!(&self.state, State::Tail(upload) if upload.is_done()) {
             self.state = State::Over;
@@ -604,7 +574,7 @@ impl Session for ClientSession {
     fn wants_input(&self) -> bool {
         match &self.state {
             State::Asked | State::Tail(_) => true,
-            State::Granted(granted) => granted.intake.has_room() && !granted.vouching.closed,
+            State::Granted(granted) => granted.intake.has_room() && !granted.remote.closed,
             State::Over => false,
         }
     }

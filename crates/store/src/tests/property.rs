@@ -1,4 +1,4 @@
-//! Random histories, in any order and any cut, against the model.
+//! Random histories in any order and batching, against the model.
 
 use osier_core::testing::topic;
 use osier_proto::{StoreId, View};
@@ -30,12 +30,12 @@ fn store_all(
         batch.extend(entries.iter().cloned());
         let before = model.holes();
         let committed = store.commit(&batch).unwrap();
-        let fates = model.store(&entries);
+        let outcomes = model.store(&entries);
         let Some(done) = committed.topics.get(&topic()) else {
             assert!(entries.is_empty());
             continue;
         };
-        assert_eq!(done.entries, fates);
+        assert_eq!(done.entries, outcomes);
         assert_eq!(done.summary, model.summary());
         assert_eq!(done.hole_count, model.holes().len() as u64);
         let closed: Vec<_> = before
@@ -49,7 +49,7 @@ fn store_all(
 proptest! {
     #![proptest_config(config())]
 
-    /// Everything that a view answers is what walking all entries answers (`STO-2`).
+    /// Every view method agrees with a full scan (`STO-2`).
     #[test]
     fn a_store_answers_as_the_model_does(
         steps in steps(70),
@@ -66,9 +66,8 @@ proptest! {
         prop_assert_eq!(report.entries, model.entries.len() as u64);
     }
 
-    /// The order and the cut of what comes does not matter.
     #[test]
-    fn any_order_ends_alike(
+    fn any_order_gives_the_same_state(
         steps in steps(60),
         keys in prop::collection::vec(any::<u32>(), 60),
         other in prop::collection::vec(any::<u32>(), 60),
