@@ -17,7 +17,7 @@ const MODE: &str = "proto/src/tests/mode.rs";
 const POLICY: &str = "policy/src/verdict/tests/matrix.rs";
 const AGREEMENT: &str = "policy/src/verdict/tests/agreement.rs";
 const ENGINE: &str = "engine/tests/stories/main.rs";
-const HINT: &str = "engine/tests/stories/hint.rs";
+const HINT: &str = "engine/tests/stories/claim.rs";
 
 const BOUND_MARKER: (&str, &str) = (
     MARKER,
@@ -47,7 +47,7 @@ const PROVIDERS: &[Row] = &[
     (
         "provider answers, then stalls",
         ("slow", "provider_answers_then_stalls"),
-        ("engine/tests/stories/carried.rs", "a_pause_is_told_once"),
+        ("engine/tests/stories/failover.rs", "a_pause_is_told_once"),
     ),
     (
         "one entry each 400 ms for ever",
@@ -238,7 +238,7 @@ const REST: &[Row] = &[
     (
         "both dial at once",
         ("main", "both_dial_at_once"),
-        ("engine/tests/stories/serving.rs", "both_dial_at_once"),
+        ("engine/tests/stories/inbound.rs", "both_dial_at_once"),
     ),
     (
         "watermark ahead",

@@ -253,6 +253,8 @@ fn pruning_during_a_session() {
     world.stop(0);
     world.drop_gossip(2, true);
     world.start(2);
+    // Waiting for the absent owner would leave time for a second session.
+    world.trust(2, 0, 0, None);
     world.run_while(30 * SEC, |world| world.entries_sent(1, 2) < 10);
     let half_way = world.entries_sent(1, 2);
     let before = world.state(1, 0).expect("it runs").coverage;
