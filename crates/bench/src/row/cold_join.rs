@@ -149,7 +149,7 @@ pub(crate) fn child(folder: &str) -> Result<()> {
         let address = addresses
             .first()
             .context("a node that listens has an address")?;
-        process::announce_and_wait(&address.to_string()).await?;
+        process::announce_and_wait(address).await?;
         node.shutdown().await;
         Ok(())
     })
