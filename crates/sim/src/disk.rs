@@ -1,17 +1,16 @@
-//! A node's disk: what waits is merged into one transaction, as by the node's disk thread; time
-//! passes between a commit and its being durable, and again until the engine knows. A crash in
-//! between loses what was not durable.
+//! A node's disk. Queued commits are merged into one transaction, as in the real node. Both the
+//! write and its report to the engine take time, so a crash can fall before or between them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
-use osier_core::{Entry, EntryHash, NodeId, Role, TopicId, Verified};
+use osier_core::{Entry, EntryHash, NodeId, Role, Seq, SignedEntry, TopicId, Verified};
 use osier_engine::{BatchId, Commit, DiskError, TopicReport};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_policy::Rank;
-use osier_proto::{Lsn, Source, StoreId};
+use osier_proto::{Lsn, Source, StoreId, View};
 use osier_store::{
     Batch, Committed, CommittedTopic, ControlRow, InsertOutcome, Store, StoreOptions,
     testing::{DiskFault, SimDisk},
@@ -19,42 +18,38 @@ use osier_store::{
 
 use crate::{clock::Time, relay};
 
-/// Pages that a store keeps in memory: far more than a run writes.
+/// Far more than a run writes.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
 
-/// Commits that go into one transaction at most; the node merges by size, too.
+/// Commits per transaction. The real node also limits their size.
 const MERGE_MAX: usize = 256;
 
-/// What came of each commit of a transaction.
 pub(crate) type Outcomes = Vec<(BatchId, Result<Vec<TopicReport>, DiskError>)>;
 
-/// What a crash leaves.
+/// The state that survives a crash.
 #[derive(Debug)]
-pub(crate) struct Vault {
+pub(crate) struct Storage {
     pub(crate) store: Store,
-    /// The event index in the same file, if the node is a relay.
+    /// Present if the node is a relay.
     pub(crate) index: Option<EventIndex>,
     image: SimDisk,
-    /// A copy from earlier.
     backup: Option<SimDisk>,
-    /// The node's own trust list by topic.
+    /// Edits to the node's trust list.
     pub(crate) trust: BTreeMap<(TopicId, NodeId), Option<(Rank, Role)>>,
 }
 
-/// Writes on their way.
 #[derive(Debug, Default)]
-pub(crate) struct Disk {
+pub(crate) struct WriteQueue {
     waiting: VecDeque<Commit>,
     writing: Vec<Commit>,
 }
 
-impl Disk {
-    /// Puts a commit behind those that wait.
+impl WriteQueue {
     pub(crate) fn push(&mut self, commit: Commit) {
         self.waiting.push_back(commit);
     }
 
-    /// Starts the next transaction; false when one is under way or nothing waits.
+    /// Starts the next transaction, unless one is in progress or the queue is empty.
     pub(crate) fn start(&mut self) -> bool {
         if !self.writing.is_empty() || self.waiting.is_empty() {
             return false;
@@ -64,19 +59,16 @@ impl Disk {
         true
     }
 
-    /// The transaction under way is over.
     pub(crate) fn finish(&mut self) -> Vec<Commit> {
         std::mem::take(&mut self.writing)
     }
 
-    /// Commits that wait or are under way.
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.writing.len()
     }
 }
 
-impl Vault {
-    /// An empty disk.
+impl Storage {
     pub(crate) fn new(id: StoreId, is_relay: bool) -> Self {
         let image = SimDisk::new();
         let (store, index) = open(&image, id, is_relay);
@@ -89,8 +81,8 @@ impl Vault {
         }
     }
 
-    /// The power goes: what was synced stays, and any sectors of what came after. `torn` was being
-    /// written, and got so many writes far.
+    /// Simulates power loss after `writes` writes of the transaction `torn`. Synced data survives,
+    /// along with a random subset of later sectors.
     pub(crate) fn crash(&mut self, torn: &[Commit], writes: u64, seed: u64) {
         if !torn.is_empty() {
             self.image.fail_after(writes, DiskFault::Broken);
@@ -102,18 +94,17 @@ impl Vault {
         (self.store, self.index) = open(&self.image, self.store.id(), self.index.is_some());
     }
 
-    /// Copies what is on the disk now.
     pub(crate) fn back_up(&mut self, seed: u64) {
         self.backup = Some(self.image.crash(seed));
     }
 
-    /// Puts the copy back, if there is one. What has come since is lost, and the store knows that.
-    pub(crate) fn restore(&mut self, id: StoreId, is_relay: bool) -> bool {
+    /// Restores the backup, if there is one, and marks its topics incomplete.
+    pub(crate) fn restore(&mut self, id: StoreId) -> bool {
         let Some(backup) = self.backup.take() else {
             return false;
         };
         self.image = backup;
-        (self.store, self.index) = open(&self.image, id, is_relay);
+        (self.store, self.index) = open(&self.image, id, self.index.is_some());
         let topics = self.store.topics().expect("memory can be read");
         let topics = topics.into_iter().map(|(topic, _)| topic).collect();
         let cleared = self.store.lose_completeness(&topics);
@@ -121,17 +112,19 @@ impl Vault {
         true
     }
 
-    /// Where sessions take their snapshots.
+    pub(crate) fn view(&self, topic: TopicId) -> Box<dyn View> {
+        self.store.view(topic).expect("memory can be read")
+    }
+
     pub(crate) fn source(&self) -> Arc<dyn Source> {
         Arc::new(self.store.clone())
     }
 
-    /// Writes what nobody has asked for, and what nobody is told of.
+    /// Writes directly, bypassing engine and checkers.
     pub(crate) fn put(&mut self, batch: &Batch) {
         self.store.commit(batch).expect("memory can be written");
     }
 
-    /// Writes a merge in one transaction.
     pub(crate) fn write(&mut self, commits: &[Commit]) -> Outcomes {
         let mut batch = Batch::new();
         for commit in commits {
@@ -158,11 +151,7 @@ impl Vault {
     }
 
     fn report(&mut self, commits: &[Commit], committed: Committed) -> Outcomes {
-        let mut fates: BTreeMap<TopicId, VecDeque<(EntryHash, InsertOutcome)>> = BTreeMap::new();
         let mut topics = committed.topics;
-        for (topic, of_topic) in &mut topics {
-            fates.insert(*topic, std::mem::take(&mut of_topic.entries).into());
-        }
         let mut outcomes = Vec::with_capacity(commits.len());
         for commit in commits {
             if let Some((node, trust)) = commit.trust {
@@ -170,8 +159,7 @@ impl Vault {
             }
             let mut reports = Vec::new();
             if let Some(of_topic) = topics.get_mut(&commit.topic) {
-                let queue = fates.get_mut(&commit.topic).expect("made with it");
-                let mine: Vec<_> = queue.drain(..commit.entries.len()).collect();
+                let mine: Vec<_> = of_topic.entries.drain(..commit.entries.len()).collect();
                 reports.push(self.topic_report(commit, of_topic, &mine));
             }
             outcomes.push((commit.batch, Ok(reports)));
@@ -183,11 +171,11 @@ impl Vault {
         &self,
         commit: &Commit,
         of_topic: &mut CommittedTopic,
-        fates: &[(EntryHash, InsertOutcome)],
+        outcomes: &[(EntryHash, InsertOutcome)],
     ) -> TopicReport {
-        let mut appended: Vec<(Lsn, EntryHash)> = fates
+        let mut appended: Vec<(Lsn, EntryHash)> = outcomes
             .iter()
-            .filter_map(|(hash, fate)| match fate {
+            .filter_map(|(hash, outcome)| match outcome {
                 InsertOutcome::New(lsn) => Some((*lsn, *hash)),
                 InsertOutcome::Duplicate | InsertOutcome::BelowFloor | InsertOutcome::Withheld => {
                     None
@@ -196,9 +184,9 @@ impl Vault {
             .collect();
         appended.append(&mut of_topic.released);
         appended.sort_unstable();
-        let withheld = fates
+        let withheld = outcomes
             .iter()
-            .filter(|(_, fate)| *fate == InsertOutcome::Withheld);
+            .filter(|(_, outcome)| *outcome == InsertOutcome::Withheld);
         let new: BTreeSet<EntryHash> = appended.iter().map(|(_, hash)| *hash).collect();
         let authors: BTreeSet<NodeId> = commit.entries.iter().map(Verified::signer).collect();
         let (forked, later): (Vec<_>, Vec<_>) = std::mem::take(&mut of_topic.forked)
@@ -219,9 +207,9 @@ impl Vault {
         }
     }
 
-    /// New entries that name something that is not held.
+    /// Counts new entries that link to a missing one.
     fn holes_opened(&self, commit: &Commit, new: &BTreeSet<EntryHash>) -> u64 {
-        let view = self.store.view(commit.topic).expect("memory can be read");
+        let view = self.view(commit.topic);
         let open = |entry: &&Verified<Entry>| {
             let held = |hash| view.holds(&hash).expect("memory can be read");
             new.contains(&entry.hash()) && !entry.header().links().all(held)
@@ -230,7 +218,24 @@ impl Vault {
     }
 }
 
-/// A crash must never leave a store that does not open, or an index that cannot be brought up.
+pub(crate) fn read_log(view: &dyn View, after: Lsn) -> BTreeMap<Lsn, Verified<Entry>> {
+    let page = view
+        .log(after, usize::MAX, usize::MAX)
+        .expect("memory can be read");
+    let parse = |wire| SignedEntry::parse(wire).expect("a stored entry");
+    page.entries
+        .into_iter()
+        .map(|(lsn, wire)| (lsn, parse(wire).trust_stored()))
+        .collect()
+}
+
+pub(crate) fn tip(view: &dyn View, author: NodeId) -> Option<(Seq, EntryHash)> {
+    let heads = view.heads(None, usize::MAX).expect("memory can be read");
+    let own = heads.iter().filter(|head| head.author == author);
+    own.map(|head| (head.seq, head.hash)).max()
+}
+
+/// Panics if a crash left the store or index unable to open.
 fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventIndex>) {
     let db = is_relay.then(relay::index);
     let mut options = StoreOptions::new().cache_bytes(CACHE_BYTES);
@@ -246,7 +251,6 @@ fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventInd
     (store.clone(), index.expect("memory is written"))
 }
 
-/// Every commit has failed alike.
 pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
     let error = || Err(DiskError(cause.to_owned()));
     commits
@@ -255,11 +259,10 @@ pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
         .collect()
 }
 
-/// A disk's temper in one run.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Temper {
-    /// Until when every write fails.
+pub(crate) struct DiskState {
+    /// Every write fails until this time.
     pub(crate) full_until: Time,
-    /// When the engine learns of the last transaction.
+    /// When the last transaction is reported to the engine.
     pub(crate) reported_at: Time,
 }

@@ -1,48 +1,40 @@
-//! One node: the production engine, session machines and store, with the simulator as driver.
+//! The configuration and state of a node in a world.
 
 use std::collections::BTreeMap;
 
 use osier_core::{NodeId, NodeSecret, RequestId, Role, TopicId};
-use osier_engine::{AskId, Engine, OpenSession, SessionKey};
+use osier_engine::SessionKey;
 use osier_policy::{Rank, Rule};
-use osier_proto::{
-    ClientSession, FrameDecoder, Hello, HelloAck, HistorySyncComplete, ProviderSession, Session,
-    StoreId,
-};
+use osier_proto::{FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
 
 use crate::{
     clock::{Clock, Time},
-    dice::Dice,
-    disk::{Disk, Vault},
-    event::{Life, NodeIndex},
-    liar::{Lie, Memory, Telling},
+    disk::{Storage, WriteQueue},
+    driver::Driver,
+    event::{Epoch, NodeIndex, Timer},
+    liar::{Liar, LiarState, Lie},
+    network::CLIENT,
+    rng::Rng,
 };
 
-/// What a node is.
 #[derive(Debug, Clone)]
 pub struct NodeSpec {
-    /// In what role it takes part in every topic.
     pub role: Role,
-    /// Entries that it keeps when its role is replay.
+    /// Entries to keep in the replay role.
     pub ring: u64,
-    /// When its topics count as complete.
     pub rule: Rule,
-    /// Its own trust list.
     pub trust: Vec<(NodeIndex, Rank, Role)>,
-    /// Which topics it takes part in, by their place in the world.
+    /// Indexes of the topics to join.
     pub topics: Vec<usize>,
-    /// What it does as a provider; none for an honest one.
     pub lie: Option<Lie>,
-    /// It writes in granted topics without a grant, and keeps and serves what anybody writes.
+    /// Ignores write access: writes without a grant, and stores and serves any author.
     pub outsider: bool,
-    /// How far its monotonic clock runs fast.
     pub drift_ppm: i64,
-    /// How far its wall clock is off.
     pub wall_off_ms: i64,
 }
 
 impl NodeSpec {
-    /// An honest peer with the default rule that trusts only the owner.
+    /// An honest peer that trusts only the owner.
     pub fn peer() -> Self {
         Self {
             role: Role::Peer,
@@ -57,7 +49,6 @@ impl NodeSpec {
         }
     }
 
-    /// An honest archive.
     pub fn archive() -> Self {
         Self {
             role: Role::Archive,
@@ -65,7 +56,6 @@ impl NodeSpec {
         }
     }
 
-    /// An honest ring of so many entries.
     pub fn replay(ring: u64) -> Self {
         Self {
             role: Role::Replay,
@@ -74,14 +64,12 @@ impl NodeSpec {
         }
     }
 
-    /// The same with one more node on its trust list.
     #[must_use]
     pub fn trusting(mut self, node: NodeIndex, rank: u16, role: Role) -> Self {
         self.trust.push((node, Rank::new(rank), role));
         self
     }
 
-    /// An archive that heeds no grants and has none.
     pub fn outsider() -> Self {
         Self {
             outsider: true,
@@ -89,7 +77,6 @@ impl NodeSpec {
         }
     }
 
-    /// The same as a liar.
     #[must_use]
     pub fn lying(mut self, lie: Lie) -> Self {
         self.lie = Some(lie);
@@ -97,128 +84,82 @@ impl NodeSpec {
     }
 }
 
-/// A node, running or not.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) secret: NodeSecret,
     pub(crate) id: NodeId,
     pub(crate) spec: NodeSpec,
     pub(crate) clock: Clock,
-    pub(crate) life: Life,
-    /// What survives a crash.
-    pub(crate) vault: Vault,
+    pub(crate) epoch: Epoch,
+    pub(crate) storage: Storage,
     pub(crate) up: Option<Running>,
-    pub(crate) memory: Memory,
+    pub(crate) memory: LiarState,
 }
 
 impl Node {
-    /// A node that has never run. Its key follows from its place, so that the trace of a seed can
-    /// be read beside another's.
-    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, dice: &mut Dice) -> Self {
+    /// The key derives from `index`, so traces of different seeds are comparable.
+    pub(crate) fn new(index: NodeIndex, spec: NodeSpec, is_relay: bool, rng: &mut Rng) -> Self {
         let secret = osier_core::testing::secret(index as u64 + 1);
         Self {
             id: secret.node_id(),
             secret,
             clock: Clock::new(0, spec.drift_ppm, spec.wall_off_ms),
             spec,
-            life: 0,
-            vault: Vault::new(StoreId::from_bytes(dice.bytes()), is_relay),
+            epoch: 0,
+            storage: Storage::new(StoreId::from_bytes(rng.bytes()), is_relay),
             up: None,
-            memory: Memory::default(),
+            memory: LiarState::default(),
         }
+    }
+
+    pub(crate) fn running(&mut self) -> &mut Running {
+        self.up.as_mut().expect("the node is running")
     }
 }
 
-/// What a crash loses.
+/// The state that a crash loses.
 #[derive(Debug)]
 pub(crate) struct Running {
-    pub(crate) engine: Engine,
-    pub(crate) disk: Disk,
-    pub(crate) sessions: BTreeMap<SessionKey, Live>,
-    /// Streams on which a peer has asked, until the engine has decided.
-    pub(crate) asks: BTreeMap<AskId, Asked>,
-    /// Sessions whose provider is being dialed.
-    pub(crate) dials: BTreeMap<SessionKey, NodeId>,
-    /// When the engine's next wake-up is planned.
-    pub(crate) wake: Option<Time>,
-    pub(crate) next_ask: u64,
+    pub(crate) driver: Driver,
+    pub(crate) disk: WriteQueue,
+    pub(crate) sessions: BTreeMap<SessionKey, Transport>,
+    pub(crate) timer: Timer,
 }
 
-/// A request that the engine has been asked about.
-#[derive(Debug)]
-pub(crate) struct Asked {
-    pub(crate) stream: u64,
-    pub(crate) binding: [u8; 32],
-    pub(crate) peer: NodeIndex,
-    pub(crate) hello: Hello,
+impl Running {
+    pub(crate) fn client_sessions(&self) -> usize {
+        self.sessions.values().filter(|it| it.end == CLIENT).count()
+    }
 }
 
-/// A session being driven.
+/// The transport state of a session.
 #[derive(Debug)]
-pub(crate) struct Live {
+pub(crate) struct Transport {
     pub(crate) topic: TopicId,
     pub(crate) stream: u64,
-    /// Which end of the stream is this node's.
+    /// This node's end of the stream.
     pub(crate) end: usize,
     pub(crate) peer: NodeIndex,
-    pub(crate) machine: Machine,
     pub(crate) decoder: FrameDecoder,
-    pub(crate) told_closed: bool,
-    pub(crate) telling: Option<Telling>,
-    pub(crate) heard: Heard,
-    pub(crate) wake: Option<Time>,
-    /// When the slice of work that it is at will be done.
-    pub(crate) works_till: Option<Time>,
+    /// Whether bytes arrived that were not yet reported as progress.
+    pub(crate) bytes_read: bool,
+    pub(crate) input_closed: bool,
+    pub(crate) liar: Option<Liar>,
+    pub(crate) transcript: Transcript,
+    pub(crate) timer: Timer,
+    /// When the current slice of CPU work completes.
+    pub(crate) work_done_at: Option<Time>,
 }
 
-/// Either machine.
-#[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "a few sessions a node")]
-pub(crate) enum Machine {
-    Client(ClientSession),
-    Provider(ProviderSession),
-}
-
-impl Machine {
-    pub(crate) fn session(&mut self) -> &mut dyn Session {
-        match self {
-            Self::Client(machine) => machine,
-            Self::Provider(machine) => machine,
-        }
-    }
-
-    pub(crate) fn is_client(&self) -> bool {
-        matches!(self, Self::Client(_))
-    }
-
-    /// When it wants to be called.
-    pub(crate) fn deadline(&self) -> Option<osier_core::Instant> {
-        match self {
-            Self::Client(machine) => machine.deadline(),
-            Self::Provider(machine) => machine.deadline(),
-        }
-    }
-}
-
-/// What the world itself has seen come to a client session: the checker's own notes.
+/// The checker's own record of what a client session received.
 #[derive(Debug, Default)]
-pub(crate) struct Heard {
+pub(crate) struct Transcript {
     pub(crate) request: Option<RequestId>,
     pub(crate) ack: Option<HelloAck>,
-    /// Entries that came, and the last of them.
     pub(crate) count: u64,
     pub(crate) last: Option<osier_core::EntryHash>,
-    /// Whether the client has asked for what was missing after the marker.
+    /// Whether the client requested missing entries after the marker.
     pub(crate) repaired: bool,
-    /// Markers with their signers, in the order in which they came.
+    /// Markers and their signers, in arrival order.
     pub(crate) markers: Vec<(NodeId, HistorySyncComplete)>,
-}
-
-impl Heard {
-    pub(crate) fn of(open: &OpenSession) -> Self {
-        Self {
-            request: Some(open.request),
-            ..Self::default()
-        }
-    }
 }
