@@ -52,7 +52,7 @@ mod topic;
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
     IdTextInvalid, Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
-    Timestamp, TopicId, Verified, Writing,
+    TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
     BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderOutcome,

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, sync::Arc};
 
 use bytes::Bytes;
 use osier_core::{
-    Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TopicId, Writing,
+    Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId, Writing,
     limit::TICKET_ADDRESSES_MAX,
 };
 use osier_engine::{PassedOn, Rule, TopicState};
@@ -124,12 +124,15 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn ticket(&self) -> Result<Ticket> {
-        let bare = Ticket::of(
+        let mut bare = Ticket::of(
             self.ticket.writing(),
             self.ticket.owner(),
             self.ticket.secret().clone(),
             self.name(),
         )?;
+        if let Some(kind) = self.kind()? {
+            bare = bare.with_kind(kind);
+        }
         let me = self.inner.id();
         let own = self.inner.running().map(Node::addresses);
         let own = own.unwrap_or_default().into_iter();
@@ -138,6 +141,15 @@ impl Topic {
         let given = self.ticket.bootstrap().filter(|(node, _)| *node != me);
         known.extend(given.map(|(node, address)| (node, address.to_owned())));
         Ok(with_addresses(bare, &known))
+    }
+
+    /// Only the owner can conclude from a missing manifest that this is not a space.
+    fn kind(&self) -> Result<Option<TicketKind>> {
+        if self.access_list()?.manifest().is_some() {
+            return Ok(Some(TicketKind::Space));
+        }
+        let is_owner = self.ticket.owner() == self.inner.id();
+        Ok(self.ticket.kind().or(is_owner.then_some(TicketKind::Topic)))
     }
 
     /// Addresses of the other archives, most recently reached first.

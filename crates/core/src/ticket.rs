@@ -1,5 +1,6 @@
 //! Tickets: one pasteable string that joins a node to a topic (`ENT-22`, `ENT-40`).
 
+mod kind;
 mod wire;
 
 use std::{fmt, str::FromStr};
@@ -8,6 +9,7 @@ use data_encoding::BASE32_NOPAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
+pub use self::kind::TicketKind;
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::{Domain, keyed_hash},
@@ -232,7 +234,10 @@ impl Ticket {
 
     /// Nodes to dial first, with their addresses in text form.
     pub fn bootstrap(&self) -> impl Iterator<Item = (NodeId, &str)> {
-        self.bootstrap.iter().map(|b| (b.node, b.address.as_str()))
+        self.bootstrap
+            .iter()
+            .filter(|b| !b.is_label())
+            .map(|b| (b.node, b.address.as_str()))
     }
 
     /// Derives the topic's keys.
@@ -282,10 +287,9 @@ impl FromStr for Ticket {
     type Err = TicketInvalid;
 
     fn from_str(text: &str) -> Result<Self, TicketInvalid> {
-        let body = text
-            .trim()
-            .strip_prefix(PREFIX)
-            .ok_or(TicketInvalid::Prefix)?;
+        // Mail wraps long lines, quotes them with `>` and marks soft breaks with `=`.
+        let text = text.replace(|c: char| c.is_whitespace() || c == '>' || c == '=', "");
+        let body = text.strip_prefix(PREFIX).ok_or(TicketInvalid::Prefix)?;
         if body.len() > limit::TICKET_BYTES_MAX * 2 {
             return Err(TicketInvalid::Damaged);
         }

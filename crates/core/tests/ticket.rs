@@ -1,8 +1,8 @@
 //! Tickets (`ENT-22`): what is made is read again; what is bent is refused.
 
 use osier_core::{
-    NodeId, NodeSecret, RequestId, Ticket, TicketInvalid, TopicKeys, TopicSecret, Writing, limit,
-    testing::secret,
+    NodeId, NodeSecret, RequestId, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret,
+    Writing, limit, testing::secret,
 };
 use proptest::prelude::*;
 
@@ -129,4 +129,16 @@ fn a_proof_is_for_one_use() {
     for (at, proof) in proofs.iter().enumerate() {
         assert!(!proofs[..at].contains(proof));
     }
+}
+
+#[test]
+fn a_label_is_not_an_address_and_applies_to_its_own_topic_only() {
+    let owner = secret(1).node_id();
+    let named = |name| Ticket::new(owner, TopicSecret::from_bytes([7; 32]), name).unwrap();
+    let space = named("team").with_kind(TicketKind::Space);
+    assert_eq!(space.kind(), Some(TicketKind::Space));
+    assert_eq!(space.bootstrap().count(), 0);
+    let label = format!("kind=space,{}", space.topic().short());
+    assert_eq!(space, named("team").with_address(owner, &label));
+    assert_eq!(named("general").with_address(owner, &label).kind(), None);
 }

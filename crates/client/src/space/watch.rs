@@ -208,7 +208,13 @@ impl SpaceWatch {
 
     async fn take(&mut self, change: Change) -> Result<()> {
         match change {
-            Change::State(id, state) if id == self.space.id() => self.facts.control = state,
+            Change::State(id, state) if id == self.space.id() => {
+                self.facts.control = state;
+                // A first state can precede the entries that it counts.
+                if self.facts.manifest.is_none() {
+                    self.read_manifest().await?;
+                }
+            }
             Change::State(id, state) => {
                 self.facts.topics.insert(id, state);
             }

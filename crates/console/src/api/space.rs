@@ -7,7 +7,7 @@ use axum::{
     response::{Response, sse},
 };
 use futures_util::stream::unfold;
-use osier::{Space, Ticket};
+use osier::{Space, Ticket, TicketKind};
 use osier_api::{AddSpace, SpaceMessage, SpaceVersion, Spaces, hex};
 
 use super::{Body, event, resolve, topic::check_name};
@@ -41,6 +41,11 @@ pub(crate) async fn add(
         }
         (None, Some(ticket)) => {
             let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
+            if ticket.kind() == Some(TicketKind::Topic) {
+                let error = format!("this ticket is for the topic {:?}", ticket.name());
+                let hint = "join it with `osier topic join` (POST /v1/topics)";
+                return Err(ApiError::bad(error, hint));
+            }
             shared.osier.join_space(&ticket).await?
         }
         _ => {

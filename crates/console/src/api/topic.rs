@@ -1,7 +1,7 @@
 //! `/v1/topics`: list, create, join, inspect and leave.
 
 use axum::{Json, extract::State, http::StatusCode};
-use osier::{Role, Ticket, Topic, TopicInfo, Writing};
+use osier::{Role, Ticket, TicketKind, Topic, TopicInfo, Writing};
 use osier_api::{AddTopic, LeaveQuery, Left, SetRule, TopicTicket, Topics, hex};
 
 use super::{Body, Params, TopicParam};
@@ -67,6 +67,12 @@ async fn join(
     may_delete: bool,
 ) -> ApiResult<Topic> {
     let ticket: Ticket = ticket.parse().map_err(invalid(""))?;
+    // A member of the space may rejoin its control topic, to change its role there.
+    if ticket.kind() == Some(TicketKind::Space) && shared.osier.space(ticket.topic()).is_err() {
+        let error = format!("this ticket is for the space {:?}", ticket.name());
+        let hint = "join it with `osier space join` (POST /v1/spaces)";
+        return Err(ApiError::bad(error, hint));
+    }
     let Some(role) = role else {
         return Ok(shared.osier.join(&ticket).await?);
     };
