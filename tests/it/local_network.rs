@@ -16,9 +16,11 @@ fn nodes_are_quiet_without_a_network_and_find_each_other_when_it_comes() {
     let joiner = Node::joined(&program, ticket.trim(), "peer");
     joiner.until_status("lobby", |status| status["phase"] == "failed");
     assert!(!owner.log().contains("WARN"), "{}", owner.log());
+    assert!(owner.ok(&["doctor"]).contains("no network"));
 
     network.plug_in();
     joiner.until_status("lobby", is_complete);
+    assert!(owner.ok(&["doctor"]).contains("mDNS is on"));
     let status = owner.ok(&["status"]);
     for address in ["192.0.2.1:", "[2001:db8::1]:"] {
         assert!(status.contains(address), "{status}");

@@ -49,7 +49,7 @@ pub(crate) struct Global {
     pub(crate) verbose: u8,
 }
 
-#[derive(Debug, Clone, Default, Args)]
+#[derive(Debug, Clone, Default, PartialEq, Args)]
 pub(crate) struct RunArgs {
     /// Address for other nodes; port 0 reuses the last port if it is free
     #[arg(long, value_name = "ADDR:PORT")]
@@ -63,6 +63,18 @@ pub(crate) struct RunArgs {
     /// Print the effective settings with the origin of each, and stop
     #[arg(long)]
     pub(crate) print_config: bool,
+}
+
+impl RunArgs {
+    /// Fills in the flags that were given before `run`.
+    pub(crate) fn or(self, earlier: Self) -> Self {
+        Self {
+            listen_p2p: self.listen_p2p.or(earlier.listen_p2p),
+            listen_api: self.listen_api.or(earlier.listen_api),
+            listen_relay: self.listen_relay.or(earlier.listen_relay),
+            print_config: self.print_config || earlier.print_config,
+        }
+    }
 }
 
 /// Maps `off` to the empty string.
@@ -99,7 +111,7 @@ pub(crate) enum Command {
     /// Create, join and inspect topics
     #[command(subcommand)]
     Topic(TopicCommand),
-    /// Append entries to a topic
+    /// Publish text, a file or standard input to a topic
     Publish(PublishArgs),
     /// Append every line of a file; goes on where it was stopped. Nostr events are verified, other
     /// lines become entries as they are
@@ -167,8 +179,15 @@ pub(crate) enum Command {
 pub(crate) struct PublishArgs {
     /// Topic: name, id or id prefix
     pub(crate) topic: String,
-    /// What to publish; `-` or nothing reads standard input
-    pub(crate) file: Option<PathBuf>,
+    /// A file if one has this name, otherwise the text itself; `-` or nothing reads standard input
+    #[arg(value_name = "TEXT|FILE")]
+    pub(crate) input: Option<PathBuf>,
+    /// Publish this text, even if it looks like a file name
+    #[arg(long, conflicts_with = "input", allow_hyphen_values = true)]
+    pub(crate) text: Option<String>,
+    /// Keep the exact bytes: a final newline in piped text stays, and Nostr events are plain data
+    #[arg(long)]
+    pub(crate) raw: bool,
     /// Publish each line as an entry
     #[arg(long)]
     pub(crate) lines: bool,

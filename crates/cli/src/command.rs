@@ -44,7 +44,8 @@ impl Context {
 
     /// Connects to the running node, or else opens its store in this process.
     fn connect(&self) -> Result<Client> {
-        if !self.home().is_initialised() && RemoteNode::find(&self.home())?.is_none() {
+        let home = self.home();
+        if !home.is_initialised() && !home.store_path().exists() {
             return Err(self.no_node("there is no node in"));
         }
         self.connect_or_create()
@@ -71,7 +72,9 @@ impl Context {
 
     /// The command that starts this node, for hints.
     fn run_command(&self) -> String {
-        format!("`osier run --data-dir {}`", self.config.data_dir.display())
+        let dir = self.config.data_dir.to_string_lossy();
+        let quoted = shlex::try_quote(&dir).unwrap_or_default();
+        format!("`osier run --data-dir {quoted}`")
     }
 }
 

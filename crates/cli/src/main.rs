@@ -34,11 +34,11 @@ use std::{io, process::ExitCode};
 use clap::{CommandFactory, FromArgMatches};
 
 use crate::{
-    args::{Cli, Command, Task},
+    args::{Cli, Command, RunArgs, Task},
     command::Context,
     config::{Config, Flags, Layers},
     exit::Exit,
-    failure::Result,
+    failure::{Failure, Result},
     output::Output,
 };
 
@@ -58,12 +58,20 @@ fn main() -> ExitCode {
 
 fn run(out: Output, cli: Cli) -> Result {
     let command = match cli.command {
+        Some(Task::Configured(Command::Run(args))) => Command::Run(args.or(cli.run)),
+        Some(_) if cli.run != RunArgs::default() => {
+            let what = "the --listen flags and --print-config apply to `osier run` only";
+            return Err(Failure::usage(what).hint("Other commands find the node by --data-dir"));
+        }
         Some(Task::Configured(command)) => command,
         Some(Task::Completions { shell }) => return command::completions::run(out, shell),
         Some(Task::Man) => return command::man::run(out),
         None => Command::Run(cli.run),
     };
     let layers = Layers::load(&flags(&cli.global, &command))?;
+    for warning in layers.unknown_variables() {
+        out.note(format!("osier: {warning}"));
+    }
     let config = Config::from_layers(&layers)?;
     log_to_stderr(out, &command, &config.log, cli.global.verbose);
     let context = Context { out, config };

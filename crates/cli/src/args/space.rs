@@ -11,8 +11,9 @@ pub(crate) enum SpaceCommand {
     },
     /// Join a space and all its topics
     Join {
-        /// The space's ticket
-        ticket: String,
+        /// The space's ticket; it may be wrapped over several lines
+        #[arg(required = true)]
+        ticket: Vec<String>,
     },
     /// List the spaces of this node
     Ls,

@@ -15,8 +15,9 @@ pub(crate) enum TopicCommand {
     },
     /// Join a topic
     Join {
-        /// The topic's ticket
-        ticket: String,
+        /// The topic's ticket; it may be wrapped over several lines
+        #[arg(required = true)]
+        ticket: Vec<String>,
         /// What this node keeps: everything (archive, peer) or the newest entries (replay)
         /// [default: as before, or `role` of the settings for a topic that is new here]
         #[arg(long, value_parser = ["archive", "replay", "peer"])]

@@ -17,14 +17,17 @@ use crate::{
     progress, text,
 };
 
-const ENTRIES: usize = 3000;
-const REPLAY_ENTRIES: u64 = 500;
+const ENTRIES: usize = 1000;
+const REPLAY_ENTRIES: u64 = 200;
 
 /// Small enough for the progress bar to move.
 const WRITE_BATCH: usize = 250;
 
 /// Far more than loopback needs, so that a timeout indicates a fault.
-const EVENT_TIMEOUT: Duration = Duration::from_secs(15);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// After this long without an event, the demo prints what the node is waiting for.
+const QUIET_MAX: Duration = Duration::from_secs(1);
 
 /// The data is temporary, so a clean shutdown is not worth a longer wait.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
@@ -45,7 +48,7 @@ async fn play(out: Output) -> Result {
             .hint("Set TMPDIR to a writable directory")
     })?;
     let node = |name: &str| Osier::builder().data_dir(dir.path().join(name));
-    let say = |text: &str| out.print(&json!({ "type": "demo", "text": text }), text);
+    let say = |text: &str| narrate(out, text);
     say("one topic, three nodes in this process, on this machine only")?;
 
     let archive = node("archive").open().await?;
@@ -78,7 +81,9 @@ async fn play(out: Output) -> Result {
 
     let joiner = node("joiner").open().await?;
     let id = joiner.id().short();
-    say(&format!("joiner {id} joins through the replay node"))?;
+    say(&format!(
+        "joiner {id} joins through the replay node, and trusts it (`osier trust add`)"
+    ))?;
     let topic = joiner.join(&recent.ticket()?).await?;
     topic
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)
@@ -113,6 +118,10 @@ async fn play(out: Output) -> Result {
     Ok(())
 }
 
+fn narrate(out: Output, text: &str) -> Result {
+    out.print(&json!({ "type": "demo", "text": text }), text)
+}
+
 async fn write_entries(out: Output, topic: &Topic) -> Result {
     let bar = progress::count(out, "write", ENTRIES as u64);
     for first in (1..=ENTRIES).step_by(WRITE_BATCH) {
@@ -126,7 +135,15 @@ async fn write_entries(out: Output, topic: &Topic) -> Result {
 /// Prints a node's sync events up to the next `HistorySynced`.
 async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) -> Result<Synced> {
     let bar = progress::spinner(out, node);
-    while let Ok(Some(event)) = timeout(EVENT_TIMEOUT, watch.next()).await {
+    let started = Instant::now();
+    while started.elapsed() < SYNC_TIMEOUT {
+        let Ok(next) = timeout(QUIET_MAX, watch.next()).await else {
+            let status = osier_api::Topic::new(&topic.info().await?).status;
+            let seconds = started.elapsed().as_secs();
+            bar.suspend(|| narrate(out, &format!("  {node}: {seconds} s: {}", status.text)))?;
+            continue;
+        };
+        let Some(event) = next else { break };
         match &event {
             Event::Entry { .. } => bar.inc(1),
             Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}

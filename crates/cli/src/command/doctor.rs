@@ -35,6 +35,14 @@ pub(crate) fn run(context: &Context) -> Result {
     }
 }
 
+pub(super) fn warn_of_low_disk(context: &Context) {
+    let disk = disk::space(&context.config.data_dir);
+    if disk.verdict != Verdict::Ok {
+        let warning = format!("the disk has only {}; {}", disk.seen, disk.hint);
+        context.out.note(warning);
+    }
+}
+
 fn render(context: &Context, findings: &[Finding]) -> String {
     let rows = findings.iter().map(|it| {
         let tone = match it.verdict {

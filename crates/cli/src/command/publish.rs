@@ -1,20 +1,24 @@
-//! `osier publish`: appends a file or standard input to a topic.
+//! `osier publish`: appends text, a file or standard input to a topic.
+
+mod source;
 
 use std::{
     fs::File,
-    io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
+    io::{self, BufRead, BufReader, IsTerminal, Read, Seek, SeekFrom},
     path::Path,
 };
 
 use osier_api::{Hex, Written};
-use serde_json::json;
+use serde_json::{Value, json};
 
+use self::source::Source;
 use super::Context;
 use crate::{
     args::PublishArgs,
     client::{Client, topic_path},
     exit::Exit,
     failure::{Failure, Result},
+    text,
 };
 
 /// A batch of lines is sent once it reaches this size.
@@ -24,6 +28,60 @@ const BATCH_BYTES: usize = 1024 * 1024;
 const ENTRY_BYTES_MAX: u64 = 1024 * 1024;
 
 type Input = BufReader<Box<dyn Read>>;
+
+const NOSTR_HINT: &str = "The relay serves events only if they are added with `osier import TOPIC \
+                          FILE` (`-` for standard input); --raw publishes them as plain data";
+
+pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
+    let source = Source::choose(args)?;
+    let mut input = BufReader::with_capacity(BATCH_BYTES, source.open()?);
+    let (node, out) = (context.connect()?, context.out);
+    // Report a wrong topic before blocking on standard input.
+    node.topic(&args.topic)?;
+    if source == Source::Stdin && io::stdin().is_terminal() {
+        out.note("reading standard input; Ctrl-D ends it");
+    }
+    let path = format!("{}/entries", topic_path(&args.topic));
+    let (is_nostr, (count, last)) = if args.lines {
+        let start = input.fill_buf().map_err(|error| read_failed(&error))?;
+        (
+            starts_with_nostr_event(start),
+            publish_lines(&node, &path, input)?,
+        )
+    } else {
+        let bytes = read_entry(input)?;
+        let entry = entry_content(&bytes, source == Source::Stdin && !args.raw)?;
+        (
+            starts_with_nostr_event(entry),
+            send(&node, &path, "application/octet-stream", entry)?,
+        )
+    };
+    if is_nostr && !args.raw {
+        out.note(format!("this looks like Nostr events. {NOSTR_HINT}."));
+    }
+    let json = json!({ "entries": count, "last": last });
+    let plural = if count == 1 { "entry" } else { "entries" };
+    let last = text::or_dash(last);
+    out.print(
+        &json,
+        format!("published {count} {plural} from {source}; the last is {last}"),
+    )
+}
+
+fn entry_content(mut bytes: &[u8], is_piped: bool) -> Result<&[u8]> {
+    if is_piped {
+        if starts_with_nostr_event(bytes) {
+            let what = "nothing was published: the input looks like Nostr events";
+            return Err(Failure::usage(what).hint(NOSTR_HINT));
+        }
+        bytes = without_final_newline(bytes);
+    }
+    if bytes.len() as u64 > ENTRY_BYTES_MAX {
+        let failure = Failure::usage("the input is larger than an entry can be, 1 MiB");
+        return Err(failure.hint("Use --lines for one entry per line, or split it"));
+    }
+    Ok(bytes)
+}
 
 /// Reads lines up to the first that is too long for an entry.
 pub(super) struct Lines<R> {
@@ -61,7 +119,10 @@ impl<R: BufRead> Lines<R> {
             "line {} is larger than an entry can be, 1 MiB",
             self.number + 1
         );
-        let failure = Failure::usage(what).hint("The lines before it are published");
+        let failure = Failure::usage(what).hint(match self.number {
+            0 => "Nothing was published",
+            _ => "The lines before it are published",
+        });
         if before == 0 {
             return Err(failure);
         }
@@ -84,35 +145,6 @@ impl Lines<BufReader<File>> {
     }
 }
 
-pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
-    let input = open(args.file.as_deref())?;
-    let node = context.connect()?;
-    let path = format!("{}/entries", topic_path(&args.topic));
-    // Report a wrong topic before blocking on standard input.
-    node.topic(&args.topic)?;
-    let (count, last) = if args.lines {
-        publish_lines(&node, &path, input)?
-    } else {
-        publish_whole(&node, &path, input)?
-    };
-    let value = json!({ "entries": count, "last": last });
-    let plural = if count == 1 { "entry" } else { "entries" };
-    let last = crate::text::or_dash(last);
-    context.out.print(
-        &value,
-        format!("published {count} {plural}; the last is {last}"),
-    )
-}
-
-fn open(file: Option<&Path>) -> Result<Input> {
-    let source: Box<dyn Read> = match file {
-        None => Box::new(io::stdin()),
-        Some(path) if path == Path::new("-") => Box::new(io::stdin()),
-        Some(path) => Box::new(open_file(path)?),
-    };
-    Ok(BufReader::with_capacity(BATCH_BYTES, source))
-}
-
 pub(super) fn open_file(path: &Path) -> Result<File> {
     File::open(path).map_err(|error| {
         let exit = match error.kind() {
@@ -123,17 +155,37 @@ pub(super) fn open_file(path: &Path) -> Result<File> {
     })
 }
 
-fn publish_whole(node: &Client, path: &str, input: Input) -> Result<(u64, Option<Hex>)> {
+fn read_entry(input: Input) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    input
-        .take(ENTRY_BYTES_MAX + 1)
-        .read_to_end(&mut bytes)
-        .map_err(|error| read_failed(&error))?;
-    if bytes.len() as u64 > ENTRY_BYTES_MAX {
-        let failure = Failure::usage("the input is larger than an entry can be, 1 MiB");
-        return Err(failure.hint("Use --lines for an entry a line, or split it"));
+    // Leave room for a line ending, and one more byte to detect oversized input.
+    let read = input.take(ENTRY_BYTES_MAX + 3).read_to_end(&mut bytes);
+    read.map_err(|error| read_failed(&error))?;
+    Ok(bytes)
+}
+
+/// Removes the line ending that `echo` appends to text. Binary data is left alone.
+fn without_final_newline(bytes: &[u8]) -> &[u8] {
+    let is_binary = |c: char| c.is_control() && !c.is_whitespace();
+    match str::from_utf8(bytes) {
+        Ok(text) if text.ends_with('\n') && !text.contains(is_binary) => trimmed(bytes),
+        _ => bytes,
     }
-    send(node, path, "application/octet-stream", &bytes)
+}
+
+/// Looks at the first JSON object only, so that it also recognises arrays and `["EVENT", ...]`.
+fn starts_with_nostr_event(bytes: &[u8]) -> bool {
+    let bytes = bytes.trim_ascii_start();
+    let (Some(b'[' | b'{'), Some(start)) = (bytes.first(), bytes.iter().position(|b| *b == b'{'))
+    else {
+        return false;
+    };
+    let mut objects = serde_json::Deserializer::from_slice(&bytes[start..]).into_iter::<Value>();
+    let Some(Ok(object)) = objects.next() else {
+        return false;
+    };
+    ["id", "pubkey", "created_at", "kind", "sig"]
+        .iter()
+        .all(|field| object.get(field).is_some())
 }
 
 /// Returns the number of entries written and the hash of the last.

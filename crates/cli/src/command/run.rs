@@ -29,6 +29,7 @@ use crate::{
 const PORT_FILE: &str = "p2p.port";
 
 pub(crate) fn run(context: &Context) -> Result {
+    super::doctor::warn_of_low_disk(context);
     let runtime = super::runtime()?;
     let ended = runtime.block_on(serve(context));
     // Do not wait for a long check or backup whose caller is gone.

@@ -19,7 +19,7 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
     let out = context.out;
     match command {
         SpaceCommand::New { name } => new(context, name),
-        SpaceCommand::Join { ticket } => join(context, ticket),
+        SpaceCommand::Join { ticket } => join(context, ticket.concat()),
         SpaceCommand::Ls => list(out, &context.connect()?.get("/v1/spaces")?),
         SpaceCommand::Add { space, topic } => {
             let version = context.connect()?.put(&member_path(&space, &topic), &())?;
@@ -134,6 +134,14 @@ fn is_last(message: &SpaceMessage, until_synced: bool) -> Result<bool> {
         },
         SpaceMessage::State(state) if state.verdict == SpaceVerdict::ControlDegraded => {
             "the space's list of topics could not be synced".to_owned()
+        }
+        // Every space starts with a manifest, so waiting for one would never end.
+        SpaceMessage::State(state) if state.verdict == SpaceVerdict::NoManifest => {
+            let hint =
+                "If the ticket was a topic's, use `osier topic leave`, then `osier topic join`";
+            return Err(
+                Failure::new(Exit::Incomplete, "the space has no list of topics").hint(hint),
+            );
         }
         _ => return Ok(false),
     };

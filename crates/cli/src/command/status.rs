@@ -1,10 +1,11 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
-use osier_api::{Phase, Provider, Topic};
+use osier_api::{Phase, Provider, Spaces, Topic};
 use serde_json::json;
 
 use super::Context;
 use crate::{
+    client::Client,
     failure::Result,
     output::{Output, Tone},
     table,
@@ -23,7 +24,7 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     } else {
         format!("node {}, not running", info.node)
     };
-    let mut paragraphs = vec![heading, topic_table(out, &topics)];
+    let mut paragraphs = vec![heading, topic_table(out, &node, &topics)?];
     paragraphs.extend(topics.iter().filter_map(|topic| obstacles(out, topic)));
     for topic in &topics {
         let name = one_line(&topic.name);
@@ -40,13 +41,15 @@ pub(crate) fn run(context: &Context, topic: Option<&str>) -> Result {
     out.print(&json, paragraphs.join("\n\n"))
 }
 
-pub(super) fn topic_table(out: Output, topics: &[Topic]) -> String {
+pub(super) fn topic_table(out: Output, node: &Client, topics: &[Topic]) -> Result<String> {
+    let Spaces { spaces } = node.get("/v1/spaces")?;
     let headings = [
         "topic", "id", "phase", "entries", "authors", "role", "writing", "coverage",
     ];
     let rows = topics.iter().map(|topic| {
+        let is_space = spaces.iter().any(|space| space.id == topic.id);
         let cells = [
-            topic.name.clone(),
+            topic.name.clone() + if is_space { " (space)" } else { "" },
             topic.id.short().to_owned(),
             topic.phase.to_string(),
             topic.entries.to_string(),
@@ -57,7 +60,7 @@ pub(super) fn topic_table(out: Output, topics: &[Topic]) -> String {
         ];
         (topic.status.badge.kind.tone().into(), cells)
     });
-    table::render(out, headings, rows)
+    Ok(table::render(out, headings, rows))
 }
 
 pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
@@ -123,7 +126,7 @@ fn provider_table(out: Output, topic: &Topic) -> String {
         return String::new();
     }
     let headings = [
-        "provider", "rank", "role", "link", "received", "deadline", "outcome",
+        "provider", "rank", "role", "link", "fetched", "deadline", "outcome",
     ];
     table::render(out, headings, topic.providers.iter().map(provider_row))
 }
@@ -161,8 +164,8 @@ mod tests {
         assert_eq!(
             obstacles(Output::default(), &response(&topic)).unwrap(),
             "photos: No trusted provider could complete it.\n\
-             PROVIDER  RANK  ROLE     LINK  RECEIVED  DEADLINE  OUTCOME\n\
-             aabbccdd  100   archive  down  0         -         silent: it said nothing for too \
+             PROVIDER  RANK  ROLE     LINK  FETCHED  DEADLINE  OUTCOME\n\
+             aabbccdd  100   archive  down  0        -         silent: it said nothing for too \
              long after it was asked"
         );
         topic["why"] = json!(null);

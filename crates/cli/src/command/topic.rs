@@ -21,14 +21,15 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             ticket,
             role,
             delete_history,
-        } => join(context, ticket, role, delete_history),
+        } => join(context, ticket.concat(), role, delete_history),
         TopicCommand::Ls => {
-            let list = context.connect()?.topics()?;
+            let node = context.connect()?;
+            let list = node.topics()?;
             if list.topics.is_empty() && !out.json {
                 out.note("no topics; `osier topic new NAME` creates one");
                 return Ok(());
             }
-            out.print(&list, status::topic_table(out, &list.topics))
+            out.print(&list, status::topic_table(out, &node, &list.topics)?)
         }
         TopicCommand::Show { topic } => status::run(context, Some(&topic)),
         TopicCommand::Ticket { topic } => {

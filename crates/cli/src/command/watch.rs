@@ -101,7 +101,9 @@ struct UntilSynced {
 impl UntilSynced {
     fn is_last(&mut self, message: &Message) -> Result<bool> {
         match &message.event {
-            Event::State(state) => self.pending = settled(state).map(|result| (state.upto, result)),
+            Event::State(state) => {
+                self.pending = settled(state, message).map(|result| (state.upto, result))
+            }
             Event::Entry { .. } => {}
             // Providers that are still pending may never answer, so do not wait for them.
             Event::HistorySynced(synced) => return require_complete(synced).map(|()| true),
@@ -119,11 +121,10 @@ impl UntilSynced {
     }
 }
 
-fn settled(state: &State) -> Option<Result> {
+fn settled(state: &State, message: &Message) -> Option<Result> {
     match state.phase {
         Phase::Synced => state.synced.as_ref().map(require_complete),
-        Phase::Diverged => Some(Err(incomplete("trusted providers disagree"))),
-        Phase::Failed => Some(Err(incomplete("no trusted provider could complete it"))),
+        Phase::Diverged | Phase::Failed => Some(Err(incomplete(&text::sentence(message)))),
         Phase::Syncing | Phase::Behind | Phase::Offline => None,
     }
 }

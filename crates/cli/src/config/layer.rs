@@ -18,6 +18,9 @@ pub(super) const REFERENCE: &str = include_str!("../../../../docs/reference/osie
 
 const DEFAULT_FILE: &str = "osier.toml";
 
+/// Variables that the program reads besides those of the settings.
+const OTHER_VARIABLES: [&str; 2] = ["OSIER_CONFIG", "OSIER_NOSTR_KEY"];
+
 /// Settings from the command line.
 #[derive(Debug, Default)]
 pub(crate) struct Flags {
@@ -122,6 +125,23 @@ impl Layers {
         Ok(())
     }
 
+    /// These are warnings and not errors, because other programs share the environment.
+    pub(crate) fn unknown_variables(&self) -> impl Iterator<Item = Failure> {
+        let known = || {
+            self.settings
+                .iter()
+                .map(Setting::variable)
+                .chain(OTHER_VARIABLES.map(String::from))
+        };
+        std::env::vars_os()
+            .filter_map(|(name, _)| name.into_string().ok())
+            .filter(move |name| name.starts_with("OSIER_") && known().all(|it| it != *name))
+            .map(move |name| {
+                Failure::usage(format!("ignoring the unknown variable {name}"))
+                    .hint(suggest(&name, known()))
+            })
+    }
+
     pub(super) fn extract<T: DeserializeOwned>(&self) -> Result<T> {
         let mut tree = serde_json::Value::Null;
         for Setting { key, value, .. } in &self.settings {
@@ -222,7 +242,9 @@ pub(super) fn default_data_dir(var: impl Fn(&str) -> Option<String>) -> String {
 }
 
 fn suggest(typed: &str, known: impl Iterator<Item = String>) -> String {
-    let scored = known.map(|name| (strsim::jaro_winkler(typed, &name), name));
+    // The shared prefix would make all variables look alike.
+    let stem = |name: &str| name.replace("OSIER_", "");
+    let scored = known.map(|name| (strsim::jaro_winkler(&stem(typed), &stem(&name)), name));
     match scored.max_by(|a, b| a.0.total_cmp(&b.0)) {
         Some((score, name)) if score > 0.75 => format!("Did you mean {name}?"),
         _ => "`osier run --print-config` prints every key".to_owned(),

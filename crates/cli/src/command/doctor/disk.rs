@@ -38,7 +38,7 @@ pub(super) fn space(dir: &Path) -> Finding {
     if free >= FREE_BYTES_MIN {
         return check.ok(seen);
     }
-    let hint = "free some space: a store that cannot grow takes no more entries";
+    let hint = "free some space, because below 128 MiB the node accepts no entries";
     check.report(Verdict::Warn, seen, hint)
 }
 
@@ -46,6 +46,10 @@ pub(super) fn space(dir: &Path) -> Finding {
 pub(super) fn secrets(dir: &Path) -> Finding {
     let check = Check("secrets");
     let home = Home::at(dir);
+    if !home.is_initialised() && home.store_path().exists() {
+        let hint = format!("restore {} from a copy", home.key_path().display());
+        return check.report(Verdict::Bad, "the store's key is missing", &hint);
+    }
     if !home.is_initialised() {
         return check.ok("none yet");
     }

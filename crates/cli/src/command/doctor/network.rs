@@ -2,6 +2,8 @@
 
 use std::net::{TcpListener, UdpSocket};
 
+use netdev::Interface;
+
 use super::{Check, Context, Finding, Verdict};
 use crate::{
     config::{Config, Mdns},
@@ -69,8 +71,13 @@ pub(super) fn reachability(config: &Config) -> Finding {
         let hint = "listen on 0.0.0.0 to be reached from other machines";
         return check.report(Verdict::Warn, "this machine only", hint);
     }
+    let is_usable = |it: &Interface| it.is_up() && !it.is_loopback() && !it.ip_addrs().is_empty();
+    if !netdev::get_interfaces().iter().any(is_usable) {
+        let hint = "connect this machine to a network; a running node needs no restart";
+        return check.report(Verdict::Warn, "no network: this machine only", hint);
+    }
     let lan = match config.discovery.mdns {
-        Mdns::Auto | Mdns::On => "found by mDNS on this network",
+        Mdns::Auto | Mdns::On => "mDNS is on",
         Mdns::Off => "mDNS is off",
     };
     let outside = match config.discovery.relays.len() {

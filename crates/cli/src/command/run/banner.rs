@@ -12,9 +12,15 @@ use crate::{
 };
 
 pub(super) fn print(out: Output, osier: &Osier, run: RunFile, dashboard: String) -> Result {
+    let spaces = osier.spaces()?;
     let mut topics = Vec::new();
     for topic in osier.topics()? {
         topics.push(Topic {
+            kind: if spaces.iter().any(|it| it.id() == topic.id()) {
+                "space"
+            } else {
+                "topic"
+            },
             id: topic.id().to_string(),
             name: topic.name().to_owned(),
             ticket: topic.ticket()?.to_string(),
@@ -49,6 +55,7 @@ struct Banner {
 
 #[derive(Serialize)]
 struct Topic {
+    kind: &'static str,
     id: String,
     name: String,
     ticket: String,
@@ -66,8 +73,14 @@ impl fmt::Display for Banner {
         )?;
         writeln!(f, "relay   {}", or_dash(self.relay.as_ref()))?;
         write!(f, "data    {data}")?;
-        for Topic { id, name, ticket } in &self.topics {
-            write!(f, "\ntopic   {} ({id})\nticket  {ticket}", one_line(name))?;
+        for Topic {
+            kind,
+            id,
+            name,
+            ticket,
+        } in &self.topics
+        {
+            write!(f, "\n{kind}   {} ({id})\nticket  {ticket}", one_line(name))?;
         }
         Ok(())
     }
@@ -89,6 +102,7 @@ mod tests {
             relay: Some("ws://127.0.0.1:7777".into()),
             data_dir: "d".into(),
             topics: vec![Topic {
+                kind: "topic",
                 id: "bb".into(),
                 name: "lobby".into(),
                 ticket: "osier1x".into(),
