@@ -102,7 +102,7 @@ impl UntilSynced {
     fn is_last(&mut self, message: &Message) -> Result<bool> {
         match &message.event {
             Event::State(state) => {
-                self.pending = settled(state, message).map(|result| (state.upto, result))
+                self.pending = settled(state, message).map(|result| (state.upto, result));
             }
             Event::Entry { .. } => {}
             // Providers that are still pending may never answer, so do not wait for them.
