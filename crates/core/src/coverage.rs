@@ -8,12 +8,11 @@ use crate::set::OrderKey;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Coverage {
-    /// Everything of the topic that the provider has ever known.
+    /// Nothing has been pruned.
     Complete,
-    /// A ring: everything it has known at or above the floor. Below it only the authors' tips are
-    /// held.
+    /// Everything known at or above a floor. Below it, only the authors' tips are kept.
     From {
-        /// The lowest place in range order from which nothing has been dropped.
+        /// The lowest key from which nothing has been pruned.
         floor: OrderKey,
     },
 }
@@ -24,17 +23,21 @@ impl Coverage {
         matches!(self, Self::Complete)
     }
 
-    /// Whether everything that `other` covers is covered by this.
-    pub fn reaches(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Complete, _) => true,
-            (Self::From { .. }, Self::Complete) => false,
-            (Self::From { floor }, Self::From { floor: other }) => floor <= other,
+    /// The floor, or `None`, which sorts lowest, if nothing has been pruned.
+    pub const fn floor(&self) -> Option<OrderKey> {
+        match self {
+            Self::Complete => None,
+            Self::From { floor } => Some(*floor),
         }
+    }
+
+    /// Whether this reaches back at least as far as `other`.
+    pub fn reaches(&self, other: &Self) -> bool {
+        self.floor() <= other.floor()
     }
 }
 
-/// The capacity in which a node serves a topic.
+/// How much history a node promises to keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
@@ -42,12 +45,12 @@ pub enum Role {
     Archive,
     /// Keeps a ring: the newest entries down to a floor.
     Replay,
-    /// Takes part and keeps what it has seen; nobody relies on it unless it is trusted.
+    /// Keeps what it sees, but promises nothing.
     Peer,
 }
 
 impl Role {
-    /// The word used on the command line and in JSON.
+    /// The name used on the command line and in JSON.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Archive => "archive",

@@ -1,4 +1,4 @@
-//! What a topic may use besides its own state while it handles one event.
+//! The engine's shared resources, lent to a topic for one event.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ use crate::{
     schedule::{Schedule, TopicTimer},
 };
 
-/// Time, randomness, keys, timers and outputs, for one event of one topic.
+/// The current time, plus the randomness, keys, timers and outbox that all topics share.
 #[derive(Debug)]
 pub(crate) struct Context<'a> {
     pub(crate) topic: TopicId,
@@ -29,12 +29,12 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    pub(crate) fn put(&mut self, output: Output) {
+    pub(crate) fn push(&mut self, output: Output) {
         self.outbox.push_back(output);
     }
 
     pub(crate) fn reply(&mut self, command: CommandId, result: Result<Reply, CommandError>) {
-        self.put(Output::Reply { command, result });
+        self.push(Output::Reply { command, result });
     }
 
     pub(crate) fn random_bytes<const N: usize>(&mut self) -> [u8; N] {
@@ -48,12 +48,12 @@ impl Context<'_> {
     }
 
     /// A time between `wait` and twice `wait` from now, so that many nodes do not act at once.
-    pub(crate) fn after_about(&mut self, wait: Duration) -> Instant {
+    pub(crate) fn after_jittered(&mut self, wait: Duration) -> Instant {
         let jitter = self.random_u64() % wait.as_nanos().max(1);
         self.now.after(wait).after(Duration::from_nanos(jitter))
     }
 
-    /// Wakes the topic then. A timer that is set already is moved.
+    /// Sets a timer, replacing its previous deadline.
     pub(crate) fn wake_at(&mut self, timer: TopicTimer, at: Instant) {
         self.schedule.set((self.topic, timer), at);
     }

@@ -1,30 +1,34 @@
-//! The projection: what the store calls in each of its transactions.
+//! The projection that the store calls in each write transaction.
 
 use std::{
+    borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
 use bytes::Bytes;
-use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
+use osier_core::{Entry, TopicId, Verified, WireEntry};
 use osier_nostr::{Commit, ENTRY_KIND, Event};
 use osier_store::{ItemPlace, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
+use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 
 use crate::{
     apply::Writer,
-    error::EventDbError,
-    fact,
-    index::EventIndex,
+    build::read_entries,
+    cache::EventCache,
+    effect,
+    error::{Context, EventDbError},
+    index::{EventIndex, Fresh},
     key, limit, meta,
-    recent::Recent,
-    row::{EntryRow, damaged},
+    postdated::is_postdated,
+    row::EntryRow,
     schema,
     settings::Settings,
-    verify::{Arrival, Verifier},
+    verify::{LoggedEvent, Verifier},
 };
 
 /// The event index of one store. Give it to [`osier_store::StoreOptions::projection`] before the
@@ -32,34 +36,27 @@ use crate::{
 #[derive(Debug)]
 pub struct EventDb {
     settings: Settings,
-    /// What the state row must say.
+    /// The expected state row: format and settings digest.
     pub(crate) state: Vec<u8>,
     pub(crate) sets: RangeSets,
-    pub(crate) cache: Recent,
-    verifier: Verifier,
-    fresh: Mutex<BTreeMap<(TopicId, Lsn), FreshEvents>>,
-    // The last batch of the transaction under way, if it has one, and the last that is durable.
+    pub(crate) cache: EventCache,
+    pub(crate) verifier: Verifier,
+    /// The new events of recent entries, until the fan-out takes them.
+    pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
+    // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
     durable: AtomicU64,
 }
 
-/// The fresh events of an entry, until they are asked for.
-#[derive(Debug, Clone)]
-pub(crate) struct FreshEvents {
-    pub(crate) commit: Commit,
-    pub(crate) events: Vec<Event>,
-}
-
 impl EventDb {
-    /// An index with these settings, of no store yet. Settings that make no difference to what is
-    /// indexed (limits in filters) are left out.
+    /// Creates an unattached index. Limits in [`Settings::compared`] are ignored.
     pub fn new(mut settings: Settings) -> Arc<Self> {
         let unlimited = |filter: osier_nostr::Filter| filter.with_limit(None);
         settings.compared = settings.compared.into_iter().map(unlimited).collect();
         Arc::new(Self {
             state: meta::state(&settings),
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
-            cache: Recent::of_bytes(settings.cache_bytes),
+            cache: EventCache::new(settings.cache_bytes),
             verifier: Verifier::new(),
             fresh: Mutex::default(),
             pending: AtomicU64::new(0),
@@ -72,28 +69,25 @@ impl EventDb {
         &self.settings
     }
 
-    /// This event has been verified, moments ago and by this node: when it comes with an entry,
-    /// byte for byte, it is neither parsed nor verified again. Kept until it comes; of more than
-    /// [`limit::VOUCHED_BYTES_MAX`] the oldest are forgotten, and verified when they come.
+    /// Marks an event as verified, so that the identical bytes are not parsed or verified again
+    /// when they reach the log. Bounded by [`limit::VOUCHED_BYTES_MAX`].
     pub fn vouch(&self, event: &Event) {
         self.verifier.vouched.insert(event);
     }
 
-    /// Brings the index up to what the store holds, and returns what reads it. `progress` is told
-    /// how many entries have been looked at, and of how many. An index that another version or
-    /// other settings made is built anew (`NOS-101`). Until this has returned once, nothing is
-    /// indexed, and what comes in meanwhile is indexed by it.
-    ///
-    /// # Errors
-    /// Our disk is at fault.
+    /// Catches up with the store and returns the handle for queries (`NOS-101`). Rebuilds the index
+    /// if its format or settings differ. `progress` gets the entries done and the total.
     pub fn attach(
         self: &Arc<Self>,
         store: &Store,
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<EventIndex, EventDbError> {
-        let index = EventIndex::new(Arc::clone(self), store.clone());
-        index.bring_up(progress)?;
-        // A batch that has become durable meanwhile is later.
+        let index = EventIndex {
+            db: Arc::clone(self),
+            store: store.clone(),
+        };
+        index.catch_up(false, progress).context("build")?;
+        // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
         Ok(index)
@@ -107,54 +101,61 @@ impl EventDb {
             .is_none_or(|topics| topics.contains(topic))
     }
 
-    /// The events among the items of entries.
-    pub(crate) fn arrivals<'e>(
+    /// The valid events in these entries.
+    pub(crate) fn verified_events(
         &self,
         topic: TopicNo,
-        entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
-    ) -> Vec<Arrival> {
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
+    ) -> Vec<LoggedEvent> {
         self.verifier
             .events(Some(&self.cache), items(topic, entries))
     }
 
-    /// The same, judged anew also where an equal text was read from the disk before (`NOS-101`).
-    pub(crate) fn judged_anew<'e>(
+    /// Splits the postdated events off a batch read from `entries`, which are in log order.
+    pub(crate) fn take_postdated(
         &self,
-        topic: TopicNo,
-        entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
-    ) -> Vec<Arrival> {
-        self.verifier.events(None, items(topic, entries))
+        batch: &mut Vec<LoggedEvent>,
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
+    ) -> Vec<Event> {
+        let postdated = batch.extract_if(.., |LoggedEvent { event, position }| {
+            let at = entries.partition_point(|(lsn, _)| *lsn < position.lsn);
+            let entry = entries[at].1.borrow();
+            is_postdated(&self.settings, entry, event.kind(), event.created_at())
+        });
+        postdated.map(|logged| logged.event).collect()
     }
 
-    /// Takes in the events of entries, in the transaction of the log or in one of our own.
-    pub(crate) fn take_in(
+    /// Indexes a batch and records which events each entry added.
+    pub(crate) fn index_batch(
         &self,
         txn: &WriteTransaction,
         items: &LogItems<'_>,
         topic: (TopicId, TopicNo),
-        arrivals: Vec<Arrival>,
+        entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Result<(), redb::Error> {
-        if arrivals.is_empty() {
+        let mut batch = self.verified_events(topic.1, entries);
+        if batch.is_empty() {
             return Ok(());
         }
         let mut writer = Writer::new(self, txn, items, Some(topic.1))?;
-        let entries: BTreeSet<Lsn> = arrivals.iter().map(|arrival| arrival.place.lsn).collect();
-        let shown = writer.arrive(arrivals)?;
+        let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
+        let postdated = self.take_postdated(&mut batch, entries);
+        let visible = writer.insert_batch(batch, &postdated)?;
         let commit = meta::next_commit(&mut writer.tables.meta)?;
         self.pending.store(commit.0, Ordering::SeqCst);
-        let mut first: BTreeMap<Lsn, Vec<Arrival>> = BTreeMap::new();
-        for arrival in shown {
-            first.entry(arrival.place.lsn).or_default().push(arrival);
+        let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
+        for logged in visible {
+            first.entry(logged.position.lsn).or_default().push(logged);
         }
-        for lsn in entries {
+        for lsn in lsns {
             let mut fresh = first.remove(&lsn).unwrap_or_default();
-            fresh.sort_unstable_by_key(|arrival| arrival.place.item);
+            fresh.sort_unstable_by_key(|logged| logged.position.item);
             let key = key::entry(topic.1, lsn);
-            // One that is looked at again keeps what it said.
+            // An entry that is indexed twice keeps its first row.
             if writer.tables.entry.get(&key)?.is_none() {
                 let numbers = fresh
                     .iter()
-                    .filter_map(|it| u8::try_from(it.place.item).ok());
+                    .filter_map(|it| u8::try_from(it.position.item).ok());
                 let row = EntryRow {
                     commit,
                     first: numbers.collect(),
@@ -166,34 +167,25 @@ impl EventDb {
         Ok(())
     }
 
-    fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, arrivals: Vec<Arrival>) {
-        let mut fresh = self.lock_fresh();
+    fn keep_fresh(&self, topic: TopicId, lsn: Lsn, commit: Commit, batch: Vec<LoggedEvent>) {
+        let mut fresh = self.fresh.lock();
         while fresh.len() >= limit::FRESH_ENTRIES_MAX {
             fresh.pop_first();
         }
-        let events = arrivals.into_iter().map(|arrival| arrival.event).collect();
-        fresh.insert((topic, lsn), FreshEvents { commit, events });
+        let events = batch.into_iter().map(|logged| logged.event).collect();
+        fresh.insert((topic, lsn), Fresh { commit, events });
     }
 
-    /// The last batch that is durable.
+    /// The last durable commit.
     pub(crate) fn durable(&self) -> Commit {
         Commit(self.durable.load(Ordering::SeqCst))
-    }
-
-    /// The fresh events of an entry, if they are in memory; they are forgotten.
-    pub(crate) fn take_fresh(&self, topic: TopicId, lsn: Lsn) -> Option<FreshEvents> {
-        self.lock_fresh().remove(&(topic, lsn))
-    }
-
-    fn lock_fresh(&self) -> MutexGuard<'_, BTreeMap<(TopicId, Lsn), FreshEvents>> {
-        self.fresh.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Projection for EventDb {
-    fn ended(&self, kept: bool) {
+    fn ended(&self, committed: bool) {
         let pending = self.pending.swap(0, Ordering::SeqCst);
-        if kept && pending > 0 {
+        if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);
         }
     }
@@ -209,16 +201,10 @@ impl Projection for EventDb {
         if !meta::is_current(change.txn(), &self.state)? {
             return Ok(());
         }
-        let named = entries.iter().map(|(lsn, entry)| (*lsn, &***entry));
-        let arrivals = self.arrivals(change.number(), named);
         let topic = (change.topic(), change.number());
-        self.take_in(change.txn(), change.items(), topic, arrivals)?;
-        advance(
-            change.txn(),
-            change.number(),
-            *first,
-            entries.last().map_or(*first, |last| last.0),
-        )
+        self.index_batch(change.txn(), change.items(), topic, entries)?;
+        let last = entries.last().map_or(*first, |last| last.0);
+        advance(change.txn(), change.number(), *first, last)
     }
 
     fn dropped(
@@ -230,68 +216,50 @@ impl Projection for EventDb {
             return Ok(());
         }
         let mut writer = Writer::new(self, change.txn(), change.items(), None)?;
-        meta::set_forgets(&mut writer.tables.meta)?;
-        for (lsn, wire) in entries {
-            writer
-                .tables
-                .entry
-                .remove(&key::entry(change.number(), *lsn))?;
-            let entry = SignedEntry::parse(wire.clone()).map_err(|_| damaged("a dropped entry"))?;
-            let entry = entry.trust_stored();
-            if entry.header().kind() != ENTRY_KIND {
-                continue;
-            }
-            for (item, number) in entry.items().iter().zip(0_u16..) {
-                let place = ItemPlace {
-                    topic: change.number(),
-                    lsn: *lsn,
-                    item: number,
-                };
-                // What is no event is at no place of the index.
-                let text = item
-                    .bytes()
-                    .and_then(|bytes| osier_nostr::read_item(bytes).ok());
-                if let Some(event) = text {
-                    writer.dropped(&event.trust_stored(), &place)?;
-                }
+        meta::set_pruned(&mut writer.tables.meta)?;
+        for (lsn, _) in entries {
+            let key = key::entry(change.number(), *lsn);
+            writer.tables.entry.remove(&key)?;
+        }
+        for (position, item) in items(change.number(), &read_entries(entries)?) {
+            // No need to verify: no row points at the position of a forged event.
+            if let Ok(event) = osier_nostr::read_item(&item) {
+                writer.dropped(&event.trust_stored(), &position)?;
             }
         }
         Ok(())
     }
 
-    /// What events that have left the log did to others (`NOS-101`).
+    /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
-        let rows = fact::copy(from, to)?;
+        let rows = effect::copy(from, to)?;
         if rows > 0 {
-            meta::set_forgets(&mut to.open_table(schema::meta)?)?;
+            meta::set_pruned(&mut to.open_table(schema::meta)?)?;
         }
         Ok(rows)
     }
 }
 
-/// The items that may be events, with their places.
-fn items<'e>(
+/// The bodies in Nostr entries, with their positions, in order.
+pub(crate) fn items(
     topic: TopicNo,
-    entries: impl IntoIterator<Item = (Lsn, &'e Entry)>,
+    entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
 ) -> Vec<(ItemPlace, Bytes)> {
     let mut items: Vec<(ItemPlace, Bytes)> = Vec::new();
     for (lsn, entry) in entries {
+        let (lsn, entry) = (*lsn, entry.borrow());
         if entry.header().kind() != ENTRY_KIND {
             continue;
         }
-        for (item, number) in entry.items().iter().zip(0_u16..) {
-            let place = ItemPlace {
-                topic,
-                lsn,
-                item: number,
-            };
-            items.extend(item.bytes().map(|bytes| (place, bytes.clone())));
+        for (body, item) in entry.items().iter().zip(0_u16..) {
+            let position = ItemPlace { topic, lsn, item };
+            items.extend(body.bytes().map(|bytes| (position, bytes.clone())));
         }
     }
     items
 }
 
-/// Remembers how far the log has been looked at, where nothing was left out before.
+/// Advances a topic's indexed position, unless that would skip entries.
 fn advance(
     txn: &WriteTransaction,
     topic: TopicNo,
@@ -299,14 +267,14 @@ fn advance(
     last: Lsn,
 ) -> Result<(), redb::Error> {
     let mut table = txn.open_table(schema::topic)?;
-    if looked_at(&table, topic)?.get() + 1 == first.get() {
+    if indexed_through(&table, topic)?.get() + 1 == first.get() {
         table.insert(&topic.get().to_be_bytes(), &last.get().to_be_bytes())?;
     }
     Ok(())
 }
 
-/// The last place of a topic's log that has been looked at.
-pub(crate) fn looked_at(
+/// The position through which a topic's log is indexed.
+pub(crate) fn indexed_through(
     table: &impl ReadableTable<&'static [u8; 4], &'static [u8; 8]>,
     topic: TopicNo,
 ) -> Result<Lsn, redb::Error> {

@@ -1,4 +1,4 @@
-//! One client's connection, as a machine: text frames and results in, frames and work out.
+//! The state machine of one client connection: frames and results in, frames and work out.
 //!
 //! ```text
 //!  EVENT  -> Verify -> Append (or Broadcast) -> OK          OK only once it is durable
@@ -8,25 +8,25 @@
 //!  NEG-*  -> NegOpen, NegFrame -> NEG-MSG ...               ends by NEG-CLOSE, fault or idleness
 //! ```
 //!
-//! Everything that a client asks for gets a [`Generation`]. Who answers late names it, and what
-//! is said for a request that was closed or replaced meanwhile is dropped (`NOS-40`).
+//! Each request gets a [`Generation`] that its results carry, so late results of a closed or
+//! replaced request can be dropped (`NOS-40`).
 
-mod compare;
 mod count;
 mod input;
+mod negentropy;
 mod output;
 mod publish;
 mod query;
 mod settings;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, mem::take, sync::Arc};
 
 pub use input::{Commit, Input, Now, Published, Purpose, Reach, ScanEnd};
 use osier_core::{Bucket, Instant};
 pub use output::{Frame, Output, Page, Verdict};
 pub use settings::{Quotas, Settings};
 
-use self::{count::Counting, query::Subscription};
+use self::{count::PendingCount, query::Subscription};
 use crate::{
     filter::Filter,
     key::EventId,
@@ -37,56 +37,53 @@ use crate::{
     subscription::{ConnectionId, Generation, RequestKey, SubscriptionId},
 };
 
-/// The machine of one connection.
 #[derive(Debug)]
 pub struct Connection {
     id: ConnectionId,
     settings: Arc<Settings>,
     challenge: Box<str>,
     viewer: Viewer,
-    last: Generation,
-    // Ids of REQ, with what is known of each; and the way back.
+    last_generation: Generation,
+    // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
     by_id: BTreeMap<SubscriptionId, Generation>,
-    counts: BTreeMap<Generation, Counting>,
+    counts: BTreeMap<Generation, PendingCount>,
     sessions: BTreeMap<Generation, Session>,
     // Events that have no OK yet.
     unanswered: usize,
-    // Of them, those that authenticate: what follows waits for them.
+    // The `AUTH` events among them. Later input waits for these.
     authenticating: Vec<EventId>,
-    // How much of its requests a minute is used.
+    // The per-minute request quota.
     requests: Bucket,
 }
 
-/// A negentropy session of this connection. Its ids are apart from those of subscriptions.
+/// A negentropy session. Session ids and subscription ids are separate namespaces.
 #[derive(Debug)]
 struct Session {
     id: SubscriptionId,
-    // How much its filter takes.
+    // See `Filter::weight`.
     weight: usize,
     opened_at: Instant,
     progress_at: Instant,
-    // A frame of the client is being answered.
+    // A client frame is waiting for our reply.
     is_busy: bool,
 }
 
 impl Connection {
-    /// A new connection; the challenge goes out at once (`NOS-40`).
-    ///
-    /// The challenge is drawn by the driver, at random and for this connection alone.
+    /// Opens a connection and sends `challenge`, which must be random and unique to it (`NOS-40`).
     pub fn open(
         id: ConnectionId,
         settings: Arc<Settings>,
         challenge: &str,
         out: &mut Vec<Output>,
     ) -> Self {
-        let challenge: String = challenge.chars().take(limit::CHALLENGE_CHARS_MAX).collect();
+        let challenge: Box<str> = challenge.chars().take(limit::CHALLENGE_CHARS_MAX).collect();
         let connection = Self {
             id,
             viewer: Viewer::new(settings.gate.clone()),
             settings,
-            challenge: challenge.into(),
-            last: Generation(0),
+            challenge: challenge.clone(),
+            last_generation: Generation(0),
             subscriptions: BTreeMap::new(),
             by_id: BTreeMap::new(),
             counts: BTreeMap::new(),
@@ -95,17 +92,11 @@ impl Connection {
             authenticating: Vec::new(),
             requests: Bucket::default(),
         };
-        send(
-            &RelayMessage::Auth {
-                challenge: connection.challenge.clone(),
-            },
-            out,
-        );
+        send(&RelayMessage::Auth { challenge }, out);
         connection
     }
 
-    /// Holds the client to other settings than the relay's usual ones, from before its first
-    /// message.
+    /// Overrides the relay's settings for this client. Call it before the first message.
     pub fn hold_to(&mut self, settings: Arc<Settings>) {
         self.settings = settings;
     }
@@ -114,12 +105,11 @@ impl Connection {
         self.id
     }
 
-    /// Who has authenticated.
     pub fn viewer(&self) -> &Viewer {
         &self.viewer
     }
 
-    /// The name of one of its requests among all connections'.
+    /// Identifies a request across all connections.
     pub fn key(&self, generation: Generation) -> RequestKey {
         RequestKey {
             connection: self.id,
@@ -127,9 +117,8 @@ impl Connection {
         }
     }
 
-    /// Whether frames should be read: with too many events unanswered the client waits, and TCP
-    /// makes it. So it does while an `AUTH` is being checked: what it asks for next may need it
-    /// (`NOS-40`).
+    /// Whether the driver should read more frames (`NOS-40`). Reading pauses while too many events
+    /// await their `OK`, and during an `AUTH` check, on which the next request may depend.
     pub fn wants_input(&self) -> bool {
         self.authenticating.is_empty() && self.unanswered < limit::UNANSWERED_EVENTS_MAX / 2
     }
@@ -139,13 +128,15 @@ impl Connection {
         self.subscriptions.len() + self.counts.len() + self.sessions.len()
     }
 
-    /// Takes in what happened; appends what is to be done.
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
         match input {
-            Input::Text(text) => match ClientMessage::parse(text) {
-                Ok(message) => self.message(now, message, out),
-                Err(refusal) => self.refuse(refusal, out),
-            },
+            Input::Text(text) => {
+                let result =
+                    ClientMessage::parse(text).and_then(|message| self.message(now, message, out));
+                if let Err(refusal) = result {
+                    self.refuse(refusal, out);
+                }
+            }
             Input::Binary => {
                 let sentence = "messages are text, not binary";
                 self.refuse(Refusal::new(Target::Frame, Prefix::Invalid, sentence), out);
@@ -154,9 +145,7 @@ impl Connection {
                 purpose,
                 id,
                 outcome,
-            } => {
-                self.verified(now, purpose, id, outcome, out);
-            }
+            } => self.verified(now, purpose, id, outcome, out),
             Input::Published { id, outcome } => self.published(id, outcome, out),
             Input::Stored { generation, event } => self.stored(generation, event, out),
             Input::ScanEnded { generation, end } => self.scan_ended(now, generation, end, out),
@@ -164,9 +153,7 @@ impl Connection {
                 generation,
                 event,
                 commit,
-            } => {
-                self.live(now, generation, event, commit, out);
-            }
+            } => self.live(now, generation, event, commit, out),
             Input::Lagged { generation } => self.lagged(generation, out),
             Input::Counted {
                 generation,
@@ -175,41 +162,45 @@ impl Connection {
             Input::NegAnswered {
                 generation,
                 outcome,
-            } => {
-                self.neg_answered(now, generation, outcome, out);
-            }
+            } => self.neg_answered(now, generation, outcome, out),
             Input::Tick => {
-                self.end_old_reads(now, out);
-                self.end_old_counts(now, out);
-                self.end_old_sessions(now, out);
+                self.expire_scans(now, out);
+                self.expire_counts(now, out);
+                self.expire_sessions(now, out);
             }
             Input::Gone => self.stop_all(out),
         }
     }
 
-    fn message(&mut self, now: Now, message: ClientMessage, out: &mut Vec<Output>) {
-        if let Some(target) = message.asks()
-            && !self.may_ask(now)
+    fn message(
+        &mut self,
+        now: Now,
+        message: ClientMessage,
+        out: &mut Vec<Output>,
+    ) -> Result<(), Refusal> {
+        if let Some(target) = message.read_request()
+            && !self.take_request_token(now)
         {
             let sentence = "too many requests in a minute; see NIP-11";
-            return self.refuse(Refusal::new(target, Prefix::RateLimited, sentence), out);
+            return Err(Refusal::new(target, Prefix::RateLimited, sentence));
         }
         match message {
             ClientMessage::Event(event) => self.verify(Purpose::Publish, event, out),
             ClientMessage::Auth(event) => self.verify(Purpose::Authenticate, event, out),
-            ClientMessage::Req { id, filters } => self.req(now, id, filters, out),
+            ClientMessage::Req { id, filters } => self.req(now, id, filters, out)?,
             ClientMessage::Close { id } => self.end_all(&id, out),
-            ClientMessage::Count { id, filters } => self.count(now, id, filters, out),
+            ClientMessage::Count { id, filters } => self.count(now, id, filters, out)?,
             ClientMessage::NegOpen { id, filter, frame } => {
-                self.neg_open(now, id, filter, frame, out);
+                self.neg_open(now, id, filter, frame, out)?;
             }
-            ClientMessage::NegMsg { id, frame } => self.neg_msg(id, frame, out),
+            ClientMessage::NegMsg { id, frame } => self.neg_msg(id, frame, out)?,
             ClientMessage::NegClose { id } => self.neg_close(&id, out),
         }
+        Ok(())
     }
 
-    /// Refuses something. Whatever is open under the id is over: the client takes `CLOSED` and
-    /// `NEG-ERR` for its end, whichever request they answer (`NOS-40`).
+    /// Sends a refusal and ends everything open under its id, because clients treat `CLOSED` and
+    /// `NEG-ERR` as final (`NOS-40`).
     fn refuse(&mut self, refusal: Refusal, out: &mut Vec<Output>) {
         match &refusal.target {
             Target::Request(id) => self.end_all(id, out),
@@ -225,7 +216,7 @@ impl Connection {
         self.stop_counts(id, out);
     }
 
-    /// How much the filters of a new request take, if that fits beside those of the open ones
+    /// Returns the weight of new filters, unless they would exceed the connection's budget
     /// (`NOS-47`).
     fn weigh(&self, filters: &[Filter]) -> Result<usize, Reason> {
         let subscriptions = self.subscriptions.values().map(|it| it.weight);
@@ -240,31 +231,24 @@ impl Connection {
         Ok(weight)
     }
 
-    /// Whether one more request fits into this minute; if so, it is counted (`NOS-47`).
-    fn may_ask(&mut self, now: Now) -> bool {
+    /// Charges one request to the quota (`NOS-47`). Returns false if it is exhausted.
+    fn take_request_token(&mut self, now: Now) -> bool {
         let rate = self.settings.quotas.requests.map(Quotas::rate);
         rate.is_none_or(|rate| self.requests.take(rate, now.instant))
     }
 
-    /// A new request.
     fn next_generation(&mut self) -> Generation {
-        self.last = self.last.next();
-        self.last
+        self.last_generation.0 += 1;
+        self.last_generation
     }
 
     fn stop_all(&mut self, out: &mut Vec<Output>) {
-        let all = self
-            .subscriptions
-            .keys()
-            .chain(self.counts.keys())
-            .chain(self.sessions.keys());
-        out.extend(all.map(|generation| Output::Stop {
-            generation: *generation,
-        }));
-        self.subscriptions.clear();
+        let open = take(&mut self.subscriptions)
+            .into_keys()
+            .chain(take(&mut self.counts).into_keys())
+            .chain(take(&mut self.sessions).into_keys());
+        out.extend(open.map(|generation| Output::Stop { generation }));
         self.by_id.clear();
-        self.counts.clear();
-        self.sessions.clear();
     }
 }
 

@@ -1,52 +1,42 @@
-//! What the facts add up to.
+//! Computes a topic's verdict from its facts.
 
 use osier_core::{Coverage, NodeId, StateHash};
 
 use crate::{
+    candidate::{self, Candidate},
     facts::{Facts, Search},
     outcome::Proof,
-    own_word::{OwnWord, own_word},
     reason::{Failure, Reason, reason},
     rule::{Rule, RuleResult},
-    tally::{self, Candidate},
+    self_check::{SelfCheck, self_check},
 };
 
-/// What a topic's facts add up to.
+/// Whether a topic's history is complete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict<P> {
-    /// Not yet.
     Pending {
-        /// Whom the rule waits for, best first; empty while it waits for a provider to turn up.
+        /// The awaited providers, best first. Empty while waiting for one to connect.
         waiting: Vec<NodeId>,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
     /// The rule is satisfied.
     Synced {
-        /// On whose word.
         by: Voucher<P>,
-        /// How far back.
         coverage: Coverage,
-        /// Whether others say the same.
         convergence: Convergence,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for, and those who drained disagree (`POL-6`). Only the rules that
-    /// ask for agreement end so.
+    /// The rule requires agreement, and the providers have finished without it (`POL-6`).
     Diverged {
-        /// At least two, each with members best first, the camp of the best member first.
+        /// At least two, best first.
         camps: Vec<AgreementGroup>,
-        /// Trusted, connected providers whose outcome is open.
         still_pending: u32,
     },
-    /// Nobody is left to wait for (`POL-6`).
+    /// No provider is left that could satisfy the rule (`POL-6`).
     Failed {
-        /// Whether there was anyone at all.
         failure: Failure,
-        /// Each trusted provider, best first, and why not.
+        /// One for each trusted provider, best first.
         reasons: Vec<(NodeId, Reason)>,
-        /// Trusted, connected providers whose outcome is open; they do not count for the rule.
         still_pending: u32,
     },
 }
@@ -63,16 +53,13 @@ impl<P> Verdict<P> {
     }
 }
 
-/// On whose word a topic is synced.
+/// The node whose evidence a synced verdict rests on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Voucher<P> {
-    /// Our own: we are an archive that has everything any other was known to have (`POL-5`).
+    /// This node, an archive with everything that any other was known to have (`POL-5`).
     Own,
-    /// A provider's.
     Provider {
-        /// Who.
         node: NodeId,
-        /// What shows it.
         proof: P,
     },
 }
@@ -82,50 +69,49 @@ pub enum Voucher<P> {
 pub enum Convergence {
     /// All of them do.
     Converged {
-        /// How many. A provider that vouches is among them, and then they are at least 2.
+        /// How many agree. At least 2 if the voucher is a provider, since it is included.
         with: u32,
     },
-    /// Nobody else has drained, or there is nobody else.
+    /// There is no second history to compare with.
     Unverified,
     /// They do not.
     Diverged {
-        /// At least two, each with members best first, the camp of the best member first.
+        /// At least two, best first.
         camps: Vec<AgreementGroup>,
     },
 }
 
-/// Providers who drained in the same state.
+/// Providers that drained in the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgreementGroup {
-    /// What they agree on.
     pub state: StateHash,
     /// Best first; never empty.
     pub members: Vec<NodeId>,
 }
 
-/// What the present facts add up to under a rule: a pure function of them (`POL-6`).
+/// Applies `rule` to the current facts (`POL-6`).
 ///
-/// A verdict may go from `Synced` to `Pending`, when an archive turns up or a provider leaves.
-/// What was said before stays true of the snapshot that it named.
+/// `Synced` can revert to `Pending` when an archive appears or a provider leaves. The earlier
+/// verdict remains true of its snapshot.
 pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
-    let candidates = tally::candidates(facts);
-    let still_pending = tally::count(&tally::open(&candidates));
-    // Where others must agree, the node's own word does only while it knows of nobody.
-    if candidates.is_empty() || !rule.asks_for_agreement() {
-        match own_word(facts, &candidates) {
-            OwnWord::Complete => return complete(rule, facts, &candidates, still_pending),
-            OwnWord::Waits(waiting) => {
+    let candidates = candidate::candidates(facts);
+    let still_pending = candidate::count(&candidate::open(&candidates));
+    // Under a rule that requires agreement, a node vouches for itself only when alone.
+    if candidates.is_empty() || !rule.requires_agreement() {
+        match self_check(facts, &candidates) {
+            SelfCheck::Complete => return self_vouched(rule, facts, &candidates, still_pending),
+            SelfCheck::Pending(waiting) => {
                 return Verdict::Pending {
                     waiting,
                     still_pending,
                 };
             }
-            OwnWord::Insufficient => {}
+            SelfCheck::Insufficient => {}
         }
     }
-    match rule.judge(&candidates, facts.me.held) {
+    match rule.evaluate(&candidates, facts.me.held) {
         RuleResult::Synced(candidate) => synced(candidate, &candidates, still_pending),
-        RuleResult::Waits(waiting) => Verdict::Pending {
+        RuleResult::Pending(waiting) => Verdict::Pending {
             waiting,
             still_pending,
         },
@@ -137,35 +123,33 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
     }
 }
 
-/// Whether a search that goes on may bring an answer (`POL-17`): someone who is trusted may turn
-/// up, or, when nobody who is trusted is here, come to be; and an archive that has not everything
-/// itself may get it.
+/// Whether to defer failure: during the search a provider may still connect, gain trust, or finish
+/// its own sync (`POL-17`).
 fn may_change<P: Proof>(candidates: &[Candidate<'_, P>], search: Search) -> bool {
-    let here = candidates
+    let connected = candidates
         .iter()
         .filter(|candidate| candidate.provider.connected)
         .count();
     search == Search::Looking
-        && (here == 0
-            || here < candidates.len()
+        && (connected == 0
+            || connected < candidates.len()
             || candidates.iter().any(Candidate::is_incomplete_archive))
 }
 
-/// This node has everything. Where a complete archive has drained, its proof says so, too, and is
-/// worth more to who looks than this node's own word.
-fn complete<P: Proof>(
+/// The verdict for a node that has everything. Prefers another archive's independent evidence.
+fn self_vouched<P: Proof>(
     rule: Rule,
     facts: &Facts<P>,
     candidates: &[Candidate<'_, P>],
     still_pending: u32,
 ) -> Verdict<P> {
-    if let RuleResult::Synced(candidate) = rule.judge(candidates, facts.me.held)
+    if let RuleResult::Synced(candidate) = rule.evaluate(candidates, facts.me.held)
         && candidate.coverage() == Some(Coverage::Complete)
     {
         return synced(candidate, candidates, still_pending);
     }
-    let camps = tally::camps(candidates);
-    let agree = tally::count(tally::camp(&camps, facts.me.state));
+    let camps = candidate::groups_by_state(candidates);
+    let agree = candidate::count(candidate::members_in(&camps, facts.me.state));
     let convergence = match (camps.len(), agree) {
         (0 | 1, 0) => Convergence::Unverified,
         (0 | 1, with) => Convergence::Converged { with },
@@ -186,37 +170,37 @@ fn synced<P: Proof>(
 ) -> Verdict<P> {
     let proof = candidate
         .proof()
-        .expect("a rule is satisfied by a drained seat");
+        .expect("a rule is satisfied by a drained candidate");
     Verdict::Synced {
         by: Voucher::Provider {
             node: candidate.node,
             proof: proof.clone(),
         },
         coverage: candidate.coverage().expect("a voucher has coverage"),
-        convergence: convergence(proof.state(), tally::camps(candidates)),
+        convergence: convergence(proof.state(), candidate::groups_by_state(candidates)),
         still_pending,
     }
 }
 
-/// `POL-6`. All drained trusted providers are heard, whether or not they count for the rule.
+/// Considers all drained trusted providers, even those that the rule ignores (`POL-6`).
 fn convergence(state: StateHash, camps: Vec<AgreementGroup>) -> Convergence {
     if camps.len() > 1 {
         return Convergence::Diverged { camps };
     }
-    match tally::count(tally::camp(&camps, state)) {
+    match candidate::count(candidate::members_in(&camps, state)) {
         0 | 1 => Convergence::Unverified,
         with => Convergence::Converged { with },
     }
 }
 
-/// Nobody is left: a disagreement under a rule that asks for agreement, or a failure.
+/// The verdict when no provider is left to wait for.
 fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
-    let camps = tally::camps(
+    let camps = candidate::groups_by_state(
         candidates
             .iter()
             .filter(|candidate| rule.counts(candidate.standing.role)),
     );
-    if rule.asks_for_agreement() && camps.len() > 1 {
+    if rule.requires_agreement() && camps.len() > 1 {
         return Verdict::Diverged {
             camps,
             still_pending,
@@ -225,7 +209,7 @@ fn ended<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u
     failed(rule, candidates, still_pending)
 }
 
-/// `POL-6`.
+/// Lists why each trusted provider fell short (`POL-6`).
 fn failed<P: Proof>(rule: Rule, candidates: &[Candidate<'_, P>], still_pending: u32) -> Verdict<P> {
     let why = |candidate: &Candidate<'_, P>| {
         if rule.counts(candidate.standing.role) {

@@ -1,18 +1,18 @@
-//! Whether history is complete: present facts, the policy's verdict on them, what watchers are told.
+//! Evaluates completion and reports it to watchers.
 //!
-//! The verdict is a pure function of the facts; this file only remembers what was told last, so
-//! that each thing is told once (`CMP-30`).
+//! The verdict is a pure function of the facts. This module remembers the last report, so that each
+//! change is emitted once (`CMP-30`).
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    AgreementGroup, CutReason, Facts, Held, Me, Proof, ProviderFacts, Reason, Search, Verdict,
-    Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    AgreementGroup, Contiguous, CutReason, Facts, LocalFacts, Proof, ProviderFacts, Reason, Search,
+    Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
     Topic,
     behind::{Behind, ResyncBackoff},
-    held_before,
+    contiguous,
     peer::Peer,
 };
 use crate::{
@@ -24,44 +24,41 @@ use crate::{
     word,
 };
 
-/// What watchers were told last.
+/// The last verdict reported to watchers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Told {
-    /// Nothing that still stands: history is on its way.
+enum Report {
+    /// None yet, or it was withdrawn.
     Syncing,
     Synced(Synced),
     Diverged(Vec<AgreementGroup>),
     Failed,
 }
 
-/// What has been told of a topic, and what has come up since.
 #[derive(Debug)]
 pub(super) struct Completion {
-    told: Told,
+    reported: Report,
     pub(super) behind: Option<Behind>,
-    /// The last reason to be behind, also one that nobody was there to be asked about, or that has
-    /// been settled.
-    pub(super) doubted: Option<Instant>,
-    /// Up to where history hung together before the present round.
-    held_before: Held,
-    /// When the present search for providers began: at the start, or when the last trusted provider
-    /// that could be reached left (`POL-17`).
+    /// The latest sign of loss. Sessions that started earlier prove nothing.
+    pub(super) last_loss: Option<Instant>,
+    /// How far history was contiguous before the current sessions.
+    contiguous: Contiguous,
+    /// When the topic opened, or its last trusted provider left (`POL-17`).
     pub(super) search_since: Instant,
     /// Whether a trusted provider can be reached.
     pub(super) has_provider: bool,
-    /// Holes that the last synced session accounted for, or that have been looked into.
+    /// How many holes are explained by a session or have already caused a resync.
     pub(super) holes_accepted: u64,
     pub(super) resync_backoff: ResyncBackoff,
 }
 
 impl Completion {
-    /// Holes from before a start have been looked into, or the sessions that follow it will.
-    pub(super) fn new(held: Held, holes: u64, opened: Instant) -> Self {
+    /// Accepts existing holes, since the sessions at startup will examine them.
+    pub(super) fn new(held: Contiguous, holes: u64, opened: Instant) -> Self {
         Self {
-            told: Told::Syncing,
+            reported: Report::Syncing,
             behind: None,
-            doubted: None,
-            held_before: held,
+            last_loss: None,
+            contiguous: held,
             search_since: opened,
             has_provider: false,
             holes_accepted: holes,
@@ -81,7 +78,6 @@ impl Completion {
         self.behind.is_some()
     }
 
-    /// Why it is in doubt, for whoever asks now.
     pub(super) fn behind_state(&self, now: Instant) -> Option<BehindState> {
         let behind = self.behind.as_ref()?;
         Some(BehindState {
@@ -91,55 +87,53 @@ impl Completion {
         })
     }
 
-    /// Whether watchers were told last that those whom the rule counts disagree.
+    /// Whether a disagreement blocks the completion rule.
     pub(super) fn is_diverged(&self) -> bool {
-        matches!(self.told, Told::Diverged(_))
+        matches!(self.reported, Report::Diverged(_))
     }
 
-    /// Whether watchers were told last that providers disagree, whether or not the rule asks for
-    /// agreement.
+    /// Whether providers disagree, even if the rule is satisfied.
     pub(super) fn is_disputed(&self) -> bool {
-        match &self.told {
-            Told::Synced(synced) => synced.convergence == Convergence::Diverged,
-            Told::Diverged(_) => true,
-            Told::Syncing | Told::Failed => false,
+        match &self.reported {
+            Report::Synced(synced) => synced.convergence == Convergence::Diverged,
+            Report::Diverged(_) => true,
+            Report::Syncing | Report::Failed => false,
         }
     }
 
-    /// Those who disagree, as watchers were told.
     pub(super) fn camps(&self) -> Vec<(StateHash, Vec<NodeId>)> {
-        match &self.told {
-            Told::Diverged(camps) => as_told(camps.clone()),
+        match &self.reported {
+            Report::Diverged(camps) => groups_as_pairs(camps.clone()),
             _ => Vec::new(),
         }
     }
 
     pub(super) fn phase(&self) -> TopicPhase {
-        match &self.told {
-            Told::Failed => TopicPhase::Failed,
-            _ if self.behind.as_ref().is_some_and(|behind| behind.told) => TopicPhase::Behind,
-            Told::Syncing => TopicPhase::Syncing,
-            Told::Synced(_) => TopicPhase::Synced,
-            Told::Diverged(_) => TopicPhase::Diverged,
+        match &self.reported {
+            Report::Failed => TopicPhase::Failed,
+            _ if self.behind.as_ref().is_some_and(|behind| behind.reported) => TopicPhase::Behind,
+            Report::Syncing => TopicPhase::Syncing,
+            Report::Synced(_) => TopicPhase::Synced,
+            Report::Diverged(_) => TopicPhase::Diverged,
         }
     }
 
     pub(super) fn synced(&self) -> Option<&Synced> {
-        match &self.told {
-            Told::Synced(synced) if self.behind.is_none() => Some(synced),
+        match &self.reported {
+            Report::Synced(synced) if self.behind.is_none() => Some(synced),
             _ => None,
         }
     }
 
-    /// What stands, if it was told of the same voucher's same session.
-    fn told_before(&self, new: &Synced) -> Option<&Synced> {
+    /// The current report, if it rests on the same session as `new`.
+    fn current_report_of(&self, new: &Synced) -> Option<&Synced> {
         self.synced()
             .filter(|old| (old.provider, old.session) == (new.provider, new.session))
     }
 }
 
 impl Topic {
-    /// The present facts.
+    /// Collects the policy's input.
     pub(super) fn facts(&self, me: NodeId, now: Instant) -> Facts<Drained> {
         // Every trusted node has a record, and none is evicted.
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
@@ -150,48 +144,49 @@ impl Topic {
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
                 in_sync: peer.is_in_sync(),
-                may_have_news: peer.may_have_news,
+                may_be_ahead: peer.may_be_ahead,
             };
             (*node, facts)
         });
         Facts {
             providers: providers.collect(),
-            me: Me {
+            me: LocalFacts {
                 has_everything: self.vouches_for_itself(),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
-                held: self.held_before(),
+                held: self.contiguous(),
             },
             search: Search::at(self.completion.search_since, now),
         }
     }
 
-    /// Up to where history hung together before. What a ring has dropped since leaves no gap: it is
-    /// not kept.
-    fn held_before(&self) -> Held {
-        match (self.completion.held_before, self.held.summary.coverage) {
-            (Held::UpTo(place), Coverage::From { floor }) => Held::UpTo(place.max(floor)),
+    /// How far history was contiguous. Entries that our own ring pruned do not count as a gap.
+    fn contiguous(&self) -> Contiguous {
+        match (self.completion.contiguous, self.held.summary.coverage) {
+            (Contiguous::UpTo(place), Coverage::From { floor }) => {
+                Contiguous::UpTo(place.max(floor))
+            }
             (held, _) => held,
         }
     }
 
-    /// Facts have changed: judges them, tells what is new, asks who is to be asked.
+    /// Computes the verdict, reports any change, and opens the sessions that are still needed.
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
-        self.note_search(cx.now);
+        self.update_search(cx.now);
         self.dial_lost(cx);
         let verdict = verdict(self.rule, &self.facts(cx.me, cx.now));
         let was_complete = self.completion.is_complete();
-        self.tell_verdict(verdict, cx);
+        self.report_verdict(verdict, cx);
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself() {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
         }
         self.schedule_comparisons(cx);
-        self.ask_more(cx);
+        self.open_planned_sessions(cx);
     }
 
-    /// Begins the search for providers afresh when the last one that could be reached has left.
-    fn note_search(&mut self, now: Instant) {
+    /// Restarts the search when the last trusted provider leaves.
+    fn update_search(&mut self, now: Instant) {
         let connected = |(node, peer): (&NodeId, &Peer)| peer.is_connected() && self.trusts(*node);
         let has_provider = self.peers.iter().any(connected);
         if std::mem::replace(&mut self.completion.has_provider, has_provider) && !has_provider {
@@ -199,13 +194,13 @@ impl Topic {
         }
     }
 
-    /// Opens the sessions that the plan wants, and wakes the topic when time alone changes it.
-    fn ask_more(&mut self, cx: &mut Context<'_>) {
+    /// Opens the sessions that the policy plans, and sets the timer for its next deadline.
+    fn open_planned_sessions(&mut self, cx: &mut Context<'_>) {
         let facts = self.facts(cx.me, cx.now);
         let room = limit::SESSIONS_ASKED_PER_TOPIC_MAX;
         for node in next_to_ask(self.rule, &facts, cx.now, room) {
             let peer = self.peers.get(&node);
-            if peer.is_some_and(|peer| peer.may_ask(cx.now)) && !self.is_served_stranger(node) {
+            if peer.is_some_and(|peer| peer.may_ask(cx.now)) && !self.is_serving_untrusted(node) {
                 self.open_session(node, false, cx);
             }
         }
@@ -217,12 +212,12 @@ impl Topic {
         }
     }
 
-    /// Tells watchers what the verdict changes, once.
-    fn tell_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
+    /// Emits the events that lead from the last report to `verdict`.
+    fn report_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
         let is_synced = matches!(verdict, Verdict::Synced { .. });
         let is_settled = is_synced || matches!(verdict, Verdict::Diverged { .. });
-        let before = self.completion.told.clone();
-        let (told, events) = match verdict {
+        let before = self.completion.reported.clone();
+        let (reported, events) = match verdict {
             Verdict::Synced {
                 by,
                 coverage,
@@ -230,64 +225,63 @@ impl Topic {
                 still_pending,
             } => {
                 let synced = self.synced(by, coverage, &convergence, still_pending, cx);
-                self.account_for(&synced);
-                tell_synced(&self.completion, self.held.summary.coverage, synced)
+                self.accept_shared_holes(&synced);
+                report_synced(&self.completion, self.held.summary.coverage, synced)
             }
             Verdict::Pending { .. } => (self.while_pending(), Vec::new()),
-            Verdict::Diverged { camps, .. } => tell_diverged(&before, camps),
-            Verdict::Failed { reasons, .. } => self.tell_failed(&reasons),
+            Verdict::Diverged { camps, .. } => report_diverged(&before, camps),
+            Verdict::Failed { reasons, .. } => self.report_failed(&reasons),
         };
-        // A reason to be behind ends with a verdict.
+        // Only fresh evidence resolves a suspected loss; a failure does not.
         let behind = self.completion.behind.take_if(|_| is_settled);
-        let withdrawn = withdrawal(&before, &told);
-        self.completion.told = told;
-        if is_synced && behind.is_some_and(|behind| behind.told) {
+        let withdrawn = withdrawal(&before, &reported);
+        self.completion.reported = reported;
+        if is_synced && behind.is_some_and(|behind| behind.reported) {
             self.completion.resync_backoff.caught_up(cx.now);
             let state_hash = self.held.summary.state;
-            self.tell(SyncEvent::CaughtUp { state_hash }, cx);
+            self.emit(SyncEvent::CaughtUp { state_hash }, cx);
         }
         if let Some(cause) = withdrawn {
             self.withdraw(cause, cx);
         }
         for event in events {
-            self.tell(event, cx);
+            self.emit(event, cx);
         }
     }
 
-    /// What was synced no longer is, whatever the verdict comes to. Whoever has answered before is
-    /// asked again.
+    /// Retracts "synced" and asks the providers again.
     fn withdraw(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
         self.ask_trusted_again(cx);
         let behind = self.completion.behind.get_or_insert(Behind {
             since: cx.now,
-            told: false,
+            reported: false,
             cause,
             lag_entries: 0,
         });
-        if !std::mem::replace(&mut behind.told, true) {
-            // What began before this was told proves nothing about it.
+        if !std::mem::replace(&mut behind.reported, true) {
+            // The reported age starts with the event.
             behind.since = cx.now;
             let lag_entries = 0;
-            self.tell(SyncEvent::Behind { cause, lag_entries }, cx);
+            self.emit(SyncEvent::Behind { cause, lag_entries }, cx);
         }
     }
 
-    /// A session that is told for the first time accounts for the holes that its provider has, too,
-    /// and for no other: gossip may have opened one since they were compared (`GOS-8`). Till that is
-    /// looked into, history does not hang together any further. A ring's holes are below its floor.
-    fn account_for(&mut self, synced: &Synced) {
+    /// Accepts only the holes that the provider shares (`GOS-8`). Gossip may have opened others
+    /// since the session, and contiguous history does not advance until those are checked. A ring's
+    /// holes lie below its floor.
+    fn accept_shared_holes(&mut self, synced: &Synced) {
         let holes = self.held.holes;
-        if self.completion.told_before(synced).is_none() {
+        if self.completion.current_report_of(synced).is_none() {
             let is_whole = self.held.summary.coverage.is_complete();
             let shared = if is_whole { synced.dangling } else { holes };
             self.completion.holes_accepted = shared.min(holes);
         }
         if holes <= self.completion.holes_accepted {
-            self.completion.held_before = held_before(self.newest);
+            self.completion.contiguous = contiguous(self.newest);
         }
     }
 
-    /// The word that watchers get.
+    /// Builds the payload of [`SyncEvent::HistorySynced`].
     fn synced(
         &self,
         by: Voucher<Drained>,
@@ -306,6 +300,7 @@ impl Topic {
                 (node, Some(proof.session()), proof.state(), dangling, away)
             }
         };
+        // The policy compares providers with each other; watchers also need the local state.
         let convergence = match convergence {
             osier_policy::Convergence::Diverged { .. } => Convergence::Diverged,
             _ if session.is_some() && state_hash != mine => Convergence::Unverified,
@@ -316,17 +311,13 @@ impl Topic {
             osier_policy::Convergence::Unverified => Convergence::Unverified,
         };
 
-        // Not further back than this node itself holds it, whoever vouches for more (`CMP-30`).
+        // Never report more than the local store covers (`CMP-30`).
         let own = self.held.summary.coverage;
         Synced {
             provider,
             session,
             still_pending,
-            coverage: if own.reaches(&coverage) {
-                coverage
-            } else {
-                own
-            },
+            coverage: std::cmp::max_by_key(own, coverage, Coverage::floor),
             convergence,
             entries: self.held.summary.set.count(),
             state_hash,
@@ -335,46 +326,51 @@ impl Topic {
         }
     }
 
-    /// What stands while the verdict is open.
-    fn while_pending(&self) -> Told {
-        match &self.completion.told {
-            // While a doubt is looked into, what was told is kept to compare with.
-            told @ (Told::Synced(_) | Told::Diverged(_)) if self.completion.is_behind() => {
-                told.clone()
+    /// What to keep reporting while the verdict is pending.
+    fn while_pending(&self) -> Report {
+        match &self.completion.reported {
+            // Kept during a resync, for comparison with its result.
+            reported @ (Report::Synced(_) | Report::Diverged(_)) if self.completion.is_behind() => {
+                reported.clone()
             }
-            // That another is asked, or asked again, takes nothing back (`CMP-33`).
-            told @ Told::Synced(synced) if self.is_still_vouched_for(synced) => told.clone(),
-            _ => Told::Syncing,
+            // Opening another session does not retract valid evidence (`CMP-33`).
+            reported @ Report::Synced(synced) if self.is_still_vouched_for(synced) => {
+                reported.clone()
+            }
+            _ => Report::Syncing,
         }
     }
 
-    /// Whether who vouched for it still does, by the same session; this node itself for as long as
-    /// it has everything and no archive has left with more.
+    /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
+    /// it has everything and no archive has left out of sync.
     fn is_still_vouched_for(&self, synced: &Synced) -> bool {
         let Some(session) = synced.session else {
             let is_missed = |peer: &Peer| !peer.is_connected() && !peer.is_in_sync();
             let missed = self.peers_where(|id, peer| is_missed(peer) && self.is_archive(id));
             return self.has_everything() && missed.is_empty();
         };
-        let voucher = self.peers.get(&synced.provider);
-        let voucher = voucher.filter(|peer| peer.is_connected() && self.trusts(synced.provider));
-        let proof = voucher.and_then(Peer::proof);
-        proof.is_some_and(|proof| proof.session() == session)
+        self.peers
+            .get(&synced.provider)
+            .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
+            .and_then(Peer::proof)
+            .is_some_and(|proof| proof.session() == session)
     }
 
-    fn tell_failed(&self, reasons: &[(NodeId, Reason)]) -> (Told, Vec<SyncEvent>) {
-        if self.completion.told == Told::Failed {
-            return (Told::Failed, Vec::new());
+    fn report_failed(&self, reasons: &[(NodeId, Reason)]) -> (Report, Vec<SyncEvent>) {
+        if self.completion.reported == Report::Failed {
+            return (Report::Failed, Vec::new());
         }
-        let reasons = reasons.iter();
-        let reasons = reasons.map(|(node, reason)| (*node, self.in_words(*node, reason)));
-        let failed = SyncEvent::HistorySyncFailed {
-            reasons: reasons.collect(),
-        };
-        (Told::Failed, vec![failed])
+        let reasons = reasons
+            .iter()
+            .map(|(node, reason)| (*node, self.degraded_reason(*node, reason)))
+            .collect();
+        (
+            Report::Failed,
+            vec![SyncEvent::HistorySyncFailed { reasons }],
+        )
     }
 
-    fn in_words(&self, node: NodeId, reason: &Reason) -> DegradedReason {
+    fn degraded_reason(&self, node: NodeId, reason: &Reason) -> DegradedReason {
         let lost = |cause: &str| DegradedReason::ProviderLost {
             cause: cause.to_owned(),
         };
@@ -403,10 +399,10 @@ impl Topic {
     }
 }
 
-/// Why what was told to be synced does not stand any more, if it does not.
-fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
+/// Returns the cause if this transition retracts "synced".
+fn withdrawal(before: &Report, now: &Report) -> Option<BehindCause> {
     match (before, now) {
-        (Told::Synced(synced), Told::Syncing | Told::Failed) => match synced.session {
+        (Report::Synced(synced), Report::Syncing | Report::Failed) => match synced.session {
             Some(_) => Some(BehindCause::LinkLost),
             None => Some(BehindCause::NewProvider),
         },
@@ -414,12 +410,11 @@ fn withdrawal(before: &Told, now: &Told) -> Option<BehindCause> {
     }
 }
 
-/// Told again only when it says something else: another voucher, extent or agreement, other archives
-/// away, or an end of doubt. `own` is this node's own coverage.
-fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Vec<SyncEvent>) {
-    // A ring that goes on dropping what it does not keep says nothing new.
+/// Reports "synced", unless that would repeat the current report. `own` is the local coverage.
+fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report, Vec<SyncEvent>) {
+    // A ring's floor rises constantly, which is not news.
     let by_own_floor = new.coverage == own && !own.is_complete();
-    let same = completion.told_before(&new).is_some_and(|old| {
+    let same = completion.current_report_of(&new).is_some_and(|old| {
         (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
             && old.convergence == new.convergence
             && old
@@ -430,27 +425,26 @@ fn tell_synced(completion: &Completion, own: Coverage, new: Synced) -> (Told, Ve
     });
     let mut events = Vec::new();
     if !same {
-        // Nobody is deeper than a ring wants to be.
+        // When our own floor is the limit, a deeper provider would not help.
         if !new.coverage.is_complete() && !by_own_floor {
             let (provider, coverage) = (new.provider, new.coverage);
             events.push(SyncEvent::HistoryTruncated { provider, coverage });
         }
         events.push(SyncEvent::HistorySynced(new.clone()));
     }
-    (Told::Synced(new), events)
+    (Report::Synced(new), events)
 }
 
-fn tell_diverged(told: &Told, camps: Vec<AgreementGroup>) -> (Told, Vec<SyncEvent>) {
-    let new = Told::Diverged(camps.clone());
-    if *told == new {
+fn report_diverged(reported: &Report, camps: Vec<AgreementGroup>) -> (Report, Vec<SyncEvent>) {
+    let new = Report::Diverged(camps.clone());
+    if *reported == new {
         return (new, Vec::new());
     }
-    let camps = as_told(camps);
+    let camps = groups_as_pairs(camps);
     (new, vec![SyncEvent::Diverged { camps }])
 }
 
-/// Camps as watchers are told of them.
-pub(super) fn as_told(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
+pub(super) fn groups_as_pairs(camps: Vec<AgreementGroup>) -> Vec<(StateHash, Vec<NodeId>)> {
     let pairs = camps.into_iter().map(|camp| (camp.state, camp.members));
     pairs.collect()
 }

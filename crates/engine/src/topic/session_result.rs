@@ -1,7 +1,7 @@
-//! What the end of a session means: the provider's outcome, what to tell, when to ask again.
+//! Turns the end of an outbound session into a provider outcome, events and a retry time.
 
 use osier_core::{Duration, NodeId, SessionId};
-use osier_policy::{CutReason, Outcome, Phase, RefuseReason as Refused};
+use osier_policy::{CutReason, Outcome, Phase};
 use osier_proto::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
@@ -10,33 +10,31 @@ use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status
 use crate::{
     context::Context,
     event::{DegradedReason, ProviderOutcome, SyncEvent},
-    limit::{CARRIED_RETRY, OVERLOADED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
+    limit::{OVERLOADED_RETRY_MS, REDUNDANT_RETRY, SUPERSEDED_RETRY_MAX_MS, SUPERSEDED_RETRY_MS},
     proof::Drained,
     schedule::TopicTimer,
     word,
 };
 
-/// Every way in which a session that this node opened can end.
 #[derive(Debug)]
 pub(crate) enum SessionResult {
-    /// Everything that the provider vouches for is here.
+    /// The provider's whole snapshot is verified to be stored locally.
     Drained(Box<Evidence>),
-    /// The provider could not be reached, or is gone, for this cause.
+    /// The dial or the connection failed, with this cause.
     Lost(String),
     /// Something is missing, or the provider broke a rule.
     Cut(CutReason, DegradedReason),
-    /// The provider would not serve: ask again after so many milliseconds, or with 0 not at all
-    /// (`POL-17`).
-    Refused(Refused, u64, DegradedReason),
+    /// Refused, with a retry delay in milliseconds; 0 means "do not retry" (`POL-17`).
+    Refused(RefuseReason, u64, DegradedReason),
     Silent,
-    /// Given up because another provider sends the same: ask again when that is done.
-    LeftToAnother,
-    /// It gave way to another session with the same provider: ask again after so many milliseconds.
+    /// Cancelled because another provider is sending the same entries.
+    Redundant,
+    /// Replaced by another session with this provider, with a retry delay in milliseconds.
     Superseded(u64),
 }
 
 impl Topic {
-    /// The one end of the session that this node has open with a provider.
+    /// Called exactly once for each outbound session.
     pub(super) fn on_session_end(
         &mut self,
         provider: NodeId,
@@ -48,9 +46,9 @@ impl Topic {
         cx.routes.forget_session(session.key);
         cx.cancel(TopicTimer::Silence(provider));
         if !matches!(result, SessionResult::Superseded(_)) {
-            (peer.unanswered, peer.may_have_news) = (None, false);
+            (peer.unanswered, peer.may_be_ahead) = (None, false);
         }
-        let was_told = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
+        let was_reported = matches!(peer.outcome, Outcome::Lost | Outcome::Silent { .. });
         let has_drained = matches!(result, SessionResult::Drained(_));
         let degraded = self.conclude(provider, &session, result, cx);
         let peer = self.peer_mut(provider, cx.now);
@@ -66,16 +64,16 @@ impl Topic {
                 session,
                 outcome: outcome.into(),
             };
-            self.tell(ended, cx);
+            self.emit(ended, cx);
         }
-        if let Some(reason) = degraded.filter(|_| !was_told) {
-            self.tell_degraded(provider, granted, reason, cx);
+        if let Some(reason) = degraded.filter(|_| !was_reported) {
+            self.report_degraded(provider, granted, reason, cx);
         }
-        self.look_into_holes(cx);
+        self.schedule_hole_check(cx);
         self.facts_changed = true;
     }
 
-    /// Sets the provider's outcome and its next try. Why it is degraded, if that is news.
+    /// Sets the provider's outcome and retry time. Returns the degradation to report, if any.
     fn conclude(
         &mut self,
         node: NodeId,
@@ -93,30 +91,30 @@ impl Topic {
                 return None;
             }
             SessionResult::Lost(cause) => {
-                let (down, retry_at) = (Link::Down { told: true }, backoff(None));
-                self.relink(node, |peer| peer.link = down, cx);
-                let told = (link != down).then_some(DegradedReason::ProviderLost { cause });
-                (Outcome::Lost, told, retry_at)
+                let (down, retry_at) = (Link::Down { reported: true }, backoff(None));
+                self.update_link(node, |peer| peer.link = down, cx);
+                let degraded = (link != down).then_some(DegradedReason::ProviderLost { cause });
+                (Outcome::Lost, degraded, retry_at)
             }
-            SessionResult::Cut(reason, told) => (Outcome::Cut(reason), Some(told), backoff(None)),
+            SessionResult::Cut(reason, degraded) => {
+                (Outcome::Cut(reason), Some(degraded), backoff(None))
+            }
             SessionResult::Silent => {
-                let (phase, told) = (Phase::Sending, DegradedReason::Timeout);
-                (Outcome::Silent { phase }, Some(told), backoff(None))
+                let (phase, degraded) = (Phase::Sending, DegradedReason::Timeout);
+                (Outcome::Silent { phase }, Some(degraded), backoff(None))
             }
-            SessionResult::Refused(reason, wait_ms, told) => {
+            SessionResult::Refused(reason, wait_ms, degraded) => {
                 let pacing = (wait_ms > 0).then(|| Duration::from_millis(wait_ms));
                 let retry_at = pacing.map(|pacing| now.after(pacing));
                 let paced = pacing.and_then(|_| backoff(pacing));
-                (Outcome::Refused { reason, retry_at }, Some(told), paced)
+                (Outcome::Refused { reason, retry_at }, Some(degraded), paced)
             }
-            // The plan asks whom it can reach; one that was being dialled needs a time of its own.
-            SessionResult::LeftToAnother if is_connected => (Outcome::Unasked, None, None),
-            SessionResult::LeftToAnother => {
-                (Outcome::Unasked, None, Some(now.after(CARRIED_RETRY)))
-            }
+            // The plan only picks connected providers; the others need a retry timer.
+            SessionResult::Redundant if is_connected => (Outcome::Unasked, None, None),
+            SessionResult::Redundant => (Outcome::Unasked, None, Some(now.after(REDUNDANT_RETRY))),
             SessionResult::Superseded(wait_ms) => {
                 let wait_ms = wait_ms.clamp(SUPERSEDED_RETRY_MS, SUPERSEDED_RETRY_MAX_MS);
-                let at = cx.after_about(Duration::from_millis(wait_ms));
+                let at = cx.after_jittered(Duration::from_millis(wait_ms));
                 (Outcome::Unasked, None, Some(at))
             }
         };
@@ -124,7 +122,7 @@ impl Topic {
             self.retry_at(node, at, cx);
         }
         let peer = self.peer_mut(node, now);
-        // A verification that was put off leaves the evidence standing.
+        // A postponed verification leaves the old evidence valid.
         if peer.proof().is_some() && matches!(outcome, Outcome::Unasked | Outcome::Refused { .. }) {
             return None;
         }
@@ -140,7 +138,7 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         if session.granted().is_some_and(|it| it.keeps_all) && evidence.surplus() == 0 {
-            self.own.is_replicated(session.own);
+            self.own.mark_replicated(session.own);
         }
         // In other modes batches carry tokens. A session that stored nothing is not worth a write.
         if matches!(evidence.mode(), Mode::Heads | Mode::Ranges) && evidence.received() > 0 {
@@ -154,14 +152,14 @@ impl Topic {
             session.opened,
             cx.now,
         );
-        self.inherit(node, &proof, cx);
-        let doubted = self.completion.doubted;
+        self.inherit_completeness(node, &proof, cx);
+        let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
         peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
-        // The snapshot may lack what has come to light since the session began.
-        if Some(session.opened) < doubted {
-            return peer.ask_afresh();
+        // The snapshot predates the latest sign of loss, so it proves nothing.
+        if Some(session.opened) < last_loss {
+            return peer.reset_outcome();
         }
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
         if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
@@ -170,8 +168,8 @@ impl Topic {
         self.set_in_sync(node, true, cx);
     }
 
-    /// Tells that a trusted provider cannot be counted on now.
-    pub(super) fn tell_degraded(
+    /// Emits [`SyncEvent::HistorySyncDegraded`], for trusted providers only.
+    pub(super) fn report_degraded(
         &mut self,
         provider: NodeId,
         session: Option<SessionId>,
@@ -188,7 +186,7 @@ impl Topic {
             reason,
             still_pending,
         };
-        self.tell(degraded, cx);
+        self.emit(degraded, cx);
     }
 }
 
@@ -230,34 +228,28 @@ fn cut(cut: Cut) -> SessionResult {
     SessionResult::Cut(kind, DegradedReason::Cut { reason })
 }
 
-fn refused(reason: RefuseReason, wait_ms: u64) -> SessionResult {
-    let kind = match reason {
-        RefuseReason::Superseded => return SessionResult::Superseded(wait_ms),
-        RefuseReason::UnknownTopic => Refused::UnknownTopic,
-        RefuseReason::Version => Refused::Version,
-        RefuseReason::Overloaded => Refused::Overloaded,
-        RefuseReason::NotProvider => Refused::NotProvider,
-        RefuseReason::Restarting => Refused::Restarting,
-        RefuseReason::StoreError => Refused::StoreError,
-    };
+fn refused(kind: RefuseReason, wait_ms: u64) -> SessionResult {
+    if kind == RefuseReason::Superseded {
+        return SessionResult::Superseded(wait_ms);
+    }
     let reason = word::refused(kind).to_owned();
     SessionResult::Refused(kind, wait_ms, DegradedReason::Refused { reason })
 }
 
 fn failed(failure: FailureReason) -> SessionResult {
     let reason = format!("{failure:?}");
-    let told = DegradedReason::Failed { reason };
+    let degraded = DegradedReason::Failed { reason };
     let (kind, wait_ms) = match failure {
-        FailureReason::Overloaded { retry_after_ms } => (Refused::Overloaded, retry_after_ms),
-        FailureReason::Restarting => (Refused::Restarting, OVERLOADED_RETRY_MS),
-        FailureReason::StoreError => (Refused::StoreError, OVERLOADED_RETRY_MS),
-        FailureReason::NotProvider => (Refused::NotProvider, 0),
+        FailureReason::Overloaded { retry_after_ms } => (RefuseReason::Overloaded, retry_after_ms),
+        FailureReason::Restarting => (RefuseReason::Restarting, OVERLOADED_RETRY_MS),
+        FailureReason::StoreError => (RefuseReason::StoreError, OVERLOADED_RETRY_MS),
+        FailureReason::NotProvider => (RefuseReason::NotProvider, 0),
         FailureReason::Truncated => {
-            return SessionResult::Cut(CutReason::Truncated { floor: None }, told);
+            return SessionResult::Cut(CutReason::Truncated { floor: None }, degraded);
         }
         FailureReason::TokenUnserviceable
         | FailureReason::Cancelled
-        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, told),
+        | FailureReason::ClientFault => return SessionResult::Cut(CutReason::Cancelled, degraded),
     };
-    SessionResult::Refused(kind, wait_ms, told)
+    SessionResult::Refused(kind, wait_ms, degraded)
 }

@@ -1,0 +1,48 @@
+//! Entries received but not stored because their authors lack write access (`ENT-40`). Unless a
+//! grant arrives later in the session, it ends as cut, without blame.
+
+use std::collections::BTreeSet;
+
+use osier_core::EntryHash;
+
+use crate::{
+    limit::WITHHELD_MAX,
+    view::{View, ViewError},
+};
+
+#[derive(Debug, Default)]
+pub(in crate::client) struct Withheld {
+    entries: BTreeSet<EntryHash>,
+    /// Set when `entries` overflowed.
+    more: bool,
+}
+
+impl Withheld {
+    pub(in crate::client) fn note(&mut self, entries: Vec<EntryHash>) {
+        for hash in entries {
+            if self.entries.len() < WITHHELD_MAX {
+                self.entries.insert(hash);
+            } else {
+                self.more = true;
+            }
+        }
+    }
+
+    /// Whether any entry was withheld, even if it was stored later.
+    pub(super) fn is_any(&self) -> bool {
+        !self.entries.is_empty()
+    }
+
+    /// Whether any withheld entry is still not stored.
+    pub(super) fn is_open(&self, view: &dyn View) -> Result<bool, ViewError> {
+        if self.more {
+            return Ok(true);
+        }
+        for hash in &self.entries {
+            if !view.holds(hash)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
