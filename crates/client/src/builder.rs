@@ -113,8 +113,8 @@ impl Builder {
     /// multi-threaded tokio runtime.
     ///
     /// # Errors
-    /// If the directory cannot be used, the store is damaged or open elsewhere, or the address
-    /// cannot be bound.
+    /// If the directory is unusable, the store is damaged, in use or without its key, or the
+    /// address cannot be bound.
     pub async fn open(self) -> Result<Osier> {
         let home = Home::at(&self.data_dir);
         let (opened, options) = (home.clone(), self.store);

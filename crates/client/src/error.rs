@@ -44,6 +44,12 @@ pub enum Error {
         /// The key file.
         path: PathBuf,
     },
+    /// There is a store but no key. A new key would be a different node.
+    #[error("the node's key {} is missing, but its store exists", path.display())]
+    KeyMissing {
+        /// The key file.
+        path: PathBuf,
+    },
     /// The store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -170,6 +176,7 @@ impl Error {
             Self::File { .. }
                 | Self::TooOpen { .. }
                 | Self::KeyInvalid { .. }
+                | Self::KeyMissing { .. }
                 | Self::Store(_)
                 | Self::Read(_)
                 | Self::Node(NodeError::Store { .. })
@@ -186,6 +193,11 @@ impl Error {
         match self {
             Self::File { .. } => "check the path, its permissions and the free disk space",
             Self::KeyInvalid { .. } => "restore the key from a copy, or start a new node elsewhere",
+            Self::KeyMissing { .. } => {
+                "copy the key back, or move store.redb away to start fresh. To keep the history \
+                 under a new identity that owns none of it, run \
+                 `(umask 077; openssl rand -hex 32 > key)` in the data directory"
+            }
             Self::Read(_) => "`osier check` reports what is damaged",
             Self::UnknownTopic(_) => "`osier topic ls` lists the topics",
             Self::Offline => "start the node with `osier run`",

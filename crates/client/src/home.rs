@@ -104,8 +104,13 @@ impl Home {
     /// Reads the node's key, generating it on first use.
     pub(crate) fn key(&self, fresh: impl FnOnce() -> Result<NodeSecret>) -> Result<NodeSecret> {
         let path = self.key_path();
+        let is_empty = fs::metadata(&path).is_ok_and(|found| found.len() == 0);
+        // The key is written before the store, so a store proves that there was one.
+        if (is_empty || !path.exists()) && self.store_path().exists() {
+            return Err(Error::KeyMissing { path });
+        }
         // An empty file is left by a crash during creation, so that key was never used.
-        if fs::metadata(&path).is_ok_and(|found| found.len() == 0) {
+        if is_empty {
             fs::remove_file(&path).map_err(|cause| Error::file("replace", &path, cause))?;
         }
         if !path.exists() {
@@ -268,6 +273,18 @@ mod tests {
             "{error}"
         );
         assert!(error.to_string().contains("chmod 600"));
+    }
+
+    #[test]
+    fn a_store_without_its_key_gets_no_new_identity() {
+        let (_dir, home) = home();
+        fs::write(home.store_path(), "history").unwrap();
+        assert!(matches!(home.key(fresh), Err(Error::KeyMissing { .. })));
+        assert!(!home.key_path().exists());
+        write_private(&home.key_path(), b"").unwrap();
+        assert!(matches!(home.key(fresh), Err(Error::KeyMissing { .. })));
+        fs::write(home.key_path(), "07".repeat(32) + "\n").unwrap();
+        home.key(|| unreachable!()).unwrap();
     }
 
     #[test]
