@@ -111,7 +111,7 @@ fn a_complete_topic_is_not_called_unverified() {
     ] {
         let text = node.ok(command).to_lowercase();
         assert!(
-            text.contains("complete") && !text.contains("unverified"),
+            text.contains("confirmed by") && !text.contains("unverified"),
             "{text}"
         );
     }

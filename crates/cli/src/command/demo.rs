@@ -18,7 +18,7 @@ use crate::{
 };
 
 const ENTRIES: usize = 1000;
-const REPLAY_ENTRIES: u64 = 200;
+const REPLAY_ENTRIES: u64 = 250;
 
 /// Small enough for the progress bar to move.
 const WRITE_BATCH: usize = 250;
