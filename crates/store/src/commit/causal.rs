@@ -1,49 +1,51 @@
-//! The order in which the entries of one transaction go into the log: what an entry names comes
-//! before it (`STO-2`). Otherwise they stay as they came.
+//! Topological order within a transaction: an entry follows the entries that it links to (`STO-2`).
+//! Otherwise batch order is kept.
 
 use osier_core::{Entry, Verified};
 
-use crate::commit::Places;
+use super::pending::Positions;
 
-/// Places of `entries` named by `fresh`, which ascends, in causal order. `places` has them by hash.
-/// Hash links cannot form a circle.
-pub(crate) fn order(entries: &[Verified<Entry>], fresh: Vec<usize>, places: &Places) -> Vec<usize> {
-    // What takes no part counts as placed.
-    let mut placed = vec![true; entries.len()];
-    for &at in &fresh {
-        placed[at] = false;
+/// Sorts `new`, ascending indexes into `entries`, causally. Hash links cannot form a cycle.
+pub(crate) fn order(
+    entries: &[Verified<Entry>],
+    new: Vec<usize>,
+    positions: &Positions,
+) -> Vec<usize> {
+    // Entries outside `new` impose no order.
+    let mut emitted = vec![true; entries.len()];
+    for &at in &new {
+        emitted[at] = false;
     }
-    // What an entry names and is in the batch, the first named last.
-    let named = |at: usize| {
-        let links = entries[at].header().links();
-        links.filter_map(|hash| places.get(&hash).copied())
+    let links = |at: usize| {
+        let hashes = entries[at].header().links();
+        hashes.filter_map(|hash| positions.get(&hash).copied())
     };
-    // Nearly every batch is in order: a sender goes by its own log, or by chains.
-    if fresh
+    // Nearly every batch is already ordered, because senders follow their log or a chain.
+    if new
         .iter()
-        .all(|&at| named(at).all(|named| named < at || placed[named]))
+        .all(|&at| links(at).all(|link| link < at || emitted[link]))
     {
-        return fresh;
+        return new;
     }
-    let mut order = Vec::with_capacity(fresh.len());
-    for &at in &fresh {
-        // Depth first without recursion: an entry is placed when all that it names has been.
+    let mut order = Vec::with_capacity(new.len());
+    for &at in &new {
+        // Iterative depth-first search: a long chain would overflow the stack.
         let mut path = vec![at];
         while let Some(&top) = path.last() {
-            if placed[top] {
+            if emitted[top] {
                 path.pop();
                 continue;
             }
             let before = path.len();
-            path.extend(named(top).filter(|&named| !placed[named]));
+            path.extend(links(top).filter(|&link| !emitted[link]));
             if path.len() == before {
-                placed[top] = true;
+                emitted[top] = true;
                 order.push(top);
                 path.pop();
             }
         }
     }
-    assert_eq!(order.len(), fresh.len(), "every entry is placed once");
+    assert_eq!(order.len(), new.len(), "every entry is placed once");
     order
 }
 
@@ -54,13 +56,13 @@ mod tests {
 
     use super::*;
 
-    fn order(entries: &[Verified<Entry>], fresh: Vec<usize>) -> Vec<usize> {
-        let places = fresh.iter().map(|&at| (entries[at].hash(), at)).collect();
-        super::order(entries, fresh, &places)
+    fn order(entries: &[Verified<Entry>], new: Vec<usize>) -> Vec<usize> {
+        let positions = new.iter().map(|&at| (entries[at].hash(), at)).collect();
+        super::order(entries, new, &positions)
     }
 
     #[test]
-    fn what_is_in_order_stays() {
+    fn an_ordered_batch_is_unchanged() {
         let mut chain = Chain::new(1);
         let entries: Vec<_> = (0..5).map(|_| chain.next(b"x")).collect();
         assert_eq!(order(&entries, vec![0, 2, 3, 4]), [0, 2, 3, 4]);
@@ -85,7 +87,7 @@ mod tests {
 
         /// Authors who depend on each other, in any order.
         #[test]
-        fn every_name_comes_before_its_entry(keys in prop::collection::vec(any::<u32>(), 40)) {
+        fn every_entry_follows_its_links(keys in prop::collection::vec(any::<u32>(), 40)) {
             let mut chains: Vec<_> = (1..=4).map(Chain::new).collect();
             let mut entries: Vec<Verified<Entry>> = Vec::new();
             for (at, key) in keys.iter().enumerate() {

@@ -1,9 +1,6 @@
-//! The `negentropy` crate behind the same API: for sets that fit in memory, and as the oracle of
-//! our own engine.
+//! The `negentropy` crate behind our API, as an independent peer for tests and benchmarks.
 //!
-//! The crate reads a frame more loosely than the specification allows (it takes a number that
-//! ends too soon for what it has read so far), so every frame is checked by [`Frame::decode`]
-//! before it gets there. Its responder walks the whole range of every id list: for small sets.
+//! That crate accepts truncated varints, so [`Frame::decode`] validates each frame first.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +10,7 @@ use crate::{
     Frame, FrameLimit, Id, Item, Malformed, Misbehaved, Progress, ROUNDS_MAX, ReconcileError,
     VERSION,
     exchange::decode_reply,
-    progress::{Watch, first_open},
+    progress::{StallGuard, first_open},
 };
 
 type Engine = Negentropy<'static, NegentropyStorageVector>;
@@ -22,19 +19,14 @@ type Engine = Negentropy<'static, NegentropyStorageVector>;
 #[derive(Debug)]
 pub struct MemoryInitiator {
     engine: Engine,
-    watch: Watch,
-    // All of it: the set is small.
+    guard: StallGuard,
+    // Every id reported so far.
     have: BTreeSet<Id>,
     need: BTreeSet<Id>,
     ended: bool,
 }
 
 impl MemoryInitiator {
-    /// Sorts the set and opens an exchange; returns its first frame too.
-    ///
-    /// # Errors
-    ///
-    /// When the crate fails.
     pub fn start(
         items: &[Item],
         limit: FrameLimit,
@@ -43,7 +35,7 @@ impl MemoryInitiator {
         let frame = engine.initiate().map_err(ReconcileError::Storage)?;
         let initiator = Self {
             engine,
-            watch: Watch::new(ROUNDS_MAX),
+            guard: StallGuard::new(ROUNDS_MAX),
             have: BTreeSet::new(),
             need: BTreeSet::new(),
             ended: false,
@@ -51,11 +43,6 @@ impl MemoryInitiator {
         Ok((initiator, frame))
     }
 
-    /// Reads a reply: what it tells, and the next frame. See [`crate::Initiator::reconcile`].
-    ///
-    /// # Errors
-    ///
-    /// As there; the crate's own errors stand in for the storage's.
     pub fn reconcile(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
         if self.ended {
             return Err(ReconcileError::Ended);
@@ -65,14 +52,9 @@ impl MemoryInitiator {
         outcome
     }
 
-    /// How many replies have been read.
-    pub const fn rounds(&self) -> u32 {
-        self.watch.rounds()
-    }
-
     fn read(&mut self, reply: &[u8]) -> Result<Progress, ReconcileError<Error>> {
         let frame = decode_reply(reply)?;
-        self.watch.received(&frame)?;
+        self.guard.received(&frame)?;
         let (mut have, mut need) = (Vec::new(), Vec::new());
         let next = self
             .engine
@@ -81,7 +63,7 @@ impl MemoryInitiator {
         if let Some(next) = &next
             && let Some(edge) = first_open(&Frame::decode(next)?)?
         {
-            self.watch.sending(edge)?;
+            self.guard.sending(edge)?;
         }
         let mut progress = Progress {
             next,
@@ -101,21 +83,11 @@ pub struct MemoryResponder {
 }
 
 impl MemoryResponder {
-    /// Sorts the set.
-    ///
-    /// # Errors
-    ///
-    /// When the crate fails.
     pub fn new(items: &[Item], limit: FrameLimit) -> Result<Self, ReconcileError<Error>> {
         let engine = engine(items, limit)?;
         Ok(Self { engine, rounds: 0 })
     }
 
-    /// Answers a frame. See [`crate::Responder::answer`].
-    ///
-    /// # Errors
-    ///
-    /// As there; the crate's own errors stand in for the storage's.
     pub fn answer(&mut self, frame: &[u8]) -> Result<Vec<u8>, ReconcileError<Error>> {
         if self.rounds >= ROUNDS_MAX {
             let rounds = ROUNDS_MAX;
