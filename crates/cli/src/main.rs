@@ -1,7 +1,7 @@
 //! The `osier` command.
 //!
 //! Commands call the local API of a data directory's node: over HTTP if the node is running, and
-//! otherwise in-process, on a node opened without networking.
+//! otherwise in-process, on a node opened offline.
 //!
 //! | module | purpose |
 //! | --- | --- |

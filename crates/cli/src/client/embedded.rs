@@ -1,4 +1,4 @@
-//! A node opened in this process without networking. Its API handlers are called directly.
+//! A node opened offline in this process. Its API handlers are called directly.
 
 use std::io::Cursor;
 

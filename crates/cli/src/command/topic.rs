@@ -118,7 +118,7 @@ fn warn_of_duplicate_name(out: Output, node: &Client, name: &str) -> Result {
 pub(super) fn warn_of_missing_address(context: &Context, node: &Client) {
     if !node.is_running() {
         context.out.note(format!(
-            "no node is running, so the ticket has no address; {} prints one that has",
+            "no node is running, so the ticket has no usable address; {} prints one that has",
             context.run_command()
         ));
     }
