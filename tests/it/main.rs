@@ -7,6 +7,7 @@ mod compat;
 mod complete;
 mod demo;
 mod guidance;
+mod import;
 mod kill;
 mod local_network;
 mod members;
