@@ -4,7 +4,7 @@ mod source;
 
 use std::{
     fs::File,
-    io::{self, BufRead, BufReader, IsTerminal, Read, Seek, SeekFrom},
+    io::{self, BufRead, BufReader, IsTerminal, Read},
     path::Path,
 };
 
@@ -84,7 +84,7 @@ fn entry_content(mut bytes: &[u8], is_piped: bool) -> Result<&[u8]> {
 }
 
 /// Reads lines up to the first that is too long for an entry.
-pub(super) struct Lines<R> {
+struct Lines<R> {
     input: R,
     number: u64,
     /// Deferred until the lines before the oversized one have been sent.
@@ -92,7 +92,7 @@ pub(super) struct Lines<R> {
 }
 
 impl<R: BufRead> Lines<R> {
-    pub(super) fn of(input: R) -> Self {
+    fn of(input: R) -> Self {
         Self {
             input,
             number: 0,
@@ -102,7 +102,7 @@ impl<R: BufRead> Lines<R> {
 
     /// Appends the next line with its terminator. Returns `false` at the end of the input, or
     /// before an oversized line, in which case the next call fails.
-    pub(super) fn add_to(&mut self, batch: &mut Vec<u8>) -> Result<bool> {
+    fn add_to(&mut self, batch: &mut Vec<u8>) -> Result<bool> {
         if let Some(failure) = self.failed.take() {
             return Err(failure);
         }
@@ -128,20 +128,6 @@ impl<R: BufRead> Lines<R> {
         }
         self.failed = Some(failure);
         Ok(false)
-    }
-}
-
-impl Lines<BufReader<File>> {
-    pub(super) fn file(&self) -> &File {
-        self.input.get_ref()
-    }
-
-    /// Seeks to offset `bytes`, which is the end of line `number`.
-    pub(super) fn go_to(&mut self, bytes: u64, number: u64) -> Result {
-        let at = self.input.seek(SeekFrom::Start(bytes));
-        at.map_err(|error| read_failed(&error))?;
-        (self.number, self.failed) = (number, None);
-        Ok(())
     }
 }
 
@@ -222,7 +208,7 @@ fn read_batch(lines: &mut Lines<Input>) -> Result<Vec<u8>> {
     Ok(batch)
 }
 
-pub(super) fn trimmed(line: &[u8]) -> &[u8] {
+fn trimmed(line: &[u8]) -> &[u8] {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
     line.strip_suffix(b"\r").unwrap_or(line)
 }
