@@ -1,8 +1,7 @@
-//! Benchmarks: every figure is a ratio against a limit measured in the same run, and every row
-//! checks its own answer.
+//! The benchmarks of `docs/performance.md`: `cargo xtask bench [ROW...]`.
 //!
-//! `cargo xtask bench [ROW...]` runs the rows of `docs/performance.md` at several sizes, prints a
-//! table and how the cost grows, and can write JSON and compare with an earlier run.
+//! Each row runs at several sizes, checks its own result and is compared with a baseline from the
+//! same run.
 #![expect(clippy::print_stdout, reason = "the table is the product")]
 #![expect(clippy::print_stderr, reason = "progress goes beside the table")]
 #![expect(
@@ -11,14 +10,13 @@
 )]
 #![expect(
     clippy::cast_possible_truncation,
-    reason = "a logarithm has few digits"
+    reason = "sizes and digit counts are small"
 )]
 
 mod args;
+mod baseline;
 mod dataset;
-mod limits;
 mod pair;
-mod plot;
 mod process;
 mod relay;
 mod report;
@@ -34,11 +32,12 @@ fn main() -> Result<()> {
     if let Some(child) = &args.child {
         return match child.strip_prefix(relay::CHILD) {
             Some(folder) => relay::child(folder),
-            None => row::p1::child(child),
+            None => row::cold_join::child(child),
         };
     }
-    let mut report = Report::new();
+    let mut report = Report::default();
     for row in args.rows() {
+        report.row = format!("{row:?}");
         row.run(&args, &mut report)?;
     }
     report.print();

@@ -1,45 +1,37 @@
-//! The table: what was measured, against what, and whether that is enough.
+//! Collects measurements, prints them and checks their thresholds.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
-/// What a figure must reach.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) enum Must {
+pub(crate) enum Threshold {
     AtLeast(f64),
     AtMost(f64),
-    /// Nothing: it is there to be seen.
-    BeShown,
-}
-
-impl Must {
-    fn holds(self, value: f64) -> bool {
-        match self {
-            Self::AtLeast(bound) => value >= bound,
-            Self::AtMost(bound) => value <= bound,
-            Self::BeShown => true,
-        }
-    }
-
-    fn text(self) -> String {
-        match self {
-            Self::AtLeast(bound) => format!(">= {}", number(bound)),
-            Self::AtMost(bound) => format!("<= {}", number(bound)),
-            Self::BeShown => String::new(),
-        }
-    }
 }
 
 #[derive(Debug)]
-struct Line {
-    row: &'static str,
+pub(crate) struct Measurement {
+    row: String,
     size: u64,
     what: String,
     value: f64,
     unit: &'static str,
-    must: Must,
+    threshold: Option<Threshold>,
+}
+
+impl Measurement {
+    pub(crate) fn require(&mut self, threshold: impl Into<Option<Threshold>>) {
+        self.threshold = threshold.into();
+    }
+
+    fn is_missed(&self) -> bool {
+        !self.threshold.is_none_or(|threshold| match threshold {
+            Threshold::AtLeast(bound) => self.value >= bound,
+            Threshold::AtMost(bound) => self.value <= bound,
+        })
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -47,48 +39,46 @@ struct Saved {
     figures: BTreeMap<String, f64>,
 }
 
-/// Everything measured in one run.
 #[derive(Debug, Default)]
 pub(crate) struct Report {
-    lines: Vec<Line>,
+    /// The row that new measurements belong to.
+    pub(crate) row: String,
+    lines: Vec<Measurement>,
 }
 
 impl Report {
-    pub(crate) fn new() -> Self {
-        Self::default()
-    }
-
-    /// Adds a figure and shows it at once on standard error: rows take minutes.
-    pub(crate) fn figure(
+    /// Records a measurement and prints it immediately, because rows take minutes.
+    pub(crate) fn add(
         &mut self,
-        row: &'static str,
         size: u64,
         what: impl Into<String>,
-        (value, unit): (f64, &'static str),
-        must: Must,
-    ) {
-        let line = Line {
+        value: f64,
+        unit: &'static str,
+    ) -> &mut Measurement {
+        let (row, what) = (self.row.clone(), what.into());
+        eprintln!("{row} {size}: {what} {} {unit}", number(value));
+        self.lines.push(Measurement {
             row,
             size,
-            what: what.into(),
+            what,
             value,
             unit,
-            must,
-        };
-        eprintln!("{row} {size}: {} {} {unit}", line.what, number(value));
-        self.lines.push(line);
+            threshold: None,
+        });
+        self.lines.last_mut().expect("just pushed")
     }
 
     pub(crate) fn print(&self) {
         println!(
-            "{:<4} {:>10}  {:<52} {:>12} {:<10} must",
+            "{:<4} {:>10}  {:<52} {:>12} {:<10} target",
             "row", "size", "what", "value", "unit"
         );
         for line in &self.lines {
-            let mark = if line.must.holds(line.value) {
-                ""
-            } else {
-                "  MISSED"
+            let mark = if line.is_missed() { "  MISSED" } else { "" };
+            let threshold = match line.threshold {
+                Some(Threshold::AtLeast(bound)) => format!(">= {}", number(bound)),
+                Some(Threshold::AtMost(bound)) => format!("<= {}", number(bound)),
+                None => String::new(),
             };
             println!(
                 "{:<4} {:>10}  {:<52} {:>12} {:<10} {}{mark}",
@@ -97,23 +87,23 @@ impl Report {
                 line.what,
                 number(line.value),
                 line.unit,
-                line.must.text(),
+                threshold,
             );
         }
         self.print_growth();
     }
 
-    /// How each figure grows with size: the exponent of a power law through first and last size.
+    /// Prints the exponent of a power law through each figure's first and last size.
     fn print_growth(&self) {
         let mut series: BTreeMap<(&str, &str), Vec<(f64, f64)>> = BTreeMap::new();
         for line in &self.lines {
             let point = (line.size as f64, line.value);
             series
-                .entry((line.row, &line.what))
+                .entry((&line.row, &line.what))
                 .or_default()
                 .push(point);
         }
-        println!("\ngrowth (0 is flat, 1 is in step with size)");
+        println!("\ngrowth (0 is flat, 1 is linear)");
         for ((row, what), points) in series {
             let (Some(first), Some(last)) = (points.first(), points.last()) else {
                 continue;
@@ -133,7 +123,7 @@ impl Report {
     }
 
     fn by_name(&self) -> BTreeMap<String, f64> {
-        let name = |line: &Line| format!("{} {} {}", line.row, line.size, line.what);
+        let name = |line: &Measurement| format!("{} {} {}", line.row, line.size, line.what);
         self.lines
             .iter()
             .map(|line| (name(line), line.value))
@@ -153,22 +143,16 @@ impl Report {
         Ok(())
     }
 
-    /// # Errors
-    /// When `strict` and a figure misses its bound.
     pub(crate) fn verdict(&self, strict: bool) -> Result<()> {
-        let missed = self
-            .lines
-            .iter()
-            .filter(|line| !line.must.holds(line.value))
-            .count();
+        let missed = self.lines.iter().filter(|line| line.is_missed()).count();
         if strict && missed > 0 {
-            bail!("{missed} figures miss what they must reach; they are marked MISSED above");
+            bail!("{missed} figures miss their targets; they are marked MISSED above");
         }
         Ok(())
     }
 }
 
-/// Four significant digits are more than a shared machine can honestly give.
+/// Rounds to four significant digits.
 fn number(value: f64) -> String {
     if value == 0.0 {
         return "0".to_owned();

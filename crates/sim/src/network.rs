@@ -1,6 +1,5 @@
-//! The network under sessions: links between nodes, connections over links, streams in
-//! connections. A stream keeps order and loses nothing until its connection breaks; a cut link
-//! holds everything back until it heals or the connection is given up.
+//! Links, connections and streams. A stream is ordered and reliable until its connection breaks. A
+//! cut link holds data back until it heals or the connection times out.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,82 +8,79 @@ use osier_proto::FrameDecoder;
 
 use crate::{
     clock::{MS, SEC, Time},
-    dice::Dice,
-    event::{Life, NodeIndex},
-    swarm::Knobs,
+    event::{Epoch, NodeIndex},
+    knobs::Knobs,
+    rng::Rng,
 };
+
+/// The indexes of a stream's two ends.
+pub(crate) const CLIENT: usize = 0;
+pub(crate) const PROVIDER: usize = 1;
+
+/// The real node's dial timeout.
+pub(crate) const DIAL_WITHIN: Time = 5 * SEC;
+pub(crate) const DIAL_STEP: Time = 500 * MS;
 
 /// One direction between two nodes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Link {
-    /// How many cuts hold it down.
+    /// The number of overlapping partitions that cut this link.
     pub(crate) cuts: u32,
-    /// Since when it is cut.
     pub(crate) cut_at: Time,
-    /// Until when it delivers nothing.
     pub(crate) clogged_until: Time,
 }
 
-/// A connection for sessions between two nodes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Connection {
     pub(crate) id: u64,
-    /// Exported from its key exchange: the same at both ends, new for each connection.
+    /// The channel binding: equal at both ends, unique per connection.
     pub(crate) binding: [u8; 32],
-    /// Both ends with the life that each was in.
-    pub(crate) ends: [(NodeIndex, Life); 2],
+    pub(crate) ends: [(NodeIndex, Epoch); 2],
 }
 
-/// Who reads one end of a stream.
 #[derive(Debug)]
 pub(crate) enum Reader {
-    /// Nobody yet: the hello is awaited.
-    Door(FrameDecoder),
-    /// The engine has been asked; what came after the hello waits.
-    Asked(FrameDecoder),
+    /// Waiting for `Hello`.
+    AwaitingHello(FrameDecoder),
+    /// Waiting for the engine's decision, with any bytes that followed `Hello`.
+    AwaitingGrant(FrameDecoder),
     Session(osier_engine::SessionKey),
-    /// Nobody any more.
     Gone,
 }
 
-/// One end of a stream and what is on its way to it.
+/// One end of a stream, with the data in flight towards it.
 #[derive(Debug)]
 pub(crate) struct End {
     pub(crate) node: NodeIndex,
-    pub(crate) life: Life,
+    pub(crate) epoch: Epoch,
     pub(crate) reader: Reader,
-    pub(crate) pieces: VecDeque<(Time, Piece)>,
-    /// Bytes written to this end and not read by it.
+    pub(crate) chunks: VecDeque<(Time, Chunk)>,
     pub(crate) unread_bytes: usize,
     last: Time,
-    /// Until when the way to it is busy with bytes sent before. Each stream has its own: those of a
-    /// link take turns, so a long message on one holds up no other.
+    /// When earlier bytes finish transmitting. Tracked per stream, because QUIC interleaves
+    /// streams.
     busy_until: Time,
 }
 
-/// What travels on a stream.
 #[derive(Debug)]
-pub(crate) enum Piece {
+pub(crate) enum Chunk {
     Bytes(Bytes),
-    /// The other end will write nothing more.
     Fin,
 }
 
-/// A stream: end 0 has opened it.
 #[derive(Debug)]
 pub(crate) struct Stream {
     pub(crate) connection: u64,
     pub(crate) ends: [End; 2],
 }
 
-/// Everything between the nodes but gossip.
 #[derive(Debug)]
 pub(crate) struct Network {
-    links: Vec<Vec<Link>>,
+    links: BTreeMap<(NodeIndex, NodeIndex), Link>,
     pub(crate) connections: BTreeMap<(NodeIndex, NodeIndex), Connection>,
     pub(crate) streams: BTreeMap<u64, Stream>,
     next: u64,
-    pub(crate) dice: Dice,
+    pub(crate) rng: Rng,
     delay: Time,
     jitter_ms: u64,
     bytes_per_s: u64,
@@ -94,13 +90,13 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(knobs: &Knobs, dice: Dice) -> Self {
+    pub(crate) fn new(knobs: &Knobs, rng: Rng) -> Self {
         Self {
-            links: Vec::new(),
+            links: BTreeMap::new(),
             connections: BTreeMap::new(),
             streams: BTreeMap::new(),
             next: 0,
-            dice,
+            rng,
             delay: knobs.delay_ms * MS,
             jitter_ms: knobs.jitter_ms,
             bytes_per_s: knobs.bandwidth_kib * 1024,
@@ -110,32 +106,29 @@ impl Network {
         }
     }
 
-    /// Makes room for one more node.
-    pub(crate) fn add_node(&mut self) {
-        let nodes = self.links.len() + 1;
-        self.links.push(Vec::new());
-        self.links
-            .iter_mut()
-            .for_each(|row| row.resize(nodes, Link::default()));
-    }
-
     pub(crate) fn link(&mut self, from: NodeIndex, to: NodeIndex) -> &mut Link {
-        &mut self.links[from][to]
+        self.links.entry((from, to)).or_default()
     }
 
-    /// Whether something sent now would arrive, both ways.
+    /// Whether the link is up in both directions.
     pub(crate) fn connects(&self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.links[one][other].cuts == 0 && self.links[other][one].cuts == 0
+        self.passes(one, other) && self.passes(other, one)
     }
 
-    /// Whether something sent now would arrive.
     pub(crate) fn passes(&self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.links[from][to].cuts == 0
+        self.links.get(&(from, to)).is_none_or(|it| it.cuts == 0)
     }
 
-    /// A delay one way, drawn afresh.
     pub(crate) fn draw_delay(&mut self) -> Time {
-        self.delay + self.dice.range(0, self.jitter_ms) * MS + self.dice.below(MS / 4)
+        self.delay + self.rng.range(0, self.jitter_ms) * MS + self.rng.below(MS / 4)
+    }
+
+    pub(crate) fn connections_of(&self, node: NodeIndex) -> Vec<u64> {
+        self.connections
+            .iter()
+            .filter(|((one, other), _)| node == *one || node == *other)
+            .map(|(_, connection)| connection.id)
+            .collect()
     }
 
     pub(crate) fn next_id(&mut self) -> u64 {
@@ -143,7 +136,6 @@ impl Network {
         self.next
     }
 
-    /// Opens a stream.
     pub(crate) fn open(
         &mut self,
         connection: &Connection,
@@ -157,72 +149,62 @@ impl Network {
         } else {
             (other, one)
         };
-        let end = |(node, life), reader| End {
+        let end = |(node, epoch), reader| End {
             node,
-            life,
+            epoch,
             reader,
-            pieces: VecDeque::new(),
+            chunks: VecDeque::new(),
             unread_bytes: 0,
             last: 0,
             busy_until: 0,
         };
         let ends = [
             end(mine, Reader::Session(key)),
-            end(theirs, Reader::Door(FrameDecoder::new())),
+            end(theirs, Reader::AwaitingHello(FrameDecoder::new())),
         ];
         let connection = connection.id;
         self.streams.insert(id, Stream { connection, ends });
         id
     }
 
-    /// Writes on a stream towards one of its ends; gives the times at which pieces arrive.
+    /// Writes towards one end and returns the arrival time of each chunk.
     pub(crate) fn write(
         &mut self,
         now: Time,
         stream: u64,
         to_end: usize,
-        piece: Piece,
+        chunk: Chunk,
     ) -> Vec<Time> {
-        let mut times = Vec::new();
-        let piece = match piece {
-            // On a slow link a frame comes bit by bit: a tenth of a second's worth at a time.
-            Piece::Bytes(mut bytes) if self.bytes_per_s > 0 => {
-                let most = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
-                while bytes.len() > most {
-                    let first = Piece::Bytes(bytes.split_to(most));
-                    times.extend(self.write_piece(now, stream, to_end, first));
-                }
-                Piece::Bytes(bytes)
-            }
-            piece => piece,
+        let Chunk::Bytes(mut bytes) = chunk else {
+            return Vec::from_iter(self.write_chunk(now, stream, to_end, chunk));
         };
-        let pieces = match piece {
-            Piece::Bytes(bytes) if bytes.len() > 8 && self.dice.chance(self.split_pct) => {
-                let at = 1 + self.dice.index(bytes.len() - 1);
-                vec![
-                    Piece::Bytes(bytes.slice(..at)),
-                    Piece::Bytes(bytes.slice(at..)),
-                ]
-            }
-            piece => vec![piece],
-        };
-        for piece in pieces {
-            times.extend(self.write_piece(now, stream, to_end, piece));
+        let mut chunks = Vec::new();
+        // A slow link delivers a frame in chunks of 100 ms.
+        let chunk_max = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
+        while chunk_max > 0 && bytes.len() > chunk_max {
+            chunks.push(bytes.split_to(chunk_max));
         }
-        times
+        if bytes.len() > 8 && self.rng.chance(self.split_pct) {
+            chunks.push(bytes.split_to(1 + self.rng.index(bytes.len() - 1)));
+        }
+        chunks.push(bytes);
+        chunks
+            .into_iter()
+            .filter_map(|chunk| self.write_chunk(now, stream, to_end, Chunk::Bytes(chunk)))
+            .collect()
     }
 
-    fn write_piece(&mut self, now: Time, id: u64, to_end: usize, piece: Piece) -> Option<Time> {
+    fn write_chunk(&mut self, now: Time, id: u64, to_end: usize, chunk: Chunk) -> Option<Time> {
         let delay = self.draw_delay();
         let stream = self.streams.get_mut(&id)?;
         if matches!(stream.ends[to_end].reader, Reader::Gone) {
             return None;
         }
         let (from, to) = (stream.ends[1 - to_end].node, stream.ends[to_end].node);
-        let clogged_until = self.links[from][to].clogged_until;
-        let bytes = match &piece {
-            Piece::Bytes(bytes) => bytes.len(),
-            Piece::Fin => 1,
+        let clogged_until = self.links.entry((from, to)).or_default().clogged_until;
+        let bytes = match &chunk {
+            Chunk::Bytes(bytes) => bytes.len(),
+            Chunk::Fin => 1,
         };
         let busy = (bytes as u64 * SEC)
             .checked_div(self.bytes_per_s)
@@ -231,14 +213,14 @@ impl Network {
         end.busy_until = end.busy_until.max(now) + busy;
         let at = (end.busy_until + delay).max(clogged_until).max(end.last);
         end.last = at;
-        if let Piece::Bytes(bytes) = &piece {
+        if let Chunk::Bytes(bytes) = &chunk {
             end.unread_bytes += bytes.len();
         }
-        end.pieces.push_back((at, piece));
+        end.chunks.push_back((at, chunk));
         Some(at)
     }
 
-    /// What is written next towards an end does not arrive before a time.
+    /// Delays subsequent writes to `until` or later.
     pub(crate) fn hold_back(&mut self, stream: u64, to_end: usize, until: Time) {
         if let Some(stream) = self.streams.get_mut(&stream) {
             let end = &mut stream.ends[to_end];
@@ -246,37 +228,20 @@ impl Network {
         }
     }
 
-    /// Whether a piece that is due may be read now; otherwise when to look again, if that is known.
-    pub(crate) fn may_read(
-        &self,
-        now: Time,
-        from: NodeIndex,
-        to: NodeIndex,
-    ) -> Result<(), Option<Time>> {
-        let link = &self.links[from][to];
-        if link.cuts > 0 {
-            Err(None)
-        } else if link.clogged_until > now {
-            Err(Some(link.clogged_until))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Streams on which something waits that goes from one node to another.
+    /// Stream ends with data in flight on a link.
     pub(crate) fn waiting(&self, from: NodeIndex, to: NodeIndex) -> Vec<(u64, usize)> {
         let ends = |(id, stream): (&u64, &Stream)| {
             let to_end = |end: &usize| {
                 stream.ends[*end].node == to
                     && stream.ends[1 - end].node == from
-                    && !stream.ends[*end].pieces.is_empty()
+                    && !stream.ends[*end].chunks.is_empty()
             };
             [0, 1].into_iter().find(to_end).map(|end| (*id, end))
         };
         self.streams.iter().filter_map(ends).collect()
     }
 
-    /// Forgets streams that nobody reads at either end.
+    /// Removes a stream once both ends have closed.
     pub(crate) fn sweep(&mut self, id: u64) {
         let gone = |end: &End| matches!(end.reader, Reader::Gone);
         if self
@@ -289,7 +254,6 @@ impl Network {
     }
 }
 
-/// The key of a connection between two nodes.
 pub(crate) fn pair(one: NodeIndex, other: NodeIndex) -> (NodeIndex, NodeIndex) {
     (one.min(other), one.max(other))
 }

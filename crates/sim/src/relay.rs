@@ -1,69 +1,68 @@
-//! The bridge to Nostr: events that entries carry, and the event index over a node's own store.
+//! The Nostr workload and its oracle.
 //!
-//! Every node of such a run is a relay. Authors reply to, replace, delete and make vanish what
-//! others wrote; the same event is accepted at several nodes; some items are no events at all. The
-//! index that ships is on the disk of the log, in the same transactions, under the same faults.
+//! Users react to, replace and delete events, and request to vanish. Some events reach several
+//! nodes, and some items are invalid. The real index shares the log's transactions and faults.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use osier_core::{SignedEntry, TopicId};
+use osier_core::TopicId;
 use osier_eventdb::{Budget, EventDb, EventIndex, Settings};
 use osier_nostr::{
     ENTRY_KIND, Event, EventId, Filter, Page, Seconds,
     nip::nip17::{Gate, Viewer},
     testing::{self, Oracle},
 };
-use osier_proto::{Lsn, Source};
-use osier_store::Store;
+use osier_proto::Lsn;
 
-use crate::dice::{Dice, Purpose};
+use crate::{
+    disk::{Storage, read_log},
+    rng::{Rng, RngStream},
+};
 
-/// Users who sign events.
 const USERS: u8 = 4;
 
-/// Seconds in which events are made: few, so that versions meet.
+/// Distinct timestamps: few, so that versions of an event collide.
 const TIMES: u64 = 12;
 
-/// When what expires does so. All of it is over when nodes are compared, whatever their clocks say.
+/// The expiration time of events, in the past on every node's clock.
 const EXPIRES: u64 = 500;
 
-/// When nodes are compared.
+/// The time at which relays are queried.
 const COMPARED: u64 = 1_000;
 
-/// Memory for the texts of events: more than a run has.
+/// More than a run needs.
 const CACHE_BYTES: usize = 1 << 20;
 
-/// What users of all nodes publish.
 #[derive(Debug)]
-pub(crate) struct Events {
-    dice: Dice,
-    /// Every event that was ever put into an entry, by its text.
+pub(crate) struct NostrWorkload {
+    rng: Rng,
+    /// Every valid event generated, by its JSON.
     known: BTreeMap<Bytes, Event>,
     order: Vec<Event>,
 }
 
-impl Events {
+impl NostrWorkload {
     pub(crate) fn new(seed: u64) -> Self {
         Self {
-            dice: Dice::new(seed, Purpose::Events),
+            rng: Rng::new(seed, RngStream::NostrWorkload),
             known: BTreeMap::new(),
             order: Vec::new(),
         }
     }
 
-    /// The items of one entry.
+    /// Generates the items of one entry.
     pub(crate) fn items(&mut self) -> Vec<Bytes> {
-        (0..self.dice.range(1, 3)).map(|_| self.item()).collect()
+        (0..self.rng.range(1, 3)).map(|_| self.item()).collect()
     }
 
     fn item(&mut self) -> Bytes {
-        if self.dice.chance(8) {
-            return self.no_event();
+        if self.rng.chance(8) {
+            return self.invalid_item();
         }
         // The same event is accepted at more than one node.
         let event = match self.known() {
-            Some(event) if self.dice.chance(20) => event,
+            Some(event) if self.rng.chance(20) => event,
             _ => self.event(),
         };
         self.order.push(event.clone());
@@ -72,24 +71,22 @@ impl Events {
     }
 
     fn known(&mut self) -> Option<Event> {
-        let at = self.dice.index(self.order.len().max(1));
+        let at = self.rng.index(self.order.len().max(1));
         self.order.get(at).cloned()
     }
 
     fn event(&mut self) -> Event {
-        let at = self.dice.below(TIMES);
-        let user = u8::try_from(self.dice.below(u64::from(USERS))).expect("few users");
-        let content = self.dice.below(4).to_string();
-        let kind = *self
-            .dice
-            .pick(&[0, 1, 1, 5, 5, 7, 62, 1059, 30_000, 30_000]);
+        let at = self.rng.below(TIMES);
+        let user = u8::try_from(self.rng.below(u64::from(USERS))).expect("few users");
+        let content = self.rng.below(4).to_string();
+        let kind = *self.rng.pick(&[0, 1, 1, 5, 5, 7, 62, 1059, 30_000, 30_000]);
         match (kind, self.known()) {
-            (5, Some(target)) => deletion(user, at, &target, self.dice.chance(80)),
+            (5, Some(target)) => deletion(user, at, &target, self.rng.chance(80)),
             (7, Some(target)) => {
                 let e = target.id().to_string();
                 testing::event(user, at, 7, &[&["e", &e]], "+")
             }
-            (62, _) if self.dice.chance(25) => {
+            (62, _) if self.rng.chance(25) => {
                 testing::event(user, at, 62, &[&["relay", "ALL_RELAYS"]], "")
             }
             (1059, _) => {
@@ -98,7 +95,7 @@ impl Events {
             }
             (30_000, _) => testing::event(user, at, 30_000, &[&["d", &content]], &content),
             (0, _) => testing::event(user, at, 0, &[], &content),
-            _ if self.dice.chance(15) => {
+            _ if self.rng.chance(15) => {
                 let expires = EXPIRES.to_string();
                 testing::event(user, at, 1, &[&["expiration", &expires]], &content)
             }
@@ -106,11 +103,11 @@ impl Events {
         }
     }
 
-    /// What an entry of this kind may hold as well, and what every node must pass over alike.
-    fn no_event(&mut self) -> Bytes {
+    /// An invalid item, which every node must skip.
+    fn invalid_item(&mut self) -> Bytes {
         let event = self.event();
-        match self.dice.below(3) {
-            // Signed for another content.
+        match self.rng.below(3) {
+            // The signature does not match.
             0 => Bytes::from(
                 event
                     .json()
@@ -123,7 +120,7 @@ impl Events {
     }
 }
 
-/// A deletion of an event, or of its address; by its author or by somebody else.
+/// Deletes an event or its address, as its author or another user.
 fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     let own = (0..=USERS).find(|user| testing::pubkey(*user) == target.pubkey());
     let user = own.filter(|_| is_own).unwrap_or(user);
@@ -136,7 +133,6 @@ fn deletion(user: u8, at: u64, target: &Event, is_own: bool) -> Event {
     }
 }
 
-/// An index of no store yet.
 pub(crate) fn index() -> Arc<EventDb> {
     let kinds = |text| Filter::parse(text).expect("a filter of ours");
     EventDb::new(Settings {
@@ -146,8 +142,8 @@ pub(crate) fn index() -> Arc<EventDb> {
     })
 }
 
-/// What is wrong with an index, held against the log of its store.
-pub(crate) fn wrong(index: &EventIndex) -> Option<String> {
+/// Describes how the index differs from its log.
+pub(crate) fn inconsistency(index: &EventIndex) -> Option<String> {
     let report = index.check(&mut |_, _| {}).expect("memory can be read");
     let first = report.findings.first()?;
     let count = report.findings.len() as u64 + report.more;
@@ -157,13 +153,13 @@ pub(crate) fn wrong(index: &EventIndex) -> Option<String> {
     ))
 }
 
-/// Takes out what has expired; whatever that is, it was hidden before.
+/// Purges expired events, which must not change query results.
 pub(crate) fn purge(index: &EventIndex) {
     index.purge(seconds(COMPARED)).expect("memory is written");
 }
 
-/// The events that the relay of a store shows to one who may see all, newest first.
-pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
+/// The events served to a fully authenticated client, newest first.
+pub(crate) fn served(index: &EventIndex) -> Vec<EventId> {
     let view = index.view().expect("memory can be read");
     let page = Page {
         filter: Filter::default(),
@@ -171,26 +167,25 @@ pub(crate) fn shown(index: &EventIndex) -> Vec<EventId> {
         whole_second: false,
     };
     let mut scan = view.scan(vec![page], &everyone(), seconds(COMPARED));
-    let mut shown = Vec::new();
+    let mut served = Vec::new();
     loop {
         let chunk = scan.next(Budget::default()).expect("memory can be read");
-        shown.extend(chunk.events.iter().map(|hit| hit.event().id()));
+        served.extend(chunk.events.iter().map(|hit| hit.event().id()));
         if chunk.end.is_some() {
-            return shown;
+            return served;
         }
     }
 }
 
-/// The same by the slow oracle, from the logs of some topics alone.
-pub(crate) fn should_show(events: &Events, store: &Store, topics: &[TopicId]) -> Vec<EventId> {
+/// The same, computed from the logs by the oracle.
+pub(crate) fn expected(
+    events: &NostrWorkload,
+    storage: &Storage,
+    topics: &[TopicId],
+) -> Vec<EventId> {
     let mut oracle = Oracle::default();
     for topic in topics {
-        let view = store.view(*topic).expect("memory can be read");
-        let page = view.log(Lsn::START, usize::MAX, usize::MAX);
-        for (_, wire) in page.expect("memory can be read").entries {
-            let entry = SignedEntry::parse(wire)
-                .expect("a stored entry")
-                .trust_stored();
+        for entry in read_log(&*storage.view(*topic), Lsn::START).values() {
             if entry.header().kind() != ENTRY_KIND {
                 continue;
             }
@@ -220,10 +215,9 @@ mod tests {
 
     use super::*;
 
-    /// A run has deletions, versions and repetitions, and not only notes.
     #[test]
     fn events_of_a_seed_have_something_to_do_with_each_other() {
-        let mut events = Events::new(3);
+        let mut events = NostrWorkload::new(3);
         let items: Vec<Bytes> = (0..200).flat_map(|_| events.items()).collect();
         let known = items.iter().filter(|item| events.known.contains_key(*item));
         let known = known.count();
@@ -231,9 +225,9 @@ mod tests {
         assert!(events.known.len() < known);
         let mut oracle = Oracle::default();
         events.order.iter().for_each(|it| oracle.receive(it));
-        let shown = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
-        assert!(!shown.is_empty() && shown.len() * 2 < events.known.len());
-        let kinds = |kind| shown.iter().any(|it| it.kind() == EventKind::new(kind));
+        let served = oracle.matching(&Filter::default(), &everyone(), seconds(COMPARED));
+        assert!(!served.is_empty() && served.len() * 2 < events.known.len());
+        let kinds = |kind| served.iter().any(|it| it.kind() == EventKind::new(kind));
         assert!(kinds(1) && kinds(5) && kinds(30_000));
     }
 }

@@ -1,7 +1,8 @@
-//! The matrix of the promise: every row as a scenario on the simulator and as one short test. This
-//! list is the matrix; a row cannot vanish, for each test that it names must be there.
+//! Every way for history to be incomplete, each with a scenario and a unit test that must exist.
 
 use std::{collections::BTreeSet, fs, path::Path};
+
+use strum::IntoEnumIterator;
 
 /// Row, scenario (file of `tests/scenarios`, test), short test (file of `crates`, test).
 type Row = (
@@ -16,7 +17,7 @@ const MODE: &str = "proto/src/tests/mode.rs";
 const POLICY: &str = "policy/src/verdict/tests/matrix.rs";
 const AGREEMENT: &str = "policy/src/verdict/tests/agreement.rs";
 const ENGINE: &str = "engine/tests/stories/main.rs";
-const HINT: &str = "engine/tests/stories/hint.rs";
+const HINT: &str = "engine/tests/stories/claim.rs";
 
 const BOUND_MARKER: (&str, &str) = (
     MARKER,
@@ -46,7 +47,7 @@ const PROVIDERS: &[Row] = &[
     (
         "provider answers, then stalls",
         ("slow", "provider_answers_then_stalls"),
-        ("engine/tests/stories/carried.rs", "a_pause_is_told_once"),
+        ("engine/tests/stories/failover.rs", "a_pause_is_told_once"),
     ),
     (
         "one entry each 400 ms for ever",
@@ -237,7 +238,7 @@ const REST: &[Row] = &[
     (
         "both dial at once",
         ("main", "both_dial_at_once"),
-        ("engine/tests/stories/serving.rs", "both_dial_at_once"),
+        ("engine/tests/stories/inbound.rs", "both_dial_at_once"),
     ),
     (
         "watermark ahead",
@@ -397,7 +398,6 @@ fn every_row_has_a_scenario_and_a_short_test() {
     );
 }
 
-/// Every lie that a simulated provider can tell is told in some scenario by its name.
 #[test]
 fn every_lie_is_told_in_a_scenario() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scenarios");
@@ -406,8 +406,7 @@ fn every_lie_is_told_in_a_scenario() {
         let path = file.expect("it can be listed").path();
         all += &fs::read_to_string(path).expect("it can be read");
     }
-    let untold = osier_sim::ALL_LIES.into_iter();
-    let untold: Vec<_> = untold
+    let untold: Vec<_> = osier_sim::Lie::iter()
         .filter(|lie| !all.contains(&format!("Lie::{lie:?}")))
         .collect();
     assert_eq!(untold, []);

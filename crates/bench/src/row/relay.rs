@@ -1,9 +1,9 @@
-//! B1 to B7: what a Nostr relay does, over real sockets, on ours and on every peer that is named.
-//! CPU time of the relay's process stands beside every rate: wall clock moves with the machine.
+//! B1 to B7: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
+//! depends on the machine's load.
 
-mod compare;
-mod listen;
+mod fan_out;
 mod live;
+mod negentropy;
 
 use std::{
     sync::Arc,
@@ -17,60 +17,54 @@ use tokio::{runtime::Runtime, sync::Semaphore, task::JoinSet};
 use tokio_tungstenite::tungstenite::Message;
 
 pub(super) use self::{
-    compare::compare,
-    listen::{churn, fan_out, idle},
+    fan_out::{churn, fan_out, idle},
+    negentropy::compare,
 };
+use super::median;
 use crate::{
-    relay::{AUTHORS, Peers, Target, notes},
-    report::{Must, Report},
+    relay::{AUTHORS, Client, Peers, Target, notes},
+    report::{Report, Threshold},
 };
 
-/// Unanswered events of one connection.
+/// Unacknowledged events per connection.
 const WINDOW: usize = 500;
-/// Events of a page.
 const PAGE: u64 = 500;
 
-/// One figure of each relay, ours first.
+/// One measurement per relay, Osier first.
 #[derive(Debug, Default)]
-struct Race(Vec<(String, f64)>);
+struct Comparison(Vec<(String, f64)>);
 
-impl Race {
+impl Comparison {
     fn add(&mut self, target: &Target, value: f64) {
         self.0.push((target.name.clone(), value));
     }
 
-    /// Ours over each peer's: how many times as much. Greater is better.
-    fn rates(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
-        self.ratios(report, (row, size), what, |own, peer| own / peer);
+    /// Reports Osier's advantage where higher is better.
+    fn rates(&self, report: &mut Report, size: u64, what: &str) {
+        self.ratios(report, size, what, |own, peer| own / peer);
     }
 
-    /// Each peer's over ours: how many times as long. Greater is better.
-    fn times(&self, report: &mut Report, (row, size): (&'static str, u64), what: &str) {
-        self.ratios(report, (row, size), what, |own, peer| peer / own);
+    /// Reports Osier's advantage where lower is better.
+    fn times(&self, report: &mut Report, size: u64, what: &str) {
+        self.ratios(report, size, what, |own, peer| peer / own);
     }
 
-    fn ratios(
-        &self,
-        report: &mut Report,
-        (row, size): (&'static str, u64),
-        what: &str,
-        ratio: impl Fn(f64, f64) -> f64,
-    ) {
+    fn ratios(&self, report: &mut Report, size: u64, what: &str, ratio: impl Fn(f64, f64) -> f64) {
         let Some(((_, own), peers)) = self.0.split_first() else {
             return;
         };
         for (name, peer) in peers.iter().filter(|(_, peer)| *peer > 0.0 && *own > 0.0) {
             let what = format!("osier beside {name}: {what}");
-            report.figure(row, size, what, (ratio(*own, *peer), "x"), Must::BeShown);
+            report.add(size, what, ratio(*own, *peer), "x");
         }
     }
 }
 
-/// B1: events are published, each acknowledged when it is durable.
+/// B1: durable publishing.
 pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         for connections in [1, 10] {
-            let mut race = Race::default();
+            let mut comparison = Comparison::default();
             for target in Target::all(peers)? {
                 let frames = frames(&notes(size));
                 let before = target.cpu();
@@ -79,49 +73,51 @@ pub(super) fn ingest(sizes: &[u64], peers: &Peers, report: &mut Report) -> Resul
                 let rate = size as f64 / begun.elapsed().as_secs_f64();
                 let name = &target.name;
                 let what = format!("{name}: events taken, {connections} connections");
-                report.figure("B1", size, what, (rate, "events/s"), Must::BeShown);
-                race.add(&target, rate);
+                report.add(size, what, rate, "events/s");
+                comparison.add(&target, rate);
                 if let Some(us) = spent(before, target.cpu(), size) {
                     let what = format!("{name}: CPU an event, {connections} connections");
-                    let must = target.must(Must::AtMost(50.0));
-                    report.figure("B1", size, what, (us, "us"), must);
+                    let threshold = target.threshold(Threshold::AtMost(50.0));
+                    report.add(size, what, us, "us").require(threshold);
                 }
             }
             let what = format!("events taken, {connections} connections");
-            race.rates(report, ("B1", size), &what);
+            comparison.rates(report, size, &what);
         }
     }
     Ok(())
 }
 
-/// B2: the newest 500 of a kind, again and again over one connection.
+/// B2: repeated queries for the newest 500 events of a kind.
 pub(super) fn request(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
-        let mut race = Race::default();
+        let mut comparison = Comparison::default();
         for target in filled(size, peers)? {
             let before = target.cpu();
-            let times = Runtime::new()?.block_on(ask(&target, 200))?;
+            let times = Runtime::new()?.block_on(query_pages(&target, 200))?;
             let name = &target.name;
             let total: f64 = times.iter().sum();
             let rate = 200.0 * PAGE as f64 / total;
-            race.add(&target, rate);
+            comparison.add(&target, rate);
             let what = format!("{name}: events of pages of 500, one connection");
-            report.figure("B2", size, what, (rate, "events/s"), Must::BeShown);
+            report.add(size, what, rate, "events/s");
             let what = format!("{name}: a page of 500, median");
-            let must = target.must(Must::AtMost(1.0));
-            report.figure("B2", size, what, (median(times) * 1e3, "ms"), must);
+            let threshold = target.threshold(Threshold::AtMost(1.0));
+            report
+                .add(size, what, median(times) * 1e3, "ms")
+                .require(threshold);
             if let Some(us) = spent(before, target.cpu(), 200 * PAGE) {
                 let what = format!("{name}: CPU an event of a page");
-                let must = target.must(Must::AtMost(1.5));
-                report.figure("B2", size, what, (us, "us"), must);
+                let threshold = target.threshold(Threshold::AtMost(1.5));
+                report.add(size, what, us, "us").require(threshold);
             }
         }
-        race.rates(report, ("B2", size), "events of pages of 500");
+        comparison.rates(report, size, "events of pages of 500");
     }
     Ok(())
 }
 
-/// B5: how many of a kind, and of one author.
+/// B5: `COUNT` by kind and by author.
 pub(super) fn count(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
     for &size in sizes {
         let targets = filled(size, peers)?;
@@ -132,15 +128,15 @@ pub(super) fn count(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result
             ("a kind", "{\"kinds\":[1]}".to_owned(), size),
             ("an author", of_author, share),
         ] {
-            let mut race = Race::default();
+            let mut comparison = Comparison::default();
             for target in &targets {
                 let times = Runtime::new()?.block_on(count_often(target, &filter, expected))?;
                 let ms = median(times) * 1e3;
-                race.add(target, ms);
+                comparison.add(target, ms);
                 let what = format!("{}: count of {of}, median", target.name);
-                report.figure("B5", size, what, (ms, "ms"), Must::BeShown);
+                report.add(size, what, ms, "ms");
             }
-            race.times(report, ("B5", size), &format!("count of {of}"));
+            comparison.times(report, size, &format!("count of {of}"));
         }
     }
     Ok(())
@@ -151,7 +147,6 @@ fn frames(events: &[Event]) -> Vec<String> {
     events.iter().map(frame).collect()
 }
 
-/// Targets that hold so many notes.
 fn filled(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     let targets = Target::all(peers)?;
     let runtime = Runtime::new()?;
@@ -161,19 +156,19 @@ fn filled(size: u64, peers: &Peers) -> Result<Vec<Target>> {
     Ok(targets)
 }
 
-/// Microseconds of CPU for each of `count`.
+/// Microseconds of CPU per operation.
 fn spent(before: Option<Duration>, after: Option<Duration>, count: u64) -> Option<f64> {
     let spent = after?.saturating_sub(before?);
     Some(spent.as_secs_f64() * 1e6 / count as f64)
 }
 
-/// Publishes over so many connections; every event must be accepted.
+/// Fails unless every event is accepted.
 async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Result<()> {
     let mut tasks = JoinSet::new();
     let share = frames.len().div_ceil(connections);
     for part in frames.chunks(share) {
         let client = target.connect().await?;
-        tasks.spawn(publish_part(client.0, part.to_vec(), WINDOW));
+        tasks.spawn(publish_part(client, part.to_vec(), WINDOW));
     }
     while let Some(done) = tasks.join_next().await {
         done??;
@@ -181,15 +176,8 @@ async fn publish(target: &Target, frames: Vec<String>, connections: usize) -> Re
     Ok(())
 }
 
-/// Publishes with at most `window` events unanswered.
-async fn publish_part<S>(socket: S, frames: Vec<String>, window: usize) -> Result<()>
-where
-    S: futures_util::Stream<Item = Result<Message, tokio_tungstenite::tungstenite::Error>>
-        + futures_util::Sink<Message, Error = tokio_tungstenite::tungstenite::Error>
-        + Send
-        + 'static,
-{
-    let (mut sink, mut stream) = socket.split();
+async fn publish_part(client: Client, frames: Vec<String>, window: usize) -> Result<()> {
+    let (mut sink, mut stream) = client.0.split();
     let (room, count) = (Arc::new(Semaphore::new(window)), frames.len());
     let freed = Arc::clone(&room);
     let answers = tokio::spawn(async move {
@@ -215,14 +203,14 @@ where
     answers.await?
 }
 
-/// Seconds of each page.
-async fn ask(target: &Target, times: u32) -> Result<Vec<f64>> {
+/// Returns each query's duration in seconds.
+async fn query_pages(target: &Target, times: u32) -> Result<Vec<f64>> {
     let mut client = target.connect().await?;
     let mut spent = Vec::new();
     for n in 0..times {
         let begun = Instant::now();
         client
-            .say(format!(
+            .send(format!(
                 "[\"REQ\",\"{n}\",{{\"kinds\":[1],\"limit\":{PAGE}}}]"
             ))
             .await?;
@@ -238,7 +226,7 @@ async fn ask(target: &Target, times: u32) -> Result<Vec<f64>> {
         }
         spent.push(begun.elapsed().as_secs_f64());
         ensure!(events == PAGE, "a page has {events} events");
-        client.say(format!("[\"CLOSE\",\"{n}\"]")).await?;
+        client.send(format!("[\"CLOSE\",\"{n}\"]")).await?;
     }
     Ok(spent)
 }
@@ -248,7 +236,7 @@ async fn count_often(target: &Target, filter: &str, expected: u64) -> Result<Vec
     let mut spent = Vec::new();
     for n in 0..50 {
         let begun = Instant::now();
-        client.say(format!("[\"COUNT\",\"{n}\",{filter}]")).await?;
+        client.send(format!("[\"COUNT\",\"{n}\",{filter}]")).await?;
         let frame = client.until("[\"COUNT\"").await?;
         spent.push(begun.elapsed().as_secs_f64());
         let answer: serde_json::Value = serde_json::from_str(frame.to_text()?)?;
@@ -258,9 +246,4 @@ async fn count_often(target: &Target, filter: &str, expected: u64) -> Result<Vec
         );
     }
     Ok(spent)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

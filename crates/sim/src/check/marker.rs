@@ -1,121 +1,82 @@
-//! The ends of sessions, judged a second time: by what the world itself saw on the wire, and by
-//! who is known to be honest.
+//! Checks each session's outcome against the messages on the wire and the known liars.
 
-use osier_core::{NodeId, OrderKey};
+use osier_core::OrderKey;
+use osier_engine::SessionEvent;
 use osier_proto::{ClientEnd, CutReason, ProviderEnd, Streamed, Vouched};
 
-use super::Checks;
-use crate::{clock::Time, event::NodeIndex, node::Live};
+use crate::{event::NodeIndex, node::Transport, world::World};
 
-/// Who took part in a session.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Parties {
-    /// The node whose session ends.
-    pub(crate) node: NodeIndex,
-    pub(crate) id: NodeId,
-    /// The other node's id.
-    pub(crate) peer: NodeId,
-}
-
-impl Checks {
-    /// A client session has its end.
-    pub(crate) fn client_ended(
+impl World {
+    pub(crate) fn check_session_end(
         &mut self,
-        now: Time,
-        parties: Parties,
-        live: &Live,
-        end: &ClientEnd,
+        node: NodeIndex,
+        transport: &Transport,
+        event: &SessionEvent,
     ) {
-        let honest = !self.is_liar(live.peer);
-        let (node, peer) = (parties.node, live.peer);
-        match end {
-            ClientEnd::Drained(_) => {
-                self.drained += 1;
-                if let Some(what) = self.drained_wrongly(parties, live) {
-                    let lie = self.lies[peer];
-                    self.fail(
-                        now,
-                        format!("n{node} drained n{peer} ({lie:?}), and {what}"),
-                    );
+        let peer = transport.peer;
+        let honest = !self.checks.is_liar(peer);
+        match event {
+            SessionEvent::ClientEnded(ClientEnd::Drained(_)) => {
+                self.checks.drained += 1;
+                if let Some(what) = self.drained_wrongly(node, transport) {
+                    let lie = self.checks.lies[peer];
+                    self.fail(format!("n{node} drained n{peer} ({lie:?}), and {what}"));
                 }
-                return;
             }
-            ClientEnd::Fault(fault) if honest && fault.blames_peer() => {
-                self.fail(now, format!("n{node} blames honest n{peer}: {fault}"));
+            SessionEvent::ClientEnded(end) => {
+                self.checks.undrained += 1;
+                match end {
+                    ClientEnd::Fault(fault) if honest && fault.blames_peer() => {
+                        self.fail(format!("n{node} blames honest n{peer}: {fault}"));
+                    }
+                    ClientEnd::Cut { reason } if honest && !self.may_be_cut(*reason) => {
+                        self.fail(format!("n{node} rejects honest n{peer}: {reason:?}"));
+                    }
+                    _ => {}
+                }
             }
-            ClientEnd::Cut { reason } if honest && !self.may_be_cut(*reason) => {
-                self.fail(
-                    now,
-                    format!("n{node} takes honest n{peer} for a liar: {reason:?}"),
-                );
+            // Liars are honest as clients, but a lying provider can provoke a fault itself.
+            SessionEvent::ProviderEnded(ProviderEnd::Fault(fault))
+                if fault.blames_peer() && !self.checks.is_liar(node) =>
+            {
+                self.fail(format!("provider n{node} blames honest n{peer}: {fault}"));
             }
             _ => {}
         }
-        self.undrained += 1;
     }
 
-    /// A hostile author can make more wait for proof than fits.
+    /// Whether a session with an honest provider may end incomplete. A hostile author can overflow
+    /// the buffer of unauthenticated entries.
     fn may_be_cut(&self, reason: CutReason) -> bool {
         match reason {
-            CutReason::Unauthentic => self.has_bad_signers,
-            // One side does not know all of the owner's words yet.
-            CutReason::Withheld | CutReason::Head => !self.owners.is_empty(),
+            CutReason::Unauthentic => self.checks.has_bad_signers,
+            // One side may not have all control records yet.
+            CutReason::Withheld | CutReason::Head => !self.checks.owners.is_empty(),
             _ => false,
         }
     }
 
-    /// A provider session has its end.
-    pub(crate) fn provider_ended(
-        &mut self,
-        now: Time,
-        parties: Parties,
-        live: &Live,
-        end: &ProviderEnd,
-    ) {
-        if let ProviderEnd::Fault(fault) = end
-            && fault.blames_peer()
-            && !self.is_liar(parties.node)
-        {
-            let (node, peer) = (parties.node, live.peer);
-            self.fail(
-                now,
-                format!("provider n{node} blames honest n{peer}: {fault}"),
-            );
-        }
-    }
-
-    /// Why a session must not have drained: the marker's bindings, its count, and the store.
-    fn drained_wrongly(&self, parties: Parties, live: &Live) -> Option<String> {
-        let heard = &live.heard;
-        let Some(ack) = &heard.ack else {
+    /// Verifies a drained session again: the marker's bindings, its count, and the store.
+    fn drained_wrongly(&self, node: NodeIndex, transport: &Transport) -> Option<String> {
+        let transcript = &transport.transcript;
+        let Some(ack) = &transcript.ack else {
             return Some("it was never granted".to_owned());
         };
-        let Some((signer, marker)) = heard.markers.first() else {
+        let Some((signer, marker)) = transcript.markers.first() else {
             return Some("no marker came".to_owned());
         };
+        let counted = transcript.repaired || counts(transcript, marker.streamed);
         let bindings = [
-            (*signer == parties.peer, "its signer is not the provider"),
-            (marker.topic == live.topic, "it is for another topic"),
-            (marker.session == ack.session, "it is of another session"),
-            (
-                marker.requester == parties.id,
-                "it is for another requester",
-            ),
-            (
-                Some(marker.request) == heard.request,
-                "it is for another request",
-            ),
-            (
-                same_snapshot(&marker.covers, ack),
-                "it speaks for another snapshot",
-            ),
-            (
-                heard.repaired || counts(heard, marker.streamed),
-                "its count or last is wrong",
-            ),
+            ("signer", *signer == self.node_id(transport.peer)),
+            ("topic", marker.topic == transport.topic),
+            ("session", marker.session == ack.session),
+            ("requester", marker.requester == self.node_id(node)),
+            ("request", Some(marker.request) == transcript.request),
+            ("snapshot", same_snapshot(&marker.covers, ack)),
+            ("count or last entry", counted),
         ];
-        if let Some((_, what)) = bindings.iter().find(|(holds, _)| !holds) {
-            return Some((*what).to_owned());
+        if let Some((field, _)) = bindings.iter().find(|(_, matches)| !matches) {
+            return Some(format!("the marker has the wrong {field}"));
         }
         let window = marker.covers.window.map(|window| window.floor);
         let floor = match marker.covers.coverage {
@@ -123,7 +84,8 @@ impl Checks {
             osier_core::Coverage::From { floor } => floor,
         };
         let floor = window.unwrap_or(OrderKey::MIN).max(floor);
-        self.lacks(parties.node, live.topic, ack.session, floor, None)
+        self.checks
+            .lacks(node, transport.topic, ack.session, floor, None)
     }
 }
 
@@ -131,9 +93,11 @@ fn same_snapshot(covers: &Vouched, ack: &osier_proto::HelloAck) -> bool {
     covers.set == ack.summary.set && covers.state == ack.summary.state
 }
 
-fn counts(heard: &crate::node::Heard, streamed: Streamed) -> bool {
+fn counts(transcript: &crate::node::Transcript, streamed: Streamed) -> bool {
     match streamed {
-        Streamed::Nothing => heard.count == 0,
-        Streamed::Entries { count, last } => count == heard.count && Some(last) == heard.last,
+        Streamed::Nothing => transcript.count == 0,
+        Streamed::Entries { count, last } => {
+            count == transcript.count && Some(last) == transcript.last
+        }
     }
 }

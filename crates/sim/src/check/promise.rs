@@ -1,79 +1,67 @@
-//! The promise to applications: complete only when it is, and never left waiting without a word.
+//! The promise to applications: never "complete" when it is not, never waiting without saying why.
 
 use osier_core::{Coverage, OrderKey, SessionId, TopicId};
-use osier_engine::{BehindCause, SyncEvent, Synced};
+use osier_engine::{BehindCause, ProviderOutcome, SyncEvent, Synced};
 use osier_proto::Lsn;
 
-use super::{Checks, Vouch, Watch};
+use super::{Checks, EventCheck, LogPrefix};
 use crate::{
     clock::{MS, SEC, Time},
     event::NodeIndex,
 };
 
-/// A provider's silence at the start of a session, and the search for a provider (`POL-17`,
-/// `POL-17`).
+/// Allowed silence while searching for a provider or starting a session (`POL-17`).
 const START: Time = 5 * SEC;
 
-/// A provider's silence after progress.
+/// Allowed silence after progress.
 const PROGRESS: Time = 500 * MS;
 
-/// Without a word that answers, at most so long: a search, then one provider after another that is
-/// asked and says nothing of use.
+/// Allowed silence in total, across a search and several unhelpful providers.
 const ANSWER: Time = 20 * SEC;
 
 impl Checks {
-    /// An application opens a topic.
-    pub(crate) fn opened(&mut self, now: Time, node: NodeIndex, topic: TopicId, shown: Lsn) {
-        let watch = Watch::opened(now, self.slack, shown);
+    pub(crate) fn opened(&mut self, now: Time, node: NodeIndex, topic: TopicId, delivered: Lsn) {
+        let watch = EventCheck::opened(now, self.slack, delivered);
         self.watches.insert((node, topic), watch);
     }
 
-    /// A node does not run any more: its applications are gone with it.
     pub(crate) fn stopped(&mut self, now: Time, node: NodeIndex) {
         self.history.stopped(now, node);
         self.watches.retain(|(of, _), _| *of != node);
         self.published.retain(|(of, _), _| *of != node);
     }
 
-    /// A session has been opened: it has a deadline of its own.
+    /// Extends the deadline for a new session or provider search (`POL-17`).
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
-        let slack = self.slack;
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {
-            watch.asked(now, slack);
+            watch.asked(now, self.slack);
         }
     }
 
-    /// The owner has said whose word counts: the search for a provider may begin afresh (`POL-17`).
-    pub(crate) fn heeded(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
-        self.asked(now, node, topic);
-    }
-
-    /// Somebody has waited too long.
     pub(crate) fn overdue(&mut self, now: Time) {
         let late = self
             .watches
             .iter()
             .find(|(_, watch)| watch.due.is_some_and(|due| now > due));
         if let Some(((node, topic), _)) = late {
-            let what = format!("n{node}: {topic:?} waits past its deadline without a word");
+            let what = format!("n{node}: {topic:?} emitted no event by its deadline");
             self.fail(now, what);
         }
     }
 
-    /// Gossip has dropped messages at a node that was synced: it must doubt that at once (`GOS-8`).
-    /// Later it may be roused by others, which would hide that it did not.
+    /// A synced node must report gossip lag immediately (`GOS-8`). Checking later would miss the
+    /// bug, because a peer's session can repair the loss.
     pub(crate) fn lagged(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let cause = BehindCause::GossipLagged;
-        let latest = self.told.iter().rev().take_while(|(at, ..)| *at == now);
+        let latest = self.events.iter().rev().take_while(|(at, ..)| *at == now);
         let doubts = latest.filter(|(_, of, at, _)| (*of, *at) == (node, topic)).any(
-            |(.., event)| matches!(event, SyncEvent::Behind { cause: told, .. } if *told == cause),
+            |(.., event)| matches!(event, SyncEvent::Behind { cause: events, .. } if *events == cause),
         );
         if !doubts {
             self.fail(now, format!("n{node} stays synced over a lag of gossip"));
         }
     }
 
-    /// An application has been told something.
     pub(crate) fn emitted(
         &mut self,
         now: Time,
@@ -82,24 +70,22 @@ impl Checks {
         upto: Lsn,
         event: SyncEvent,
     ) {
-        let slack = self.slack;
         let Some(watch) = self.watches.get_mut(&(node, topic)) else {
             return self.fail(
                 now,
                 format!("n{node}: an event of a topic that is not open"),
             );
         };
-        let wrong = watch.tell(now, slack, upto, &event);
-        if let Some(what) = wrong {
+        if let Some(what) = watch.observe(now, self.slack, upto, &event) {
             self.fail(now, format!("n{node}: {what}"));
         }
         if let SyncEvent::HistorySynced(synced) = &event {
             self.check_synced(now, node, topic, upto, synced);
         }
-        self.told.push((now, node, topic, event));
+        self.events.push((now, node, topic, event));
     }
 
-    /// `HistorySynced` is true to the extent stated.
+    /// Checks that the node holds everything in the reported coverage.
     fn check_synced(
         &mut self,
         now: Time,
@@ -128,7 +114,7 @@ impl Checks {
         }
     }
 
-    /// What a node lacks of the snapshot that a session's provider had.
+    /// Finds an entry of the session's snapshot that `node` lacks.
     pub(super) fn lacks(
         &self,
         node: NodeIndex,
@@ -137,69 +123,60 @@ impl Checks {
         floor: OrderKey,
         upto: Option<Lsn>,
     ) -> Option<String> {
-        let vouch = self.vouches.get(&session)?;
-        if vouch.topic != topic {
+        let prefix = self.snapshots.get(&session)?;
+        if prefix.topic != topic {
             return Some("the session is of another topic".to_owned());
         }
-        self.lacks_of(vouch, node, floor, upto)
+        self.lacks_of(prefix, node, floor, upto)
     }
 
-    /// What a node lacks of what another had taken.
     pub(super) fn lacks_of(
         &self,
-        vouch: &Vouch,
+        prefix: &LogPrefix,
         node: NodeIndex,
         floor: OrderKey,
         upto: Option<Lsn>,
     ) -> Option<String> {
-        let topic = vouch.topic;
+        let topic = prefix.topic;
         assert_eq!(
-            vouch.life_of_disk, self.disks[vouch.provider],
+            prefix.disk_generation, self.disks[prefix.provider],
             "wiped ones are forgotten"
         );
-        let theirs = self.holdings.get(&(vouch.provider, topic))?;
+        let theirs = self.holdings.get(&(prefix.provider, topic))?;
         let mine = self.holdings.get(&(node, topic));
-        if vouch.floor.is_some_and(|theirs| theirs > floor) {
-            return Some(format!("n{} begins at a later floor", vouch.provider));
+        if prefix.floor.is_some_and(|theirs| theirs > floor) {
+            return Some(format!("n{} begins at a later floor", prefix.provider));
         }
         let own_floor = mine.and_then(|mine| mine.floor).unwrap_or(OrderKey::MIN);
         let from = floor.max(own_floor);
-        let mut needed = theirs.log[..vouch.len]
+        let mut needed = theirs.log[..prefix.len]
             .iter()
             .filter(|(hash, key)| *key >= from && !self.withdrawn.contains(hash));
         let lacking = needed.find(|(hash, _)| {
             let place = mine.and_then(|mine| mine.at.get(hash));
             place.is_none_or(|place| upto.is_some_and(|upto| *place > upto))
         });
-        lacking.map(|(hash, _)| format!("{hash:?} of n{}'s snapshot is not held", vouch.provider))
+        lacking.map(|(hash, _)| format!("{hash:?} of n{}'s snapshot is not held", prefix.provider))
     }
 }
 
-impl Watch {
-    /// An application opens a topic and is shown its log up to there.
-    pub(crate) fn opened(now: Time, slack: Time, shown: Lsn) -> Self {
+impl EventCheck {
+    pub(crate) fn opened(now: Time, slack: Time, delivered: Lsn) -> Self {
         Self {
-            shown,
+            delivered,
             due: Some(now + START + slack),
             due_max: now + ANSWER,
             ..Self::default()
         }
     }
 
-    /// When it must have been told something; none while nothing is awaited.
     pub(crate) fn due(&self) -> Option<Time> {
         self.due
     }
 
-    /// A session has been opened: it has a deadline of its own.
     pub(crate) fn asked(&mut self, now: Time, slack: Time) {
-        self.put_off(now + START + slack);
-    }
-
-    fn put_off(&mut self, to: Time) {
-        if let Some(due) = self.due {
-            self.due = Some(due.max(to.min(self.due_max)));
-        }
+        let extended = (now + START + slack).min(self.due_max);
+        self.due = self.due.map(|due| due.max(extended));
     }
 
     fn expect_by(&mut self, now: Time, due: Time) {
@@ -207,15 +184,15 @@ impl Watch {
         self.due_max = now + ANSWER;
     }
 
-    /// Takes an event in; gives what is wrong with it.
-    pub(crate) fn tell(
+    /// Returns the violation that `event` commits, if any.
+    pub(crate) fn observe(
         &mut self,
         now: Time,
         slack: Time,
         upto: Lsn,
         event: &SyncEvent,
     ) -> Option<String> {
-        if let Some(what) = self.doubt.tell(event) {
+        if let Some(what) = self.resync.observe(event) {
             return Some(what.to_owned());
         }
         match event {
@@ -223,12 +200,12 @@ impl Watch {
                 from, upto: last, ..
             } => {
                 if last < from {
-                    return Some(format!("a stretch from {from:?} to {last:?}"));
+                    return Some(format!("Appended from {from:?} to {last:?}"));
                 }
                 if *last > upto {
-                    return Some("a stretch beyond the log".to_owned());
+                    return Some("Appended beyond the log".to_owned());
                 }
-                self.shown = self.shown.max(*last);
+                self.delivered = self.delivered.max(*last);
                 self.progress(now, slack);
             }
             SyncEvent::SyncStarted { session, .. } => {
@@ -252,8 +229,8 @@ impl Watch {
             SyncEvent::SyncEnded {
                 session, outcome, ..
             } => {
-                // That provider was of use, and the other archives are still to be asked (`POL-6`).
-                if *outcome == "drained" {
+                // That was progress, and the other archives are still to be asked (`POL-6`).
+                if *outcome == <&str>::from(ProviderOutcome::Drained) {
                     self.due_max = now + ANSWER;
                 }
                 if self.begun.remove(session).is_none() || !self.ended.insert(*session) {
@@ -262,24 +239,18 @@ impl Watch {
             }
             SyncEvent::HistorySynced(_)
             | SyncEvent::Diverged { .. }
-            | SyncEvent::CaughtUp { .. } => {
-                self.due = None;
-                self.failed = false;
-            }
-            SyncEvent::HistorySyncFailed { .. } => {
-                self.due = None;
-                self.failed = true;
-            }
+            | SyncEvent::CaughtUp { .. }
+            | SyncEvent::HistorySyncFailed { .. } => self.due = None,
             SyncEvent::HistorySyncDegraded { .. } if self.due.is_some() => {
                 self.expect_by(now, now + START + slack);
             }
             SyncEvent::Behind { .. } => self.expect_by(now, now + START + SEC + slack),
             SyncEvent::AuthorForked { author, .. } => {
                 if !self.forked.insert(*author) {
-                    return Some(format!("{author:?} is told to have forked twice"));
+                    return Some(format!("the fork of {author:?} is reported twice"));
                 }
             }
-            // What is taken out, and let in again, is told anew.
+            // A fork is reported again if its author is revoked and granted again.
             SyncEvent::Withdrawn { .. } => self.forked.clear(),
             SyncEvent::State(_)
             | SyncEvent::HistorySyncDegraded { .. }
@@ -291,19 +262,13 @@ impl Watch {
         None
     }
 
-    /// A session moves: its provider has half a second more, however long it has taken.
+    /// Progress extends the deadline even beyond `due_max`.
     fn progress(&mut self, now: Time, slack: Time) {
         if let Some(due) = self.due {
             self.due = Some(due.max(now + PROGRESS + slack));
         }
     }
 
-    /// The last place shown.
-    pub(super) fn shown(&self) -> Lsn {
-        self.shown
-    }
-
-    /// Sessions that have begun and not ended.
     pub(crate) fn open_sessions(&self) -> usize {
         self.begun.len()
     }

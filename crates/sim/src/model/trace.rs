@@ -1,98 +1,73 @@
-//! A path as text: one line a step.
-
-use std::fmt::Write as _;
+//! Renders a counterexample, one line per step.
 
 use osier_engine::SyncEvent;
 
-use super::{Broken, Cast, End, Place, Scene, Setup, Step, name_of};
-use crate::clock::{MS, Time};
+use super::{End, Fixture, NAMES, Setup, Slot, Step, System};
+use crate::clock::MS;
 
-/// What happened in the last step.
-#[derive(Debug, Default)]
-pub(super) struct Note {
-    from: Time,
-    till: Time,
-    words: String,
-    told: Vec<String>,
-    broken: Option<String>,
-}
-
-impl Note {
-    pub(super) fn begin(&mut self, now: Time, words: String) {
-        *self = Self {
-            from: now,
-            till: now,
-            words,
-            ..Self::default()
-        };
-    }
-
-    pub(super) fn until(&mut self, now: Time) {
-        self.till = now;
-    }
-
-    pub(super) fn told(&mut self, event: &SyncEvent) {
-        let text = format!("{event:?}");
-        let name = text.split(|c: char| !c.is_ascii_alphanumeric()).next();
-        self.told.push(name.unwrap_or_default().to_owned());
-    }
-
-    pub(super) fn broken(&mut self, broken: &Broken) {
-        self.broken.get_or_insert(broken.to_string());
-    }
-
-    fn line(&self, number: usize) -> String {
-        let mut line = format!("{number:>2}  {:>6} ms  {}", self.from / MS, self.words);
-        if self.till > self.from {
-            write!(line, " ({} ms)", (self.till - self.from) / MS).expect("a string takes all");
-        }
-        if !self.told.is_empty() {
-            write!(line, " -> {}", self.told.join(", ")).expect("a string takes all");
-        }
-        if let Some(broken) = &self.broken {
-            write!(line, "\n    {broken}").expect("a string takes all");
-        }
-        line
-    }
-}
-
-impl Scene {
-    /// A step in words, before it is taken.
-    pub(super) fn words(&self, step: Step) -> String {
-        let place = |place: Place| (self.item(place), self.way(place), place.at);
+impl System {
+    /// Must be called before the step is taken.
+    fn describe(&self, step: Step) -> String {
+        let slot = |slot: Slot| (self.item(slot), self.direction(slot), slot.at);
         match step {
-            Step::Deliver(at) => match place(at) {
-                (what, way, 0) => format!("{what} {way} arrives"),
-                (what, way, before) => format!("{what} {way} arrives before {before} others"),
+            Step::Deliver(at) => match slot(at) {
+                (what, direction, 0) => format!("{what} {direction} arrives"),
+                (what, direction, before) => {
+                    format!("{what} {direction} arrives before {before} others")
+                }
             },
-            Step::Lose(at) => format!("{} {} is lost", self.item(at), self.way(at)),
-            Step::Double(at) => format!("{} {} is doubled", self.item(at), self.way(at)),
+            Step::Lose(at) => format!("{} {} is lost", self.item(at), self.direction(at)),
+            Step::Duplicate(at) => format!("{} {} is doubled", self.item(at), self.direction(at)),
             Step::Store => "the client's disk has written".to_owned(),
             Step::FailStore => "the client's disk fails to write".to_owned(),
-            Step::Crash(server) => format!("{} dies", name_of(server)),
-            Step::Restart(server) => format!("{} is there again", name_of(server)),
-            Step::Write(server) => format!("{} gets an entry", name_of(server)),
+            Step::Crash(provider) => format!("{} dies", NAMES[provider]),
+            Step::Restart(provider) => format!("{} is there again", NAMES[provider]),
+            Step::Write(provider) => format!("{} gets an entry", NAMES[provider]),
             Step::Wait => "time passes".to_owned(),
         }
     }
 
-    fn way(&self, place: Place) -> String {
-        let server = name_of(self.server_at(place.line));
-        match place.to {
-            End::Client => format!("from {server}"),
-            End::Server => format!("to {server}"),
+    fn direction(&self, slot: Slot) -> String {
+        let provider = NAMES[self.provider_at(slot.stream)];
+        match slot.to {
+            End::Client => format!("from {provider}"),
+            End::Provider => format!("to {provider}"),
         }
     }
 }
 
-/// Tells a path: one line a step, and what is broken at its end.
-pub fn tell(setup: &Setup, cast: &std::sync::Arc<Cast>, path: &[Step]) -> String {
-    let mut scene = Scene::new(setup, cast);
-    scene.note.begin(0, "the client opens the topic".to_owned());
-    let mut lines = vec![scene.note.line(0)];
-    for (number, step) in path.iter().enumerate() {
-        scene.take(*step);
-        lines.push(scene.note.line(number + 1));
+/// Replays `path` and describes each step and the final violation.
+pub fn render_path(setup: &Setup, fixture: &std::sync::Arc<Fixture>, path: &[Step]) -> String {
+    let mut system = System::new(setup, fixture);
+    let mut lines = vec![" 0       0 ms  the client opens the topic".to_owned()];
+    for (number, step) in (1..).zip(path) {
+        let start = system.now;
+        let mut line = format!(
+            "{number:>2}  {:>6} ms  {}",
+            start / MS,
+            system.describe(*step)
+        );
+        system.take(*step);
+        if system.now > start {
+            line = format!("{line} ({} ms)", (system.now - start) / MS);
+        }
+        if !system.events.is_empty() {
+            let names: Vec<_> = system.events.iter().map(variant_name).collect();
+            line = format!("{line} -> {}", names.join(", "));
+        }
+        lines.push(line);
     }
+    lines.extend(
+        system
+            .properties()
+            .failure
+            .iter()
+            .map(|it| format!("    {it}")),
+    );
     lines.join("\n")
+}
+
+fn variant_name(event: &SyncEvent) -> String {
+    let text = format!("{event:?}");
+    text.chars().take_while(char::is_ascii_alphabetic).collect()
 }

@@ -1,4 +1,4 @@
-//! Asking again when nothing hints at it (`GOS-8`).
+//! Audits: periodic sessions without a hint (`GOS-8`).
 
 use osier_core::Role;
 use osier_engine::SyncEvent;
@@ -6,8 +6,8 @@ use osier_sim::{NodeSpec, SEC};
 
 use crate::support::{entries, no_violation, reaches, sessions_begun, start_all, world};
 
-/// GOS-8: a swarm that has fallen into two, each of which agrees with itself. Nothing lags, nobody
-/// loses a link to a provider, no hint crosses: an audit finds it within a minute.
+/// GOS-8: the swarm splits without any lag, lost provider or hint. An audit notices within a
+/// minute.
 #[test]
 fn islands_of_gossip_are_joined_by_an_audit() {
     for writer in [1, 4] {
@@ -30,7 +30,7 @@ fn islands_of_gossip_are_joined_by_an_audit() {
     }
 }
 
-/// An audit is silent while all agree, and where gossip shows that they do there is none.
+/// Audits emit no events while nodes agree, and are skipped if gossip shows agreement.
 #[test]
 fn an_idle_topic_costs_no_sessions() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -46,22 +46,22 @@ fn an_idle_topic_costs_no_sessions() {
     }
 }
 
-/// Where gossip does not reach, half an hour of agreement costs a few round trips and no word.
+/// Without gossip, half an hour of agreement costs a few round trips and no events.
 #[test]
 fn a_deaf_client_audits_ever_less_often() {
     let mut world = world(vec![NodeSpec::archive(), NodeSpec::peer()]);
     start_all(&mut world);
     world.publish(0, 0, 5);
     reaches(&mut world, 1, 5, 5 * SEC);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.run_for(600 * SEC);
     let before = world.now();
     world.run_for(1_800 * SEC);
     no_violation(&world);
     let begun = sessions_begun(&world, 1, before);
     assert!((2..=8).contains(&begun), "{begun} audits");
-    let told = world.told(1, 0);
-    let news = told.into_iter().filter(|(at, event)| {
+    let events = world.events(1, 0);
+    let news = events.into_iter().filter(|(at, event)| {
         let of_session = matches!(
             event,
             SyncEvent::SyncStarted { .. } | SyncEvent::SyncEnded { .. }
@@ -71,21 +71,20 @@ fn a_deaf_client_audits_ever_less_often() {
     assert_eq!(news.collect::<Vec<_>>(), []);
 }
 
-/// `GOS-4`: a member of both islands tells one what the other said before it went on. Nobody else
-/// can say otherwise there, and an audit finds it all the same.
+/// `GOS-4`: replaying one island's old gossip to the other does not suppress the audit.
 #[test]
-fn what_was_said_before_joins_no_islands() {
+fn replayed_gossip_does_not_suppress_audits() {
     let mut specs = vec![NodeSpec::peer(); 6];
     specs[0] = NodeSpec::archive();
     let mut world = world(specs);
     start_all(&mut world);
-    world.overhear(true);
+    world.record_gossip(true);
     world.run_for(20 * SEC);
-    world.overhear(false);
+    world.record_gossip(false);
     world.split_swarm(0, &[0, 1, 2], &[3, 4, 5]);
     world.publish(0, 0, 3);
     for _ in 0..20 {
-        world.play_again(&[3, 4, 5]);
+        world.replay_gossip(&[3, 4, 5]);
         world.run_for(15 * SEC);
     }
     no_violation(&world);
@@ -94,9 +93,9 @@ fn what_was_said_before_joins_no_islands() {
     }
 }
 
-/// A writer whom gossip carries gives nobody a reason to doubt, however much he writes.
+/// No write rate causes a resync while gossip keeps up.
 #[test]
-fn a_busy_topic_is_not_doubted() {
+fn a_busy_topic_needs_no_resync() {
     let mut world = world(vec![
         NodeSpec::archive(),
         NodeSpec::peer(),
@@ -111,8 +110,8 @@ fn a_busy_topic_is_not_doubted() {
     }
     no_violation(&world);
     for node in 1..3 {
-        let told = world.told(node, 0).into_iter();
-        let doubts = told.filter(|(at, e)| *at > before && matches!(e, SyncEvent::Behind { .. }));
+        let events = world.events(node, 0).into_iter();
+        let doubts = events.filter(|(at, e)| *at > before && matches!(e, SyncEvent::Behind { .. }));
         assert_eq!(doubts.count(), 0, "n{node}");
     }
 }

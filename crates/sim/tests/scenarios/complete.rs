@@ -5,7 +5,7 @@ use osier_engine::{DegradedReason, SyncEvent, Synced, TopicPhase};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 
 use crate::support::{
-    coverages, entries, has_told, joined_through, made, no_violation, phase, reaches, start_all,
+    coverages, entries, has_emitted, joined_through, made, no_violation, phase, reaches, start_all,
     synced, world,
 };
 
@@ -13,7 +13,7 @@ const OWNER: usize = 0;
 const HOME: usize = 1;
 const CLIENT: usize = 2;
 
-/// An owner with so many entries, an archive at home and a client that prefers it. Only the owner runs.
+/// An owner with a history, a home archive and a client that prefers it. Only the owner runs.
 fn owner_with(count: u64) -> World {
     let owner = NodeSpec::archive();
     let client = NodeSpec::peer().trusting(HOME, 1, Role::Archive);
@@ -45,15 +45,15 @@ fn home_outdated() -> World {
     world
 }
 
-/// The client starts and is never told "synced". The reason that it is given for the home archive.
+/// Starts the client, expects it to fail and returns the reason for the home archive.
 fn client_fails(world: &mut World) -> String {
     world.start(CLIENT);
     world.run_for(60 * SEC);
     no_violation(world);
     assert_eq!(coverages(world, CLIENT), []);
     assert_eq!(phase(world, CLIENT), Some(TopicPhase::Failed));
-    let told = world.told(CLIENT, 0).into_iter();
-    let reasons = told.filter_map(|(_, event)| match event {
+    let events = world.events(CLIENT, 0).into_iter();
+    let reasons = events.filter_map(|(_, event)| match event {
         SyncEvent::HistorySyncFailed { reasons } => reasons.first(),
         _ => None,
     });
@@ -63,7 +63,6 @@ fn client_fails(world: &mut World) -> String {
     }
 }
 
-/// What a node says now, if it says "complete".
 fn complete(world: &World, node: usize) -> Option<Synced> {
     no_violation(world);
     let said = world.state(node, 0)?.synced;
@@ -85,7 +84,7 @@ fn an_archive_that_never_synced_completes_nobody() {
     assert_eq!(client_fails(&mut world), "it is still syncing itself");
 
     // The client never meets the owner: it has to notice that the archive has caught up.
-    world.part(&[OWNER], &[CLIENT]);
+    world.partition(&[OWNER], &[CLIENT]);
     world.start(OWNER);
     reaches(&mut world, CLIENT, 1_000, 30 * SEC);
     assert_eq!(first_complete(&world, CLIENT, 0), Some(1_000));
@@ -107,13 +106,13 @@ fn an_archive_that_was_off_says_when_it_was_complete_and_who_is_away() {
 fn an_archive_that_still_sends_is_waited_for() {
     // Cut off while it was in sync, the home archive calls its 100 entries complete.
     let mut cut_off = home_in_sync();
-    cut_off.part(&[OWNER], &[HOME]);
+    cut_off.partition(&[OWNER], &[HOME]);
     cut_off.run_for(60 * SEC);
     cut_off.publish(OWNER, 0, 900);
     cut_off.run_for(SEC);
     assert!(complete(&cut_off, HOME).is_some());
     let mut was_off = home_outdated();
-    was_off.part(&[OWNER], &[HOME]);
+    was_off.partition(&[OWNER], &[HOME]);
     was_off.start(HOME);
     for mut world in [cut_off, was_off] {
         world.start(CLIENT);
@@ -220,7 +219,7 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
             );
         }
         let has_failed = |event: &SyncEvent| matches!(event, SyncEvent::HistorySyncFailed { .. });
-        assert!(!has_told(&world, HOME, has_failed));
+        assert!(!has_emitted(&world, HOME, has_failed));
     }
 }
 
@@ -228,10 +227,10 @@ fn the_archive_at_home_is_complete_while_the_laptop_is_closed() {
 #[test]
 fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
     let mut world = home_in_sync();
-    world.deafen(HOME, true);
+    world.drop_gossip(HOME, true);
     world.publish(OWNER, 0, 5);
     world.run_for(50 * MS);
-    world.deafen(HOME, false);
+    world.drop_gossip(HOME, false);
     world.stop(OWNER);
     world.run_for(10 * SEC);
     assert_eq!(entries(&world, HOME), 100);
@@ -241,11 +240,11 @@ fn an_owner_that_leaves_with_unsent_entries_leaves_nobody_complete() {
 #[test]
 fn an_owner_that_is_back_with_more_ends_complete_until_that_has_arrived() {
     let mut world = home_in_sync();
-    world.part(&[OWNER], &[HOME]);
+    world.partition(&[OWNER], &[HOME]);
     world.run_for(60 * SEC);
     world.publish(OWNER, 0, 3_000);
     world.run_for(SEC);
-    world.join(&[OWNER], &[HOME]);
+    world.reconnect(&[OWNER], &[HOME]);
     assert!(world.run_while(90 * SEC, |world| entries(world, HOME) == 100));
     assert_eq!(complete(&world, HOME), None);
     world.crash(OWNER);

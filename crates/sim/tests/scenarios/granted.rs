@@ -1,5 +1,5 @@
-//! Granted topics on the simulator (`ENT-40`): what nobody let a node write is counted,
-//! served and shown nowhere, and all come to hold the same after late words.
+//! Granted topics (`ENT-40`): unauthorised entries are rejected everywhere, and nodes agree even if
+//! control records arrive late.
 
 use osier_core::{Control, EntryHash, Role, Seq};
 use osier_engine::{SyncEvent, TopicPhase};
@@ -17,7 +17,7 @@ fn grant(world: &mut World, node: usize) {
         rank: 50,
         role: Role::Peer,
     };
-    world.decree(0, 0, &control).expect("the owner runs");
+    world.publish_control(0, 0, &control);
 }
 
 fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
@@ -25,10 +25,10 @@ fn revoke(world: &mut World, node: usize, last: Option<(Seq, EntryHash)>) {
         node: world.node_id(node),
         last,
     };
-    world.decree(0, 0, &control).expect("the owner runs");
+    world.publish_control(0, 0, &control);
 }
 
-/// All of these hold so many entries, in one state, and say that they are synced.
+/// Expects the nodes to sync to the same state and entry count.
 fn agree(world: &mut World, nodes: &[usize], count: u64) {
     let agreed = world.run_while(90 * SEC, |world| {
         let states = nodes.iter().map(|node| {
@@ -50,8 +50,8 @@ fn agree(world: &mut World, nodes: &[usize], count: u64) {
 }
 
 fn withdrawn(world: &World, node: usize) -> u64 {
-    let told = world.told(node, 0);
-    let counts = told.iter().filter_map(|(_, event)| match event {
+    let events = world.events(node, 0);
+    let counts = events.iter().filter_map(|(_, event)| match event {
         SyncEvent::Withdrawn { entries } => Some(*entries),
         _ => None,
     });
@@ -90,7 +90,7 @@ fn an_outsider_is_counted_nowhere() {
     );
 }
 
-/// Who may not write is refused; with a grant it may, also what came before the grant was known.
+/// A write is refused until the node is granted.
 #[test]
 fn a_grant_lets_a_node_write() {
     let mut world = granted(vec![
@@ -122,10 +122,10 @@ fn an_entry_that_overtakes_its_grant_waits() {
     // Node 2 hears no gossip and no owner while the grant is said.
     world.cut(0, 2);
     world.cut(2, 0);
-    world.deafen(2, true);
+    world.drop_gossip(2, true);
     grant(&mut world, 1);
     world.run_for(2 * SEC);
-    world.deafen(2, false);
+    world.drop_gossip(2, false);
     world.publish(1, 0, 5);
     world.run_for(2 * SEC);
     no_violation(&world);
@@ -134,8 +134,7 @@ fn an_entry_that_overtakes_its_grant_waits() {
     agree(&mut world, &[0, 1, 2], 6);
 }
 
-/// `ENT-40`: a revocation that comes late cuts off what was counted before, everywhere, and a later
-/// grant gives it back.
+/// `ENT-40`: a late revocation removes accepted entries everywhere, and a new grant restores them.
 #[test]
 fn a_late_revocation_leaves_the_same_everywhere() {
     let mut world = granted(vec![
@@ -152,7 +151,7 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     agree(&mut world, &[0, 1, 2, 3], 7);
     // Node 3 is away while the owner takes the last four back.
     world.stop(3);
-    let last = world.last_but(0, world.node_id(2), 4);
+    let last = world.revocation_point(0, world.node_id(2), 4);
     revoke(&mut world, 2, last);
     world.run_for(3 * SEC);
     world.publish(2, 0, 1);
@@ -163,12 +162,12 @@ fn a_late_revocation_leaves_the_same_everywhere() {
     assert_eq!(withdrawn(&world, 3), 4);
     grant(&mut world, 2);
     agree(&mut world, &[0, 1, 2, 3], 9);
-    // The chain goes on where it was: nobody takes the writer for one who forks.
+    // The writer continues its chain without forking.
     world.publish(2, 0, 2);
     agree(&mut world, &[0, 1, 2, 3], 11);
     let forked = |event: &SyncEvent| matches!(event, SyncEvent::AuthorForked { .. });
     for node in 0..4 {
-        assert!(!world.told(node, 0).iter().any(|(_, event)| forked(event)));
+        assert!(!world.events(node, 0).iter().any(|(_, event)| forked(event)));
     }
 }
 
@@ -192,7 +191,7 @@ fn a_writer_that_restarts_between_goes_on() {
     agree(&mut world, &[0, 1], 8);
 }
 
-/// `ENT-33`: who knows only a ring, which has dropped what was said long ago, learns the grants.
+/// `ENT-33`: a ring serves grants that are older than its floor.
 #[test]
 fn a_joiner_learns_the_grants_from_a_ring() {
     let ring = NodeSpec::replay(5);
