@@ -216,7 +216,7 @@ fn batch_of(commits: &[Commit]) -> Batch {
 #[cfg(test)]
 mod tests {
     use osier_core::{
-        Role,
+        Control, Role, Seq, Ticket, TopicSecret, Writing,
         testing::{Chain, secret, topic},
     };
     use osier_engine::BatchId;
@@ -268,6 +268,39 @@ mod tests {
         assert_eq!(trust.len(), 0);
         assert!(store.token(topic(), node).unwrap().is_some());
         assert_eq!(store.trust(topic()).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn a_fork_is_reported_when_a_grant_releases_its_branches() {
+        let (mut writer, store) = writer();
+        let key = TopicSecret::from_bytes([3; 32]);
+        let ticket = Ticket::of(Writing::Granted, secret(9).node_id(), key, "lobby").unwrap();
+        let record = TopicRecord {
+            ticket: ticket.to_string().into_bytes(),
+            role: Role::Archive,
+            retention: osier_store::Retention::All,
+            policy: Vec::new(),
+        };
+        store.set_topic(topic(), &record).unwrap();
+        let branches = vec![Chain::new(1).next(b"a"), Chain::new(1).next(b"b")];
+        assert_eq!(
+            writer.write(&[commit(1, branches)]).unwrap()[0][0]
+                .withheld
+                .len(),
+            2
+        );
+
+        let mut grant = commit(2, vec![Chain::new(9).next(b"grant")]);
+        grant.control.push(osier_engine::ControlRecord {
+            seq: Seq::FIRST,
+            hash: grant.entries[0].hash(),
+            control: Control::Grant {
+                node: secret(1).node_id(),
+                rank: 50,
+                role: Role::Peer,
+            },
+        });
+        assert_eq!(writer.write(&[grant]).unwrap()[0][0].forked.len(), 1);
     }
 
     #[test]

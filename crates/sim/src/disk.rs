@@ -182,6 +182,7 @@ impl Storage {
                 }
             })
             .collect();
+        let releases = !of_topic.released.is_empty();
         appended.append(&mut of_topic.released);
         appended.sort_unstable();
         let withheld = outcomes
@@ -191,7 +192,7 @@ impl Storage {
         let authors: BTreeSet<NodeId> = commit.entries.iter().map(Verified::signer).collect();
         let (forked, later): (Vec<_>, Vec<_>) = std::mem::take(&mut of_topic.forked)
             .into_iter()
-            .partition(|fork| authors.contains(&fork.author));
+            .partition(|fork| releases || authors.contains(&fork.author));
         of_topic.forked = later;
         TopicReport {
             topic: commit.topic,

@@ -64,7 +64,11 @@ impl Merge {
             let mut signers = commit.entries.iter().map(Verified::signer);
             !appended.is_empty() && signers.any(|signer| signer == fork.author)
         };
-        let forked = result.forked.extract_if(.., |fork| mine(fork)).collect();
+        // A fork among released entries is by an author who has none in any commit.
+        let forked = result
+            .forked
+            .extract_if(.., |fork| last || mine(fork))
+            .collect();
         let opened = |(lsn, _): &&(Lsn, EntryHash)| result.opened.binary_search(lsn).is_ok();
         Some(Part {
             forked,
