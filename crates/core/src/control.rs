@@ -11,7 +11,7 @@ use crate::{
     id::{EntryHash, NodeId, TopicId},
     limit,
     ticket::{Ticket, TicketInvalid, TopicSecret},
-    writing::{Leave, Writing},
+    writing::{WriteAccess, Writing},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,10 +129,10 @@ impl Control {
     }
 
     /// The affected node and its resulting write access (`ENT-40`). `None` for a manifest.
-    pub fn leave(&self) -> Option<(NodeId, Leave)> {
+    pub fn leave(&self) -> Option<(NodeId, WriteAccess)> {
         match self {
-            Self::Grant { node, .. } => Some((*node, Leave::All)),
-            Self::Revoke { node, last } => Some((*node, Leave::UpTo(*last))),
+            Self::Grant { node, .. } => Some((*node, WriteAccess::All)),
+            Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(*last))),
             Self::Space(_) => None,
         }
     }

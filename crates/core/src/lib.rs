@@ -64,4 +64,4 @@ pub use refusal::RefuseReason;
 pub use set::{OrderKey, SetSum};
 pub use ticket::{Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret};
 pub use time::{Duration, Instant, Timestamp};
-pub use writing::{Leave, RevocationPoint, Writing};
+pub use writing::{RevocationPoint, WriteAccess, Writing};

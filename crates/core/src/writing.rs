@@ -53,7 +53,7 @@ impl FromStr for Writing {
 
 /// Which of a node's entries count, according to the owner's latest record (`ENT-40`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leave {
+pub enum WriteAccess {
     /// Granted: all of them.
     All,
     /// Revoked: only the chain that ends in this entry, if any.

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Control, Entry, EntryHash, Leave, NodeId, OrderKey, Seq, TopicId, Verified};
+use osier_core::{
+    Control, Entry, EntryHash, NodeId, OrderKey, Seq, TopicId, Verified, WriteAccess,
+};
 use osier_engine::Commit;
 
 use super::Checks;
@@ -14,7 +16,7 @@ type ChainPosition = (Seq, EntryHash);
 
 /// The latest control record per author on one node's disk.
 #[derive(Debug, Default)]
-pub(crate) struct Grants(BTreeMap<NodeId, (ChainPosition, Leave)>);
+pub(crate) struct Grants(BTreeMap<NodeId, (ChainPosition, WriteAccess)>);
 
 impl Grants {
     fn note(&mut self, place: ChainPosition, control: &Control) {
@@ -28,11 +30,11 @@ impl Grants {
     /// Ancestry of the revocation point is not checked here; the agreement check covers it.
     fn allow(&self, hash: &EntryHash, entry: &EntryInfo) -> bool {
         match self.0.get(&entry.author).map(|(_, leave)| *leave) {
-            Some(Leave::All) => true,
-            Some(Leave::UpTo(Some((seq, head)))) => {
+            Some(WriteAccess::All) => true,
+            Some(WriteAccess::UpTo(Some((seq, head)))) => {
                 entry.seq < seq || entry.seq == seq && *hash == head
             }
-            Some(Leave::UpTo(None)) | None => false,
+            Some(WriteAccess::UpTo(None)) | None => false,
         }
     }
 }

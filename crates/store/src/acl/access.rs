@@ -1,7 +1,7 @@
 //! The `writer` table: each node's latest grant or revocation (`ENT-40`).
 
 use bytes::BufMut;
-use osier_core::{Control, EntryHash, Leave, NodeId, RevocationPoint, Seq, TopicId};
+use osier_core::{Control, EntryHash, NodeId, RevocationPoint, Seq, TopicId, WriteAccess};
 
 use crate::{
     codec::{Field, Row, fixed},
@@ -76,8 +76,8 @@ pub(crate) fn parse(control: &ControlRow) -> Option<(NodeId, AccessRow)> {
     let row = AccessRow {
         record: (control.seq.get(), control.hash),
         revoked: match leave {
-            Leave::All => None,
-            Leave::UpTo(last) => Some(RevocationPoint::new(last)),
+            WriteAccess::All => None,
+            WriteAccess::UpTo(last) => Some(RevocationPoint::new(last)),
         },
         last_withheld: NONE,
     };

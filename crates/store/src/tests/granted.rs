@@ -225,7 +225,7 @@ fn a_ring_keeps_control_entries() {
 
 /// The oracle for the permitted entries.
 fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
-    let mut words: BTreeMap<NodeId, ((Seq, EntryHash), osier_core::Leave)> = BTreeMap::new();
+    let mut words: BTreeMap<NodeId, ((Seq, EntryHash), osier_core::WriteAccess)> = BTreeMap::new();
     for entry in all.iter().filter(|entry| entry.signer() == node(OWNER)) {
         let place = (entry.header().seq(), entry.hash());
         if let Some((node, leave)) = Control::of(entry).and_then(|control| control.leave())
@@ -240,9 +240,9 @@ fn valid(all: &[Verified<Entry>]) -> Vec<Verified<Entry>> {
         let author = entry.signer();
         match words.get(&author) {
             _ if author == node(OWNER) => true,
-            Some((_, osier_core::Leave::All)) => true,
-            None | Some((_, osier_core::Leave::UpTo(None))) => false,
-            Some((_, osier_core::Leave::UpTo(Some((seq, head))))) => {
+            Some((_, osier_core::WriteAccess::All)) => true,
+            None | Some((_, osier_core::WriteAccess::UpTo(None))) => false,
+            Some((_, osier_core::WriteAccess::UpTo(Some((seq, head))))) => {
                 let (mut part, mut next) = (BTreeSet::new(), Some((seq.get(), *head)));
                 while let Some((seq, hash)) = next.filter(|(seq, _)| *seq > 0) {
                     let found = by_hash.get(&hash).filter(|found| {
