@@ -128,7 +128,7 @@ pub trait View: Send {
     }
 
     /// The owner's control entries below `floor`, in chain order (`SES-9`).
-    fn low_words(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
+    fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         Ok(Vec::new())
     }
 

@@ -232,7 +232,7 @@ impl View for Snapshot {
         view("looking an entry up", || self.tables.find(self.no, hash))
     }
 
-    fn low_words(&self, floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
+    fn control_below(&self, floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
         view("reading control entries", || {
             let mut below = Vec::new();
             for hash in control::retained(&self.tables, self.no)? {

@@ -154,7 +154,7 @@ impl ProviderSession {
         let records = if differing.is_empty() {
             Vec::new()
         } else {
-            self.view.low_words(&window.floor)?
+            self.view.control_below(&window.floor)?
         };
         for record in records {
             let entry = self.stored(&record)?;

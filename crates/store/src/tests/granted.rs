@@ -212,7 +212,7 @@ fn a_ring_keeps_control_entries() {
     let joiner = granted(Retention::Newest { entries: 2 });
     let view = store.snapshot(topic()).unwrap();
     assert!(
-        view.low_words(&report.floor.unwrap())
+        view.control_below(&report.floor.unwrap())
             .unwrap()
             .contains(&words[0].hash())
     );
