@@ -105,6 +105,6 @@ impl Topic {
 
     pub(crate) fn access_list(&self) -> Result<AccessList> {
         let rows = self.inner.store()?.control(self.id())?;
-        Ok(AccessList::read(rows.iter().map(ControlRow::said)))
+        Ok(AccessList::read(rows.iter().map(ControlRow::parts)))
     }
 }

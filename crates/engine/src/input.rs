@@ -122,7 +122,7 @@ pub struct TopicSetup {
     /// Tokens of last sessions, by provider.
     pub tokens: Vec<(NodeId, Token)>,
     /// The owner's control records known so far (`ENT-33`).
-    pub words: AccessList,
+    pub access: AccessList,
     pub summary: Summary,
     pub point: StorePoint,
     pub holes: u64,

@@ -110,7 +110,7 @@ impl Topic {
     pub(crate) fn new(setup: TopicSetup, me: NodeId, now: Now, random: &mut ChaCha20Rng) -> Self {
         let keys = setup.ticket.keys();
         let owner = setup.ticket.owner();
-        let trust = access::trust_list(owner, setup.trust, &setup.words);
+        let trust = access::trust_list(owner, setup.trust, &setup.access);
         // Older stores have no completeness record. Assume that the owner's is the original.
         let made_here = owner == me && setup.role == Role::Archive;
         let completeness = setup
@@ -119,7 +119,7 @@ impl Topic {
             .unwrap_or(CompletenessRecord::new(made_here, now.wall));
         let mut topic = Self {
             trust,
-            access: setup.words,
+            access: setup.access,
             own: OwnChain::new(keys.topic(), setup.own_tip),
             keys,
             role: setup.role,

@@ -116,7 +116,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     let topic = ticket.topic();
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
     let control = store.control(topic).map_err(failed("reading grants"))?;
-    let words = AccessList::read(control.iter().map(ControlRow::said));
+    let access = AccessList::read(control.iter().map(ControlRow::parts));
     let tokens = store
         .tokens(topic)
         .map_err(failed("reading resume tokens"))?;
@@ -130,7 +130,7 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
         rule: topic_rule(record)?,
         trust: trust.into_iter().map(trust_entry).collect(),
         tokens,
-        words,
+        access,
         summary: view.summary(),
         point: view.point(),
         holes: view.hole_count(),

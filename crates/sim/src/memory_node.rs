@@ -93,7 +93,7 @@ impl MemoryNode {
             rule: self.spec.rule,
             trust: self.spec.trust.clone(),
             tokens: self.tokens.clone().into_iter().collect(),
-            words: AccessList::default(),
+            access: AccessList::default(),
             summary: view.summary(),
             point: view.point(),
             holes: view.hole_count(),

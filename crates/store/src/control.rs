@@ -30,7 +30,7 @@ pub struct ControlRow {
 
 impl ControlRow {
     /// The seq, hash and record as a tuple.
-    pub fn said(&self) -> (Seq, EntryHash, &[u8]) {
+    pub fn parts(&self) -> (Seq, EntryHash, &[u8]) {
         (self.seq, self.hash, &self.bytes)
     }
 }

@@ -70,7 +70,7 @@ fn setup(owner: u64, role: Role) -> TopicSetup {
         rule: Rule::default(),
         trust: Vec::new(),
         tokens: Vec::new(),
-        words: AccessList::default(),
+        access: AccessList::default(),
         summary: Summary::empty(),
         point: StorePoint {
             store: StoreId::from_bytes([0; 16]),

@@ -70,17 +70,17 @@ impl World {
         let edited = storage.trust.iter().filter(|((of, _), _)| *of == id);
         let trust = own_trust.chain(edited.map(|((_, peer), entry)| (*peer, *entry)));
         let tokens = storage.store.tokens(id).expect("memory can be read");
-        let words = storage.store.control(id).expect("memory can be read");
-        let words = words.iter().map(ControlRow::said);
-        let mut words = AccessList::read(words);
+        let access = storage.store.control(id).expect("memory can be read");
+        let access = access.iter().map(ControlRow::parts);
+        let mut access = AccessList::read(access);
         if spec.outsider {
             // An outsider forges its own grant, newer than any record of the owner.
             let last = Seq::new(u64::MAX).expect("not zero");
             let (node, rank, role) = (node.id, 1, spec.role);
-            words.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
+            access.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
         }
         TopicSetup {
-            words,
+            access,
             ticket,
             role: spec.role,
             rule: spec.rule,
