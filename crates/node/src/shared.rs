@@ -15,7 +15,7 @@ use crate::{
     clock::Clock, driver_event::DriverEvent, limit::ASKS_WAITING_MAX, metric::SharedCounters,
 };
 
-pub(crate) struct Shared {
+pub(crate) struct NetContext {
     pub(crate) me: NodeSecret,
     /// Snapshots for sessions.
     pub(crate) source: Arc<dyn Source>,
@@ -35,7 +35,7 @@ pub(crate) struct Shared {
     next_ask: AtomicU64,
 }
 
-impl Shared {
+impl NetContext {
     pub(crate) fn new(
         me: NodeSecret,
         source: Arc<dyn Source>,
@@ -63,7 +63,7 @@ impl Shared {
     }
 }
 
-impl std::fmt::Debug for Shared {
+impl std::fmt::Debug for NetContext {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Shared")
             .field("me", &self.me.node_id())

@@ -23,7 +23,7 @@ use crate::{
     },
     metric::SharedCounters,
     net::{Acceptor, Bound, Connections, bind},
-    shared::Shared,
+    shared::NetContext,
     shutdown,
     store_writer::StoreWriter,
     watch::Watchers,
@@ -50,7 +50,7 @@ pub(crate) async fn start(
     } = bind(&config).await?;
     let writer = StoreWriter::new(store.clone(), clock);
     let disk = Disk::start(writer, disk_in, Arc::clone(&counters))?;
-    let shared = Arc::new(Shared::new(
+    let shared = Arc::new(NetContext::new(
         config.secret.clone(),
         Arc::new(store.clone()),
         clock,

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     driver_event::DriverEvent,
     limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
-    shared::Shared,
+    shared::NetContext,
 };
 
 const PROBE_STEP: Duration = Duration::from_millis(50);
@@ -26,7 +26,7 @@ const PROBE_STEP: Duration = Duration::from_millis(50);
 pub(crate) struct Connections {
     endpoint: Endpoint,
     book: AddressBook,
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
@@ -60,7 +60,7 @@ impl Link {
 }
 
 impl Connections {
-    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<Shared>) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<NetContext>) -> Self {
         Self {
             endpoint,
             book,
@@ -77,7 +77,7 @@ impl Connections {
         &self.book
     }
 
-    pub(crate) fn net(&self) -> &Arc<Shared> {
+    pub(crate) fn net(&self) -> &Arc<NetContext> {
         &self.net
     }
 
@@ -267,7 +267,7 @@ mod tests {
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
         let (arrivals, _taken) = mpsc::channel(1);
         let counters = SharedCounters::default();
-        let shared = Shared::new(
+        let shared = NetContext::new(
             secret(1),
             Arc::new(store),
             Clock::start(),

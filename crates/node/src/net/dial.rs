@@ -19,7 +19,7 @@ use super::{
 use crate::{
     driver_event::DriverEvent,
     limit::{DIAL_WITHIN, HELLO_WITHIN},
-    shared::Shared,
+    shared::NetContext,
 };
 
 /// Opens a session with a provider and runs it to its end.
@@ -87,7 +87,7 @@ async fn reach(
 
 /// Reads the hello from an inbound stream, and serves the session if the engine grants it.
 pub(super) async fn answer(
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     connection: Connection,
     probation: Probation,
     (send, recv): (SendStream, RecvStream),
@@ -143,13 +143,13 @@ pub(super) async fn answer(
     }
 }
 
-fn without_hello(net: &Shared, wire: Wire, code: CloseCode) {
+fn without_hello(net: &NetContext, wire: Wire, code: CloseCode) {
     net.counters.streams_without_hello.one();
     wire.abort(code);
 }
 
 async fn serve(
-    net: &Arc<Shared>,
+    net: &Arc<NetContext>,
     (client, binding): (osier_core::NodeId, [u8; 32]),
     (grant, hello): (GrantSession, Hello),
     orders: mpsc::Receiver<SessionCommand>,

@@ -15,14 +15,14 @@ use super::{
     reporter::SessionReporter,
     stream::{Exchanged, Wire},
 };
-use crate::{limit::OUTBOX_BYTES_MAX, shared::Shared};
+use crate::{limit::OUTBOX_BYTES_MAX, shared::NetContext};
 
 pub(crate) struct Runner {
     session: SessionDriver,
     wire: Wire,
     commands: mpsc::Receiver<SessionCommand>,
     reporter: SessionReporter,
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     /// Events waiting for the driver. The stream is not read until they are sent.
     events: VecDeque<SessionEvent>,
     code: CloseCode,
