@@ -266,8 +266,8 @@ impl Driver {
         }
     }
 
-    /// A full queue means the session is out of step with the engine. Dropping the sender cancels
-    /// it.
+    /// Sends a command to a session. A full queue means that the session is out of step with the
+    /// engine, so the sender is dropped, which cancels it.
     fn order(&mut self, key: SessionKey, order: SessionCommand) {
         let Some(orders) = self.sessions.get(&key) else {
             return;

@@ -1,7 +1,8 @@
-//! Evaluates completion and reports it to watchers.
+//! Evaluates completion, reports it to watchers, and opens the sessions that it still needs.
 //!
 //! The verdict is a pure function of the facts. This module remembers the last report, so that each
-//! change is emitted once (`CMP-30`).
+//! change is emitted once (`CMP-30`). Whether this node itself has the whole history is tracked in
+//! `completeness`.
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{

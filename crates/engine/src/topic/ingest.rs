@@ -104,7 +104,7 @@ impl Topic {
         pending.map(|(batch, _)| *batch)
     }
 
-    /// Handles the result of a commit.
+    /// Handles `Input::Durable`, which also reports a failed commit.
     pub(super) fn durable(
         &mut self,
         batch: BatchId,

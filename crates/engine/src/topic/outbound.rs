@@ -1,4 +1,6 @@
 //! The sessions that this node opens as client: their progress, deadlines and cancellation.
+//!
+//! The events of inbound sessions also enter here, in `on_session_event`.
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
 use osier_policy::{Outcome, Phase, silent_at};

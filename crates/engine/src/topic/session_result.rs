@@ -138,6 +138,7 @@ impl Topic {
         degraded
     }
 
+    /// Records `evidence` as the provider's outcome, unless it is outdated or adds nothing.
     fn drained(
         &mut self,
         node: NodeId,

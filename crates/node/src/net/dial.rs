@@ -1,4 +1,4 @@
-//! Starts outbound and inbound sessions.
+//! Starts sessions: `open_session` as the client, and `answer` as the provider.
 
 use std::sync::Arc;
 
