@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use osier::{Osier, Rank, Role, SpaceEvent, SpaceWatch, WithdrawReason};
 
-/// How long anything may take before the test has failed.
+/// The timeout for every wait.
 const PATIENCE: Duration = Duration::from_mins(1);
 
 async fn node(folder: &Path) -> Osier {
@@ -40,7 +40,7 @@ fn synced(event: SpaceEvent) -> (u64, usize) {
     }
 }
 
-/// `POL-6`: one word for all topics, withdrawn when the list grows, and given again.
+/// `POL-6`: one verdict covers all topics. It is withdrawn when the list grows, then reissued.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_space_of_twenty_topics_joins_with_one_word() {
     let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -71,7 +71,7 @@ async fn a_space_of_twenty_topics_joins_with_one_word() {
         other => panic!("not withdrawn: {other:?}"),
     }
     assert_eq!(synced(news(&mut watch).await), (22, 21));
-    // The list's own topic is taken up anew, in another role: the space is followed all the same.
+    // The watch survives reopening the list's topic in another role.
     let ticket = space.ticket().unwrap();
     joiner.join_as(&ticket, Role::Archive).await.unwrap();
     let last = owner.create_topic("room-last").await.unwrap();
@@ -82,7 +82,7 @@ async fn a_space_of_twenty_topics_joins_with_one_word() {
     owner.shutdown().await;
 }
 
-/// Reads on until the watcher knows of this list.
+/// Reads until the watcher sees this list version.
 async fn until_version(watch: &mut SpaceWatch, wanted: u64) {
     let known = async {
         while let Some(event) = watch.next().await {
@@ -96,7 +96,7 @@ async fn until_version(watch: &mut SpaceWatch, wanted: u64) {
     known.unwrap_or_else(|_| panic!("list {wanted} is not known to the watcher"));
 }
 
-/// A watch that begins while a list comes reads it, or is told of it; at no moment neither.
+/// A watch that races with a list update either reads it or is notified.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_that_comes_while_a_watch_begins_is_not_missed() {
     let here = tempfile::tempdir().unwrap();
@@ -118,7 +118,7 @@ async fn a_list_that_comes_while_a_watch_begins_is_not_missed() {
     owner.shutdown().await;
 }
 
-/// `ENT-33`: nobody but the owner speaks for the owner.
+/// `ENT-33`.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_owner_grants() {
     let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -147,7 +147,7 @@ async fn only_the_owner_grants() {
     owner.shutdown().await;
 }
 
-/// Whoever follows the node's topics sees a new space once, and never closed and opened again.
+/// Topic watchers see a new space once, with no close and reopen.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_space_is_one_change() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Rule V (`ENT-10`) against hostile authors: what is authentic is a function of the set, not of
-//! the order or the batches in which it came; and no shape makes the judge slow.
+//! Rule V (`ENT-10`) against hostile authors: authenticity does not depend on order or batching,
+//! and no graph shape slows verification.
 
 use std::{cell::Cell, collections::BTreeSet};
 
@@ -11,8 +11,8 @@ use osier_core::{
 };
 use proptest::prelude::*;
 
-/// An entry that a hostile author makes: whose, after which earlier one (of whatever author), and
-/// whether it is signed well.
+/// A hostile entry: its author, its predecessor (by any author), and whether its signature is
+/// valid.
 #[derive(Debug, Clone, Copy)]
 struct Plan {
     author: u64,
@@ -66,7 +66,7 @@ fn oracle(entries: &[SignedEntry]) -> BTreeSet<EntryHash> {
     authentic.iter().map(|entry| entry.hash()).collect()
 }
 
-/// A node: what it has stored, and what waits.
+/// A node's stored and pending entries.
 #[derive(Default)]
 struct Node {
     stored: BTreeSet<EntryHash>,
@@ -114,7 +114,7 @@ fn order() -> impl Strategy<Value = (Vec<Plan>, Vec<usize>, Vec<usize>)> {
 }
 
 proptest! {
-    /// Any order and any cut into batches, with what waits carried over, gives the same set.
+    /// Any order and batching gives the same set when pending entries carry over.
     #[test]
     fn what_is_authentic_is_a_function_of_the_set((plans, order, cuts) in order()) {
         let entries = make(&plans);
@@ -143,8 +143,8 @@ fn judged(batch: Vec<SignedEntry>, linked: Option<EntryHash>) -> (usize, usize, 
     (result.verified.len(), result.waiting.len(), asked.get())
 }
 
-/// A chain with a leaf on each entry, nothing of it signed well: each leaf starts a walk that could
-/// go down the whole chain.
+/// A badly signed chain with a leaf on each entry. Each leaf could trigger a walk of the whole
+/// chain.
 fn comb(teeth: usize) -> (Vec<SignedEntry>, EntryHash) {
     let mut batch = Vec::new();
     let mut spine = with_bad_signature(entry(0, 1, None));
@@ -158,7 +158,6 @@ fn comb(teeth: usize) -> (Vec<SignedEntry>, EntryHash) {
     (batch, top)
 }
 
-/// Each place is looked at once: the store is asked at most once an entry.
 #[test]
 fn hostile_shapes_cost_one_lookup_per_entry() {
     let (batch, top) = comb(300);
@@ -172,7 +171,7 @@ fn hostile_shapes_cost_one_lookup_per_entry() {
     assert!(verified == 301 && asked <= n);
 }
 
-/// Leaves that are judged one by one, each better than the last, raise the chain below only once.
+/// Successively better leaves upgrade the chain below them only once.
 #[test]
 fn a_good_leaf_after_many_bad_ones_raises_the_chain_once() {
     let (mut batch, top) = comb(200);
@@ -183,7 +182,6 @@ fn a_good_leaf_after_many_bad_ones_raises_the_chain_once() {
     assert!(asked <= n);
 }
 
-/// An entry that comes twice in a batch has one verdict.
 #[test]
 fn equal_entries_share_a_verdict() {
     let bad = with_bad_signature(entry(0, 1, None));
@@ -192,7 +190,7 @@ fn equal_entries_share_a_verdict() {
     assert_eq!(judged(batch, None).0, 4);
 }
 
-/// A stranger who names the same hash neither helps nor hinders.
+/// Another author's link to the same hash has no effect.
 #[test]
 fn a_strangers_link_hides_nothing() {
     let bad = with_bad_signature(entry(0, 1, None));

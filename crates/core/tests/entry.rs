@@ -1,4 +1,4 @@
-//! Entries as a whole: what is signed comes back equal, what is bent is told (`ENT-1`).
+//! Entry round trips and tamper detection (`ENT-1`).
 
 use bytes::Bytes;
 use osier_core::{
@@ -47,7 +47,7 @@ prop_compose! {
 }
 
 proptest! {
-    /// Any legal draft signs, encodes, is read again equal, and verifies.
+    /// Any valid draft signs, round-trips and verifies.
     #[test]
     fn a_signed_draft_comes_back_equal(draft in draft(), author in 0..9_u64) {
         let made = draft.sign(&secret(author)).expect("a legal draft");
@@ -76,7 +76,7 @@ proptest! {
         prop_assert!(read.verify(&mut KeyCache::new()).is_ok());
     }
 
-    /// Whatever the bytes, reading ends, and what is read is written again the same.
+    /// Decoding terminates on any input, and accepted input re-encodes identically.
     #[test]
     fn noise_is_refused_or_canonical(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         if let Some(entry) = read(&bytes) {
@@ -85,8 +85,7 @@ proptest! {
     }
 }
 
-/// Every bit of an entry counts: flipped, the entry is refused, or is another that its author did
-/// not sign.
+/// Flipping any bit makes the entry malformed or invalidates its signature.
 #[test]
 fn every_flipped_bit_is_refused_or_changes_the_hash() {
     let mut chain = Chain::new(1);
@@ -134,7 +133,7 @@ fn limits_hold_to_the_item_and_the_byte() {
     );
 }
 
-/// More items than the bound are not even made: two bytes each would fill memory.
+/// Excess items are never allocated: at two wire bytes each, they could exhaust memory.
 #[test]
 fn a_flood_of_items_is_refused_while_it_is_read() {
     let items = vec![Item::Held(Bytes::new()); 257];
@@ -143,7 +142,7 @@ fn a_flood_of_items_is_refused_while_it_is_read() {
     assert!(refused.is_err());
 }
 
-/// ENT-1: no stamp is refused, whatever the clock it came from (a clock before 1970 stamps 0).
+/// ENT-1: every timestamp is valid. A clock before 1970 stamps 0.
 #[test]
 fn no_clock_makes_an_entry_invalid_or_stops_the_next() {
     let mut chain = Chain::new(1);
@@ -169,7 +168,7 @@ fn no_clock_makes_an_entry_invalid_or_stops_the_next() {
     assert_eq!(OrderKey::TIME_MAX.as_millis(), last);
 }
 
-/// Spans and instants stop at the ends of their numbers.
+/// Spans and instants saturate.
 #[test]
 fn times_at_the_ends_do_not_overflow() {
     let end = Instant::from_nanos(u64::MAX);

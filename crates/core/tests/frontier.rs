@@ -29,7 +29,7 @@ fn nibbles(author: &NodeId) -> Vec<usize> {
         .collect()
 }
 
-/// The tree as the spec says it, from the paths of all leaves.
+/// Builds the spec's tree from the paths of all leaves.
 fn oracle(topic: &Topic) -> StateHash {
     let leaves: Vec<(Vec<usize>, [u8; 32])> = topic
         .iter()
@@ -55,7 +55,7 @@ fn node(leaves: &[(Vec<usize>, [u8; 32])], path: &[usize]) -> [u8; 32] {
     }
 }
 
-/// Ids that part early and ids that part late.
+/// Ids with short and long common prefixes.
 fn author() -> impl Strategy<Value = NodeId> {
     let late = any::<(u8, u8)>().prop_map(|(first, last)| {
         let mut id = [0x77; 32];
@@ -75,13 +75,12 @@ fn topic() -> impl Strategy<Value = Topic> {
 }
 
 proptest! {
-    /// The fast recursion says what the definition says.
     #[test]
     fn the_state_hash_is_the_tree_of_the_spec(topic in topic()) {
         prop_assert_eq!(state(&topic), oracle(&topic));
     }
 
-    /// One author's tips changed, added or taken away: another state.
+    /// Changing, adding or removing an author's tips changes the state hash.
     #[test]
     fn every_tip_counts(topic in topic(), at in any::<prop::sample::Index>(), tip in tip()) {
         prop_assume!(!topic.is_empty());
@@ -95,7 +94,7 @@ proptest! {
         }
     }
 
-    /// Sums of parts are the sum of the whole, whatever the parts and their order.
+    /// Partial sums add up to the total for any partition and order.
     #[test]
     fn sums_are_of_the_set(hashes in prop::collection::vec((any::<[u8; 32]>(), 0..3_u8), 0..60)) {
         let mut parts = [SetSum::EMPTY; 3];
@@ -115,8 +114,8 @@ proptest! {
     }
 }
 
-/// ENT-14 is not collision resistant: whoever picks hashes freely meets any sum. Entry hashes are
-/// not picked freely, but they can be mined for; so nothing signed rests on a sum alone.
+/// ENT-14 is not collision resistant: freely chosen hashes can match any sum. Entry hashes can be
+/// mined, so nothing signed relies on a sum alone.
 #[test]
 fn set_sums_can_collide() {
     let hash = |low: u8| {

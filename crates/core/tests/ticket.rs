@@ -1,4 +1,4 @@
-//! Tickets (`ENT-22`): what is made is read again; what is bent is refused.
+//! Ticket round trips and corruption detection (`ENT-22`).
 
 use osier_core::{
     NodeId, NodeSecret, RequestId, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret,
@@ -34,7 +34,7 @@ proptest! {
         prop_assert!(ticket.bootstrap().count() <= limit::TICKET_ADDRESSES_MAX);
     }
 
-    /// The check sum catches a slip of the hand.
+    /// The checksum catches typos.
     #[test]
     fn a_changed_letter_is_detected(
         ticket in ticket(), at in any::<prop::sample::Index>(), letter in "[a-z2-7]",
@@ -52,7 +52,7 @@ proptest! {
     }
 }
 
-/// ENT-22: what is no ticket and what is damaged are told apart.
+/// ENT-22.
 #[test]
 fn truncated_and_foreign_text_give_different_errors() {
     let text = Ticket::public("commons").expect("a short name").to_string();
@@ -88,7 +88,7 @@ fn another_owner_secret_or_name_is_another_topic() {
     );
 }
 
-/// ENT-22: whoever knows the name of a public topic can join it.
+/// ENT-22: the name is enough to join a public topic.
 #[test]
 fn a_public_topic_follows_from_its_name() {
     let one = Ticket::public("commons").expect("a short name");
@@ -103,7 +103,6 @@ fn a_public_topic_follows_from_its_name() {
     assert_eq!(one.owner(), NodeId::NOBODY);
 }
 
-/// Nothing that prints a ticket's keys prints a secret.
 #[test]
 fn secrets_are_not_printed() {
     let key = TopicSecret::from_bytes([0xab; 32]);

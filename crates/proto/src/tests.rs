@@ -1,5 +1,5 @@
-//! The machines against each other: each mode, each row of the promise's matrix that a pair of
-//! sessions can show, and random pairs.
+//! Client against provider: each mode, each applicable row of the guarantee matrix, and random
+//! pairs.
 
 mod chaos;
 mod fault;
@@ -25,7 +25,6 @@ use crate::{
     testing::{Direction, MemorySource, Pair, PairConfig, Transit},
 };
 
-/// The topic of these tests.
 fn topic() -> TopicId {
     PairConfig::topic()
 }
@@ -71,7 +70,7 @@ fn large_entries(author: u64, count: usize) -> Vec<Verified<Entry>> {
         .collect()
 }
 
-/// Runs a pair on a network that does this with what the provider says.
+/// Runs a pair while tampering with the provider's messages.
 fn run_tampered(
     config: PairConfig,
     mut tamper: impl FnMut(Message) -> Vec<Message> + 'static,

@@ -1,4 +1,4 @@
-//! Every entry once, after what it names, whatever the order of arrival.
+//! Each entry is delivered once, after its dependencies, in any arrival order.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use osier_proto::testing::MemorySource;
 use super::*;
 use crate::page::Order;
 
-/// Some entries of three authors who name each other's, with ends in a random order of arrival.
+/// Interlinked entries of three authors, in random arrival order.
 fn tangle(seed: u64, count: usize) -> Vec<Verified<Entry>> {
     let mut state = seed;
     let mut draw = move |below: usize| {
@@ -37,7 +37,7 @@ fn tangle(seed: u64, count: usize) -> Vec<Verified<Entry>> {
 }
 
 fn next_page(source: &MemorySource, after: CausalMark, limit: usize) -> (Page, CausalMark) {
-    // A mark travels as text.
+    // Round-trip the mark through text.
     let after = after.to_string().parse().unwrap();
     let page = page(&source.snapshot(topic()), after, limit).unwrap();
     assert!(page.entries.len() <= limit);
@@ -78,7 +78,7 @@ fn assert_causal(read: &[Verified<Entry>], held: &BTreeSet<EntryHash>) {
 fn every_entry_once_and_after_what_it_names() {
     for seed in 0..30 {
         let entries = tangle(seed, 60);
-        // Some are not held: what names them waits for nobody.
+        // Dependencies that are not stored do not block delivery.
         let source = MemorySource::with(1, entries.iter().skip(usize::try_from(seed % 5).unwrap()));
         let limit = usize::try_from(seed % 7).unwrap() + 1;
         let (read, _) = read_on(&source, CausalMark::START, limit);

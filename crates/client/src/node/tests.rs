@@ -1,4 +1,4 @@
-//! What stays of a topic's settings when some of them change.
+//! Partial updates of topic settings.
 
 use osier_engine::Rule;
 use osier_store::Retention;
@@ -39,7 +39,7 @@ async fn a_ring_keeps_its_size_when_its_rule_changes_or_it_is_joined_again() {
     osier.shutdown().await;
 }
 
-/// Whoever waits for the node to end does not wait for a check that somebody asked for.
+/// Shutdown does not wait for a running check.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_does_not_hold_up_the_end() {
     let dir = tempfile::tempdir().unwrap();

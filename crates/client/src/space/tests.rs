@@ -1,4 +1,4 @@
-//! Lists that change at once, and topics that are not there for a moment.
+//! Concurrent list changes and briefly closed topics.
 
 use std::time::Duration;
 

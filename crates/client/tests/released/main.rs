@@ -1,7 +1,7 @@
-//! Programs that were written against the crate as it was released compile against it as it is.
+//! Programs written against the released crate must still compile.
 //!
-//! They are not changed with the crate: what breaks them breaks the programs of others. That this
-//! target compiles is the test, so it runs nothing.
+//! Do not update them with the crate: a change that breaks them breaks users too. Compiling is the
+//! test, so nothing runs.
 
 #![expect(dead_code, reason = "that they compile is what is tested")]
 

@@ -1,4 +1,4 @@
-//! What an owner says of a topic: `control.json`.
+//! Control records: `control.json`.
 
 use osier_core::{
     Control, EntryHash, Manifest, NodeId, NodeSecret, Role, Seq, Ticket, TopicSecret, Writing,
@@ -94,7 +94,7 @@ fn space_of_any() -> Fields {
     space().with("space", [4]).field("writing", [1])
 }
 
-/// As the code writes the words above.
+/// Checks the encoding of the records above.
 fn check_forms() {
     let open = Ticket::new(node(1), TopicSecret::from_bytes([3; 32]), "lobby");
     let granted = Ticket::of(

@@ -1,4 +1,4 @@
-//! Signatures that some verifiers take and ours must not (`ENT-1`).
+//! Signatures that some verifiers accept and ours must reject (`ENT-1`).
 
 use curve25519_dalek::{
     EdwardsPoint, Scalar,
@@ -14,7 +14,7 @@ use crate::{
     support::Fields,
 };
 
-/// The form of each entry is good; it is not authentic by itself.
+/// Each entry is well formed but not authentic by itself.
 pub(crate) fn vectors() -> Vec<Value> {
     vec![
         vector("signature with a point of order 8 in R", &torsion()),
@@ -23,9 +23,8 @@ pub(crate) fn vectors() -> Vec<Value> {
     ]
 }
 
-/// The author adds a point of order 8 to R. The equation multiplied by 8 holds, so a verifier that
-/// multiplies by the cofactor takes it always, and one that adds equations up with random factors
-/// takes it one time in eight.
+/// Adds a point of order 8 to R. A cofactored verifier always accepts this, and a randomised batch
+/// verifier accepts it one time in eight.
 fn torsion() -> Fields {
     let header = header(&[b"x"]);
     let author = key().verifying_key();

@@ -19,7 +19,7 @@ const ABOUT: &[&str] = &[
     "'of' and 'keep': the first bytes of another vector. The author's secret key is 01 32 times.",
 ];
 
-/// ENT-1 to ENT-10: what is read, what is refused, and why.
+/// ENT-1 to ENT-10: accepted and rejected encodings, with reasons.
 #[test]
 fn entry_vectors_hold() {
     let mut file = File::open("entry.json", ABOUT);
@@ -81,7 +81,7 @@ pub(crate) fn vector(name: &str, wire: &Fields) -> Value {
     json!({ "name": name, "hex": wire.annotated() })
 }
 
-/// The header of an entry with these items, all held, with nothing else of note.
+/// A default header with all these items present.
 pub(crate) fn header(items: &[&[u8]]) -> Fields {
     let length: usize = items.iter().map(|item| item.len()).sum();
     Fields::default()
@@ -137,7 +137,7 @@ fn minimal() -> Fields {
     signed(&header(&[b"x"]), &held(&[b"x"]))
 }
 
-/// The header of the minimal entry with one field changed, signed afresh.
+/// The minimal entry's header with one field changed, re-signed.
 fn bent(name: &str, bytes: impl AsRef<[u8]>) -> Fields {
     signed(&header(&[b"x"]).with(name, bytes), &held(&[b"x"]))
 }
@@ -276,7 +276,7 @@ fn refused() -> Vec<Value> {
     ]
 }
 
-/// The minimal entry's header length with a needless last byte.
+/// An overlong encoding of the minimal entry's header length.
 fn long() -> Vec<u8> {
     let length = varint(header(&[b"x"]).bytes().len() as u64);
     let [only]: [u8; 1] = length.try_into().expect("one byte");

@@ -49,7 +49,7 @@ const DOMAINS: [Domain; 17] = [
     Domain::GrantedTopic,
 ];
 
-/// ENV-2, ENV-3: contexts, canonical form, and what verifying refuses.
+/// ENV-2, ENV-3: contexts, canonical form and verification failures.
 #[test]
 fn envelope_vectors_hold() {
     let mut file = File::open("envelope.json", ABOUT);
@@ -64,8 +64,7 @@ fn envelope_vectors_hold() {
     file.close();
 }
 
-/// ENV-2: no two uses share a context, and none starts with another, so that a context and what
-/// follows it cannot be read as another context.
+/// ENV-2: contexts are unique and prefix-free, so one cannot be mistaken for another.
 #[test]
 fn the_context_vectors_are_free_of_prefixes() {
     for (at, one) in DOMAINS.iter().enumerate() {
@@ -157,7 +156,7 @@ fn envelopes() -> Vec<Value> {
     ]
 }
 
-/// ENV-3: the size is looked at before the signature, and the signature before the content.
+/// ENV-3: checks run in order: size, signature, content.
 #[test]
 fn a_payload_too_long_for_a_vector_is_refused_unread() {
     let big = vec![0; limit::ENVELOPE_PAYLOAD_BYTES_MAX + 1];

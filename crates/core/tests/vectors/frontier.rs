@@ -39,7 +39,7 @@ fn a_frontier_vector_is_computed_by_hand() {
     let branch = |children: &[[u8; 32]; 16]| {
         derive("osier 2026 frontier branch v1", children.as_flattened())
     };
-    // Ids 0x11 and 0x12 part at their second nibble.
+    // Ids 0x11 and 0x12 diverge at their second nibble.
     let mut lower = [[0; 32]; 16];
     lower[1] = leaf(0x11, 1);
     lower[2] = leaf(0x12, 2);
@@ -107,7 +107,7 @@ fn states() -> Vec<Value> {
     };
     let state = |name: &str, authors: &[Value]| json!({ "name": name, "authors": authors });
     let of = |name: &str, n: u32| json!({ "name": name, "numbered": n });
-    // Ids that part at their last nibble only: the deepest tree.
+    // Ids that differ only in their last nibble give the deepest tree.
     let (mut low, mut high) = ([4; 32], [4; 32]);
     (low[31], high[31]) = (0x40, 0x41);
     vec![

@@ -1,11 +1,11 @@
-//! Reading and writing a file of vectors; bytes put together field by field.
+//! Vector file I/O and a field-by-field byte builder.
 
 use std::{fs, path::PathBuf};
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use serde_json::{Map, Value, json};
 
-/// A file of vectors: what it is about, and lists of vectors by name.
+/// A description and named lists of vectors.
 pub(crate) struct File {
     name: &'static str,
     made: Map<String, Value>,
@@ -22,7 +22,7 @@ impl File {
         Self { name, made, golden }
     }
 
-    /// A list of vectors: `inputs` are made by the test, `judge` adds what the code says of one.
+    /// Adds a list of vectors. `judge` computes the result for each of `inputs`.
     pub(crate) fn list(&mut self, list: &str, inputs: Vec<Value>, judge: &dyn Fn(&mut Value)) {
         assert!(!inputs.is_empty());
         let judged = inputs.into_iter().map(|mut vector| {
@@ -67,7 +67,7 @@ impl Fields {
         self
     }
 
-    /// The same with another value for one field.
+    /// Replaces one field's value.
     #[must_use]
     pub(crate) fn with(mut self, name: &str, bytes: impl AsRef<[u8]>) -> Self {
         let field = self.0.iter_mut().find(|(own, _)| own == name);
@@ -127,7 +127,7 @@ pub(crate) fn hex(bytes: impl AsRef<[u8]>) -> Value {
     json!(HEX.encode(bytes.as_ref()))
 }
 
-/// A number in the shortest form: seven bits a byte, lowest first.
+/// A minimal varint: seven bits per byte, lowest first.
 pub(crate) fn varint(mut n: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     loop {

@@ -30,7 +30,7 @@ fn told(events: &[SyncEvent]) -> (usize, Vec<NodeId>) {
     (events.iter().filter(bad).count(), complete.collect())
 }
 
-/// Ten seconds in which nobody can be reached; what is told meanwhile.
+/// Runs ten seconds with all peers unreachable, and returns the events.
 fn away(desk: &mut Desk) -> Vec<SyncEvent> {
     let mut events = Vec::new();
     for _ in 0..20 {
@@ -47,8 +47,7 @@ fn away(desk: &mut Desk) -> Vec<SyncEvent> {
     events
 }
 
-/// An owner grants somebody to write, who comes and goes. The owner's history is complete all the
-/// time, and never "from" somewhere.
+/// The owner's history stays complete, with no floor, while a granted writer comes and goes.
 #[test]
 fn a_writer_who_comes_and_goes_takes_nothing_back() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -85,8 +84,8 @@ fn a_writer_that_has_more_is_asked_first() {
     assert_eq!(desk.phase(), TopicPhase::Synced);
 }
 
-/// A ring says to have what this node lacks, and a session brings it. That it does not reach back
-/// to the beginning is no matter: this node does.
+/// A session fetches a ring's extra entries. The ring's floor is irrelevant, because this node has
+/// the earlier history.
 #[test]
 fn what_a_ring_has_brought_is_not_missed() {
     let chain = &mut Chain::in_topic(9, PairConfig::topic());

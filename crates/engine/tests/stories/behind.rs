@@ -5,8 +5,7 @@ use osier_engine::Convergence;
 
 use super::*;
 
-/// A signer names an entry, and then says what it holds, which may be from before. That this comes
-/// by gossip says nothing of the entry.
+/// A gossiped summary may predate an entry that its signer announced, so the entry stays missing.
 #[test]
 fn a_named_entry_is_not_forgotten_over_a_summary() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -34,8 +33,7 @@ fn a_named_entry_is_not_forgotten_over_a_summary() {
     assert_eq!(count_behind(&mut desk), 1);
 }
 
-/// A session that began before a reason to be behind says nothing of it, also when another session
-/// has settled it since.
+/// A session is no evidence about a later loss, even if another session has since repaired it.
 #[test]
 fn a_session_that_predates_a_loss_does_not_count() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -60,9 +58,8 @@ fn a_session_that_predates_a_loss_does_not_count() {
     assert_eq!(outcome, Some("overtaken"));
 }
 
-/// `CMP-33`: an audit finds that a provider holds more, brings it, and the other one has it by
-/// then, too. What was synced stood all the time: the agreement is told anew, and nothing is taken
-/// back.
+/// `CMP-33`: an audit fetches extra entries from one provider while the other catches up too.
+/// Agreement is reported again, and the synced state is never withdrawn.
 #[test]
 fn a_healed_partition_does_not_report_behind() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -123,7 +120,7 @@ fn sent_by(theirs: &[Verified<Entry>]) -> ClientEnd {
     pair.client_ends.pop().expect("it has an end")
 }
 
-/// Who cannot be reached is dialed again and again, and told of once, until it is there again.
+/// An unreachable peer is redialled, but reported only once per outage.
 #[test]
 fn failed_retries_are_not_reported_again() {
     for silent_ms in [0, 6_000] {
@@ -135,7 +132,7 @@ fn failed_retries_are_not_reported_again() {
     }
 }
 
-/// Each dial comes to nothing after so long; how often that was told, and whether there were some.
+/// Fails each dial after `silent_ms`. Returns the report count and whether it kept dialling.
 fn tries_in_vain(desk: &mut Desk, silent_ms: u64) -> (usize, bool) {
     let (mut told, mut tries) = (0, 0);
     for _ in 0..600 {

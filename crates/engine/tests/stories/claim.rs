@@ -1,9 +1,9 @@
-//! Watermarks of other histories, and those that say nothing new to a node whose own state is
-//! another, as a ring's is (`GOS-8`).
+//! Watermarks that differ from the local state, including ones with nothing new for a ring
+//! (`GOS-8`).
 
 use super::*;
 
-/// What a provider holds, and what it says of that.
+/// A provider's history and its claim about it.
 struct Theirs {
     entries: Vec<Verified<Entry>>,
     summary: Summary,
@@ -29,8 +29,7 @@ impl Theirs {
     }
 }
 
-/// A session with the owner has begun, and it says what its snapshot holds; a ring is
-/// trusted as well.
+/// Starts a session in which the owner announces its snapshot. A ring is also trusted.
 fn asking(theirs: &Theirs) -> (Desk, SessionKey) {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.trusts_as(3, Role::Replay);
@@ -41,7 +40,7 @@ fn asking(theirs: &Theirs) -> (Desk, SessionKey) {
     (desk, key)
 }
 
-/// Two that hold the same say so in turn: what one was drained in, the other's watermark names.
+/// One provider's watermark names the state already drained from the other.
 #[test]
 fn a_claim_of_an_already_drained_state_is_ignored() {
     let theirs = Theirs::new(b"x");
@@ -57,8 +56,8 @@ fn a_claim_of_an_already_drained_state_is_ignored() {
     assert_eq!(count_behind(&mut desk), 1, "another state is a hint");
 }
 
-/// A session over a slow link takes longer than hints take to settle. One of its own snapshot does
-/// not make it worthless, or no session of a ring would end in time.
+/// A slow session outlasts the settling time. A hint of its own snapshot must not invalidate it, or
+/// a ring's sessions would never finish in time.
 #[test]
 fn a_hint_of_what_a_session_brings_waits_for_its_end() {
     let theirs = Theirs::new(b"x");
@@ -73,7 +72,7 @@ fn a_hint_of_what_a_session_brings_waits_for_its_end() {
     }
 }
 
-/// It waits for that end only: a session that turns out to be of another state has not brought it.
+/// The hint still applies if the session ends on a different state.
 #[test]
 fn a_hint_of_what_a_session_did_not_bring_stands() {
     let (theirs, others) = (Theirs::new(b"x"), Theirs::new(b"y"));
@@ -87,8 +86,7 @@ fn a_hint_of_what_a_session_did_not_bring_stands() {
     assert_eq!(count_behind(&mut desk), 1);
 }
 
-/// Nor does it wait for long: who announces that it brings what another claims, and takes its time,
-/// does not keep that from being told.
+/// A provider cannot suppress another's claim by announcing the same state and stalling.
 #[test]
 fn a_hint_waits_for_a_session_for_a_moment_only() {
     let (theirs, others) = (Theirs::new(b"x"), Theirs::new(b"y"));
@@ -109,7 +107,7 @@ fn a_hint_waits_for_a_session_for_a_moment_only() {
     assert_eq!(count_behind(&mut desk), 1);
 }
 
-/// Whatever else is looked at before a hole has had time to close, it is looked into.
+/// A hole is investigated even if another check runs during its settling time.
 #[test]
 fn a_hole_is_not_accepted_unseen() {
     let theirs = Theirs::new(b"x");
@@ -128,7 +126,7 @@ fn a_hole_is_not_accepted_unseen() {
     assert_eq!(count_behind(&mut desk), 1);
 }
 
-/// `GOS-8`: a trusted signer holds more: behind, and it is asked, both after the settling time.
+/// `GOS-8`: a trusted signer ahead of us causes `Behind` and a session after the settling time.
 #[test]
 fn watermark_ahead() {
     let mut desk = Desk::open(1, 2, Role::Peer);
@@ -163,7 +161,7 @@ fn watermark_behind() {
     assert_eq!(desk.asked(), 0, "once a minute at most");
 }
 
-/// A stranger's claim makes nobody behind.
+/// An untrusted claim does not cause `Behind`.
 #[test]
 fn watermark_forged() {
     let mut desk = Desk::open(1, 1, Role::Archive);

@@ -1,4 +1,4 @@
-//! What "complete" must mean, as a node decides it: each everyday situation as a story (`POL-5`).
+//! How a node decides completeness in common situations (`POL-5`).
 
 use osier_core::{Away, Completeness, CompletenessRecord, KnownPeer};
 use osier_engine::Synced;
@@ -16,8 +16,8 @@ fn complete() -> Completeness {
 }
 
 impl Desk {
-    /// Every session that it has asked for drains a provider that holds nothing, and says this of
-    /// its own history. Whom it has asked.
+    /// Drains each requested session from an empty provider that reports `completeness`. Returns
+    /// the providers.
     fn drains_all(&mut self, completeness: &Completeness) -> Vec<NodeId> {
         let opened = self.opened();
         for (_, key) in &opened {
@@ -39,13 +39,13 @@ impl Desk {
         self.give(Input::Session { key, event });
     }
 
-    /// Nobody answers for so long.
+    /// Advances `ms` with no peer answering.
     fn is_alone_for(&mut self, ms: u64) {
         self.has_only(0, &complete(), ms);
     }
 
-    /// For so long one provider alone answers, and says this of its own history. How often it was
-    /// asked.
+    /// Advances time with only `provider` answering, reporting `completeness`. Returns its session
+    /// count.
     fn has_only(&mut self, provider: u64, completeness: &Completeness, ms: u64) -> usize {
         let mut asked = 0;
         for _ in 0..ms / 500 {
@@ -73,13 +73,12 @@ impl Desk {
         }
     }
 
-    /// What it says now, if it is synced.
     fn synced(&self) -> Option<Synced> {
         let state = self.engine.state(self.topic, self.clock());
         state.expect("the topic is open").synced
     }
 
-    /// What it says of a provider.
+    /// The status detail for a provider.
     fn detail(&self, of: u64) -> String {
         let state = self.engine.state(self.topic, self.clock());
         let providers = state.expect("the topic is open").providers;
@@ -155,7 +154,7 @@ fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
     let synced = restarted.synced().expect("nothing is missing");
     assert_eq!((synced.provider, &synced.away), (node(2), &away));
 
-    // The owner is back, and says so in its notes before it can write anything.
+    // The owner's return is recorded in the notes before it can write anything.
     restarted.neighbor(1, true);
     let notes = &restarted.notes;
     assert!(!notes.peers.iter().any(|peer| peer.in_sync_until.is_some()));

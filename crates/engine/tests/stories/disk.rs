@@ -1,11 +1,11 @@
-//! This node's own disk: slow, failing, or still at work when a topic is closed.
+//! A local disk that is slow, failing, or busy when a topic closes.
 
 use osier_engine::CommandError;
 use osier_proto::{Fault, ViewError};
 
 use super::*;
 
-/// How often each kind of reason was told; told once.
+/// Drains the events and returns the degradation reasons.
 fn degraded(desk: &mut Desk) -> Vec<DegradedReason> {
     let told = desk.events().into_iter().filter_map(|event| match event {
         SyncEvent::HistorySyncDegraded { reason, .. } => Some(reason),
@@ -60,7 +60,7 @@ fn a_disk_that_fails_is_not_the_providers_fault() {
     );
 }
 
-/// What is kept is said to be kept.
+/// A stored write is always acknowledged.
 #[test]
 fn a_write_on_its_way_is_answered_although_the_topic_closes() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -77,7 +77,7 @@ fn a_write_on_its_way_is_answered_although_the_topic_closes() {
     assert_eq!(answers, [false, true], "what waited was not carried out");
 }
 
-/// A row that does not fit the list is not kept for the next start either.
+/// A rejected row is not persisted either.
 #[test]
 fn a_full_trust_list_is_said_before_anything_is_written() {
     let trust = (100..100 + osier_policy::limit::TRUST_OWN_MAX as u64).map(|n| (node(n), None));

@@ -1,9 +1,9 @@
-//! Providers that disagree (`POL-6`), and strangers that come to count.
+//! Providers that disagree (`POL-6`), and peers that become trusted.
 
 use super::*;
 
-/// Two archives under the rule of the majority: the owner holds an entry that the other does not,
-/// and that has been looked into. This node holds none either.
+/// Two archives under the majority rule, after a divergence probe. The owner has an entry that the
+/// other archive and this node lack.
 fn disputed() -> Desk {
     let mut desk = Desk::open(2, 1, Role::Peer);
     desk.give(Input::SetRule {
@@ -36,7 +36,7 @@ fn disputed() -> Desk {
     desk
 }
 
-/// What this node holds has changed by gossip: who differed may agree by now.
+/// Gossip changed the local state, so a divergent provider may now agree.
 #[test]
 fn a_dispute_is_looked_into_again_when_this_node_has_changed() {
     let mut desk = disputed();
@@ -48,8 +48,7 @@ fn a_dispute_is_looked_into_again_when_this_node_has_changed() {
     assert!(asked.contains(&node(1)), "{asked:?}");
 }
 
-/// The provider has changed: it says by gossip that it holds what this node holds. A watermark is
-/// no proof, so it is asked.
+/// The provider gossips a matching watermark. That is not proof, so a session verifies it.
 #[test]
 fn a_dispute_is_looked_into_again_when_the_provider_is_heard_to_agree() {
     let mut desk = disputed();
@@ -60,7 +59,7 @@ fn a_dispute_is_looked_into_again_when_the_provider_is_heard_to_agree() {
     assert_eq!(asked, [node(1)]);
 }
 
-/// A stranger that was lost is not dialed; when it is back and comes to count, it is asked.
+/// A lost untrusted peer is not dialled. It is asked once it is back and trusted.
 #[test]
 fn a_stranger_that_was_lost_and_is_back_is_asked_when_it_counts() {
     let mut desk = Desk::open(2, 1, Role::Peer);

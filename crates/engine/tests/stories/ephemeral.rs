@@ -1,9 +1,9 @@
-//! What is of the moment (`GOS-10`).
+//! Ephemeral messages (`GOS-10`).
 
 use super::*;
 
 impl Desk {
-    /// Passes an item of so many bytes on; how far it got, and how many broadcasts it made.
+    /// Sends an item of this size. Returns the outcome and the broadcast count.
     fn pass_on(&mut self, bytes: usize) -> (PassedOn, usize) {
         self.outputs.clear();
         self.give(Input::PassOn {
@@ -33,7 +33,7 @@ impl Desk {
         (passed.expect("an answer"), broadcasts)
     }
 
-    /// An ephemeral message of test node `by` for a topic comes by gossip; how many are heard.
+    /// Gossips an ephemeral message from node `by`. Returns the number delivered.
     fn hear_ephemeral(&mut self, by: u64, topic: TopicId, sequence: u64) -> usize {
         self.outputs.clear();
         let message = GossipMessage {
@@ -55,7 +55,7 @@ impl Desk {
     }
 }
 
-/// GOS-10: what is passed on has a size, a rate, and somebody to go to; each is said.
+/// GOS-10: the publisher learns of an oversized item, an exceeded rate, or a lack of neighbours.
 #[test]
 fn an_ephemeral_item_is_passed_on_or_its_publisher_is_told() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -75,8 +75,8 @@ fn an_ephemeral_item_is_passed_on_or_its_publisher_is_told() {
     assert_eq!(desk.pass_on(10), (PassedOn::Sent, 1));
 }
 
-/// GOS-10: what a signer sends beyond its rate is not heard, and others still are. GOS-4: nothing
-/// of another topic, nothing of one's own.
+/// GOS-10: the rate limit is per signer. GOS-4: our own messages and those of other topics are
+/// dropped.
 #[test]
 fn ephemeral_items_are_heard_up_to_a_rate_of_each_signer() {
     let mut desk = Desk::open(1, 1, Role::Archive);

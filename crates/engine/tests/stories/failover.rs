@@ -1,9 +1,9 @@
-//! Who brings history, and who waits meanwhile (`POL-17`).
+//! Provider selection and failover (`POL-17`).
 
 use super::*;
 
 impl Desk {
-    /// A session moves.
+    /// Reports session progress.
     fn moves(&mut self, key: SessionKey, received: u64) {
         let expected = Some(99);
         let event = SessionEvent::Progress { received, expected };
@@ -16,8 +16,8 @@ impl Desk {
     }
 }
 
-/// A provider that could not be reached, and was being dialed again when another began to bring
-/// entries, is dialed when that one is done. Once it never was: nobody had set a time for it.
+/// A redial cancelled because another provider began streaming is retried when that stream ends.
+/// Regression: no retry was scheduled.
 #[test]
 fn a_dial_cancelled_as_redundant_is_retried() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -54,8 +54,8 @@ fn a_dial_cancelled_as_redundant_is_retried() {
     assert_eq!(desk.next_asked().map(|(node, _)| node), Some(node(1)));
 }
 
-/// `POL-17`: while this node puts a provider off, that one is not silent. Once its deadline ran on,
-/// and it was left out of the majority in the moment in which it was asked.
+/// `POL-17`: a postponed provider is not silent. Regression: its deadline kept running, so it was
+/// excluded from the majority as soon as it was asked.
 #[test]
 fn a_postponed_provider_gets_its_full_timeout() {
     let rule = Rule::StrictMajority;
@@ -90,8 +90,7 @@ fn a_postponed_provider_gets_its_full_timeout() {
     );
 }
 
-/// `POL-17`: a provider that goes on after a pause is waited for again, and more patiently: a link
-/// that stutters is told of once.
+/// `POL-17`: a provider that resumes gets a longer deadline, so a flaky link is reported once.
 #[test]
 fn a_pause_is_told_once() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -121,8 +120,8 @@ fn a_pause_is_told_once() {
     assert_eq!(desk.phase(), TopicPhase::Failed, "it has stopped for good");
 }
 
-/// Hundreds may have been granted a topic to write in it, and be away: they are dialled in turn,
-/// and those whose turn it is not cost next to nothing.
+/// Hundreds of granted writers may be offline. They are dialled in rotation and cost almost nothing
+/// while waiting.
 #[test]
 fn writers_that_are_away_are_dialled_in_turn() {
     let mut desk = Desk::open(2, 1, Role::Peer);

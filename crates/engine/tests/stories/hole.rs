@@ -1,16 +1,16 @@
-//! Entries that are named and not held (`GOS-8`, `CMP-8`).
+//! Referenced but missing entries (`GOS-8`, `CMP-8`).
 
 use osier_core::EntryHash;
 
 use super::*;
 
-/// An entry that names one which never was.
+/// An entry that links to a nonexistent one.
 fn inventive() -> Verified<Entry> {
     let mut chain = Chain::in_topic(9, PairConfig::topic());
     chain.next_with(b"x", vec![EntryHash::from_bytes([0xee; 32])])
 }
 
-/// What is said at a start is true at once, not only after the first write.
+/// The status is correct at startup, before the first write.
 #[test]
 fn holes_are_known_from_the_start() {
     let setup = TopicSetup {
@@ -27,8 +27,8 @@ fn holes_are_known_from_the_start() {
     assert_eq!(said, Some(2));
 }
 
-/// A session ends, and what it ends on is not all reported yet: gossip has opened a hole meanwhile,
-/// of which the session says nothing.
+/// Gossip opens a hole before a finished session is fully reported. The session does not cover that
+/// hole.
 #[test]
 fn a_session_accounts_for_no_hole_that_came_after_it() {
     let mut desk = Desk::open(2, 1, Role::Peer);

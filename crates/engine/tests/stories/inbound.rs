@@ -15,7 +15,7 @@ impl Desk {
         key
     }
 
-    /// The sessions that it has granted and given up; told once.
+    /// Drains the granted and cancelled sessions.
     fn served(&mut self) -> (Vec<SessionKey>, Vec<SessionKey>) {
         let (mut granted, mut given_up) = (Vec::new(), Vec::new());
         for output in self.outputs.drain(..) {
@@ -29,8 +29,8 @@ impl Desk {
     }
 }
 
-/// `SES-5`: who came back from a crash is served at once, and who asks again and again takes no
-/// place of others. Its first session goes on: it may still take uploads.
+/// `SES-5`: a restarted peer is served at once, and repeated requests take no extra slots. Its
+/// first session continues, since it may still receive uploads.
 #[test]
 fn a_new_request_replaces_an_earlier_session() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -47,7 +47,7 @@ fn a_new_request_replaces_an_earlier_session() {
     assert_eq!(desk.served().0.len(), 1);
 }
 
-/// Anybody can make up as many signers as he likes. Whom this node dials stays known, however many.
+/// Signers are free to create, so they must not evict peers that this node dials.
 #[test]
 fn made_up_signers_fill_no_memory_and_displace_nobody_in_use() {
     let mut desk = Desk::open(1, 9, Role::Peer);
@@ -65,7 +65,7 @@ fn made_up_signers_fill_no_memory_and_displace_nobody_in_use() {
     desk.unreachable(key);
 }
 
-/// `SES-5`: of two sessions opened at once the smaller node's goes on.
+/// `SES-5`: on a simultaneous open, the smaller node id's session wins.
 #[test]
 fn both_dial_at_once() {
     let (small, large) = if node(1) < node(2) { (1, 2) } else { (2, 1) };
@@ -98,14 +98,14 @@ fn an_archive_lets_a_stranger_ask_first() {
     assert_eq!(desk.asked(), 1, "one that does not ask is asked");
 }
 
-/// It may learn from strangers whom to ask.
+/// Untrusted peers may introduce providers.
 #[test]
 fn a_node_that_is_no_archive_asks_a_stranger_at_once() {
     let mut desk = Desk::open(1, 9, Role::Peer);
     desk.asks_a_stranger(2);
 }
 
-/// Who says that it does not know the topic, and then asks for it, knows it.
+/// A request shows that the peer now knows the topic.
 #[test]
 fn a_request_clears_the_peers_earlier_refusal() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -138,8 +138,8 @@ fn a_lost_peer_is_dialled_once_trusted() {
     assert!(asked.iter().any(|(whom, _)| *whom == node(3)), "{asked:?}");
 }
 
-/// A neighbour that came and went many times was to be dialled after a minute, and was waited for
-/// all that time, though it had come by itself.
+/// Regression: the node waited out a flapping neighbour's one-minute backoff, although the
+/// neighbour had reconnected.
 #[test]
 fn an_inbound_connection_cancels_the_redial() {
     let mut desk = Desk::open(2, 1, Role::Peer);

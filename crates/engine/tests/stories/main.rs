@@ -1,4 +1,4 @@
-//! The engine's decisions, told as short stories: inputs by hand, outputs looked at.
+//! Engine scenarios: scripted inputs and checked outputs.
 
 mod alone;
 mod behind;
@@ -36,7 +36,7 @@ use osier_proto::{
     testing::{MemorySource, Pair, PairConfig},
 };
 
-/// One engine with a hand on its clock.
+/// An engine with a manual clock.
 struct Desk {
     engine: Engine,
     now: Instant,
@@ -46,10 +46,10 @@ struct Desk {
     owner: u64,
     wall_ms: u64,
     sequence: u64,
-    /// Holes that the imagined disk has.
+    /// Holes on the fake disk.
     holes: u64,
     outputs: VecDeque<Output>,
-    /// What it has kept, for another start.
+    /// Persisted notes, for a restart.
     notes: TopicNotes,
 }
 
@@ -62,7 +62,7 @@ fn ticket(owner: u64) -> Ticket {
     .expect("a legal name")
 }
 
-/// A topic of node `owner` that an empty disk knows.
+/// An empty topic owned by node `owner`.
 fn setup(owner: u64, role: Role) -> TopicSetup {
     TopicSetup {
         ticket: ticket(owner),
@@ -91,7 +91,7 @@ impl Desk {
         Self::open_with(me, owner, role, Vec::new())
     }
 
-    /// The same with tokens of earlier sessions.
+    /// Like `open`, with tokens from earlier sessions.
     fn open_with(me: u64, owner: u64, role: Role, tokens: Vec<(NodeId, Token)>) -> Self {
         let setup = TopicSetup {
             tokens,
@@ -100,7 +100,7 @@ impl Desk {
         Self::begin(me, owner, setup)
     }
 
-    /// The same with whatever its disk holds.
+    /// Like `open`, with arbitrary stored state.
     fn begin(me: u64, owner: u64, setup: TopicSetup) -> Self {
         let now = Instant::START;
         let config = EngineConfig {
@@ -166,7 +166,7 @@ impl Desk {
         self.outputs.drain(..).filter_map(is_event).collect()
     }
 
-    /// A watermark of a node that says it holds so many entries.
+    /// Delivers a watermark that claims `entries` entries.
     fn hear_watermark(&mut self, from: u64, entries: u8) {
         let mut summary = Summary::empty();
         summary.set = SetSum::from_parts(u64::from(entries), [entries; 32]);
@@ -175,20 +175,20 @@ impl Desk {
         self.hear(from, Gossip::Watermark(Watermark { summary, last }));
     }
 
-    /// A gossip message of a node comes.
+    /// Delivers a gossip message.
     fn hear(&mut self, from: u64, body: Gossip) {
         let said = self.said_by(from, body);
         self.hear_again(&said);
     }
 
-    /// Gossip brings an entry; the imagined disk has so many holes then.
+    /// Gossips an entry, leaving `holes` holes on the fake disk.
     fn gossips(&mut self, author: u64, holes: u64) {
         let entry = Chain::in_topic(author, self.topic).next(b"gossiped");
         self.holes = holes;
         self.hear(author, Gossip::Live(entry.to_wire()));
     }
 
-    /// A gossip message that a node has signed, later than those before.
+    /// Signs a gossip message that is newer than all earlier ones.
     fn said_by(&mut self, from: u64, body: Gossip) -> Bytes {
         self.sequence += 1;
         let message = GossipMessage {
@@ -200,13 +200,13 @@ impl Desk {
         bytes.expect("it fits")
     }
 
-    /// Bytes that somebody has signed before come, from whomever.
+    /// Delivers a previously signed message.
     fn hear_again(&mut self, said: &Bytes) {
         let (topic, bytes) = (self.topic, said.clone());
         self.give(Input::Gossip { topic, bytes });
     }
 
-    /// Sessions that it wants to open, with whom; told once.
+    /// Drains the requested sessions and their peers.
     fn opened(&mut self) -> Vec<(NodeId, SessionKey)> {
         let outputs = self.outputs.drain(..);
         let opened = outputs.filter_map(|output| match output {
@@ -216,7 +216,7 @@ impl Desk {
         opened.collect()
     }
 
-    /// It trusts a node as an archive from now on.
+    /// Trusts a node as an archive.
     fn trusts(&mut self, other: u64) {
         self.trusts_as(other, Role::Archive);
     }
@@ -231,12 +231,12 @@ impl Desk {
         self.store();
     }
 
-    /// A session that it has opened is granted.
+    /// Grants an outbound session.
     fn starts(&mut self, key: SessionKey, mode: Mode) {
         self.starts_with(key, mode, Summary::empty());
     }
 
-    /// The same by a provider that says what its snapshot holds.
+    /// Like `starts`, with the provider's snapshot summary.
     fn starts_with(&mut self, key: SessionKey, mode: Mode, summary: Summary) {
         let event = SessionEvent::Started {
             session: SessionId::from_bytes([7; 16]),
@@ -248,7 +248,7 @@ impl Desk {
         self.give(Input::Session { key, event });
     }
 
-    /// A session that it has opened comes to nothing.
+    /// Fails an outbound session.
     fn unreachable(&mut self, key: SessionKey) {
         let cause = "the dial came to nothing".to_owned();
         let event = SessionEvent::Unreachable { cause };
@@ -275,7 +275,7 @@ impl Desk {
         });
     }
 
-    /// The session that it has asked for drains a provider that holds nothing.
+    /// Completes the requested session against an empty provider.
     fn drains(&mut self) {
         let nothing = || MemorySource::with(1, &[]);
         let mut pair = Pair::new(PairConfig::new(&nothing(), &nothing()));
@@ -292,8 +292,7 @@ impl Desk {
         self.outputs.clear();
     }
 
-    /// A session drains a provider that holds these entries; this node has or gets them as well,
-    /// or has others.
+    /// Completes a session against a provider of `theirs`. The local entries may match or differ.
     fn drains_one_of(&mut self, key: SessionKey, theirs: &[Verified<Entry>]) {
         self.give(Input::Session {
             key,
@@ -301,12 +300,12 @@ impl Desk {
         });
     }
 
-    /// How many sessions it wants to open; told once.
+    /// Drains and counts the requested sessions.
     fn asked(&mut self) -> usize {
         self.opened().len()
     }
 
-    /// Puts every commit on the imagined disk.
+    /// Applies every commit to the fake disk.
     fn store(&mut self) {
         let outputs: Vec<_> = self.outputs.drain(..).collect();
         for output in outputs {
@@ -566,7 +565,7 @@ fn a_write_is_answered_and_gossiped_only_when_durable() {
     );
 }
 
-/// case IR-01: what does not fit a gossip message is named there and fetched by a session.
+/// case IR-01: an entry too large for gossip is announced, then fetched by a session.
 #[test]
 fn case_ir_01_an_entry_over_the_payload_room_is_announced() {
     let mut desk = Desk::open(1, 1, Role::Archive);
@@ -587,8 +586,8 @@ fn case_ir_01_an_entry_over_the_payload_room_is_announced() {
     );
 }
 
-/// case IR-02: what gossip dropped, a session must bring: nobody counts as synced until one has,
-/// and nothing else need come for it to be opened.
+/// case IR-02: dropped gossip alone triggers a session, and no provider counts as synced until one
+/// finishes.
 #[test]
 fn case_ir_02_a_lag_opens_a_session() {
     let mut desk = Desk::open(2, 0, Role::Peer);
@@ -612,8 +611,8 @@ fn case_ir_02_a_lag_opens_a_session() {
     assert_eq!(desk.phase(), TopicPhase::Synced);
 }
 
-/// `POL-17`: a provider that lets every session give way to one of its own, which never comes, is
-/// told of at its deadline all the same.
+/// `POL-17`: a provider still times out if it keeps superseding our sessions without opening its
+/// own.
 #[test]
 fn endlessly_superseded_sessions_time_out() {
     let mut desk = Desk::open(2, 0, Role::Peer);
@@ -659,7 +658,7 @@ fn a_rewind_of_the_clock_is_our_own_bug() {
     assert!(rewound.is_err());
 }
 
-/// `STO-12`, case IR-09: own entries go on in order, whatever the wall clock does.
+/// `STO-12`, case IR-09: local entries stay ordered across wall clock jumps.
 #[test]
 fn clock_jumps_both_ways() {
     let mut desk = Desk::open(1, 1, Role::Archive);

@@ -1,4 +1,4 @@
-//! Asking again when nothing hints at it (`GOS-8`).
+//! Periodic comparisons (`GOS-8`).
 
 use super::{replay::nothing_held, *};
 
@@ -13,7 +13,7 @@ fn two(owners: &[Verified<Entry>]) -> Desk {
     desk
 }
 
-/// Answers every session that was opened, and tells with whom they were.
+/// Answers every opened session and returns the peers.
 fn answer(desk: &mut Desk, owners: &[Verified<Entry>]) -> Vec<NodeId> {
     let mut asked = Vec::new();
     for (provider, key) in desk.opened() {
@@ -25,7 +25,7 @@ fn answer(desk: &mut Desk, owners: &[Verified<Entry>]) -> Vec<NodeId> {
     asked
 }
 
-/// Lets so many seconds pass, and answers every session within three. With whom and when they were.
+/// Advances `seconds`, answering each session within three. Returns their peers and times.
 fn later(desk: &mut Desk, owners: &[Verified<Entry>], seconds: u64) -> Vec<(u64, NodeId)> {
     let mut asked = Vec::new();
     for second in (0..seconds).step_by(3) {
@@ -36,7 +36,7 @@ fn later(desk: &mut Desk, owners: &[Verified<Entry>], seconds: u64) -> Vec<(u64,
     asked
 }
 
-/// One that never comes to agree does not keep the others from being asked.
+/// A provider that never agrees does not starve the others.
 #[test]
 fn providers_are_audited_in_turn() {
     let owners = [Chain::in_topic(9, PairConfig::topic()).next(b"x")];

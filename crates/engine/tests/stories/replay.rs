@@ -1,4 +1,4 @@
-//! Gossip that somebody plays again (`GOS-4`).
+//! Replayed gossip (`GOS-4`).
 
 use osier_core::{EntryHash, Seq};
 
@@ -14,7 +14,7 @@ fn announced() -> Gossip {
     }
 }
 
-/// What a node says that holds nothing.
+/// An empty node's watermark.
 pub(super) fn nothing_held() -> Gossip {
     let (summary, last) = (Summary::empty(), Lsn::START);
     Gossip::Watermark(Watermark { summary, last })
@@ -35,7 +35,7 @@ fn an_old_announcement_makes_nobody_ask() {
     assert_eq!(desk.phase(), TopicPhase::Synced);
 }
 
-/// The provider moves on where nobody hears it, and a member goes on saying what it said before.
+/// The provider advances unnoticed while a member replays its old watermark.
 #[test]
 fn an_old_watermark_keeps_no_audit_away() {
     let mut desk = Desk::open(2, 1, Role::Peer);
@@ -52,7 +52,7 @@ fn an_old_watermark_keeps_no_audit_away() {
     assert_eq!(audits, 1, "within nine minutes");
 }
 
-/// A node that was away may have a clock that went back: as a neighbour it is heard at once.
+/// A peer's clock may have gone back while it was offline.
 #[test]
 fn reconnecting_resets_the_replay_filter() {
     let mut desk = Desk::open(2, 1, Role::Peer);

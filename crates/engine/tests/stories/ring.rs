@@ -1,4 +1,4 @@
-//! What a ring writes itself.
+//! Local writes on a ring.
 
 use osier_core::Coverage;
 use osier_engine::{CommandError, Commit, RingReport};
@@ -16,8 +16,7 @@ impl Desk {
     }
 }
 
-/// `STO-12`: a ring takes nothing that is older than what it keeps. When that hits its own entry,
-/// whoever wrote it is told.
+/// `STO-12`: a ring rejects entries below its floor, and tells the writer if the entry is local.
 #[test]
 fn what_the_store_does_not_take_is_not_acknowledged() {
     let mut desk = Desk::open(2, 1, Role::Replay);
@@ -56,8 +55,7 @@ fn what_the_store_does_not_take_is_not_acknowledged() {
     assert!(answers.len() == 1 && refused(&answers[0]), "{answers:?}");
 }
 
-/// `STO-12`: entries on their way to disk may push out what is older, so a ring writes later than
-/// they are.
+/// `STO-12`: pending commits may raise the floor, so new entries get later timestamps.
 #[test]
 fn a_ring_writes_later_than_what_is_on_its_way() {
     let mut desk = Desk::open(2, 1, Role::Replay);
@@ -76,8 +74,8 @@ fn a_ring_writes_later_than_what_is_on_its_way() {
     assert_eq!(times, [ahead, ahead + 1]);
 }
 
-/// A ring may go on dropping after its commits were answered: what it says of itself follows
-/// (`CMP-30`). What is said of a log that it has left does not count.
+/// A ring's reported state tracks pruning after a commit (`CMP-30`). Reports about a previous log
+/// are ignored.
 #[test]
 fn what_a_ring_has_dropped_later_is_known() {
     let mut desk = Desk::open(2, 1, Role::Replay);

@@ -1,4 +1,4 @@
-//! Public faults that this layer must not repeat; the names are those of the list of cases.
+//! Known bugs of other implementations, by case id.
 
 use osier_nostr::{Filter, Hidden, Page, Published, nip::nip77::NegSession};
 use osier_store::Storage;
@@ -10,7 +10,7 @@ fn hex(n: u8) -> String {
     author(n).to_string()
 }
 
-/// A filter with `limit: 0` reads nothing; another one beside it does.
+/// A filter with `limit: 0` reads nothing, without affecting other filters.
 #[test]
 fn case_nr_01_limit_zero_reads_no_stored_event() {
     let mut fixture = Fixture::new();
@@ -177,7 +177,8 @@ fn case_nr_08_equal_times_converge_and_the_first_d_counts() {
     one.check();
 }
 
-/// A deletion by address reaches as far as its own time; by id it may come first; it is served.
+/// Deletion by address applies up to its timestamp. Deletion by id may precede its target.
+/// Deletions are served.
 #[test]
 fn case_nr_10_deletions_apply_whenever_they_come_and_are_served() {
     let mut fixture = Fixture::new();
@@ -209,7 +210,7 @@ fn case_nr_10_deletions_apply_whenever_they_come_and_are_served() {
     fixture.check();
 }
 
-/// Expired events are on no path before they are purged; the purge spares the others.
+/// Expired events are hidden on every path before the purge, which keeps other events.
 #[test]
 fn case_nr_12_expired_events_are_on_no_path() {
     let mut fixture = Fixture::new();
@@ -259,7 +260,6 @@ fn case_nr_12_expired_events_are_on_no_path() {
     fixture.check();
 }
 
-/// Ephemeral events that a peer put into an entry are not stored.
 #[test]
 fn case_nr_13_ephemeral_events_are_not_stored() {
     let mut fixture = Fixture::new();
@@ -269,7 +269,6 @@ fn case_nr_13_ephemeral_events_are_not_stored() {
     fixture.check();
 }
 
-/// Numbers out of range match nothing and end.
 #[test]
 fn case_nr_21_numbers_out_of_range_match_nothing() {
     let mut fixture = Fixture::new();
@@ -298,7 +297,7 @@ fn case_nr_21_numbers_out_of_range_match_nothing() {
     fixture.check();
 }
 
-/// What is gated appears to those involved and to nobody else, on no path.
+/// Gated events are visible only to their participants, on every path.
 #[test]
 fn case_nr_26_gated_events_are_for_those_involved_on_every_path() {
     let mut fixture = Fixture::new();
@@ -353,8 +352,7 @@ fn case_nr_26_gated_events_are_for_those_involved_on_every_path() {
     fixture.check();
 }
 
-/// NOS-80: a set over the cap that would have to be gathered is refused and never cut; one that is
-/// read from its index has no cap.
+/// NOS-80: a materialised set over the cap is refused, never truncated. An indexed set has no cap.
 #[test]
 fn case_ng_03_a_set_over_the_cap_is_refused_with_the_cap() {
     let mut fixture = Fixture::new();
@@ -397,7 +395,6 @@ fn case_ng_03_what_is_found_twice_counts_once() {
     assert_eq!(records.len().unwrap(), 8);
 }
 
-/// A deleted event is offered to nobody, and does not come back.
 #[test]
 fn case_ng_05_a_deleted_event_does_not_come_back() {
     let (mut a, mut b) = (Fixture::new(), Fixture::new());
@@ -423,7 +420,6 @@ fn case_ng_05_a_deleted_event_does_not_come_back() {
     assert_eq!(records(&b), 0, "it goes when the deletion comes");
 }
 
-/// In one second records are ordered by unsigned bytes.
 #[test]
 fn case_ng_09_records_of_one_second_are_ordered_by_unsigned_bytes() {
     let mut fixture = Fixture::new();
@@ -447,7 +443,7 @@ fn case_ng_09_records_of_one_second_are_ordered_by_unsigned_bytes() {
     }
 }
 
-/// A count has nothing to do with pages; filters that overlap are not added; a limit bounds.
+/// A count ignores paging, deduplicates overlapping filters and respects limits.
 #[test]
 fn case_ct_01_a_count_is_the_size_of_the_union() {
     let mut fixture = Fixture::new();
@@ -485,7 +481,7 @@ fn case_ct_01_a_count_is_the_size_of_the_union() {
     );
 }
 
-/// A request that is read in small steps gives what it gives at once.
+/// Reading in small steps gives the same result as a single read.
 #[test]
 fn a_scan_is_paced_and_pinned_to_its_snapshot() {
     let mut fixture = Fixture::new();

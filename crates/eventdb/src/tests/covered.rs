@@ -1,4 +1,4 @@
-//! What was read of other relays.
+//! Coverage of events fetched from other relays.
 
 use osier_core::testing::topic;
 use osier_nostr::{Coverage, Span, testing};
@@ -18,7 +18,7 @@ fn key(fixture: &Fixture, text: &str) -> CoveredKey {
     CoveredKey::new(RELAY, &logs, &filter(text), None)
 }
 
-/// NOS-72, NOS-101: what is noted is there after the store was closed, under its own name only.
+/// NOS-72, NOS-101: coverage survives a reopen and is keyed by name.
 #[test]
 fn coverage_is_stored() {
     let disk = SimDisk::new();
@@ -44,8 +44,7 @@ fn coverage_is_stored() {
     fixture.check();
 }
 
-/// NOS-72: of a topic that was left, and whose events went with it, nothing is known when it is
-/// joined again; nor of two topics what is known of one.
+/// NOS-72: coverage is dropped with a topic's events. Coverage of one topic does not extend to two.
 #[test]
 fn leaving_a_topic_drops_its_coverage() {
     let mut fixture = Fixture::new();

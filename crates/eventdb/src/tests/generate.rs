@@ -1,4 +1,4 @@
-//! Random events and filters, with few values everywhere, so that they meet.
+//! Random events and filters, drawn from few values so that they often match.
 
 use osier_nostr::{Event, Filter, Page};
 use proptest::{prelude::*, sample::Index};
@@ -9,7 +9,7 @@ pub(super) const TIMES: u64 = 8;
 
 const KINDS: [u16; 11] = [0, 1, 3, 4, 5, 6, 7, 1059, 1111, 10_002, 30_000];
 
-/// What an event is made of; references are to others of the same history.
+/// An event template. References point into the same history.
 #[derive(Debug, Clone)]
 struct Draft {
     signer: u8,
@@ -60,7 +60,7 @@ fn draft() -> impl Strategy<Value = Draft> {
     })
 }
 
-/// Events that reply to, replace, delete and make vanish each other, each once.
+/// Distinct events, including replies, replacements, deletions and requests to vanish.
 pub(super) fn history(most: usize) -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(draft(), 1..most).prop_map(|drafts| {
         let mut events: Vec<Event> = Vec::new();
@@ -97,7 +97,7 @@ fn build(draft: &Draft, before: &[Event]) -> Event {
                 format!("{}:{}:{}", address.kind.get(), address.pubkey, address.d),
             );
         }
-        // Most deletions are by who may.
+        // Most deletions are authorised.
         if kind == 5 && draft.form > 2 {
             signer = target.pubkey().as_bytes()[0];
         }
@@ -204,13 +204,13 @@ pub(super) fn page(filter: &Filter, cap: u64) -> Page {
     }
 }
 
-/// How a history comes in: its order, and how it is cut into entries. Some events come twice.
+/// An arrival order and a split into entries, with some duplicates.
 pub(super) fn arrival(most: usize) -> impl Strategy<Value = (Vec<Index>, Vec<usize>)> {
     let order = prop::collection::vec(any::<Index>(), most..most + 4);
     (order, prop::collection::vec(1_usize..8, most))
 }
 
-/// The events in that order, cut that way: all of them, some twice.
+/// Applies an arrival order and split. Every event appears at least once.
 pub(super) fn arrange(
     events: &[Event],
     (order, cuts): &(Vec<Index>, Vec<usize>),

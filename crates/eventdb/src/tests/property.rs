@@ -1,4 +1,4 @@
-//! The index answers like the slow relay in memory, whatever came, in whatever order.
+//! The index matches a naive in-memory relay for any events in any order.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +16,15 @@ use super::{
 };
 use crate::{Budget, Settings};
 
-/// Events of a history, where there are some histories, and where there are ten thousand.
+/// Maximum events per history, for short runs and for 10,000-case runs.
 const MOST: usize = 24;
 const FEW: usize = 16;
 
-/// Random histories of what is promised; of the rest, some.
+/// Case count for the guaranteed properties. The others run fewer.
 const CASES: u32 = 10_000;
 const SOME_CASES: u32 = 1_700;
 
-/// A property as so many tests, each with its share of the cases: every history has a store of its
-/// own, and side by side they use all cores.
+/// Shards a property into several tests to use all cores. Each history has its own store.
 macro_rules! in_shares {
     ($(
         $(#[$doc:meta])*
@@ -59,7 +58,7 @@ fn cases(least: u32) -> Config {
 fn settings() -> Settings {
     let by_author = format!(r#"{{"authors":["{}"],"kinds":[1,7]}}"#, author(1));
     let texts = [r#"{"kinds":[1]}"#, &by_author, r##"{"#t":["1","0"]}"##];
-    // Counts are kept of whatever is there twice.
+    // Cache counts from two matches up.
     Settings {
         compared: texts.map(filter).into(),
         cached_count_min: 2,
@@ -74,7 +73,7 @@ fn items(storage: &impl Storage<Error = impl std::fmt::Debug>) -> Vec<osier_stor
     items
 }
 
-/// A storage answers like the sorted vector of what it should hold.
+/// Checks a storage against a sorted vector of the expected items.
 fn same_storage(
     storage: &impl Storage<Error = impl std::fmt::Debug>,
     right: &VectorStorage,
@@ -105,7 +104,7 @@ fn same_storage(
     Ok(())
 }
 
-/// The questions of NIP-45, and those of one author, kind or tag, are counted right.
+/// Checks counts for the NIP-45 queries and for a single author, kind or tag.
 fn same_questions(fixture: &Fixture, events: &[Event]) -> Result<(), TestCaseError> {
     let (view, nobody) = (fixture.view(), viewer(&[]));
     let ids = events.iter().take(4).map(|event| event.id().to_string());
@@ -134,8 +133,8 @@ fn same_questions(fixture: &Fixture, events: &[Event]) -> Result<(), TestCaseErr
 }
 
 in_shares! {
-    /// NOS-10, NOS-27: every plan gives what a walk over all events gives, in order, with
-    /// the same end, however the reading is cut into chunks.
+    /// NOS-10, NOS-27: every plan matches a full scan in events, order and end state, for any
+    /// chunking.
     fn a_plan_is_the_full_scan(
         events in history(FEW), arrival in arrival(FEW),
         requests in prop::collection::vec(
@@ -159,7 +158,7 @@ in_shares! {
                 let all = fixture.oracle.matching(&page.filter, &viewer, seconds(now));
                 all.into_iter().any(|event| !found.contains(event))
             });
-            // In a short turn it may not come out what is behind a full page.
+            // A small budget may run out before looking past a full page.
             prop_assert!(!(outcome.drained && is_left), "{:?}", pages);
             prop_assert!(!outcome.more || is_left, "{:?}", pages);
             let (_, outcome) = scan(&view, &pages, &viewer, now, Budget::default());
@@ -167,8 +166,7 @@ in_shares! {
         }
     }
 
-    /// NOS-60: a count is what a request without bounds would get, and its sketch is that
-    /// of who signed it.
+    /// NOS-60: a count matches an unlimited request, and its sketch covers those events' authors.
     fn a_count_is_what_a_request_gets(
         events in history(FEW), arrival in arrival(FEW),
         requests in prop::collection::vec(
@@ -205,7 +203,7 @@ in_shares! {
                 }
                 sketch
             });
-            // A kept one may also know of what has gone.
+            // A cached sketch may include removed events.
             let both = sketch.clone().zip(answer.sketch.clone()).map(|(mut both, found)| {
                 both.merge(&found);
                 both
@@ -216,8 +214,8 @@ in_shares! {
         same_questions(&fixture, &events)?;
     }
 
-    /// NOS-10, NOS-101: who was subscribed from the start has been told once of every event that a
-    /// request finds now, and of nothing else but what has been hidden since.
+    /// NOS-10, NOS-101: a subscriber from the start gets each stored match once. Any other event it
+    /// got has since been hidden.
     fn stored_is_live(
         events in history(FEW), arrival in arrival(FEW),
         requests in prop::collection::vec(
@@ -257,9 +255,9 @@ in_shares! {
         }
     }
 
-    /// NOS-27, NOS-101: deletions, replacements, expirations and requests to vanish converge: the
-    /// index is a function of the set of events, however they came, in however many topics, and
-    /// agrees with the log. What was fanned out as fresh came once.
+    /// NOS-27, NOS-101: deletions, replacements, expirations and requests to vanish converge. The
+    /// index agrees with the log and depends only on the event set, not on order or topics. Fresh
+    /// events fan out once.
     fn any_order_of_arrival_gives_the_same_index(
         events in history(FEW), one in arrival(FEW), two in arrival(FEW), three in arrival(FEW),
         purge in any::<bool>(),
@@ -302,7 +300,7 @@ in_shares! {
             let right: Vec<EventId> = right.into_iter().map(Event::id).collect();
             prop_assert_eq!(shown, right);
         }
-        // Places depend on the log; all else on the set.
+        // Only positions depend on log order.
         let without_places = |fixture: &Fixture| {
             let mut dump = dump(&fixture.view());
             dump.remove("copy");
@@ -321,8 +319,7 @@ in_shares! {
 proptest! {
     #![proptest_config(cases(SOME_CASES))]
 
-    /// NOS-80: what is compared is what matches and may be seen, whether it is gathered or
-    /// read from a set.
+    /// NOS-80: materialised and indexed sets both hold exactly the visible matches.
     #[test]
     fn records_are_what_can_be_fetched(
         events in history(MOST), arrival in arrival(MOST),
@@ -359,7 +356,7 @@ proptest! {
         }
     }
 
-    /// NOS-101: what is built from the log is what was built as it came.
+    /// NOS-101: a rebuild matches the incrementally built index.
     #[test]
     fn a_rebuilt_index_is_the_same(events in history(MOST), arrival in arrival(MOST)) {
         let mut fixture = Fixture::with(settings());
@@ -368,13 +365,13 @@ proptest! {
         }
         let before = dump(&fixture.view());
         fixture.vouch_again();
-        // Looked at ahead of the transaction, then in it.
+        // Entries are examined before the transaction first, then inside it.
         fixture.index.rebuild(&mut |_, _| {}).unwrap();
         prop_assert_eq!(dump(&fixture.view()), before);
         fixture.check();
     }
 
-    /// NOS-32: a publisher is told what the oracle says, and admitted events are shown.
+    /// NOS-32: admission matches the oracle, and admitted events are visible.
     #[test]
     fn admission_is_that_of_the_oracle(
         events in history(MOST), arrival in arrival(MOST), now in 4_u64..22,

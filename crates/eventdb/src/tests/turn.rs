@@ -1,11 +1,11 @@
-//! NOS-47: whatever is read is read in turns, and each has an end.
+//! NOS-47: every read runs in bounded turns.
 
 use osier_nostr::{Event, Page};
 
 use super::support::{Fixture, event, filter, page, seconds, viewer};
 use crate::{Budget, EventView};
 
-/// What one turn may look at.
+/// The row budget of one turn.
 const ROWS: usize = 100;
 
 /// A thousand notes of one author, and some reactions of another.
@@ -18,7 +18,7 @@ fn fixture() -> Fixture {
     fixture
 }
 
-/// How many turns it takes until the end.
+/// Counts the turns to completion.
 fn turns(mut is_over: impl FnMut() -> bool) -> usize {
     1 + std::iter::from_fn(|| (!is_over()).then_some(())).count()
 }
@@ -39,7 +39,7 @@ fn of_all(view: &EventView, text: &str) -> [usize; 3] {
     ]
 }
 
-/// Rows of other kinds are passed over, and cost their turns all the same.
+/// Skipped rows of other kinds still use the budget.
 #[test]
 fn finding_nothing_takes_turns() {
     let fixture = fixture();
@@ -51,7 +51,7 @@ fn finding_nothing_takes_turns() {
     }
 }
 
-/// Rows that count as they are, and events that have to be read.
+/// Covers both index-only counts and counts that read events.
 #[test]
 fn finding_much_takes_turns() {
     let fixture = fixture();
@@ -89,7 +89,7 @@ fn large_events_take_turns() {
     }
 }
 
-/// NOS-60: the end of an answer does not wait for all that might be behind a full page.
+/// NOS-60: lookahead past a full page must not delay the end of the response.
 #[test]
 fn looking_ahead_takes_a_turn_at_most() {
     let mut fixture = fixture();
@@ -124,7 +124,6 @@ fn looking_ahead_takes_a_turn_at_most() {
     }
 }
 
-/// What has expired and has not been purged is looked at in turns, too.
 #[test]
 fn expired_events_count_against_the_budget() {
     let mut fixture = Fixture::new();

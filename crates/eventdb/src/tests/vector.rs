@@ -139,7 +139,7 @@ fn rows_round_trip() {
     let key = key::facet(&[1; 16], seconds(5), ID.as_bytes());
     assert_eq!(key::decode_facet(&key), Some((seconds(5), ID)));
     assert_eq!(key::decode_facet(&[0; 56]), None, "a time past the end");
-    // 1970 is a time, the last that fits is, and what is later is never.
+    // Zero and the largest representable time are valid. Anything later never expires.
     assert_eq!(expires("0").get(), Some(seconds(0)));
     assert_eq!(
         expires("1099511627774").get(),

@@ -51,7 +51,7 @@ async fn garbage_on_the_session_protocol_disturbs_nobody() {
         &[0xff; 4],
         &[0, 0, 0, 1, 0xff],
         &[0, 0, 0, 0],
-        // A length within the bound of frames and over that of a hello.
+        // A length within the frame limit but over the hello limit.
         &[0, 1, 0, 0, 1, 2, 3],
         // A message that is not a hello.
         &[0, 0, 0, 1, 13],

@@ -1,4 +1,4 @@
-//! Two nodes that know no address of each other but an iroh relay.
+//! Two nodes that reach each other only through an iroh relay.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

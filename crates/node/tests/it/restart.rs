@@ -44,7 +44,7 @@ async fn a_peer_that_was_killed_five_times_is_heard_and_hears() {
     let mut mortal = Mortal::start(2, mortal_store.clone()).await;
     open(&mortal.node, &through, Role::Peer).await;
     for _ in 0..5 {
-        // Killed once it has a connection and a session behind it.
+        // Kill it after it has connected and finished a session.
         let mut events = mortal.node.events(topic()).await.unwrap();
         wait_for(&mut events, "a sync", |event| match event {
             osier_engine::SyncEvent::HistorySynced(_) => Some(()),

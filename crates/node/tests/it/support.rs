@@ -12,7 +12,7 @@ use osier_store::{Retention, Store};
 /// Longer than anything here takes on a busy machine.
 pub(crate) const LIMIT: Duration = Duration::from_mins(1);
 
-/// Waits, and fails by name when it takes too long.
+/// Waits, and panics with `what` on timeout.
 pub(crate) async fn within<T>(what: &str, wait: impl Future<Output = T>) -> T {
     let done = tokio::time::timeout(LIMIT, wait).await;
     done.unwrap_or_else(|_| panic!("not within {LIMIT:?}: {what}"))
@@ -126,7 +126,6 @@ pub(crate) fn log(store: &Store) -> Vec<EntryHash> {
     }
 }
 
-/// Whether a provider is the node.
 pub(crate) fn is(node: &Node, id: NodeId) -> bool {
     node.id() == id
 }

@@ -1,4 +1,4 @@
-//! Two nodes come to hold one history, and know it.
+//! Two nodes converge and report it.
 
 use osier_core::{Coverage, Role};
 use osier_engine::{Convergence, EntryPhase, SyncEvent, TopicPhase};
@@ -37,7 +37,7 @@ async fn a_joiner_is_told_complete_with_evidence_and_then_gets_live_entries() {
     let state = joiner.state(topic()).await.unwrap();
     assert_eq!(state.phase, TopicPhase::Synced);
     let mut held = log(&joiner.store().unwrap());
-    // Gossip and a session may bring entries at once, so the order may be another.
+    // Gossip races with sessions, so the order may differ.
     held.sort_unstable();
     let mut written = written;
     written.sort_unstable();
@@ -49,8 +49,8 @@ async fn a_joiner_is_told_complete_with_evidence_and_then_gets_live_entries() {
     }
 }
 
-/// Publishes until an entry comes by gossip: one that is written before the nodes are neighbours
-/// comes by a session.
+/// Publishes until an entry arrives by gossip. Entries written before the nodes are neighbours
+/// arrive by session.
 async fn live(archive: &osier_node::Node, events: &mut osier_node::EventStream) {
     for n in 0..200 {
         publish(archive, 1, &format!("live {n}")).await;

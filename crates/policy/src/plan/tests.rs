@@ -34,7 +34,7 @@ fn set(facts: &mut TestFacts, n: u64, outcome: TestOutcome) {
     facts.providers.get_mut(&node(n)).unwrap().outcome = outcome;
 }
 
-/// `POL-17`: the best alone; rank, then role, then node id.
+/// `POL-17`: providers are ordered by rank, then role, then node id.
 #[test]
 fn best_is_asked_alone() {
     let mut facts = facts([
@@ -50,8 +50,8 @@ fn best_is_asked_alone() {
     assert_eq!(next(&facts, 0), []);
 }
 
-/// `POL-17`: while the first streams well nobody else is asked; when it is done, all the others
-/// verify, those first whom the rule cannot do without.
+/// `POL-17`: a healthy first stream runs alone. The other providers then verify, required ones
+/// first.
 #[test]
 fn others_verify_once_the_first_is_done() {
     let mut facts = facts([
@@ -74,7 +74,7 @@ fn others_verify_once_the_first_is_done() {
     assert_eq!(next_to_ask(Rule::FirstTrusted, &facts, at_ms(0), 0), []);
 }
 
-/// `POL-17`: slow in the first second, or a pause later on, brings in the next; one at a time.
+/// `POL-17`: a slow first second or a later pause adds one more provider at a time.
 #[test]
 fn slow_first_is_hedged() {
     let mut facts = facts([
@@ -94,7 +94,7 @@ fn slow_first_is_hedged() {
     assert_eq!(next(&facts, 2_500), [node(3)]);
 }
 
-/// `POL-17`: the next in rank before one that failed, however good its rank.
+/// `POL-17`: an untried provider precedes a failed one of any rank.
 #[test]
 fn next_in_rank_follows_a_failure() {
     let ends = [
@@ -120,7 +120,7 @@ fn next_in_rank_follows_a_failure() {
     }
 }
 
-/// `POL-17`: of those who verify, one that the rule needs comes first even if it failed before.
+/// `POL-17`: a required provider verifies first, even after a failure.
 #[test]
 fn a_required_provider_is_retried_before_others_verify() {
     let mut facts = facts([
@@ -133,7 +133,7 @@ fn a_required_provider_is_retried_before_others_verify() {
     assert_eq!(next(&facts, 1), [node(4), node(3), node(2)]);
 }
 
-/// `POL-17`: neither before the provider's own time nor before ours.
+/// `POL-17`: a retry waits for both the provider's delay and ours.
 #[test]
 fn retry_times_are_kept() {
     let refused = |retry_at| Outcome::Refused {
@@ -158,7 +158,7 @@ fn retry_times_are_kept() {
     assert_eq!(wake_at(&facts, at_ms(4_000)), None);
 }
 
-/// `POL-2`: strangers only when there is nobody else, one at a time, and they hold up nobody.
+/// `POL-2`: untrusted peers are a last resort, asked one at a time, and never block others.
 #[test]
 fn strangers_come_last() {
     let mut facts = facts([
@@ -182,8 +182,8 @@ fn strangers_come_last() {
     assert_eq!(one, [node(3)]);
 }
 
-/// Nobody is asked twice, nobody who is not connected is asked, and one asked at a time when
-/// wake-up comes is never forgotten: with enough time everybody who can be asked is.
+/// Given enough wake-ups, every eligible provider is asked exactly once. Disconnected providers are
+/// never asked.
 #[test]
 fn everybody_is_asked_in_the_end() {
     let mut facts = facts((0..6).map(|n| {

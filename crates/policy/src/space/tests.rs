@@ -60,7 +60,7 @@ fn whole_table() {
     }
 }
 
-/// `POL-6`: a topic that is not joined is waited for; one that is not listed is not.
+/// `POL-6`: a space waits for unjoined topics and ignores unlisted ones.
 #[test]
 fn only_the_manifest_counts() {
     let mut facts = facts(1, &[(1, Synced), (2, Synced)]);

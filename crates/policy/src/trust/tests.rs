@@ -31,7 +31,7 @@ fn public_topic_trusts_nobody() {
     assert!(list.entries().is_empty());
 }
 
-/// `POL-2`: own list before grant before owner; taken away again, the next one speaks.
+/// `POL-2`: precedence is local list, grant, owner. Removing one falls back to the next.
 #[test]
 fn strongest_source_wins() {
     let mut list = TrustList::new(node(1));
@@ -46,7 +46,7 @@ fn strongest_source_wins() {
     assert_eq!(list.trusted(node(1)), Some(Standing::OWNER));
 }
 
-/// `POL-2`: removal in the own list denies, whatever the owner grants before or after.
+/// `POL-2`: a local removal overrides earlier and later grants.
 #[test]
 fn removal_denies() {
     let mut list = TrustList::new(node(1));
@@ -60,7 +60,7 @@ fn removal_denies() {
     assert_eq!(list.trusted(node(3)), Some(ARCHIVE));
 }
 
-/// The list shown is the predicate, best first.
+/// The listing matches the trust predicate, best first.
 #[test]
 fn entries_are_what_is_trusted() {
     let mut list = TrustList::new(node(1));
@@ -75,7 +75,7 @@ fn entries_are_what_is_trusted() {
     }
 }
 
-/// `POL-6`: of too many grants the same ones are kept in any order.
+/// `POL-6`: the grants kept at the limit do not depend on order.
 #[test]
 fn grants_beyond_the_bound_are_the_worst() {
     let many = limit::TRUST_GRANTS_MAX + 3;

@@ -23,7 +23,7 @@ fn storage_first(facts: &TestFacts) -> Verdict<Drain> {
     verdict(Rule::StorageFirst, facts)
 }
 
-/// Whom a verdict rests on, and how far back it says to reach.
+/// A verdict's voucher and coverage.
 fn said(verdict: &Verdict<Drain>) -> Option<(NodeId, Coverage)> {
     match verdict {
         Verdict::Synced {

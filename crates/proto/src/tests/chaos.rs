@@ -1,5 +1,5 @@
-//! Networks and peers that do anything: nothing panics, every session ends once, and a drained
-//! client holds all that the provider's snapshot held.
+//! Arbitrary networks and peers: nothing panics, every session ends once, and a drained client has
+//! the provider's whole snapshot.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +36,7 @@ fn fate() -> impl Strategy<Value = Fate> {
     ]
 }
 
-/// Stores that meet in each mode, with batches enough to lose some.
+/// Store pairs for each mode, with enough batches to drop some.
 fn scene(number: usize) -> (Arc<MemorySource>, Arc<MemorySource>) {
     let (a, b, large) = (entries(3, 9), entries(4, 6), large_entries(5, 7));
     let mut trunk = chain(6);
@@ -142,7 +142,7 @@ fn corpus() -> Vec<Message> {
     corpus
 }
 
-/// Drives a machine through anything; counts its ends.
+/// Applies `acts` to a session and counts how often it ends.
 fn drive(session: &mut dyn Session, corpus: &[Message], acts: &[Act]) -> usize {
     let mut now = Instant::START;
     let mut ends = 0;

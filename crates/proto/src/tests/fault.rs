@@ -1,4 +1,4 @@
-//! Peers that break rules: the session ends with the rule, and nothing of theirs is stored.
+//! Protocol violations: the session ends naming the rule, and the offending data is not stored.
 
 use osier_core::{EntryHash, SetSum, SignedEntry, testing::with_bad_signature};
 
@@ -69,7 +69,7 @@ fn batches_that_break_a_rule_end_the_session() {
     assert_eq!(pair.client_end(), &ClientEnd::Fault(malformed));
 }
 
-/// The same entry twice in place of another: count and last are right, the sum is not.
+/// A duplicate replaces another entry, so only the sum is wrong.
 #[test]
 fn an_entry_sent_twice_for_another_is_cut() {
     let theirs = entries(3, 5);
@@ -92,7 +92,7 @@ fn an_entry_sent_twice_for_another_is_cut() {
     );
 }
 
-/// ENT-10: what its author did not sign is not stored, and who serves it is at fault.
+/// ENT-10: an unsigned entry is not stored, and its provider is at fault.
 #[test]
 fn an_unsigned_entry_is_the_providers_fault() {
     let mut author = chain(3);
@@ -126,8 +126,8 @@ fn badly_signed_entries_wait_for_their_successor() {
     }
 }
 
-/// A run of badly signed entries longer than may wait: nobody is blamed, and every further session
-/// gets on, from the top of the run down, until both are equal.
+/// A run of bad signatures exceeds the pending limit. Neither side is blamed, and each session
+/// works down the run until they converge.
 #[test]
 fn a_hostile_run_of_bad_signatures_is_overcome_session_by_session() {
     let mut author = chain(3);
@@ -163,7 +163,7 @@ fn a_hostile_run_of_bad_signatures_is_overcome_session_by_session() {
     panic!("never drained");
 }
 
-/// SES-10: an announcement within what the summary allows.
+/// SES-10: an announcement must be consistent with the summary.
 #[test]
 fn an_impossible_announcement_is_a_fault() {
     let all = entries(3, 20);
@@ -213,7 +213,7 @@ fn an_answer_that_contradicts_itself_is_a_fault() {
     assert_eq!(client_rule(&pair), Rule::Proof);
 }
 
-/// SES-7: heads are sorted, and are those of the announced state.
+/// SES-7: heads must be sorted and match the announced state.
 #[test]
 fn heads_that_do_not_fit_are_a_fault() {
     for (reverse, rule) in [(true, Rule::HeadsForm), (false, Rule::HeadsState)] {
@@ -251,7 +251,7 @@ fn client_tampered(
     pair
 }
 
-/// SES-11: a client uploads what was found, all of it and nothing else.
+/// SES-11: a client must upload exactly the difference.
 #[test]
 fn uploads_that_were_not_asked_for_are_a_fault() {
     let shared = entries(3, 5);

@@ -18,7 +18,7 @@ fn thousand() -> Vec<Verified<Entry>> {
     (0..1000).map(|_| chain.next(&[7; 1000])).collect()
 }
 
-/// A session whose provider goes when it sends its third batch.
+/// A session whose provider disconnects at its third batch.
 fn cut_at_the_third_batch(config: PairConfig) -> Pair {
     let mut batches = 0;
     let mut pair = Pair::with_tamper(
@@ -37,7 +37,7 @@ fn cut_at_the_third_batch(config: PairConfig) -> Pair {
     pair
 }
 
-/// What came is stored; the next session brings the rest and nothing twice.
+/// Received entries are kept. The next session fetches only the rest.
 #[test]
 fn provider_dies_after_400_of_1000() {
     let theirs = thousand();
@@ -56,7 +56,7 @@ fn provider_dies_after_400_of_1000() {
     assert_equal(&client, &provider);
 }
 
-/// The provider goes half-way, and its next life has written more: the rest comes, nothing twice.
+/// The provider restarts with more entries. The rest arrive without duplicates.
 #[test]
 fn provider_restarts_mid_stream() {
     let all = large_entries(3, 14);
@@ -73,7 +73,7 @@ fn provider_restarts_mid_stream() {
     assert_equal(&client, &provider);
 }
 
-/// A parked marker is not kept: the next session judges its own.
+/// A parked marker is discarded: the next session verifies its own.
 #[test]
 fn client_restarts_with_parked_marker() {
     let theirs = large_entries(3, 6);
@@ -96,7 +96,7 @@ fn client_restarts_with_parked_marker() {
     assert_eq!(pair.evidence().received(), 6);
 }
 
-/// Entries and the token that covers them wait for one commit; without it neither is there.
+/// Entries and their token commit atomically.
 #[test]
 fn client_restarts_after_marker_before_persist() {
     let (client, provider) = stores(&[], &entries(3, 20));
@@ -116,7 +116,7 @@ fn client_restarts_after_marker_before_persist() {
     assert_eq!(pair.evidence().received(), 20);
 }
 
-/// A provider that goes on after what it has announced breaks a rule.
+/// Sending more than announced is a violation.
 #[test]
 fn never_ending_stream() {
     let theirs = entries(3, 5);
@@ -138,7 +138,7 @@ fn never_ending_stream() {
     assert_eq!(pair.client_end(), &ClientEnd::Fault(rule));
 }
 
-/// Without the token heads do the same.
+/// Without a token, the session falls back to heads.
 #[test]
 fn a_lost_token_costs_a_round_trip_and_nothing_twice() {
     let theirs = thousand();
@@ -166,7 +166,6 @@ fn token_of_a_wiped_provider_is_said_to_be_unserviceable() {
     assert_equal(&client, &provider);
 }
 
-/// A wiped provider that holds nothing gets everything back from its client.
 #[test]
 fn a_wiped_provider_is_filled_by_its_client() {
     let theirs = entries(3, 20);
@@ -200,7 +199,7 @@ fn token_older_than_the_floor_is_said_to_be_unserviceable() {
     );
 }
 
-/// A token that fits but whose holder has moved on is serviceable; heads are used.
+/// A valid token whose holder has advanced falls back to heads.
 #[test]
 fn a_token_whose_holder_has_more_is_no_error() {
     let theirs = entries(3, 20);
@@ -216,7 +215,7 @@ fn a_token_whose_holder_has_more_is_no_error() {
     assert_eq!(pair.evidence().mode(), Mode::Heads);
 }
 
-/// SES-13: a provider that falls silent is given up, and one that is slow is not.
+/// SES-13: a silent provider times out, but a slow one does not.
 #[test]
 fn silence_ends_a_session_and_signs_of_life_keep_it() {
     let (client, provider) = stores(&[], &entries(3, 5));
@@ -255,7 +254,7 @@ fn signs_of_life_alone_do_not_hold_a_session_for_ever() {
     assert!(waited >= PEER_STALLED);
 }
 
-/// A client whose disk is behind says so by `Alive`, and blames nobody for what it does not read.
+/// A client with a slow disk sends `Alive` and does not blame the provider for the stall.
 #[test]
 fn a_slow_disk_is_waited_for() {
     let (client, provider) = stores(&[], &entries(3, 5));
@@ -330,7 +329,7 @@ fn a_cancelled_provider_says_why() {
             Transit::Deliver(if kept { vec![message] } else { Vec::new() })
         }),
     );
-    // The marker is lost on the way, so the provider's word is not its last.
+    // The provider's marker is lost in transit.
     pair.step();
     assert!(pair.client_ends.is_empty());
     pair.client.cancel(FailureReason::Cancelled, pair.now);
@@ -342,7 +341,7 @@ fn a_cancelled_provider_says_why() {
     assert_eq!(pair.provider_ends, [ProviderEnd::Lost]);
 }
 
-/// Any floor is legal, also one above everything.
+/// Any floor is valid, even one above all entries.
 #[test]
 fn a_ring_without_entries_is_drained_at_once() {
     let (client, provider) = stores(&[], &[]);
@@ -356,8 +355,8 @@ fn a_ring_without_entries_is_drained_at_once() {
     assert!(pair.client.is_over());
 }
 
-/// SES-13: bytes of a large message are progress, a drip of single bytes is not, and either tells
-/// that the peer lives.
+/// SES-13: bytes of a large message count as progress, but a single-byte trickle does not. Both
+/// show liveness.
 #[test]
 fn bytes_that_move_are_progress() {
     let theirs = thousand();
@@ -384,7 +383,7 @@ fn bytes_that_move_are_progress() {
     assert!(pair.client.deadline().is_some_and(|at| at.as_nanos() > 0));
 }
 
-/// SES-13: heads are compared in slices, and who compares says so between them.
+/// SES-13: heads are compared in slices, with keep-alives between them.
 #[test]
 fn a_long_comparison_is_done_in_slices_with_signs_of_life() {
     let mut author = chain(3);

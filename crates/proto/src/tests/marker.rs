@@ -81,7 +81,7 @@ fn marker_twice_ends_the_session_once() {
     assert_eq!(pair.provider_ends.len(), 1);
 }
 
-/// While the first is parked, a repeat changes nothing and a different one is one too many.
+/// While a marker is parked, a duplicate is ignored and a different one is a fault.
 #[test]
 fn a_second_marker_that_differs_is_a_fault() {
     for differs in [false, true] {
@@ -108,7 +108,7 @@ fn a_second_marker_that_differs_is_a_fault() {
     }
 }
 
-/// A flood of markers is read as far as the session's end, and ends it once.
+/// A flood of markers ends the session once, and the rest go unread.
 #[test]
 fn flood_of_markers() {
     let (config, _) = empty_client(&entries(3, 5));
@@ -125,7 +125,7 @@ fn flood_of_markers() {
     assert_eq!(pair.evidence().received(), 5);
 }
 
-/// Without a marker nothing is drained, whatever came: silence ends the session.
+/// Without a marker, the session times out instead of draining.
 #[test]
 fn marker_that_never_comes() {
     let (config, client) = empty_client(&entries(3, 5));
@@ -173,7 +173,7 @@ fn marker_by_another_signer_is_rejected() {
     assert_eq!(broken_rule(&pair), Rule::MarkerSigner);
 }
 
-/// It was good once, for this very client and topic: a new session gets its own marker, always.
+/// Each session needs a fresh marker, even for the same client and topic.
 #[test]
 fn marker_replayed_after_reconnect_is_rejected() {
     let (config, client) = empty_client(&entries(3, 5));
@@ -233,8 +233,8 @@ fn a_marker_that_denies_sent_entries_is_cut() {
     );
 }
 
-/// WI-07, second half: a batch is lost for good. It is asked for again, as far as it can be named,
-/// and then the session is cut, with a reason, within the time that the marker may be parked.
+/// WI-07, second half: a batch is permanently lost. The client re-requests the entries it can
+/// identify, then aborts with a reason before the parking timeout.
 #[test]
 fn dropped_batch_in_the_middle_is_asked_for_and_then_cut() {
     let theirs = large_entries(3, 12);
@@ -289,7 +289,7 @@ fn one_dropped_entry_is_asked_for_and_comes() {
     assert_eq!(client.hashes(topic()).len(), 12);
 }
 
-/// A provider that keeps an entry back and counts without it: the sets do not add up.
+/// The provider omits an entry from both stream and count, so the sums differ.
 #[test]
 fn withheld_entry_is_never_drained() {
     for withheld in [0, 5, 11] {
@@ -312,7 +312,7 @@ fn withheld_entry_is_never_drained() {
     }
 }
 
-/// The marker speaks for the snapshot that `HelloAck` announced, and does not contradict itself.
+/// The marker must be self-consistent and match the snapshot in `HelloAck`.
 #[test]
 fn marker_for_another_snapshot_or_with_other_digests_is_a_fault() {
     type Change = fn(&mut HistorySyncComplete);
@@ -335,7 +335,7 @@ fn marker_for_another_snapshot_or_with_other_digests_is_a_fault() {
     }
 }
 
-/// A hostile author names an entry that never was. It blocks nobody, and is counted.
+/// A link to a nonexistent entry is counted but blocks nothing.
 #[test]
 fn dep_and_prev_that_never_existed_are_dangling() {
     let mut author = chain(3);
@@ -349,7 +349,7 @@ fn dep_and_prev_that_never_existed_are_dangling() {
     assert_equal(&client, &provider);
 }
 
-/// The same above what only the client has: the provider's marker cannot list it, so it is asked.
+/// The marker cannot list holes in client-only entries, so the client asks about them.
 #[test]
 fn holes_of_the_clients_own_are_asked_about_once() {
     let mut author = chain(3);
@@ -384,7 +384,7 @@ fn asking(answer: impl Fn(&Arc<MemorySource>, Vec<EntryHash>) -> Vec<EntryHash> 
     })
 }
 
-/// CMP-8: what gossip names meanwhile is no matter of the session.
+/// CMP-8: holes that gossip opens meanwhile do not affect the session.
 #[test]
 fn a_hole_that_opens_after_asking_does_not_cut() {
     let pair = asking(|client, lacking| {
@@ -400,14 +400,14 @@ fn a_hole_that_opens_after_asking_does_not_cut() {
     );
 }
 
-/// CMP-8: an answer that leaves out what it was asked for explains nothing.
+/// CMP-8: an answer must account for every requested hole.
 #[test]
 fn an_answer_that_says_nothing_of_a_hole_is_cut() {
     let pair = asking(|_, _| Vec::new());
     assert_eq!(cut(&pair), CutReason::Holes { open: 1 });
 }
 
-/// A break while the answer is awaited is nobody's lie.
+/// A disconnect while awaiting the answer is not a violation.
 #[test]
 fn a_break_while_the_marker_is_judged_is_a_loss() {
     let mut author = chain(3);
@@ -425,7 +425,7 @@ fn a_break_while_the_marker_is_judged_is_a_loss() {
     assert_eq!(pair.client_end(), &ClientEnd::Lost);
 }
 
-/// More holes than a marker carries travel before it.
+/// Holes that do not fit in the marker are sent before it.
 #[test]
 fn many_holes_travel_before_the_marker() {
     let mut author = chain(3);
@@ -442,7 +442,7 @@ fn many_holes_travel_before_the_marker() {
     assert!(!pair.sent.contains(&(Direction::ToProvider, "Want")));
 }
 
-/// 04: the marker does not speak of uploads, so the client's end does not wait for them.
+/// 04: the marker does not cover uploads, so the client finishes without waiting for them.
 #[test]
 fn the_end_comes_before_the_last_upload() {
     let mine = large_entries(3, 12);

@@ -148,8 +148,8 @@ fn a_fork_falls_through_from_heads_to_ranges() {
     assert_equal(&client, &provider);
 }
 
-/// CMP-20: how far a client has got since its token is looked for in some megabytes of the log,
-/// however few entries those are.
+/// CMP-20: the search for a client's progress since its token is limited to a few megabytes of log,
+/// regardless of entry count.
 #[test]
 fn a_token_is_not_followed_through_much_of_the_log() {
     let all = large_entries(3, 200);
@@ -170,8 +170,8 @@ fn a_token_is_not_followed_through_much_of_the_log() {
     }
 }
 
-/// CMP-5: an author can name what never was, as often as he likes. Those who hold the same need not
-/// tell each other, and nobody is kept from being drained.
+/// CMP-5: an author can create any number of dangling links. Equal peers need not exchange them,
+/// and they never prevent draining.
 #[test]
 fn any_number_of_made_up_names_costs_no_bytes_between_equals_and_blocks_nobody() {
     let mut author = chain(3);

@@ -9,7 +9,7 @@ use crate::{
     output::ProviderEnd,
 };
 
-/// One entry of a made history.
+/// One entry of a generated history.
 #[derive(Debug, Clone)]
 struct Made {
     author: u64,
@@ -115,7 +115,6 @@ proptest! {
         check(&client, &provider);
     }
 
-    /// The same by whichever side asks.
     #[test]
     fn either_side_can_be_the_client(history in prop::collection::vec(made(), 0..60)) {
         let (mine, theirs) = write(&history);
@@ -123,8 +122,7 @@ proptest! {
         check(&b, &a);
     }
 
-    /// A connection that breaks anywhere loses nothing that was stored, and the session after it
-    /// ends equal.
+    /// A disconnect at any point loses no stored entries, and the next session converges.
     #[test]
     fn a_broken_session_is_made_good_by_the_next(
         history in prop::collection::vec(made(), 1..60),
@@ -151,8 +149,8 @@ proptest! {
         assert_equal(&client, &provider);
     }
 
-    /// Rings that prune after every session: above the higher floor the client gets all that the
-    /// provider holds, and soon nothing moves any more.
+    /// Rings prune after every session. The client gets everything above the higher floor, and
+    /// transfers soon stop.
     #[test]
     fn rings_agree_above_the_higher_floor_and_trade_nothing_twice(
         history in prop::collection::vec(made(), 1..80),

@@ -1,4 +1,4 @@
-//! SES-9: rings and archives move only what lies above the higher floor, and nothing twice.
+//! SES-9: rings and archives transfer only entries above the higher floor, once each.
 
 use osier_core::{Coverage, testing::with_bad_signature};
 
@@ -42,7 +42,7 @@ fn a_ring_takes_from_an_archive_only_what_it_keeps() {
     assert_eq!(run(&ring, &archive).stored, 0);
 }
 
-/// A tip below the floor is part of the state, and comes although ranges do not see it.
+/// A tip below the floor is part of the state, so it is sent although ranges exclude it.
 #[test]
 fn tips_below_the_floor_travel() {
     let all = time_sorted();
@@ -85,8 +85,8 @@ fn an_empty_client_takes_a_whole_ring() {
     );
 }
 
-/// Entries of one millisecond stand in hash order, so a ring keeps pieces of a chain. Who joins
-/// from it alone holds just these pieces, and that is all it is told.
+/// Entries of one millisecond sort by hash, so a ring keeps chain fragments. A node that syncs only
+/// from it gets those fragments and matching coverage.
 #[test]
 fn a_ring_of_pieces_is_covered_from_its_floor() {
     let mut chain = Chain::in_topic(3, topic());
@@ -100,8 +100,8 @@ fn a_ring_of_pieces_is_covered_from_its_floor() {
     assert_eq!(client.hashes(topic()), ring.hashes(topic()));
 }
 
-/// A ring can hold an entry that only its successor vouches for, and have dropped that. It is not
-/// stored elsewhere on the ring's word, and nobody is blamed (`ENT-10`).
+/// A ring may have pruned the successor that authenticated an entry. Other nodes neither store that
+/// entry nor blame the ring (`ENT-10`).
 #[test]
 fn an_entry_whose_voucher_a_ring_has_dropped_blames_nobody() {
     let mut chain = Chain::in_topic(3, topic());

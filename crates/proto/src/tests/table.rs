@@ -1,5 +1,4 @@
-//! SES-12: what every message does in every state. The whole table is kept in `table.txt`, so that
-//! a change of it is seen; `OSIER_BLESS=1` writes it again.
+//! SES-12: every message in every state. `table.txt` is the snapshot; `OSIER_BLESS=1` rewrites it.
 
 use std::fmt::Write;
 
@@ -95,7 +94,7 @@ fn messages() -> Vec<Message> {
     ]
 }
 
-/// A marker of another session: where one has a place, that is what is wrong with it.
+/// A marker whose only defect is that it belongs to another session.
 fn other_marker(requester: NodeId) -> HistorySyncComplete {
     HistorySyncComplete {
         topic: topic(),
@@ -119,7 +118,7 @@ fn other_marker(requester: NodeId) -> HistorySyncComplete {
     }
 }
 
-/// Stores in which the provider has this to do.
+/// Stores that make the provider choose `mode`.
 fn config(mode: Mode) -> PairConfig {
     let (a, b) = (entries(3, 4), entries(4, 2));
     let (client, provider) = match mode {
@@ -133,7 +132,7 @@ fn config(mode: Mode) -> PairConfig {
     PairConfig::new(&client, &provider)
 }
 
-/// Both machines, and what the provider has said so far.
+/// Both machines and the provider's messages so far.
 struct Rig {
     client: ClientSession,
     provider: ProviderSession,
@@ -174,13 +173,13 @@ impl Rig {
         self
     }
 
-    /// The client does the work that it has.
+    /// Runs the client's pending work.
     fn worked(mut self) -> Self {
         while self.client.work(NOW) {}
         self
     }
 
-    /// The client answers, and the provider with it.
+    /// The client replies and the provider responds.
     fn answered(mut self) -> Self {
         for message in sends(&mut self.client) {
             self.provider.handle(message, NOW);
@@ -272,7 +271,7 @@ fn provider_states() -> Vec<State> {
     ]
 }
 
-/// What came of one message: how the session ended, or that it goes on.
+/// Delivers a message and describes the resulting session outcome.
 fn outcome(session: &mut dyn Session, message: Message) -> String {
     while session.poll().is_some() {}
     session.handle(message, NOW);
@@ -337,7 +336,7 @@ fn every_message_in_every_state() {
     assert_eq!(table, kept);
 }
 
-/// Bytes that are no message at all end either side, whatever the state.
+/// Undecodable bytes end either side in any state.
 #[test]
 fn broken_frames_end_every_state() {
     for (state, make) in client_states().into_iter().chain(provider_states()) {

@@ -1,4 +1,4 @@
-//! SES-5: nodes of both wire versions have sessions with each other.
+//! SES-5: both wire versions interoperate.
 
 use osier_core::{Away, Completeness, Timestamp};
 
@@ -43,7 +43,7 @@ fn a_session_with_a_node_of_version_1_moves_everything() {
     }
 }
 
-/// `CMP-3`: what the provider says of its history is part of what it signs.
+/// `CMP-3`: the signature covers the provider's completeness claim.
 #[test]
 fn a_marker_says_how_complete_the_provider_is() {
     let node = secret(7).node_id();
@@ -77,7 +77,7 @@ fn peer(node: u64) -> PeerAddress {
     }
 }
 
-/// `SES-21`: each side tells the other once, and more than fits is its fault.
+/// `SES-21`: each side sends its peer list once. An oversized list is a fault.
 #[test]
 fn both_sides_tell_of_other_nodes() {
     let peers = vec![peer(8), peer(9)];

@@ -34,8 +34,8 @@ fn run_losing(
     pair
 }
 
-/// The client held the voucher when it asked, so it is not sent: the entry is authentic, though the
-/// voucher is gone meanwhile. Whether it counts is for the store to say.
+/// The client had the voucher at session start, so it is not sent. The entry stays authentic after
+/// the voucher is removed; the store decides whether to admit it.
 #[test]
 fn a_voucher_that_the_client_held_still_vouches() {
     let (bad, voucher) = vouched();
@@ -51,7 +51,7 @@ fn a_voucher_that_the_client_held_still_vouches() {
     );
 }
 
-/// The same of a provider to whom the client uploads.
+/// The same case for uploads to a provider.
 #[test]
 fn a_voucher_that_the_provider_held_still_vouches() {
     let (bad, voucher) = vouched();

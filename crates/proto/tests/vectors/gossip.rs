@@ -46,7 +46,6 @@ fn judge(vector: &mut Value) {
     }
 }
 
-/// A message with this body.
 fn message(body: &Fields) -> Fields {
     let payload = Fields::default()
         .field("topic", [9; 32])

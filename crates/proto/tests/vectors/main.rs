@@ -20,7 +20,7 @@ use support::{Fields, sized, varint};
 const CLIENT: u64 = 1;
 const PROVIDER: u64 = 2;
 
-/// A value as it reads in a vector: bytes in hex, whatever holds them.
+/// Formats a value for a vector, with all bytes in hex.
 fn readable(value: Value) -> Value {
     match value {
         Value::Array(items) => {
@@ -44,7 +44,7 @@ fn byte(value: &Value) -> Option<u8> {
     value.as_u64().and_then(|number| u8::try_from(number).ok())
 }
 
-/// Bytes as they are with what is wrong in the name, and what they came from.
+/// A vector of annotated bytes. The name describes any defect.
 fn vector(name: &str, fields: &Fields) -> Value {
     json!({ "name": name, "hex": fields.annotated() })
 }
@@ -61,7 +61,7 @@ fn entry() -> (osier_core::WireEntry, Fields) {
     (entry.to_wire(), fields)
 }
 
-/// A summary of 300 entries: a number of two bytes.
+/// A summary of 300 entries, so the count takes two bytes.
 fn summary_fields() -> Fields {
     Fields::default()
         .field("summary: count", varint(300))

@@ -1,5 +1,5 @@
-//! Resume tokens (CMP-20): `token.json`. They are read by their maker alone, so they bind nobody
-//! else; the vectors keep a node's own tokens good across its updates.
+//! Resume tokens (CMP-20): `token.json`. Only the issuer reads a token; these vectors keep tokens
+//! valid across its upgrades.
 
 use osier_core::{Domain, keyed_hash, testing::secret};
 use osier_proto::{Token, TokenSeal};

@@ -1,9 +1,9 @@
-//! Our engine and the `negentropy` crate: one wire, one difference.
+//! Differential tests against the `negentropy` crate.
 //!
-//! Properties: (1) every pairing of the two engines finds exactly the plain set difference, each
-//! id once; (2) all pairings say the same bytes; (3) equal sets end in one round; (4) no frame is
-//! longer than its limit; (5) a window is reconciled as the set that it holds; (6) a larger first
-//! split finds the same.
+//! Properties: (1) every pairing of the two engines finds exactly the set difference, each id once;
+//! (2) all pairings send the same bytes; (3) equal sets end in one round; (4) no frame exceeds its
+//! limit; (5) a window reconciles like the set it contains; (6) a larger first split gives the same
+//! result.
 
 use osier_reconcile::{
     BUCKETS_MAX, Bound, FrameLimit, Initiator, Item, Opening, Responder, SubRange, VectorStorage,
@@ -27,7 +27,7 @@ fn counts() -> impl Strategy<Value = u64> {
     prop_oneof![0_u64..40, 0_u64..2_000]
 }
 
-/// From "all in one second" to "all apart", and up to the last time there is.
+/// Timestamps from all equal to all distinct, up to the maximum.
 fn times() -> impl Strategy<Value = u64> {
     prop::sample::select(vec![1, 3, 1_000, u64::MAX - 1])
 }

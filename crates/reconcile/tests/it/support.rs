@@ -67,7 +67,7 @@ impl Sets {
     }
 }
 
-/// How often a property is tried: `usual`, or as often as `PROPTEST_CASES` asks for.
+/// The case count: `usual`, unless `PROPTEST_CASES` overrides it.
 pub(crate) fn cases(usual: u32) -> ProptestConfig {
     if std::env::var_os("PROPTEST_CASES").is_some() {
         ProptestConfig::default()
@@ -183,7 +183,7 @@ pub(crate) fn run(
     outcome
 }
 
-/// Both ends ours, with the same limit.
+/// Runs our engine on both sides with the same limit.
 pub(crate) fn run_ours(sets: &Sets, limit: FrameLimit) -> Outcome {
     run(
         sets,

@@ -43,7 +43,7 @@ fn each(vectors: &mut Value, part: &str, compute: fn(&mut Value)) {
     list.iter_mut().for_each(compute);
 }
 
-/// What the frame says; it comes out the same when written again.
+/// Records the decoded frame and checks that it round-trips.
 fn accept(vector: &mut Value) {
     let bytes = bytes(&vector["frame"]);
     let frame = Frame::decode(&bytes);
@@ -70,7 +70,7 @@ fn accept(vector: &mut Value) {
         }
         said.push(line);
     }
-    // The writer spells bounds as the frame did, zero bytes included.
+    // The writer preserves the encoding of bounds, including zero bytes.
     assert_eq!(writer.finish(), bytes, "{}", vector["name"]);
     vector["ranges"] = Value::Array(said);
 }
@@ -87,7 +87,7 @@ fn reject(vector: &mut Value) {
     }
 }
 
-/// What both ends say and what the initiator finds. The `negentropy` crate says the same.
+/// Records the frames and the difference, and checks them against the `negentropy` crate.
 fn exchange(vector: &mut Value) {
     let sets = Sets {
         left: set(&vector["initiator"]),
@@ -117,7 +117,7 @@ fn set(lines: &Value) -> VectorStorage {
     lines.flat_map(items).collect()
 }
 
-/// One item, or many that are numbered.
+/// Parses one item or a numbered series.
 fn items(line: &str) -> Vec<Item> {
     let (time, id) = line.split_once(' ').expect("two words");
     if time == "n" {

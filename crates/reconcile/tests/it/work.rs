@@ -9,8 +9,7 @@ use osier_reconcile::{
 
 use crate::support::{Engine, Sets, assert_difference, limit, run};
 
-/// Counts what is asked of a vector. Summaries count as one however long the range is: an index
-/// has them at hand.
+/// Counts reads of a vector. A summary of any range counts as one, since an index precomputes it.
 struct Counted<'s> {
     inner: &'s VectorStorage,
     walked: Cell<u64>,

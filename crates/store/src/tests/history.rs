@@ -12,9 +12,9 @@ use proptest::prelude::*;
 pub(crate) struct Step {
     /// Which of a few authors.
     author: u64,
-    /// Which of the author's entries to follow, counted from the newest; beyond them: none.
+    /// The predecessor, counted back from the author's newest entry. Out of range means none.
     back: usize,
-    /// Place in time; the greatest is the greatest there is.
+    /// The timestamp. The top value maps to the maximum time.
     time: u64,
     /// 0 to 5: no dep; 6: of an earlier entry; 7: of one that never existed.
     dep: u8,
@@ -93,7 +93,7 @@ pub(crate) fn honest(steps: &[Step]) -> Vec<Step> {
     steps.iter().map(honest).collect()
 }
 
-/// The same entries in another order, some left out, some twice, cut into batches.
+/// Shuffles entries into batches, with omissions and duplicates.
 pub(crate) fn deal(
     entries: &[Verified<Entry>],
     keys: &[u32],
@@ -120,7 +120,7 @@ pub(crate) fn deal(
     batches
 }
 
-/// One author's chain of a length, a second apart.
+/// One author's chain of `length` entries, a second apart.
 pub(crate) fn chain(author: u64, topic: TopicId, length: usize) -> Vec<Verified<Entry>> {
     let mut chain = osier_core::testing::Chain::in_topic(author, topic);
     (0..length)

@@ -1,4 +1,4 @@
-//! A naive store: maps, walked whole for every answer.
+//! A naive store that scans its maps for every query.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub(crate) struct Model {
 }
 
 impl Model {
-    /// Stores a batch; what should become of each entry.
+    /// Stores a batch and returns each entry's expected outcome.
     pub(crate) fn store(&mut self, batch: &[Verified<Entry>]) -> Vec<(EntryHash, InsertOutcome)> {
         let new: BTreeMap<EntryHash, &Verified<Entry>> = batch
             .iter()
@@ -44,7 +44,7 @@ impl Model {
         batch.iter().map(outcome).collect()
     }
 
-    /// Puts an entry into the log after those of the batch that it names.
+    /// Appends an entry after its dependencies in the batch.
     fn place(&mut self, hash: EntryHash, new: &BTreeMap<EntryHash, &Verified<Entry>>) {
         let Some(entry) = new.get(&hash) else {
             return;
@@ -123,7 +123,7 @@ impl Model {
             .any(|seq| !seqs.insert(seq))
     }
 
-    /// Asks the snapshot everything that a view can answer.
+    /// Checks every view method against the model.
     pub(crate) fn agree(&self, view: &Snapshot) {
         assert_eq!(view.summary(), self.summary());
         assert_eq!(view.point().last, Lsn::new(self.log.len() as u64));

@@ -69,7 +69,7 @@ fn neither_a_backup_nor_what_is_restored_has_everything() {
     assert!(!has_everything(&backup));
     drop(backup);
 
-    // A file that was copied by hand still says so.
+    // A manually copied file still has the record.
     restore(&path("live"), &path("restored"), false).unwrap();
     let restored = Store::open(&path("restored"), ID).unwrap();
     let kept = restored.notes(topic()).unwrap().completeness;

@@ -47,7 +47,7 @@ fn a_backup_takes_the_place_of_a_store_which_is_kept() {
     assert_eq!(count(&restored.before.unwrap()), 30);
     assert_eq!(count(&copy), 10, "the backup is still there");
 
-    // Again: the second one that was there goes beside the first.
+    // A second restore keeps both replaced files.
     let again = restore(&copy, &live, true).unwrap().before.unwrap();
     assert_eq!(count(&again), 10);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 4);
@@ -90,7 +90,7 @@ fn an_invalid_or_locked_store_replaces_nothing() {
     assert!(target.is_locked(), "{target}");
     drop(used);
     assert_eq!((count(&path("live")), count(&path("used"))), (5, 7));
-    // Nothing is left lying about.
+    // No temporary files remain.
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3);
 }
 

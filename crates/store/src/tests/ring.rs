@@ -60,7 +60,7 @@ fn held(store: &Store, entries: &[Verified<Entry>]) -> BTreeSet<EntryHash> {
         .collect()
 }
 
-/// What all batches and prunes must keep true; ends with everything delivered twice.
+/// Checks invariants across batches and prunes, then redelivers everything.
 fn run(entries: &[Verified<Entry>], batches: &[Vec<Verified<Entry>>], keep: u64) -> (Store, Store) {
     let (ring, archive) = (
         ring(Retention::Newest { entries: keep }),
@@ -130,7 +130,7 @@ proptest! {
             .map(|entry| entry.hash())
             .collect();
         prop_assert!(held(&ring, &entries).is_superset(&above));
-        // Where nothing but tips would go, the floor stays: they are held anyway.
+        // The floor stays if only tips would be pruned, since tips are always kept.
         let heads = ring.snapshot(topic()).unwrap().heads(None, 1000).unwrap();
         let tips: BTreeSet<EntryHash> = heads.iter().map(|head| head.hash).collect();
         let countable = entries.iter().filter(|entry| {
@@ -249,8 +249,7 @@ fn own_entries_that_nobody_else_has_have_a_bound() {
     assert_eq!(held(&store, &me).len(), UNREPLICATED_KEPT_MAX);
 }
 
-/// `STO-12`: of an author who forks, a ring keeps both tips, however the entries are cut into
-/// batches.
+/// `STO-12`: a ring keeps both tips of a fork under any batching.
 #[test]
 fn a_fork_within_one_batch_keeps_both_tips() {
     let tips = |size: usize| {
@@ -294,8 +293,8 @@ fn entries_from_the_future_do_not_count() {
     assert_eq!(floor(&ring), None, "nothing was dropped");
 }
 
-/// Entries of one millisecond stand in the order of their hashes: they stay or go together, so that
-/// a ring keeps no pieces of chains (`STO-12`).
+/// Entries of one millisecond sort by hash, so pruning only some would leave chain fragments
+/// (`STO-12`).
 #[test]
 fn a_millisecond_is_kept_or_dropped_whole() {
     for (burst, kept) in [(6, 8), (12, 2)] {
@@ -384,7 +383,7 @@ fn rejecting_an_entry_below_the_floor_closes_its_hole() {
     clean(&ring);
 }
 
-/// More tips than one row keeps: the smallest make the state hash, none is forgotten.
+/// When tips overflow a row, the smallest form the state hash and none is lost.
 #[test]
 fn an_author_of_many_forks_costs_no_more_than_its_row() {
     let store = Store::in_memory(ID).unwrap();

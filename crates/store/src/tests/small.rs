@@ -99,7 +99,7 @@ fn tokens_trust_and_topics_are_kept_and_forgotten() {
     assert!(store.trust(topic()).unwrap().is_empty());
 }
 
-/// A node goes on from its last entry, however often its chain has forked.
+/// A node continues from its last entry, however often its chain has forked.
 #[test]
 fn the_last_entry_of_an_author_is_found_among_many_tips() {
     let mut trunk = Chain::in_topic(1, topic());

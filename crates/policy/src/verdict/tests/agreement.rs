@@ -9,8 +9,8 @@ use crate::{
     verdict,
 };
 
-/// Row "two providers disagree", `POL-6`: it is said, both camps are named, and the rule decides
-/// whether there is an answer all the same.
+/// Row "two providers disagree", `POL-6`: both groups are reported, and the rule decides whether
+/// the topic is still synced.
 #[test]
 fn two_providers_disagree() {
     let facts = facts([
@@ -42,8 +42,8 @@ fn two_providers_disagree() {
     }
 }
 
-/// Row "majority disagrees with the best rank", `POL-6`: the majority is followed, and the best
-/// of it speaks.
+/// Row "majority disagrees with the best rank", `POL-6`: the majority wins, and its best member
+/// vouches.
 #[test]
 fn majority_disagrees_with_the_best_rank() {
     let mut facts = facts([
@@ -70,7 +70,7 @@ fn majority_disagrees_with_the_best_rank() {
     );
 }
 
-/// `POL-6`: only the role counts, all who drained are heard, and the best of two camps wins.
+/// `POL-6`: all drained providers of the role count, and the better of two groups wins.
 #[test]
 fn quorum_counts_a_role() {
     let mut facts = facts([
@@ -99,7 +99,7 @@ fn quorum_counts_a_role() {
     assert_eq!(failure(&ended), Some((Failure::Exhausted, &reasons[..])));
 }
 
-/// `POL-6`: how many say the same.
+/// `POL-6`: the number of agreeing providers.
 #[test]
 fn convergence_counts_those_who_drained_alike() {
     let archive = |outcome| provider(1, Role::Archive, outcome);

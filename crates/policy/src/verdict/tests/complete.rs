@@ -1,4 +1,4 @@
-//! What "complete" must mean: each everyday situation as one short story (`POL-5`).
+//! Completeness in common situations (`POL-5`).
 
 use osier_core::Role;
 
@@ -12,7 +12,7 @@ use crate::{
     verdict,
 };
 
-/// An archive that has the whole history, and knows these.
+/// An archive with the whole history and these providers.
 fn archive(providers: impl IntoIterator<Item = (u64, TestProvider)>) -> TestFacts {
     let providers = providers.into_iter();
     let mut facts = facts(providers.map(|(n, provider)| (node(n), provider)));
@@ -156,8 +156,7 @@ fn an_archive_that_is_behind_asks_writers_before_it_speaks() {
     assert!(is_complete_by_itself(&facts));
 }
 
-/// A rule that asks for agreement is content with the node itself only where it knows of
-/// nobody.
+/// Agreement rules accept the node alone only if it knows no providers.
 #[test]
 fn stricter_rules_ask_others() {
     let rule = Rule::StrictMajority;

@@ -1,4 +1,4 @@
-//! Every combination of what providers may be, against the oracle.
+//! Every combination of provider states, against the oracle.
 
 use std::num::NonZeroU32;
 
@@ -34,7 +34,7 @@ fn rules() -> Vec<Rule> {
     ]
 }
 
-/// What an open outcome can end as.
+/// The terminal outcomes.
 fn ends() -> Vec<TestOutcome> {
     vec![
         drained(Coverage::Complete, 1),
@@ -60,7 +60,7 @@ fn ends() -> Vec<TestOutcome> {
     ]
 }
 
-/// Everything that one provider may be; the rank is set by its place.
+/// Every provider state. Rank is assigned by position.
 fn all_states() -> Vec<TestProvider> {
     let open = [Outcome::Unasked, streaming_since(0, 0)];
     let outcomes: Vec<_> = open.into_iter().chain(ends()).collect();
@@ -124,8 +124,8 @@ fn fewest_states() -> Vec<TestProvider> {
     ]
 }
 
-/// Calls `check` with every way to give each of `count` providers one of `states`. Ranks are
-/// against the node ids, or all equal, so that role and id decide.
+/// Calls `check` with every assignment of `states` to `count` providers. Ranks either reverse the
+/// node id order or are equal, so that role and id decide.
 fn each_group(states: &[TestProvider], count: u32, mut check: impl FnMut(&mut TestFacts)) {
     for ranked in [true, false] {
         for case in 0..states.len().pow(count) {
@@ -155,7 +155,7 @@ fn compare(facts: &mut TestFacts, rules: &[Rule]) {
     }
 }
 
-/// `POL-2`, `POL-5`, `POL-6`: what is said is on the word of one who may say it.
+/// `POL-2`, `POL-5`, `POL-6`: a verdict relies on an eligible voucher.
 fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     let trusted = facts.providers.values().filter(|p| p.trust.is_some());
     let open = trusted
@@ -178,8 +178,8 @@ fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     assert!(proof.coverage.reaches(coverage));
 }
 
-/// `POL-17`, `POL-6`: nobody waits for nothing, and every failure has its reasons. Who is waited
-/// for is being asked, or is asked now, or comes after someone who is.
+/// `POL-17`, `POL-6`: every wait can end, and every failure has reasons. An awaited provider is in
+/// a session, about to be asked, or queued behind one that is.
 fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let streams = |p: &TestProvider| matches!(p.outcome, Outcome::Streaming { .. });
     let is_busy = facts.providers.values().any(|p| p.connected && streams(p));
@@ -193,7 +193,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
                 !asked.is_empty(),
                 "{rule} waits for {waiting:?} and asks nobody"
             );
-            // An archive that starts asks its known peers beside the one provider.
+            // A starting archive also asks its known peers.
             let starts = facts.me.has_everything && facts.search == Search::Looking;
             let is_extra = |node: &&_| starts && facts.providers[*node].may_be_ahead;
             let planned: Vec<_> = asked.iter().filter(|node| !is_extra(node)).collect();
@@ -256,8 +256,8 @@ fn five_providers_in_the_states_that_differ_most() {
     });
 }
 
-/// An open outcome that ends, in whatever way, never takes back what was said, and under the rules
-/// that do not ask for agreement never makes it smaller.
+/// No session result retracts a verdict. Unless the rule requires agreement, none reduces its
+/// coverage either.
 #[test]
 fn another_finished_session_never_retracts_synced() {
     each_group(&few_states(), 3, |facts| {

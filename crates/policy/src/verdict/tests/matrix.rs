@@ -1,4 +1,4 @@
-//! The rows of the matrix that are about one answer, each as one readable story.
+//! The matrix rows about a single answer.
 
 use osier_core::{Coverage, NodeId, OrderKey, Role};
 
@@ -10,7 +10,7 @@ use crate::{
     verdict,
 };
 
-/// Row "replay only", `POL-5`: its floor is said, also when it has not dropped anything.
+/// Row "replay only", `POL-5`: the floor is reported even if nothing was pruned.
 #[test]
 fn replay_only_is_never_complete() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(50), 1)))]);
@@ -24,7 +24,7 @@ fn replay_only_is_never_complete() {
     }
 }
 
-/// `POL-6`: a ring that starts above what was held leaves a gap, and says so.
+/// `POL-6`: a ring whose floor is above the local history leaves a reported gap.
 #[test]
 fn ring_above_what_was_held_is_too_shallow() {
     let mut facts = facts([(node(1), provider(1, Role::Replay, drained(from(150), 1)))]);
@@ -120,7 +120,7 @@ const ARCHIVE: Standing = Standing {
     role: Role::Archive,
 };
 
-/// Who counts, of an owner that is not here and node 2, which has drained, under this trust list.
+/// The voucher under this trust list, given an absent owner and a drained node 2.
 fn counts(trust: &TrustList) -> Option<NodeId> {
     let mut facts = facts([
         (node(1), provider(100, Role::Archive, Outcome::Unasked)),
@@ -142,7 +142,7 @@ fn grant_during_session() {
     assert_eq!(counts(&trust), Some(node(2)));
 }
 
-/// And no longer than that.
+/// A provider stops counting as soon as it is revoked.
 #[test]
 fn revoke_during_session() {
     let mut trust = TrustList::new(node(1));
@@ -163,7 +163,7 @@ fn trust_list_edited_during_session() {
     assert_eq!(counts(&trust), None, "denied here");
 }
 
-/// Row "no network, then network", `POL-17`, `POL-6`: looked for, not found, found after all.
+/// Row "no network, then network", `POL-17`, `POL-6`: searching, not found, then found.
 #[test]
 fn no_network_then_network() {
     let mut owner = provider(100, Role::Archive, Outcome::Unasked);
@@ -181,7 +181,7 @@ fn no_network_then_network() {
     assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
 }
 
-/// `POL-17`: the first to be refused is not the end while another may still connect.
+/// `POL-17`: one refusal is not final while another provider may connect.
 #[test]
 fn nothing_fails_while_another_may_connect() {
     let mut late = provider(2, Role::Archive, Outcome::Unasked);

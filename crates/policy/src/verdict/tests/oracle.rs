@@ -1,7 +1,7 @@
-//! The verdict once more: slow, and written from the rules alone, to be compared with.
+//! A slow reference verdict, written from the rules alone.
 //!
-//! No ranking is kept, nothing is counted on the way: every question is asked of all providers
-//! again, and agreement is looked for in every subset of them.
+//! It keeps no ranking or counters: each check scans all providers, and agreement tries every
+//! subset.
 
 use std::cmp::Ordering;
 
@@ -13,7 +13,6 @@ use crate::{
     testing::{Drain, TestFacts, TestProvider},
 };
 
-/// What the rules say of these facts.
 pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
     let all: Vec<Row<'_>> = facts.providers.iter().filter_map(Row::of).collect();
     let still_pending = u32::try_from(all.iter().filter(|row| row.open()).count()).unwrap();
@@ -152,7 +151,7 @@ impl<'a> Row<'a> {
         self.drained().is_some() && self.says().is_none()
     }
 
-    /// The floor that it says; `None`, which is less than any, for complete.
+    /// The reported floor. `None` means complete and sorts lowest.
     fn floor(&self) -> Option<OrderKey> {
         match self.says().unwrap() {
             Coverage::Complete => None,
@@ -263,8 +262,8 @@ fn satisfied_by<'a>(rule: Rule, all: &[Row<'a>], held: Contiguous) -> Option<Row
     }
 }
 
-/// Every subset of those who drained is tried. Of the ones that agree and are large enough, the
-/// one with the best member wins, and all who agree with it may speak for it.
+/// Tries every subset of drained providers. Among large enough agreeing subsets, the one with the
+/// best member wins, and any provider that agrees with it may vouch.
 fn agreeing<'a>(drained: &[Row<'a>], enough: impl Fn(usize) -> bool) -> Option<Row<'a>> {
     let mut winners: Vec<Row<'a>> = Vec::new();
     for subset in 1_u32..1 << drained.len() {
@@ -284,7 +283,7 @@ fn agreeing<'a>(drained: &[Row<'a>], enough: impl Fn(usize) -> bool) -> Option<R
     deepest(&speakers)
 }
 
-/// Who is open and may still satisfy the rule.
+/// Unfinished providers that may still satisfy the rule.
 fn waits_for(rule: Rule, all: &[Row<'_>]) -> Vec<NodeId> {
     let open: Vec<_> = all.iter().filter(|row| row.open()).copied().collect();
     let archives: Vec<_> = open
@@ -338,7 +337,7 @@ fn convergence(all: &[Row<'_>], voucher: Row<'_>) -> Convergence {
     }
 }
 
-/// How this node stands with those who drained when it vouches for itself.
+/// Agreement with the drained providers when this node vouches for itself.
 fn my_convergence(all: &[Row<'_>], mine: StateHash) -> Convergence {
     let drained: Vec<_> = all
         .iter()

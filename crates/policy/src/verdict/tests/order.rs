@@ -20,7 +20,7 @@ enum Fact {
 }
 
 impl Fact {
-    /// The three facts that make a provider what it is.
+    /// The three facts that define a provider.
     fn all_of(node: NodeId, provider: &TestProvider) -> [Self; 3] {
         [
             Self::Trusted(node, provider.trust),
@@ -76,8 +76,8 @@ fn states() -> Vec<TestProvider> {
 
 const RULES: [Rule; 3] = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
 
-/// Grant, link and outcome of two providers in all 720 orders: the verdict on the way is what the
-/// facts on the way say, and the last one is the same.
+/// Grant, link and outcome of two providers in all 720 orders. Each intermediate verdict matches
+/// the facts so far, and the final one never varies.
 #[test]
 fn each_fact_of_two_providers_in_every_order() {
     for (first, second) in states()
@@ -101,7 +101,7 @@ fn each_fact_of_two_providers_in_every_order() {
     }
 }
 
-/// Five providers, whatever each has come to, in all 120 orders of arrival.
+/// Five providers with varied outcomes, in all 120 arrival orders.
 #[test]
 fn five_providers_in_every_order() {
     let few = &states()[1..5];
