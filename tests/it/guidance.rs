@@ -27,10 +27,15 @@ fn flags_before_run_take_effect() {
 }
 
 #[test]
-fn flags_of_run_are_rejected_before_other_commands() {
-    let (code, error) = fails(&Folder::new().path(), &["--listen-relay", "off", "status"]);
-    assert_eq!(code, 2, "{error}");
-    assert!(error.contains("`osier run` only"), "{error}");
+fn flags_of_run_are_reported_before_other_commands() {
+    let folder = Folder::new();
+    let output = osier(&folder.path())
+        .args(["--listen-relay", "off", "topic", "new", "a"])
+        .output()
+        .unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    assert!(stderr.contains("`osier run` only"), "{stderr}");
 }
 
 #[test]
@@ -138,4 +143,21 @@ fn a_store_without_its_key_gets_no_new_identity() {
 fn suggested(text: &str) -> Vec<&str> {
     let command = text.split('`').find_map(|part| part.strip_prefix("osier "));
     command.expect(text).split(' ').collect()
+}
+
+#[test]
+fn a_backup_restored_without_its_key_gets_one_new_identity() {
+    let (old, new) = (Folder::new(), Folder::new());
+    let backup = arg(&old.path().with_extension("backup"));
+    ok(&old.path(), &["topic", "new", "diary"]);
+    ok(&old.path(), &["backup", &backup]);
+    let output = osier(&new.path())
+        .args(["restore", &backup])
+        .output()
+        .unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("new identity"));
+    ok(&new.path(), &["topic", "new", "second"]);
+    assert!(ok(&new.path(), &["topic", "ls"]).contains("diary"));
+    fs::remove_file(new.path().join("key")).unwrap();
+    fails(&new.path(), &["topic", "new", "third"]);
 }

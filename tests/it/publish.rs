@@ -54,9 +54,8 @@ fn piped_text_loses_one_final_newline() {
 fn piped_nostr_events_point_to_import() {
     let chat = Chat::new();
     for input in [format!("{EVENT}\n{EVENT}\n"), format!("[\n{EVENT}\n]")] {
-        assert_exit(&chat.publish(&[], input.as_bytes()), 2, "osier import");
+        assert_exit(&chat.publish(&[], input.as_bytes()), 0, "osier import");
     }
-    assert!(chat.items().is_empty());
     assert_exit(
         &chat.publish(&["--lines"], EVENT.as_bytes()),
         0,
@@ -64,7 +63,7 @@ fn piped_nostr_events_point_to_import() {
     );
     chat.publish(&["--raw"], EVENT.as_bytes());
     chat.publish(&[], br#"{"id":1,"kind":"other JSON"}"#);
-    assert_eq!(chat.items().len(), 3);
+    assert_eq!(chat.items().len(), 5);
 }
 
 fn assert_exit(output: &Output, code: i32, mentions: &str) {

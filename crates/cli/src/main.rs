@@ -38,7 +38,7 @@ use crate::{
     command::Context,
     config::{Config, Flags, Layers},
     exit::Exit,
-    failure::{Failure, Result},
+    failure::Result,
     output::Output,
 };
 
@@ -59,11 +59,15 @@ fn main() -> ExitCode {
 fn run(out: Output, cli: Cli) -> Result {
     let command = match cli.command {
         Some(Task::Configured(Command::Run(args))) => Command::Run(args.or(cli.run)),
-        Some(_) if cli.run != RunArgs::default() => {
-            let what = "the --listen flags and --print-config apply to `osier run` only";
-            return Err(Failure::usage(what).hint("Other commands find the node by --data-dir"));
+        Some(Task::Configured(command)) => {
+            // Not an error: wrapper scripts put the same flags before every command.
+            if cli.run != RunArgs::default() {
+                out.note(
+                    "ignoring --listen flags and --print-config: they apply to `osier run` only",
+                );
+            }
+            command
         }
-        Some(Task::Configured(command)) => command,
         Some(Task::Completions { shell }) => return command::completions::run(out, shell),
         Some(Task::Man) => return command::man::run(out),
         None => Command::Run(cli.run),

@@ -106,7 +106,8 @@ impl Home {
         let path = self.key_path();
         let is_empty = fs::metadata(&path).is_ok_and(|found| found.len() == 0);
         // The key is written before the store, so a store proves that there was one.
-        if (is_empty || !path.exists()) && self.store_path().exists() {
+        let had_key = self.store_path().exists() && !self.keyless_restore_path().exists();
+        if (is_empty || !path.exists()) && had_key {
             return Err(Error::KeyMissing { path });
         }
         // An empty file is left by a crash during creation, so that key was never used.
@@ -122,7 +123,14 @@ impl Home {
         let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes());
         let bytes: Option<[u8; 32]> = bytes.ok().and_then(|bytes| bytes.try_into().ok());
         let bytes = bytes.ok_or(Error::KeyInvalid { path })?;
+        // Usually there is no such file.
+        let _ = fs::remove_file(self.keyless_restore_path());
         Ok(NodeSecret::from_bytes(&bytes))
+    }
+
+    /// Marks a store that was restored without a key, and so may be given a new one.
+    fn keyless_restore_path(&self) -> PathBuf {
+        self.dir.join("restored-without-key")
     }
 
     /// Writes a new token for the local API, in place of the last one.
@@ -167,14 +175,20 @@ impl Home {
     }
 
     /// Installs a backup as this directory's store. With `replace`, an existing store is moved
-    /// aside. A backup does not contain the node's key.
+    /// aside. A backup does not contain the node's key: unless it is copied back before the next
+    /// start, the node gets a new identity.
     ///
     /// # Errors
     /// If the backup is invalid or too new, the existing store is in use or may not be replaced, or
     /// the disk fails. Nothing changes in that case.
     pub fn restore(&self, backup: &Path, replace: bool) -> Result<Restored> {
         self.create()?;
-        Ok(osier_store::restore(backup, &self.store_path(), replace)?)
+        let restored = osier_store::restore(backup, &self.store_path(), replace)?;
+        if !self.key_path().exists() {
+            let mark = self.keyless_restore_path();
+            fs::write(&mark, "").map_err(|cause| Error::file("write", &mark, cause))?;
+        }
+        Ok(restored)
     }
 
     /// Gives the store's free pages back to the file system.

@@ -3,7 +3,7 @@
 use osier_api::Item;
 
 use super::Context;
-use crate::{failure::Result, progress, text};
+use crate::{exit::Exit, failure::Result, progress, text};
 
 pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let out = context.out;
@@ -11,6 +11,11 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
     let bar = progress::count(out, "export", node.topic(topic)?.entries);
     let (mut multiline, mut hidden) = (0_u64, 0_u64);
     for page in node.visible_pages(topic) {
+        // Falling back to the whole log would export deleted events.
+        let page = page.map_err(|failure| match failure.exit {
+            Exit::Usage => failure.hint("The running node is an older version: restart it"),
+            _ => failure,
+        });
         for entry in page? {
             bar.inc(1);
             if out.json {

@@ -30,7 +30,7 @@ const ENTRY_BYTES_MAX: u64 = 1024 * 1024;
 type Input = BufReader<Box<dyn Read>>;
 
 const NOSTR_HINT: &str = "The relay serves events only if they are added with `osier import TOPIC \
-                          FILE` (`-` for standard input); --raw publishes them as plain data";
+                          FILE` (`-` for standard input); these were stored as plain data";
 
 pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     let source = Source::choose(args)?;
@@ -70,10 +70,6 @@ pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
 
 fn entry_content(mut bytes: &[u8], is_piped: bool) -> Result<&[u8]> {
     if is_piped {
-        if starts_with_nostr_event(bytes) {
-            let what = "nothing was published: the input looks like Nostr events";
-            return Err(Failure::usage(what).hint(NOSTR_HINT));
-        }
         bytes = without_final_newline(bytes);
     }
     if bytes.len() as u64 > ENTRY_BYTES_MAX {

@@ -61,7 +61,7 @@ pub(crate) fn restore(context: &Context, file: &Path, replace: bool) -> Result {
         out.note(format!("the old store is kept as {}", before.display()));
     }
     if !home.is_initialised() {
-        out.note("there is no DATA/key: the store does not open until you copy it back");
+        out.note("there is no DATA/key: copy it back now, or the node starts with a new identity");
     }
     out.note("verify it with `osier check`; let it sync before publishing, or it forks its chain");
     let json = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
