@@ -9,6 +9,7 @@ use ureq::{Agent, Body, http::Response};
 
 use super::*;
 
+mod advice;
 mod description;
 mod page;
 
@@ -149,7 +150,7 @@ async fn what_is_not_there_is_said_in_a_sentence() {
     }
     let (status, body) = rig.post("/v1/topics", "application/json", b"{\"title\": 1}");
     assert_eq!(status, 422, "{body}");
-assert_eq!(body["hint"], "/openapi.json lists this request's fields");
+    assert_eq!(body["hint"], "/openapi.json lists this request's fields");
     let (status, _) = rig.post("/healthz", "text/plain", b"");
     assert_eq!(status, 405);
     rig.stop().await;
