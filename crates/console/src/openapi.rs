@@ -1,5 +1,7 @@
 //! `/openapi.json`, generated from the handlers and their types.
 
+mod codegen;
+
 use axum::{Json, extract::State};
 use osier_api::ErrorBody;
 use serde_json::Value;
@@ -24,6 +26,7 @@ const TOKEN: &str = "token";
         description = "The local API of a running node. The token is the content of the file \
                        api.token in its data directory."
     ),
+    servers((url = "/")),
     components(schemas(ErrorBody)),
     tags(
         (name = "topics", description = "Topics and their state"),
@@ -69,7 +72,9 @@ pub(crate) fn describe(paths: openapi::OpenApi) -> Value {
             }
         }
     }
-    serde_json::to_value(document).unwrap_or_default()
+    let mut document = serde_json::json!(document);
+    codegen::adapt(&mut document["components"]["schemas"]);
+    document
 }
 
 /// A unique operation id, such as `get_topics_t_trust`.
@@ -98,6 +103,7 @@ fn add_error_response(operation: &mut Operation) {
             words.clone_into(&mut response.description);
         }
     }
+    responses.insert("4XX".to_owned(), RefOr::T(refusal.clone()));
     responses.insert("default".to_owned(), RefOr::T(refusal));
 }
 

@@ -6,6 +6,7 @@
 mod arrows;
 mod case;
 mod ci;
+mod clients;
 mod format;
 mod forward;
 mod interop;

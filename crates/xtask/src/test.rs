@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::{
-    interop,
+    clients, interop,
     process::Cmd,
     released, report, system,
     tool::Tool,
@@ -30,6 +30,8 @@ pub(crate) enum Suite {
     Sim,
     /// Third-party Nostr clients and a relay against a running node
     Interop,
+    /// Client generators, and the TypeScript and Python packages against a running node
+    Clients,
 }
 
 /// Runs `suites` in order, or all if none is named. A failure does not stop later suites.
@@ -69,6 +71,7 @@ fn run_suite(workspace: &Workspace, suite: Suite) -> Result<()> {
         ]),
         Suite::Browser => build().and_then(|()| browser(workspace)),
         Suite::Sim => build().and_then(|()| sim(workspace)),
+        Suite::Clients => build().and_then(|()| clients::run(workspace)),
         Suite::Interop => build().and_then(|()| interop::run(workspace)),
     }
 }

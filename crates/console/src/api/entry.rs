@@ -89,7 +89,7 @@ where
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
     params(PublishQuery),
     request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
-        (String = "text/plain"), (Vec<u8> = "application/octet-stream"))),
+        (String = "text/plain"), (Binary = "application/octet-stream"))),
     responses((status = 201, body = Written)))]
 pub(crate) async fn publish(
     State(shared): State<Shared>,
@@ -156,6 +156,12 @@ async fn read_lock(writes: Option<&RwLock<()>>) -> Option<RwLockReadGuard<'_, ()
         None => None,
     }
 }
+
+/// Raw bytes.
+#[derive(utoipa::ToSchema)]
+#[schema(value_type = String, format = Binary)]
+#[expect(dead_code, reason = "only describes a request body")]
+struct Binary(Bytes);
 
 enum Content {
     /// One entry per line, streamed.

@@ -1,0 +1,46 @@
+"""Real nodes on loopback."""
+
+import json
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+
+class Node:
+    def __init__(self, data_dir: Path) -> None:
+        self.data_dir = data_dir
+
+    def command(self, *args: str) -> list[str]:
+        return [os.environ["OSIER_BIN"], *args, "--data-dir", str(self.data_dir)]
+
+    def run(self, *args: str) -> str:
+        return subprocess.check_output(self.command(*args), text=True, timeout=60).strip()
+
+    def start(self) -> None:
+        run_file = self.data_dir / "run.json"
+        run_file.unlink(missing_ok=True)
+        listen = ["--listen-p2p=127.0.0.1:0", "--listen-api=127.0.0.1:0", "--listen-relay=off"]
+        self.process = subprocess.Popen(self.command("run", *listen))
+        deadline = time.monotonic() + 60
+        while not run_file.exists():
+            assert self.process.poll() is None and time.monotonic() < deadline
+            time.sleep(0.05)
+        self.url = f"http://{json.loads(run_file.read_text())['api']}"
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[Node]:
+    node = Node(tmp_path / "node")
+    try:
+        node.start()
+        yield node
+    finally:
+        node.kill()

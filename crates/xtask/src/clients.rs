@@ -1,0 +1,30 @@
+//! The clients suite: generators on `/openapi.json`, and the TypeScript and Python packages.
+
+use anyhow::Result;
+
+use crate::{process::Cmd, report, system, workspace::Workspace};
+
+const DIR: &str = "crates/console/clients";
+
+pub(crate) fn run(workspace: &Workspace) -> Result<()> {
+    system::node()?;
+    system::python()?;
+    let venv = workspace.target.join("clients-python");
+    let run = |cmd: Cmd| cmd.env("OSIER_BIN", workspace.binary("osier")).run();
+    let npm = |line| run(Cmd::new(line).dir(format!("{DIR}/typescript")));
+    let python = |module: &str| {
+        let python = Cmd::program(venv.join("bin/python")).dir(DIR);
+        run(python.args(["-m"]).args(module.split(' ')))
+    };
+    Cmd::new("python3 -m venv").args([&venv]).run()?;
+    python("pip install --quiet --disable-pip-version-check -r requirements.txt")?;
+    npm("npm ci --no-audit --no-fund --ignore-scripts")?;
+    report::all([
+        python("pytest"),
+        python("mypy --strict ."),
+        python("ruff check"),
+        python("ruff format --check"),
+        npm("npm run lint"),
+        npm("npm test"),
+    ])
+}
