@@ -34,7 +34,7 @@ pub struct Provider {
     pub expected: Option<u64>,
     /// Milliseconds until silence counts as a timeout; null when nothing is awaited.
     pub deadline_ms: Option<u64>,
-    /// Milliseconds until it is asked again, when that is known.
+    /// Milliseconds until it is asked again, if known; 0 during a retry.
     pub retry_ms: Option<u64>,
     /// Known addresses, most recently working first.
     #[serde(default)]
