@@ -426,7 +426,7 @@ export interface components {
             received: number;
             /**
              * Format: int64
-             * @description Milliseconds until it is asked again, when that is known.
+             * @description Milliseconds until it is asked again, if known; 0 during a retry.
              */
             retry_ms?: number | null;
             /** @description The role that it is trusted in, or says it has. */
