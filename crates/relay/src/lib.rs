@@ -34,6 +34,7 @@ mod connection;
 mod connection_limiter;
 mod ephemeral;
 mod error;
+mod export;
 mod fair_queue;
 mod feed;
 mod http;
@@ -62,9 +63,12 @@ mod workers;
 mod write_coalescer;
 
 pub use error::RelayError;
-pub use import::{Giver, Imported, Importer, is_event};
+pub use export::Exporter;
+pub use import::{Giver, Imported, Importer, is_authentic};
 pub use metric::{Figures, Refusals};
-pub use mirror::{Answer, Counted, Direction, Extent, Mirror, MirrorError, Mirrored, Order, count};
+pub use mirror::{
+    Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
+};
 pub use osier_nostr::{
     EventKey, Filter, PublicKey, Quotas, Settings as NostrSettings,
     nip::{

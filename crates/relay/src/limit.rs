@@ -144,7 +144,7 @@ pub const MIRROR_CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 pub const MIRROR_CHALLENGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Default time for a relay to answer before the request fails. A followed relay is pinged.
-pub const MIRROR_PATIENCE: Duration = Duration::from_secs(30);
+pub const MIRROR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Larger timeouts are clamped to this.
 pub const MIRROR_TIMEOUT_MAX: Duration = Duration::from_hours(24);
@@ -173,6 +173,9 @@ pub const MIRROR_UNREADABLE_MAX: usize = 1_000;
 
 /// Recent history that the next pull reads again: clocks drift and phones send late.
 pub const MIRROR_OVERLAP_S: u64 = 3_600;
+
+/// Further overlap for filters that can match gift wraps, which NIP-59 backdates up to two days.
+pub const GIFT_WRAP_BACKDATING_S: u64 = 2 * 24 * 3_600;
 
 /// Coverage is stored per kind for filters with up to this many kinds, else per filter.
 pub const MIRROR_KINDS_MAX: usize = 64;

@@ -14,6 +14,7 @@ use crate::{
     connection_limiter::ConnectionLimiter,
     ephemeral::Ephemeral,
     error::RelayError,
+    export::Exporter,
     feed::{Feeder, LogRange},
     hub::Hub,
     import::Importer,
@@ -150,11 +151,18 @@ impl Attached {
     }
 
     pub fn importer(&self) -> Importer {
-        Importer::new(self.index.clone(), self.clock)
+        Importer::new(self.index.clone(), self.clock, self.settings.nostr.newest_s)
+    }
+
+    pub fn exporter(&self) -> Exporter {
+        Exporter {
+            index: self.index.clone(),
+            clock: self.clock,
+        }
     }
 
     pub fn mirror(&self) -> Mirror {
-        Mirror::new(self.index.clone(), self.clock)
+        Mirror::new(self.index.clone(), self.importer(), self.clock)
     }
 
     /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
