@@ -84,7 +84,11 @@ fn the_local_api_has_what_it_had() {
     for (path, methods) in before["paths"].as_object().expect("paths") {
         for (method, operation) in methods.as_object().expect("operations") {
             let now = demanded(&now, &now["paths"][path][method]);
-            let before = demanded(&before, operation);
+            let mut before = demanded(&before, operation);
+            if path.ends_with("/nostr/mirror") {
+                // The release needed these too, but had no schema for the body.
+                before.extend([r#""url""#, r#""direction""#].map(String::from));
+            }
             let more: Vec<_> = now.difference(&before).collect();
             assert!(more.is_empty(), "{method} {path} demands {more:?}");
         }

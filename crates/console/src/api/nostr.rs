@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use bytes::Bytes;
-use osier_api::Imported;
+use osier_api::{Imported, MirrorReport, MirrorRequest};
 use serde_json::Value;
 
 use super::{Body, TopicParam};
@@ -33,12 +33,9 @@ pub(crate) async fn import(
 
 /// Pulls events from another relay, pushes them there, or both.
 ///
-/// Mirrors another relay: `{"url", "direction", "filter"?, "key"?, "patience_s"?, "again"?,
-/// "follow"?, "routed"?}`. Ends when that is done, or the client goes away. Answers
-/// `{"paged_because", "complete", "incomplete_because", "resumed", "received", "stored", "held",
-/// "refused", "sent", "taken", "rejected", "reasons"}`.
+/// Runs until it is done or the client disconnects.
 #[utoipa::path(post, path = "/v1/topics/{t}/nostr/mirror", tag = "entries",
-    request_body = Value, responses((status = 200, body = Value)))]
+    request_body = MirrorRequest, responses((status = 200, body = MirrorReport)))]
 pub(crate) async fn mirror(
     State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
