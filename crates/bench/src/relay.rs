@@ -1,14 +1,13 @@
-//! Relays under load: ours in a process of its own, and any other that is named by its URL.
+//! The relays under test, and a WebSocket client for them.
 
 use std::{
-    io::{BufRead, BufReader, Read, Write},
     ops::Range,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use futures_util::{SinkExt, StreamExt};
 use osier::Osier;
 use osier_nostr::{Event, testing};
@@ -16,52 +15,41 @@ use osier_relay::{Bridge, Settings};
 use tokio::{net::TcpStream, runtime::Runtime};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungstenite::Message};
 
-use crate::{process, report::Must};
+use crate::{
+    process::{self, Server},
+    report::Threshold,
+};
 
-/// Marks the argument of the relay's process.
+/// Prefix of the `--child` argument that starts a relay.
 pub(crate) const CHILD: &str = "relay:";
 
-/// The binary of the peer that `tests/interop/rust` builds.
 const BUILDER: &str = "builder-relay";
 
-/// Keys that events are signed with.
 pub(crate) const AUTHORS: u8 = 200;
 
-/// No answer takes longer, or something is wrong.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A relay that is measured.
 #[derive(Debug)]
 pub(crate) struct Target {
-    /// Its name in the table.
     pub(crate) name: String,
     url: String,
-    started: Option<Started>,
-    is_ours: bool,
+    started: Option<(Server, tempfile::TempDir)>,
+    pub(crate) is_ours: bool,
 }
 
-/// A relay's process and folder; ended when dropped.
-#[derive(Debug)]
-struct Started {
-    child: Child,
-    _folder: tempfile::TempDir,
-}
-
-/// Which relays are measured beside ours.
+/// Other relays to compare with.
 #[derive(Debug)]
 pub(crate) struct Peers {
-    /// As `name=ws://address`.
+    /// Each as `name=ws://address`.
     named: Vec<String>,
-    /// The relay that `tests/interop/rust` builds, if it is to be started.
+    /// rust-nostr's LMDB relay from `tests/interop/rust`, if it is built and wanted.
     builder: Option<PathBuf>,
 }
 
 impl Peers {
-    /// Those that are named; and the one that we can start, if it was built and nobody says
-    /// `alone`.
     pub(crate) fn new(named: &[String], alone: bool) -> Result<Self> {
         let bench = std::env::current_exe()?;
-        // Built with the same profile: another would not be fair.
+        // Only a build with the same profile is a fair comparison.
         let profile = bench.parent().context("a binary lies in a folder")?;
         let name = profile.file_name().context("the folder of a profile")?;
         let target = profile.parent().context("the target folder")?;
@@ -73,20 +61,13 @@ impl Peers {
     }
 }
 
-impl Drop for Started {
-    fn drop(&mut self) {
-        // Ours to end; a failure means that it has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 impl Target {
-    /// Ours, empty, and the peers.
+    /// Starts an empty Osier relay, followed by the peers.
     pub(crate) fn all(peers: &Peers) -> Result<Vec<Self>> {
-        let mut all = vec![Self::own()?];
+        let bench = std::env::current_exe()?;
+        let mut all = vec![Self::start("osier", &bench, &format!("--child={CHILD}"))?];
         if let Some(path) = &peers.builder {
-            all.push(Self::builder(path)?);
+            all.push(Self::start("builder", path, "")?);
         }
         for peer in &peers.named {
             let (name, url) = peer
@@ -102,74 +83,34 @@ impl Target {
         Ok(all)
     }
 
-    fn own() -> Result<Self> {
+    /// Starts a relay whose last argument is `prefix` followed by an empty data folder.
+    fn start(name: &str, program: &Path, prefix: &str) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let mut command = Command::new(std::env::current_exe()?);
-        let data = folder.path().join("data");
-        command
-            .arg("--child")
-            .arg(format!("{CHILD}{}", data.display()));
-        Self::start("osier", command, folder, true)
-    }
-
-    /// rust-nostr's relay builder over LMDB.
-    fn builder(path: &Path) -> Result<Self> {
-        let folder = tempfile::tempdir()?;
-        let mut command = Command::new(path);
-        command.arg(folder.path());
-        Self::start("builder", command, folder, false)
-    }
-
-    /// A process that says where it listens and serves until its standard input closes.
-    fn start(
-        name: &str,
-        mut command: Command,
-        folder: tempfile::TempDir,
-        is_ours: bool,
-    ) -> Result<Self> {
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .context("the relay's process does not start")?;
-        let stdout = child.stdout.take().context("its output is piped")?;
-        let mut url = String::new();
-        BufReader::new(stdout).read_line(&mut url)?;
-        ensure!(
-            url.starts_with("ws://"),
-            "the relay's process says where it listens"
-        );
+        let argument = format!("{prefix}{}", folder.path().display());
+        let server = Server::start(Command::new(program).arg(argument))?;
         Ok(Self {
             name: name.to_owned(),
-            url: url.trim().to_owned(),
-            started: Some(Started {
-                child,
-                _folder: folder,
-            }),
-            is_ours,
+            url: server.address.clone(),
+            started: Some((server, folder)),
+            is_ours: name == "osier",
         })
     }
 
-    /// Whether it is Osier.
-    pub(crate) fn is_ours(&self) -> bool {
-        self.is_ours
+    /// Thresholds apply only to Osier.
+    pub(crate) fn threshold(&self, threshold: Threshold) -> Option<Threshold> {
+        self.is_ours.then_some(threshold)
     }
 
-    /// What a figure must reach: a peer's need reach nothing.
-    pub(crate) fn must(&self, must: Must) -> Must {
-        if self.is_ours { must } else { Must::BeShown }
-    }
-
-    /// CPU time of the relay's process; none of one that was started by hand.
+    /// `None` for a relay that was started externally.
     pub(crate) fn cpu(&self) -> Option<Duration> {
-        let started = self.started.as_ref()?;
-        Some(process::cpu_time_of(&started.child.id().to_string()))
+        let (server, _) = self.started.as_ref()?;
+        Some(process::cpu_time(server.pid()))
     }
 
-    /// Anonymous memory of the relay's process in bytes, as for [`Self::cpu`].
+    /// Anonymous memory in bytes, or `None` as for [`Self::cpu`].
     pub(crate) fn memory(&self) -> Option<u64> {
-        let started = self.started.as_ref()?;
-        Some(process::anonymous_bytes_of(&started.child.id().to_string()))
+        let (server, _) = self.started.as_ref()?;
+        Some(process::memory_bytes(server.pid(), "RssAnon:"))
     }
 
     pub(crate) async fn connect(&self) -> Result<Client> {
@@ -183,19 +124,17 @@ impl Target {
     }
 }
 
-/// A connection to a relay.
 #[derive(Debug)]
 pub(crate) struct Client(pub(crate) WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl Client {
-    /// Sends a frame.
-    pub(crate) async fn say(&mut self, text: String) -> Result<()> {
+    pub(crate) async fn send(&mut self, text: String) -> Result<()> {
         Ok(self.0.send(Message::text(text)).await?)
     }
 
     /// The next text frame.
     pub(crate) async fn next(&mut self) -> Result<Message> {
-        // Pings of the relay are no answer.
+        // Pings do not reset the timeout.
         let text = async {
             loop {
                 let frame = self.0.next().await;
@@ -205,11 +144,11 @@ impl Client {
                 }
             }
         };
-        let text = tokio::time::timeout(PATIENCE, text).await;
+        let text = tokio::time::timeout(TIMEOUT, text).await;
         text.context("the relay has said nothing for a minute")?
     }
 
-    /// The next frame that starts so; others are passed over.
+    /// Skips to the next frame with the given prefix.
     pub(crate) async fn until(&mut self, start: &str) -> Result<Message> {
         loop {
             let frame = self.next().await?;
@@ -220,13 +159,12 @@ impl Client {
     }
 }
 
-/// Signed notes of 200 authors in turn, one second apart, the last one now; their contents begin
-/// with their number.
+/// Numbered notes, one second apart and ending now, signed round-robin.
 pub(crate) fn notes(count: u64) -> Vec<Event> {
     notes_of(count, 0..count)
 }
 
-/// Some of so many notes, by their numbers.
+/// A slice of [`notes`].
 pub(crate) fn notes_of(count: u64, part: Range<u64>) -> Vec<Event> {
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
@@ -239,22 +177,19 @@ pub(crate) fn notes_of(count: u64, part: Range<u64>) -> Vec<Event> {
     part.map(note).collect()
 }
 
-/// The relay's process: serves until its standard input closes.
+/// Serves a relay until standard input closes.
 pub(crate) fn child(folder: &str) -> Result<()> {
     Runtime::new()?.block_on(async {
         let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));
         let node = Osier::builder()
-            .data_dir(PathBuf::from(folder))
+            .data_dir(Path::new(folder).join("data"))
             .mdns(false)
             .projection(bridge.projection())
             .open()
             .await?;
         let topic = node.create_topic("lobby").await?;
         let server = bridge.attach(&node, &mut |_, _| {})?.serve(topic).await?;
-        let mut out = std::io::stdout();
-        writeln!(out, "ws://{}", server.address())?;
-        out.flush()?;
-        tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new())).await??;
+        process::announce_and_wait(&format!("ws://{}", server.address())).await?;
         server.shutdown().await;
         node.shutdown().await;
         Ok(())

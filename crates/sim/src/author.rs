@@ -1,40 +1,38 @@
-//! Hostile authors: signers whose messages reach the swarm, not nodes.
+//! Hostile authors. They are not nodes: they only inject signed gossip.
 
 use osier_core::{
     EntryHash, NodeId, SignedEntry, TopicId, WireEntry,
     testing::{Chain, secret, with_bad_signature},
 };
-use osier_proto::{Gossip, GossipMessage, encode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
+use osier_proto::Gossip;
 
 use crate::{
-    dice::Dice,
-    gossip::{Rumour, rumour},
-    swarm::Knobs,
+    gossip::{Packet, sign},
+    knobs::Knobs,
+    rng::Rng,
 };
 
-/// A hostile author: not a node, but a signer whose messages reach the swarm.
 #[derive(Debug)]
 pub(crate) struct Author {
     topic: TopicId,
     kind: Hostility,
     chain: Chain,
-    /// The same chain one entry ago: what a fork continues.
+    /// The chain as it was one entry ago, where a fork branches off.
     before: Chain,
     sequence: u64,
     key: u64,
 }
 
-/// What a hostile author does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hostility {
     /// Signs two entries at one position.
     Forks,
-    /// Signs badly and links to it well.
+    /// Follows a badly signed entry with a valid one that links to it.
     SignsBadly,
-    /// Names entries that never existed.
+    /// Depends on entries that never existed.
     Invents,
-    /// Has a clock far in the future.
-    ComesFromTheFuture,
+    /// Uses extreme timestamps.
+    ExtremeClock,
 }
 
 impl Author {
@@ -50,24 +48,22 @@ impl Author {
         }
     }
 
-    /// Who signs.
     pub(crate) fn id(&self) -> NodeId {
         secret(self.key).node_id()
     }
 
-    /// The author's next messages.
-    pub(crate) fn act(&mut self, dice: &mut Dice) -> Vec<Rumour> {
-        let body = dice.bytes::<8>();
+    pub(crate) fn act(&mut self, rng: &mut Rng) -> Vec<Packet> {
+        let body = rng.bytes::<8>();
         let entries = match self.kind {
-            Hostility::Forks => self.fork(&body, dice),
+            Hostility::Forks => self.fork(&body, rng),
             Hostility::SignsBadly => self.sign_badly(&body),
             Hostility::Invents => {
-                let invented = (0..dice.range(1, 3)).map(|_| EntryHash::from_bytes(dice.bytes()));
+                let invented = (0..rng.range(1, 3)).map(|_| EntryHash::from_bytes(rng.bytes()));
                 let invented = invented.collect();
                 vec![self.chain.next_with(&body, invented).to_wire()]
             }
-            Hostility::ComesFromTheFuture => {
-                let time = *dice.pick(&[u64::MAX, u64::MAX - 1, 0, 4_000_000_000_000]);
+            Hostility::ExtremeClock => {
+                let time = *rng.pick(&[u64::MAX, u64::MAX - 1, 0, 4_000_000_000_000]);
                 vec![self.chain.at(time).next(&body).to_wire()]
             }
         };
@@ -77,14 +73,14 @@ impl Author {
             .collect()
     }
 
-    /// An entry that is badly signed, and that nothing will ever link to.
-    pub(crate) fn orphan(&mut self) -> Rumour {
+    /// A badly signed entry that no later entry authenticates.
+    pub(crate) fn orphan(&mut self) -> Packet {
         let bad = with_bad_signature(self.chain.signed(b"orphan"));
         self.gossip(bad.trust_stored().to_wire())
     }
 
-    fn fork(&mut self, body: &[u8], dice: &mut Dice) -> Vec<WireEntry> {
-        if dice.chance(50) {
+    fn fork(&mut self, body: &[u8], rng: &mut Rng) -> Vec<WireEntry> {
+        if rng.chance(50) {
             std::mem::swap(&mut self.chain, &mut self.before);
         } else {
             self.before = self.chain.clone();
@@ -99,30 +95,24 @@ impl Author {
         vec![bad.trust_stored().to_wire(), good]
     }
 
-    fn gossip(&mut self, entry: WireEntry) -> Rumour {
+    fn gossip(&mut self, entry: WireEntry) -> Packet {
         self.sequence += 1;
-        let message = GossipMessage {
-            topic: self.topic,
-            sequence: self.sequence,
-            body: Gossip::Live(entry),
-        };
-        let bytes = encode_gossip(&secret(self.key), &message, GOSSIP_PAYLOAD_BYTES_MAX);
-        rumour(self.topic, bytes.expect("a small entry fits"))
+        let body = Gossip::Live(entry);
+        sign(&secret(self.key), self.topic, self.sequence, body)
     }
 }
 
-/// The hostile authors of a run.
-pub(crate) fn hostile_authors(knobs: &Knobs, topics: &[TopicId]) -> Vec<Author> {
+pub(crate) fn hostile_authors(knobs: &Knobs, topic: TopicId) -> Vec<Author> {
     let kinds = [
         (knobs.forkers, Hostility::Forks),
         (knobs.bad_signers, Hostility::SignsBadly),
         (knobs.inventors, Hostility::Invents),
-        (knobs.futurists, Hostility::ComesFromTheFuture),
+        (knobs.futurists, Hostility::ExtremeClock),
     ];
     let all = kinds
         .into_iter()
         .flat_map(|(count, kind)| (0..count).map(move |_| kind));
     all.zip(1_000..)
-        .map(|(kind, key)| Author::new(topics[0], kind, key))
+        .map(|(kind, key)| Author::new(topic, kind, key))
         .collect()
 }

@@ -1,13 +1,12 @@
-//! Replay: a seed run twice gives the same trace, byte for byte.
+//! The determinism check.
 
 use crate::{
+    knobs::Knobs,
     run::{Outcome, run_knobs},
-    swarm::Knobs,
     trace::TraceMode,
 };
 
-/// Runs twice and compares the traces. The outcome of the first run, with a violation if the two
-/// differ.
+/// Returns the first run's outcome, with a violation if the second run's trace differs.
 pub fn run_twice(seed: u64, knobs: &Knobs) -> Outcome {
     let mut first = run_knobs(seed, knobs, TraceMode::Hash);
     let second = run_knobs(seed, knobs, TraceMode::Hash);

@@ -1,209 +1,179 @@
-//! What a run has planned: who writes when, honest or hostile; which fault happens when.
+//! Schedules the writes and faults of a run.
 
 use crate::{
     clock::{MS, SEC, Time},
-    dice::Dice,
     event::NodeIndex,
-    owner::Word,
-    swarm::Knobs,
+    knobs::Knobs,
+    owner::AccessChange,
+    rng::Rng,
 };
 
-/// Something planned.
+/// A scheduled write or fault. `span` is the duration of the fault or downtime.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// A node writes.
     Publish {
         node: NodeIndex,
-        /// Where, by place.
         topic: usize,
         entries: u64,
     },
-    /// The owner of a granted topic says something, if it runs.
-    Decree {
-        /// Where, by place.
+    ChangeAccess {
         topic: usize,
-        /// Of whom: an honest node, or a hostile author counted after them.
-        who: usize,
-        word: Word,
+        /// Index into the honest nodes followed by the hostile authors.
+        author_index: usize,
+        change: AccessChange,
     },
-    /// A hostile author gossips something.
+    /// A hostile author gossips to a node.
     Hostile {
-        /// Which of the world's hostile authors.
         author: usize,
-        /// Whom it tells.
         to: NodeIndex,
     },
-    /// A node starts, if it does not run.
-    Start { node: NodeIndex },
-    /// A node crashes, if it runs, and starts again after a while.
+    Start {
+        node: NodeIndex,
+    },
     Crash {
         node: NodeIndex,
-        /// Whether its disk is lost.
+        /// Whether the disk is lost.
         wipe: bool,
-        /// How long it is gone.
         span: Time,
     },
-    /// The disk of a node is copied.
-    BackUp { node: NodeIndex },
-    /// A node stops in order, if it runs, and starts after a while on that copy.
+    BackUp {
+        node: NodeIndex,
+    },
+    /// Stops gracefully and restarts from the last backup.
     Restore {
         node: NodeIndex,
-        /// How long it is gone.
         span: Time,
     },
-    /// A node stops in order, if it runs, and starts again after a while.
+    /// Stops gracefully and restarts.
     Stop {
         node: NodeIndex,
-        /// How long it is gone.
         span: Time,
     },
-    /// Nothing passes from one node to another.
+    /// Blocks one direction of a link.
     Cut {
         from: NodeIndex,
         to: NodeIndex,
         span: Time,
     },
-    /// A cut is over.
-    Heal { from: NodeIndex, to: NodeIndex },
-    /// A link delivers nothing for a while, then everything.
+    Heal {
+        from: NodeIndex,
+        to: NodeIndex,
+    },
+    /// Stalls a link, then delivers its backlog.
     Clog {
         from: NodeIndex,
         to: NodeIndex,
         span: Time,
     },
-    /// The connection between two nodes breaks.
-    Snap {
-        /// One of them.
+    Disconnect {
         one: NodeIndex,
         other: NodeIndex,
     },
-    /// A node hears no gossip for a while, and is told that it missed some.
-    Lag { node: NodeIndex, span: Time },
-    /// That while is over.
-    LagOver { node: NodeIndex },
-    /// A disk is full for a while.
-    DiskFull { node: NodeIndex, span: Time },
-    /// A wall clock jumps.
+    /// Drops a node's gossip, then sends it a lag notice.
+    Lag {
+        node: NodeIndex,
+        span: Time,
+    },
+    LagOver {
+        node: NodeIndex,
+    },
+    DiskFull {
+        node: NodeIndex,
+        span: Time,
+    },
     WallJump {
         node: NodeIndex,
-        /// How far.
         by_ms: i64,
     },
 }
 
-/// Writes in the time of faults.
-pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, dice: &mut Dice) -> Vec<(Time, Action)> {
+pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let span = knobs.fault_s * SEC;
     let mut plan = Vec::new();
     for _ in 0..knobs.writes {
         let action = Action::Publish {
-            node: dice.index(honest),
-            topic: dice.index(usize::try_from(knobs.topics).expect("few topics")),
-            entries: dice.range(1, knobs.burst),
+            node: rng.index(honest),
+            topic: rng.index(usize::try_from(knobs.topics).expect("few topics")),
+            entries: rng.range(1, knobs.burst),
         };
-        plan.push((dice.below(span), action));
+        plan.push((rng.below(span), action));
     }
     for author in 0..hostile {
-        for _ in 0..dice.range(2, 6) {
-            let to = dice.index(honest);
-            plan.push((dice.below(span), Action::Hostile { author, to }));
+        for _ in 0..rng.range(2, 6) {
+            let to = rng.index(honest);
+            plan.push((rng.below(span), Action::Hostile { author, to }));
         }
     }
     plan
 }
 
-/// Faults in their time. Node 0 is as exposed as any.
-pub(crate) fn plan_faults(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
+/// The owner is as exposed to faults as any other node.
+pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     let honest = usize::try_from(knobs.nodes).expect("few nodes");
     let all = honest + usize::try_from(knobs.liars).expect("few nodes");
     let end = knobs.fault_s * SEC;
-    let mut plan = Vec::new();
-    let span = |dice: &mut Dice| dice.range(50, 12_000) * MS;
-    for at in 0..knobs.crashes {
-        let (node, wipe) = (dice.index(honest), at < knobs.wipes);
-        let action = Action::Crash {
-            node,
-            wipe,
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    for _ in 0..knobs.churns {
-        let action = Action::Stop {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    plan.extend(plan_losses(knobs, dice));
+    let mut plan = plan_losses(knobs, rng);
     for _ in 0..knobs.partitions {
-        plan.extend(partition(all, end, knobs.asymmetric == 1, dice));
+        plan.extend(partition(all, end, knobs.asymmetric == 1, rng));
     }
-    let pairs = |dice: &mut Dice| (dice.index(all), dice.index(all));
     for _ in 0..knobs.clogs {
-        let (from, to) = pairs(dice);
-        let action = Action::Clog {
-            from,
-            to,
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
+        let (from, to, span) = (rng.index(all), rng.index(all), duration(rng));
+        plan.push((rng.below(end), Action::Clog { from, to, span }));
     }
     for _ in 0..knobs.breaks {
-        let (one, other) = pairs(dice);
-        plan.push((dice.below(end), Action::Snap { one, other }));
-    }
-    for _ in 0..knobs.lags {
-        let action = Action::Lag {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
-    }
-    for _ in 0..knobs.disk_full {
-        let action = Action::DiskFull {
-            node: dice.index(honest),
-            span: span(dice),
-        };
-        plan.push((dice.below(end), action));
+        let (one, other) = (rng.index(all), rng.index(all));
+        plan.push((rng.below(end), Action::Disconnect { one, other }));
     }
     for _ in 0..knobs.wall_jumps {
-        let far = i64::try_from(*dice.pick(&[500, 90_000, 86_400_000_u64])).expect("small");
-        let by_ms = if dice.chance(50) { far } else { -far };
-        plan.push((
-            dice.below(end),
-            Action::WallJump {
-                node: dice.index(honest),
-                by_ms,
-            },
-        ));
+        let node = rng.index(honest);
+        let by_ms = rng.pick(&[500, 90_000, 86_400_000]) * rng.pick(&[1, -1]);
+        plan.push((rng.below(end), Action::WallJump { node, by_ms }));
     }
+    let mut inject = |count, fault: &dyn Fn(NodeIndex, Time) -> Action| {
+        for _ in 0..count {
+            plan.push((rng.below(end), fault(rng.index(honest), duration(rng))));
+        }
+    };
+    let wipes = knobs.wipes.min(knobs.crashes);
+    for (count, wipe) in [(wipes, true), (knobs.crashes - wipes, false)] {
+        inject(count, &|node, span| Action::Crash { node, wipe, span });
+    }
+    inject(knobs.churns, &|node, span| Action::Stop { node, span });
+    inject(knobs.lags, &|node, span| Action::Lag { node, span });
+    inject(knobs.disk_full, &|node, span| Action::DiskFull {
+        node,
+        span,
+    });
     plan
 }
 
-/// Archives that are off for long, the owner first, and nodes that are put back to a backup.
-fn plan_losses(knobs: &Knobs, dice: &mut Dice) -> Vec<(Time, Action)> {
+fn duration(rng: &mut Rng) -> Time {
+    rng.range(50, 12_000) * MS
+}
+
+/// Long archive outages, starting with the owner, and restores from backups.
+fn plan_losses(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
     let end = knobs.fault_s * SEC;
     let mut plan = Vec::new();
     for node in 0..usize::try_from(knobs.absent).expect("few archives") {
-        let at = dice.below(end / 2);
-        let span = dice.range(end / 4, end - at);
+        let at = rng.below(end / 2);
+        let span = rng.range(end / 4, end - at);
         plan.push((at, Action::Stop { node, span }));
     }
     for _ in 0..knobs.restores {
-        let node = dice.index(usize::try_from(knobs.nodes).expect("few nodes"));
-        let at = dice.below(end / 2);
+        let node = rng.index(usize::try_from(knobs.nodes).expect("few nodes"));
+        let at = rng.below(end / 2);
         plan.push((at, Action::BackUp { node }));
-        let span = dice.range(50, 12_000) * MS;
-        plan.push((dice.range(at, end), Action::Restore { node, span }));
+        let span = duration(rng);
+        plan.push((rng.range(at, end), Action::Restore { node, span }));
     }
     plan
 }
 
-fn partition(nodes: usize, end: Time, one_way: bool, dice: &mut Dice) -> Vec<(Time, Action)> {
-    let (at, span) = (dice.below(end), dice.range(500, 25_000) * MS);
-    let side: Vec<bool> = (0..nodes).map(|_| dice.chance(50)).collect();
+fn partition(nodes: usize, end: Time, one_way: bool, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let (at, span) = (rng.below(end), rng.range(500, 25_000) * MS);
+    let side: Vec<bool> = (0..nodes).map(|_| rng.chance(50)).collect();
     let mut plan = Vec::new();
     for from in 0..nodes {
         for to in 0..nodes {

@@ -1,25 +1,23 @@
-//! Granted topics: no honest node counts, and so serves or shows, what its author may not write as
-//! far as the node knows the owner's words (`ENT-40`). Made of the words and the entries alone,
-//! not of what the store says of them.
+//! In a granted topic, an honest node accepts only entries that its control records allow
+//! (`ENT-40`). The check derives access from those records and ignores the store's decisions.
 
 use std::collections::BTreeMap;
 
 use osier_core::{Control, Entry, EntryHash, Leave, NodeId, OrderKey, Seq, TopicId, Verified};
 use osier_engine::Commit;
-use osier_proto::Source;
 
 use super::Checks;
-use crate::{clock::Time, disk::Vault, event::NodeIndex};
+use crate::{clock::Time, disk::Storage, event::NodeIndex};
 
-/// Where a word stands in the owner's chain.
-type Place = (Seq, EntryHash);
+/// The position of a control record in the owner's chain.
+type ChainPosition = (Seq, EntryHash);
 
-/// The last words of an owner, as far as one node has them on its disk.
+/// The latest control record per author on one node's disk.
 #[derive(Debug, Default)]
-pub(crate) struct Words(BTreeMap<NodeId, (Place, Leave)>);
+pub(crate) struct Grants(BTreeMap<NodeId, (ChainPosition, Leave)>);
 
-impl Words {
-    fn note(&mut self, place: Place, control: &Control) {
+impl Grants {
+    fn note(&mut self, place: ChainPosition, control: &Control) {
         if let Some((node, leave)) = control.leave()
             && self.0.get(&node).is_none_or(|(before, _)| *before < place)
         {
@@ -27,9 +25,8 @@ impl Words {
         }
     }
 
-    /// Whether an entry can count. What lies in the middle of a chain is left to the comparison of
-    /// nodes.
-    fn allow(&self, hash: &EntryHash, entry: &Known) -> bool {
+    /// Ancestry of the revocation point is not checked here; the agreement check covers it.
+    fn allow(&self, hash: &EntryHash, entry: &EntryInfo) -> bool {
         match self.0.get(&entry.author).map(|(_, leave)| *leave) {
             Some(Leave::All) => true,
             Some(Leave::UpTo(Some((seq, head)))) => {
@@ -40,15 +37,14 @@ impl Words {
     }
 }
 
-/// What is known of an entry that some node was given.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Known {
+pub(crate) struct EntryInfo {
     pub(crate) key: OrderKey,
     author: NodeId,
     seq: Seq,
 }
 
-impl Known {
+impl EntryInfo {
     pub(crate) fn of(entry: &Verified<Entry>) -> Self {
         Self {
             key: entry.order_key(),
@@ -59,38 +55,36 @@ impl Known {
 }
 
 impl Checks {
-    /// In this topic only the owner, and whom it grants, may write.
     pub(crate) fn grants_in(&mut self, topic: TopicId, owner: NodeId) {
         self.owners.insert(topic, owner);
     }
 
-    /// Takes in what is being stored.
     pub(crate) fn note_commits(&mut self, node: NodeIndex, commits: &[Commit], kept: bool) {
         for commit in commits {
             for entry in &commit.entries {
-                self.known.insert(entry.hash(), Known::of(entry));
+                self.known.insert(entry.hash(), EntryInfo::of(entry));
             }
             if kept && self.owners.contains_key(&commit.topic) {
-                let words = self.words.entry((node, commit.topic)).or_default();
-                for word in &commit.control {
-                    words.note((word.seq, word.hash), &word.control);
+                let grants = self.grants.entry((node, commit.topic)).or_default();
+                for record in &commit.control {
+                    grants.note((record.seq, record.hash), &record.control);
                 }
             }
         }
     }
 
-    /// What a node has on its disk when it starts: a write that a crash tore may be among it.
-    pub(crate) fn read_words(&mut self, node: NodeIndex, vault: &Vault, topic: TopicId) {
+    /// Reloads control records at startup: a write interrupted by a crash may have survived.
+    pub(crate) fn read_grants(&mut self, node: NodeIndex, storage: &Storage, topic: TopicId) {
         if !self.owners.contains_key(&topic) {
             return;
         }
-        let words = self.words.entry((node, topic)).or_default();
-        for row in vault.store.control(topic).expect("memory can be read") {
+        let grants = self.grants.entry((node, topic)).or_default();
+        for row in storage.store.control(topic).expect("memory can be read") {
             if let Ok(control) = Control::parse(&row.bytes) {
-                words.note((row.seq, row.hash), &control);
+                grants.note((row.seq, row.hash), &control);
             }
         }
-        let view = vault.store.view(topic).expect("memory can be read");
+        let view = storage.view(topic);
         let holdings = self.holdings.entry((node, topic)).or_default();
         let gone: Vec<EntryHash> = holdings
             .at
@@ -99,14 +93,14 @@ impl Checks {
             .filter(|hash| {
                 self.known
                     .get(hash)
-                    .is_some_and(|entry| !words.allow(hash, entry))
+                    .is_some_and(|entry| !grants.allow(hash, entry))
             })
             .copied()
             .collect();
         self.withdraw(node, topic, &gone);
     }
 
-    /// Entries that a revocation has cut off at a node.
+    /// Forgets entries that a revocation removed.
     pub(crate) fn withdraw(&mut self, node: NodeIndex, topic: TopicId, gone: &[EntryHash]) {
         let holdings = self.holdings.entry((node, topic)).or_default();
         for hash in gone {
@@ -118,7 +112,6 @@ impl Checks {
         self.withdrawn.extend(gone);
     }
 
-    /// Everything that an honest node counts must be allowed by the words that it has.
     pub(crate) fn check_writers(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         let Some(owner) = self.owners.get(&topic).copied() else {
             return;
@@ -129,14 +122,14 @@ impl Checks {
         ) else {
             return;
         };
-        let none = Words::default();
-        let words = self.words.get(&(node, topic)).unwrap_or(&none);
-        // What lies below a ring's floor it has dropped, but for tips.
+        let none = Grants::default();
+        let grants = self.grants.get(&(node, topic)).unwrap_or(&none);
+        // Below its floor, a ring holds only tips.
         let floor = holdings.floor.unwrap_or(OrderKey::MIN);
         let wrong = holdings.at.keys().find(|hash| {
             let entry = self.known.get(hash);
             entry.is_some_and(|entry| {
-                entry.key >= floor && entry.author != owner && !words.allow(hash, entry)
+                entry.key >= floor && entry.author != owner && !grants.allow(hash, entry)
             })
         });
         if let Some(hash) = wrong.copied() {

@@ -1,10 +1,10 @@
-//! "Complete" against the global history: what is on the disks of all honest archives, whoever
-//! vouches for it. Two bounds hold.
+//! Checks "complete" against the disks of all honest archives, whichever provider vouched. A
+//! complete node must hold:
 //!
-//! - Under every rule: all that any archive held long enough for the others to know of it, reachable
-//!   or not. Nobody can know what an archive wrote just before it left, or behind a broken link.
-//! - Under `storage-first`, whatever the network does: all that a trusted archive held when the
-//!   application began to wait, unless the application was told that this archive does not answer.
+//! - Under every rule, all entries that any archive held long enough for others to learn of them.
+//!   This exempts entries written just before an archive left, or behind a broken link.
+//! - Under `storage-first`, whatever the network does, all that a trusted archive held when the
+//!   application began to wait, unless that archive was reported as degraded or down.
 
 use std::collections::BTreeMap;
 
@@ -12,37 +12,35 @@ use osier_core::{NodeId, OrderKey, TopicId};
 use osier_engine::SyncEvent;
 use osier_proto::Lsn;
 
-use super::{Checks, Vouch};
+use super::{Checks, LogPrefix};
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
     node::NodeSpec,
 };
 
-/// When nothing else goes wrong, all that an archive has taken is known to the others after so long.
+/// On a healthy network, other nodes learn of an archive's entries within this time.
 const KNOWN_AFTER: Time = 20 * SEC;
 
-/// A node, a topic, and up to where its application has been shown the log.
-type Shown = (NodeIndex, TopicId, Lsn);
+/// A node, a topic, and the last log position delivered to its application.
+type Cursor = (NodeIndex, TopicId, Lsn);
 
-/// What is known of all archives together.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// Honest archives, and the owner, with the times at which each started and stopped.
+    /// Start and stop times of the owner and each honest archive.
     archives: BTreeMap<NodeIndex, Vec<(Time, Option<Time>)>>,
-    /// How long each archive's log was when.
-    grown: BTreeMap<(NodeIndex, TopicId), Vec<(Time, usize)>>,
-    /// When a second node started: what the owner held before, everybody has to have.
-    met: Option<Time>,
-    /// When messages first went astray.
-    troubled: Option<Time>,
+    /// Each archive's log length over time.
+    log_lengths: BTreeMap<(NodeIndex, TopicId), Vec<(Time, usize)>>,
+    /// When a second node first started. Every node needs what the owner held by then.
+    first_join: Option<Time>,
+    /// When the network first became unreliable.
+    unreliable_since: Option<Time>,
 }
 
 impl History {
-    /// With gossip that loses messages they go astray from the start.
     pub(super) fn new(is_lossy: bool) -> Self {
         Self {
-            troubled: is_lossy.then_some(0),
+            unreliable_since: is_lossy.then_some(0),
             ..Self::default()
         }
     }
@@ -56,56 +54,59 @@ impl History {
 
     pub(super) fn started(&mut self, now: Time, node: NodeIndex) {
         if node > 0 {
-            self.met.get_or_insert(now);
+            self.first_join.get_or_insert(now);
         }
-        if let Some(lives) = self.archives.get_mut(&node) {
-            lives.push((now, None));
+        if let Some(uptimes) = self.archives.get_mut(&node) {
+            uptimes.push((now, None));
         }
     }
 
     pub(super) fn stopped(&mut self, now: Time, node: NodeIndex) {
-        let lives = self.archives.get_mut(&node);
-        if let Some((_, end)) = lives.and_then(|lives| lives.last_mut()) {
+        let uptimes = self.archives.get_mut(&node);
+        if let Some((_, end)) = uptimes.and_then(|uptimes| uptimes.last_mut()) {
             *end = Some(now);
         }
     }
 
     pub(super) fn wiped(&mut self, node: NodeIndex) {
-        self.grown.retain(|(of, _), _| *of != node);
+        self.log_lengths.retain(|(of, _), _| *of != node);
     }
 
-    pub(super) fn grows(&mut self, now: Time, node: NodeIndex, topic: TopicId, len: usize) {
+    pub(super) fn record_length(&mut self, now: Time, node: NodeIndex, topic: TopicId, len: usize) {
         if self.archives.contains_key(&node) {
-            let grown = self.grown.entry((node, topic)).or_default();
-            grown.push((now, len));
+            let log_lengths = self.log_lengths.entry((node, topic)).or_default();
+            log_lengths.push((now, len));
         }
     }
 
-    /// Up to when the others know what an archive holds.
-    fn known_until(&self, now: Time, lives: &[(Time, Option<Time>)]) -> Time {
+    /// The latest time for which other nodes must know the archive's content.
+    fn known_until(&self, now: Time, uptimes: &[(Time, Option<Time>)]) -> Time {
         let seen = |(start, end): &(Time, Option<Time>)| {
             let end = end.unwrap_or(now);
             (end - start >= KNOWN_AFTER).then(|| end - KNOWN_AFTER)
         };
-        let known = lives.iter().rev().find_map(seen).unwrap_or(0);
-        known.min(self.troubled.unwrap_or(Time::MAX))
+        let known = uptimes.iter().rev().find_map(seen).unwrap_or(0);
+        known.min(self.unreliable_since.unwrap_or(Time::MAX))
     }
 
-    /// How long an archive's log was just before a time.
+    /// An archive's log length just before `time`.
     fn len_at(&self, archive: NodeIndex, topic: TopicId, time: Time) -> usize {
-        let grown = self.grown.get(&(archive, topic)).into_iter().flatten();
-        let last = grown.take_while(|(at, _)| *at < time).last();
+        let log_lengths = self
+            .log_lengths
+            .get(&(archive, topic))
+            .into_iter()
+            .flatten();
+        let last = log_lengths.take_while(|(at, _)| *at < time).last();
         last.map_or(0, |(_, len)| *len)
     }
 }
 
 impl Checks {
-    /// Messages go astray from now on.
-    pub(crate) fn is_troubled(&mut self, now: Time) {
-        self.history.troubled.get_or_insert(now);
+    pub(crate) fn network_fault(&mut self, now: Time) {
+        self.history.unreliable_since.get_or_insert(now);
     }
 
-    /// What a node lacks of the global history. Where somebody lies, nobody can know.
+    /// Checks the first bound, which cannot hold in runs with liars.
     pub(super) fn lacks_history(
         &self,
         now: Time,
@@ -116,22 +117,22 @@ impl Checks {
         if self.lies.iter().any(Option::is_some) {
             return None;
         }
-        let met = self.history.met.unwrap_or(now);
-        self.history.archives.iter().find_map(|(archive, lives)| {
-            let known = self.history.known_until(now, lives).max(met);
+        let first_join = self.history.first_join.unwrap_or(now);
+        self.history.archives.iter().find_map(|(archive, uptimes)| {
+            let known = self.history.known_until(now, uptimes).max(first_join);
             self.lacks_as_of(known, *archive, (node, topic, upto))
         })
     }
 
-    /// What a node lacks of a trusted archive of which its application has heard nothing bad.
+    /// Checks the second bound for one trusted archive.
     pub(crate) fn lacks_reachable(
         &self,
         (archive, id): (NodeIndex, NodeId),
-        (node, topic, upto): Shown,
+        (node, topic, upto): Cursor,
     ) -> Option<String> {
         let mut waits_since = None;
-        let told = self.told.iter().rev();
-        for (at, .., event) in told.filter(|it| (it.1, it.2) == (node, topic)) {
+        let events = self.events.iter().rev();
+        for (at, .., event) in events.filter(|it| (it.1, it.2) == (node, topic)) {
             match event {
                 SyncEvent::HistorySyncDegraded { provider, .. }
                 | SyncEvent::ProviderDown { provider }
@@ -150,15 +151,15 @@ impl Checks {
         None
     }
 
-    fn lacks_as_of(&self, time: Time, archive: NodeIndex, shown: Shown) -> Option<String> {
-        let (node, topic, upto) = shown;
-        let vouch = Vouch {
+    fn lacks_as_of(&self, time: Time, archive: NodeIndex, delivered: Cursor) -> Option<String> {
+        let (node, topic, upto) = delivered;
+        let prefix = LogPrefix {
             provider: archive,
             topic,
-            life_of_disk: self.disks[archive],
+            disk_generation: self.disks[archive],
             len: self.history.len_at(archive, topic, time),
             floor: None,
         };
-        self.lacks_of(&vouch, node, OrderKey::MIN, Some(upto))
+        self.lacks_of(&prefix, node, OrderKey::MIN, Some(upto))
     }
 }

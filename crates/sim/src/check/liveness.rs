@@ -1,23 +1,21 @@
-//! Liveness: once the faults have stopped, a core of honest nodes that can reach each other comes
-//! to hold the same, and every one of them says so, within a stated time.
+//! Liveness: once the faults stop, the honest nodes converge and report it in bounded time.
 
 use std::collections::BTreeSet;
 
 use osier_core::Role;
 use osier_engine::{Rule, TopicPhase};
 
-use super::agreement;
 use crate::{
     clock::{SEC, Time},
     event::NodeIndex,
     world::World,
 };
 
-/// Within this much virtual time after the faults stop (and the last write): the longest wait
-/// between two tries (a minute), with jitter, for each of two hops; and a margin.
+/// Counted from the last fault and write. Covers the longest retry backoff (a minute plus jitter)
+/// on each of two hops, with a margin.
 pub(crate) const CONVERGED_WITHIN: Time = 600 * SEC;
 
-/// The nodes that must converge, and in which topic.
+/// The nodes that must converge on a topic.
 #[derive(Debug, Clone)]
 pub(crate) struct Core {
     pub(crate) nodes: Vec<NodeIndex>,
@@ -25,14 +23,14 @@ pub(crate) struct Core {
 }
 
 impl World {
-    /// Why the core has not converged; none when it has.
+    /// Explains why `core` has not converged yet.
     pub(crate) fn unconverged(&self, core: &Core) -> Option<String> {
         let members = core
             .nodes
             .iter()
             .filter(|n| self.nodes[**n].spec.topics.contains(&core.topic));
         let members: Vec<NodeIndex> = members.copied().collect();
-        if let Some(what) = agreement::differ(self, &members, core.topic) {
+        if let Some(what) = self.disagreement(&members, core.topic) {
             return Some(what);
         }
         members
@@ -59,12 +57,15 @@ impl World {
         Some(format!("n{node} is {:?} with {providers:?}", state.phase))
     }
 
-    /// Whether a node is complete, or trusts one that is. Where the last that was is gone, a person
-    /// has to decide, see [`World::decide`].
+    /// Whether a node is a complete archive or trusts one. If none is left, an operator must step
+    /// in: see [`World::declare_if_needed`].
+    ///
+    /// This deliberately avoids `osier_policy`. A verdict judges the sessions that took place, so
+    /// it would excuse an engine that never opens the one it needs.
     fn can_be_synced(&self, node: NodeIndex, topic: usize) -> bool {
         let trusted = self.archives_trusted_by(node);
         let spec = &self.nodes[node].spec;
-        // A majority needs others, as soon as anybody is trusted or granted (`POL-5`).
+        // A majority needs other nodes once any is trusted or granted (`POL-5`).
         let knows_nobody = trusted.is_empty() && spec.trust.is_empty() && self.knobs.granted == 0;
         let by_itself =
             spec.role == Role::Archive && (spec.rule != Rule::StrictMajority || knows_nobody);
@@ -72,14 +73,14 @@ impl World {
         may_say.any(|archive| self.is_complete_archive(archive, topic))
     }
 
-    /// Whether an archive has everything, as it has noted itself, and nobody whom it trusts may hold
-    /// more and is gone.
+    /// Whether an archive records itself as complete, and no absent archive it trusts may hold
+    /// more.
     fn is_complete_archive(&self, node: NodeIndex, topic: usize) -> bool {
-        let notes = self.nodes[node].vault.store.notes(self.topic(topic));
+        let notes = self.nodes[node].storage.store.notes(self.topic(topic));
         let notes = notes.expect("memory can be read");
         let has_everything = notes.completeness.is_some_and(|it| it.has_everything);
         let left_in_sync = |archive: &NodeIndex| {
-            let id = self.id(*archive);
+            let id = self.node_id(*archive);
             let known = notes.peers.iter().find(|known| known.node == id);
             known.is_some_and(|known| known.in_sync_until.is_some())
         };
@@ -87,7 +88,6 @@ impl World {
         self.is_up(node) && has_everything && others.all(|it| self.is_up(it) || left_in_sync(&it))
     }
 
-    /// The owner, and whom a node has on its list as an archive.
     fn archives_trusted_by(&self, node: NodeIndex) -> BTreeSet<NodeIndex> {
         let listed = self.nodes[node].spec.trust.iter();
         let archives = listed.filter(|(_, _, role)| *role == Role::Archive);
@@ -95,8 +95,8 @@ impl World {
         archives.filter(|archive| *archive != node).collect()
     }
 
-    /// If no archive of a core can say that it is complete, a person declares that the first one is.
-    pub(crate) fn decide(&mut self, core: &Core) {
+    /// Plays the operator: declares the first full node complete if no archive is.
+    pub(crate) fn declare_if_needed(&mut self, core: &Core) {
         let is_whole = |node: &NodeIndex| self.nodes[*node].spec.role != Role::Replay;
         let mut whole = core.nodes.iter().copied().filter(is_whole);
         let first = whole.next();
@@ -110,13 +110,12 @@ impl World {
         }
     }
 
-    /// Whether some command has no answer yet.
     pub(crate) fn is_answering(&self, core: &[NodeIndex]) -> bool {
         core.iter().any(|node| self.checks.unanswered(*node) > 0)
     }
 
-    /// What is wrong at the end of a run, however well it has converged.
-    pub(crate) fn loose_ends(&self, core: &Core) -> Option<String> {
+    /// Finds lost writes, unanswered commands and unfinished event streams at the end of a run.
+    pub(crate) fn unfinished(&self, core: &Core) -> Option<String> {
         core.nodes.iter().find_map(|node| {
             if let Some(hash) = self.checks.acknowledged_lost(*node) {
                 return Some(format!("n{node} has lost acknowledged {hash:?}"));
@@ -127,27 +126,21 @@ impl World {
                     "n{node} left {unanswered} commands without an answer"
                 ));
             }
-            self.untold(*node, core.topic)
+            self.undelivered(*node, core.topic)
         })
     }
 
-    /// An application must have been shown everything, and no session may be open for ever.
-    fn untold(&self, node: NodeIndex, topic: usize) -> Option<String> {
+    /// The application must have received every entry, and the end of every finished session.
+    fn undelivered(&self, node: NodeIndex, topic: usize) -> Option<String> {
         let watch = self.checks.watches.get(&(node, self.topic(topic)))?;
         let state = self.state(node, topic)?;
-        if watch.shown() < state.upto {
+        if watch.delivered < state.upto {
             return Some(format!(
                 "n{node} has shown {:?} of {:?}",
-                watch.shown(),
-                state.upto
+                watch.delivered, state.upto
             ));
         }
-        let up = self.nodes[node].up.as_ref()?;
-        let clients = up
-            .sessions
-            .values()
-            .filter(|live| live.machine.is_client())
-            .count();
+        let clients = self.nodes[node].up.as_ref()?.client_sessions();
         if watch.open_sessions() > clients {
             return Some(format!(
                 "n{node}: {} sessions have begun and not ended, {clients} are under way",

@@ -1,23 +1,22 @@
-//! Safety of the disk: what was acknowledged stays, logs only grow, queues are bounded.
+//! Disk safety: acknowledged writes survive, logs only grow, and queues are bounded.
 
 use std::collections::BTreeMap;
 
-use osier_core::{EntryHash, OrderKey, SignedEntry, TopicId};
+use osier_core::{EntryHash, OrderKey, TopicId};
 use osier_engine::{CommandError, CommandId, Reply};
-use osier_proto::{Lsn, Source, Summary};
+use osier_proto::{Lsn, Summary};
 
-use super::{Checks, Violation, granted::Known};
+use super::{Checks, Violation, granted::EntryInfo};
 use crate::{
     clock::Time,
-    disk::{Outcomes, Vault},
+    disk::{Outcomes, Storage, read_log},
     event::NodeIndex,
 };
 
-/// Commits that may wait for a disk: far more means that something spins.
+/// A longer commit queue indicates a livelock.
 const DISK_QUEUE_MAX: usize = 20_000;
 
 impl Checks {
-    /// A transaction is on disk.
     pub(crate) fn stored(&mut self, now: Time, node: NodeIndex, results: &Outcomes) {
         let reports = results
             .iter()
@@ -36,7 +35,7 @@ impl Checks {
         for (topic, mut new) in appended {
             new.sort_unstable();
             let holdings = self.holdings.entry((node, topic)).or_default();
-            // A ring takes again what it has dropped when a revocation makes it a tip.
+            // A ring stores a pruned entry again when a revocation makes it a tip.
             let may_return = holdings.floor.is_some() && self.owners.contains_key(&topic);
             let mut wrong = None;
             for (lsn, hash) in &new {
@@ -48,7 +47,8 @@ impl Checks {
                 holdings.log.push((*hash, self.known[hash].key));
                 holdings.at.insert(*hash, *lsn);
             }
-            self.history.grows(now, node, topic, holdings.log.len());
+            self.history
+                .record_length(now, node, topic, holdings.log.len());
             if let Some(what) = wrong {
                 self.fail(now, what);
             }
@@ -56,19 +56,17 @@ impl Checks {
         }
     }
 
-    /// A ring has dropped what it does not keep.
     pub(crate) fn pruned(&mut self, node: NodeIndex, topic: TopicId, summary: &Summary) {
         if let osier_core::Coverage::From { floor } = summary.coverage {
             self.holdings.entry((node, topic)).or_default().floor = Some(floor);
         }
     }
 
-    /// A command was given.
-    pub(crate) fn publishes(&mut self, node: NodeIndex, topic: TopicId, command: CommandId) {
+    pub(crate) fn command_issued(&mut self, node: NodeIndex, topic: TopicId, command: CommandId) {
         self.published.insert((node, command), topic);
     }
 
-    /// A command was answered: what it acknowledges is on disk, now and for good.
+    /// A command is answered once, and only after its entries are durable.
     pub(crate) fn replied(
         &mut self,
         now: Time,
@@ -97,25 +95,23 @@ impl Checks {
             .extend(hashes.iter().filter(|hash| !withdrawn.contains(hash)));
     }
 
-    /// Commands of a node that have had no answer.
     pub(crate) fn unanswered(&self, node: NodeIndex) -> usize {
         self.published.keys().filter(|(of, _)| *of == node).count()
     }
 
-    /// A node starts: its disk must hold what it took before. What was being written when it
-    /// crashed may be there, too.
+    /// A restart must preserve everything stored. A write interrupted by a crash may survive too.
     pub(crate) fn started(
         &mut self,
         now: Time,
         node: NodeIndex,
-        vault: &Vault,
+        storage: &Storage,
         topics: &[TopicId],
     ) {
         self.history.started(now, node);
         for topic in topics {
-            self.read_words(node, vault, *topic);
+            self.read_grants(node, storage, *topic);
             let holdings = self.holdings.entry((node, *topic)).or_default();
-            let view = vault.store.view(*topic).expect("memory can be read");
+            let view = storage.view(*topic);
             let floor = holdings.floor.unwrap_or(OrderKey::MIN);
             let held = |hash: &EntryHash| holdings.at.contains_key(hash);
             let mut kept = holdings
@@ -124,34 +120,27 @@ impl Checks {
                 .filter(|(hash, key)| *key >= floor && held(hash));
             let lost = kept.find(|(hash, _)| !view.holds(hash).expect("memory can be read"));
             let lost = lost.map(|(hash, _)| *hash);
-            let page = view
-                .log(holdings.last, usize::MAX, usize::MAX)
-                .expect("memory is read");
-            for (lsn, entry) in page.entries {
-                let entry = SignedEntry::parse(entry)
-                    .expect("a stored entry")
-                    .trust_stored();
+            for (lsn, entry) in read_log(&*view, holdings.last) {
                 holdings.last = lsn;
                 let (hash, key) = (entry.hash(), entry.order_key());
-                self.known.insert(hash, Known::of(&entry));
+                self.known.insert(hash, EntryInfo::of(&entry));
                 holdings.log.push((hash, key));
                 holdings.at.insert(entry.hash(), lsn);
             }
-            self.history.grows(now, node, *topic, holdings.log.len());
+            self.history
+                .record_length(now, node, *topic, holdings.log.len());
             if let Some(hash) = lost {
                 self.fail(now, format!("n{node}: a restart has lost {hash:?}"));
             }
         }
     }
 
-    /// So many commits wait for a disk.
     pub(crate) fn disk_queue(&mut self, now: Time, node: NodeIndex, len: usize) {
         if len > DISK_QUEUE_MAX {
             self.fail(now, format!("n{node}: {len} commits wait for the disk"));
         }
     }
 
-    /// Every entry acknowledged at a node must be in its log.
     pub(crate) fn acknowledged_lost(&self, node: NodeIndex) -> Option<EntryHash> {
         let mine = self.acknowledged.iter().filter(|((of, _), _)| *of == node);
         mine.flat_map(|((_, topic), hashes)| hashes.iter().map(move |hash| (*topic, hash)))

@@ -1,67 +1,37 @@
-//! Dialing, connections that break, links that are cut, clogged and healed.
+//! Dialing, connection loss and link faults.
 
-use osier_engine::{Input, OpenSession, SessionEvent};
+use osier_engine::{Input, OpenSession};
 
-use super::{Work, World};
+use super::{Event, NodeEvent, Work, World};
 use crate::{
-    clock::{MS, SEC, Time},
-    event::{Event, Life, NodeIndex},
-    network::{Connection, Reader, pair},
+    clock::{MS, Time},
+    event::NodeIndex,
+    network::{Connection, DIAL_STEP, DIAL_WITHIN, Reader, pair},
 };
 
-/// Time for a dial; as in the node.
-const DIAL_WITHIN: Time = 5 * SEC;
-
-/// Time between two tries of one dial.
-const DIAL_STEP: Time = 500 * MS;
-
 impl World {
-    /// A dial may have come through.
-    pub(super) fn dialed(
-        &mut self,
-        index: NodeIndex,
-        life: Life,
-        open: Box<OpenSession>,
-        tries: u32,
-    ) {
-        let key = open.key;
-        let current = self.nodes[index].life == life;
-        let up = self.nodes[index].up.as_mut().filter(|_| current);
-        if up.is_none_or(|up| !up.dials.contains_key(&key)) {
+    pub(super) fn dialed(&mut self, index: NodeIndex, open: Box<OpenSession>, tries: u32) {
+        if !self.nodes[index].running().driver.dials.contains(&open.key) {
             return;
         }
         let peer = self.index_of(open.provider);
-        let reached = peer.and_then(|peer| Some((peer, self.connect(index, peer)?)));
-        if let Some((peer, connection)) = reached {
-            self.undial(index, key);
-            return self.ask(index, peer, &connection, *open);
+        if let Some(connection) = peer.and_then(|peer| self.connect(index, peer)) {
+            self.start_client(index, &connection, *open);
+        } else if peer.is_none()
+// Some dials are refused immediately instead of timing out.
+|| (tries == 0 && self.rng.fault.chance(25)) || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN
+        {
+            self.nodes[index].running().driver.unreachable(open.key);
+        } else {
+            let tries = tries + 1;
+            self.schedule(self.now + DIAL_STEP, index, NodeEvent::Dial { open, tries });
         }
-        let refused = peer.is_none() || (tries == 0 && self.dice.fault.chance(25));
-        if refused || DIAL_STEP * Time::from(tries) >= DIAL_WITHIN {
-            self.undial(index, key);
-            let cause = "the dial came to nothing".to_owned();
-            return self.tell_session(index, key, SessionEvent::Unreachable { cause });
-        }
-        let event = Event::Dialed {
-            node: index,
-            life,
-            open,
-            tries: tries + 1,
-        };
-        self.queue.put(self.now + DIAL_STEP, event);
+        self.poll_driver(index);
     }
 
-    fn undial(&mut self, index: NodeIndex, key: osier_engine::SessionKey) {
-        let up = self.nodes[index].up.as_mut().expect("looked at before");
-        up.dials.remove(&key);
-    }
-
-    /// The connection with a peer: the present one as far as this node knows, or a new one.
+    /// Reuses the node's connection to `peer`, even if it is silently dead, or opens one.
     fn connect(&mut self, index: NodeIndex, peer: NodeIndex) -> Option<Connection> {
-        let ends = [
-            (index, self.nodes[index].life),
-            (peer, self.nodes[peer].life),
-        ];
+        let ends = [index, peer].map(|node| (node, self.nodes[node].epoch));
         let known = self.network.connections.get(&pair(index, peer)).copied();
         if let Some(known) = known.filter(|known| known.ends.contains(&ends[0])) {
             return Some(known);
@@ -70,12 +40,12 @@ impl World {
             return None;
         }
         if let Some(stale) = known {
-            // A newer connection with the same node replaces the one of its earlier life.
+            // A new connection replaces the one from before the restart.
             self.break_connection(stale.id, false);
         }
         let connection = Connection {
             id: self.network.next_id(),
-            binding: self.network.dice.bytes(),
+            binding: self.network.rng.bytes(),
             ends,
         };
         self.network
@@ -84,23 +54,20 @@ impl World {
         Some(connection)
     }
 
-    /// Nothing was heard on a connection for long enough, if that is still so.
-    pub(super) fn idle_out(&mut self, id: u64) {
+    /// Breaks a connection if it is still dead at its idle timeout.
+    pub(super) fn idle_timeout(&mut self, id: u64) {
         let found = self.network.connections.values().find(|c| c.id == id);
         let Some(connection) = found.copied() else {
             return;
         };
-        let [(one, _), (other, _)] = connection.ends;
-        let gone = connection
-            .ends
-            .iter()
-            .any(|(node, life)| self.nodes[*node].life != *life || self.nodes[*node].up.is_none());
+        let [(one, epoch), (other, other_life)] = connection.ends;
+        let gone = !self.is_current(one, epoch) || !self.is_current(other, other_life);
         if gone || self.cut_for_long(one, other) {
             self.break_connection(id, true);
         }
     }
 
-    /// Whether nothing has come through between two nodes for the idle time.
+    /// Whether the link has been cut for the idle timeout.
     pub(super) fn cut_for_long(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
         let (now, idle) = (self.now, self.network.idle);
         [(one, other), (other, one)].into_iter().any(|(from, to)| {
@@ -109,49 +76,39 @@ impl World {
         })
     }
 
-    /// A connection is over: its streams end at both ends, and both sides are told.
-    pub(crate) fn break_connection(&mut self, id: u64, tell: bool) {
+    /// Ends a connection and its streams, and optionally notifies both engines.
+    pub(crate) fn break_connection(&mut self, id: u64, notify: bool) {
         let found = self.network.connections.iter().find(|(_, c)| c.id == id);
         let Some((pair, connection)) = found.map(|(pair, c)| (*pair, *c)) else {
             return;
         };
-        self.trace.note(
-            self.now,
-            pair.0,
-            format_args!("connection with n{} breaks", pair.1),
-        );
+        trace!(self, pair.0, "connection with n{} breaks", pair.1);
         self.network.connections.remove(&pair);
-        let of_it = self
+        for (_, stream) in self
             .network
             .streams
-            .iter()
-            .filter(|(_, s)| s.connection == id);
-        let streams: Vec<u64> = of_it.map(|(stream, _)| *stream).collect();
-        for stream in streams {
-            let stream = self.network.streams.remove(&stream).expect("listed above");
+            .extract_if(.., |_, it| it.connection == id)
+        {
             for end in stream.ends {
                 if let (Reader::Session(key), true) =
-                    (end.reader, self.nodes[end.node].life == end.life)
+                    (end.reader, self.nodes[end.node].epoch == end.epoch)
                 {
                     self.work.push_back(Work::Drive(end.node, key));
                 }
             }
         }
-        for (at, (node, life)) in connection.ends.into_iter().enumerate() {
-            let (peer, _) = connection.ends[1 - at];
-            if tell && self.nodes[node].life == life {
-                let input = Input::PeerLost {
-                    peer: self.id(peer),
-                };
-                self.work.push_back(Work::Tell(node, Box::new(input)));
+        for (at, (node, epoch)) in connection.ends.into_iter().enumerate() {
+            let peer = self.node_id(connection.ends[1 - at].0);
+            if notify && self.nodes[node].epoch == epoch {
+                self.push_input(node, Input::PeerLost { peer });
             }
         }
     }
 
-    /// Nothing passes from one node to another until it is healed as often as it was cut.
+    /// Blocks one direction of a link. Each cut needs its own [`World::heal`].
     pub fn cut(&mut self, from: NodeIndex, to: NodeIndex) {
         let now = self.now;
-        self.checks.is_troubled(now);
+        self.checks.network_fault(now);
         let link = self.network.link(from, to);
         if link.cuts == 0 {
             link.cut_at = now;
@@ -160,76 +117,69 @@ impl World {
         let later = now + self.network.idle;
         if let Some(connection) = self.network.connections.get(&pair(from, to)) {
             let connection = connection.id;
-            self.queue.put(later, Event::IdleOut { connection });
+            self.queue.push(later, Event::IdleTimeout { connection });
         }
         for (topic, one, other) in self.overlay.links() {
             if pair(one, other) == pair(from, to) {
-                self.queue.put(later, Event::PartWays { topic, one, other });
+                self.queue
+                    .push(later, Event::NeighborTimeout(topic, one, other));
             }
         }
     }
 
-    /// Takes one cut away; what waited comes through.
     pub fn heal(&mut self, from: NodeIndex, to: NodeIndex) {
         let link = self.network.link(from, to);
         assert!(link.cuts > 0, "only what is cut can heal");
         link.cuts -= 1;
         if link.cuts == 0 {
-            self.look_again(from, to, self.now + MS);
+            self.retry_delivery(from, to, self.now + MS);
         }
     }
 
-    /// Delivers nothing from one node to another for a while, then everything.
+    /// Stalls one direction of a link, then delivers its backlog.
     pub fn clog(&mut self, from: NodeIndex, to: NodeIndex, span: Time) {
         let until = self.now + span;
-        self.checks.is_troubled(self.now);
+        self.checks.network_fault(self.now);
         let link = self.network.link(from, to);
         link.clogged_until = link.clogged_until.max(until);
-        self.look_again(from, to, until);
+        self.retry_delivery(from, to, until);
     }
 
-    fn look_again(&mut self, from: NodeIndex, to: NodeIndex, at: Time) {
+    fn retry_delivery(&mut self, from: NodeIndex, to: NodeIndex, at: Time) {
         for (stream, end) in self.network.waiting(from, to) {
-            self.queue.put(at, Event::Arrive { stream, end });
+            self.queue.push(at, Event::Arrive { stream, end });
         }
     }
 
-    /// Cuts both ways between two groups.
-    pub fn part(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
+    /// Cuts all links between two groups.
+    pub fn partition(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.cut(one, other);
             self.cut(other, one);
         }
     }
 
-    /// Heals both ways between two groups.
-    pub fn join(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
+    pub fn reconnect(&mut self, some: &[NodeIndex], others: &[NodeIndex]) {
         for (one, other) in across(some, others) {
             self.heal(one, other);
             self.heal(other, one);
         }
     }
 
-    /// Breaks the connection between two nodes at once, if there is one.
-    pub fn snap(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
-        self.checks.is_troubled(self.now);
-        let found = self
-            .network
-            .connections
-            .get(&pair(one, other))
-            .map(|c| c.id);
-        found.is_some_and(|id| {
-            self.break_connection(id, true);
-            self.settle();
-            true
-        })
+    /// Returns whether there was a connection to break.
+    pub fn disconnect(&mut self, one: NodeIndex, other: NodeIndex) -> bool {
+        self.checks.network_fault(self.now);
+        let Some(connection) = self.network.connections.get(&pair(one, other)) else {
+            return false;
+        };
+        self.break_connection(connection.id, true);
+        self.settle();
+        true
     }
 }
 
-fn across(some: &[NodeIndex], others: &[NodeIndex]) -> Vec<(NodeIndex, NodeIndex)> {
-    let pairs = |one: &NodeIndex| {
-        let one = *one;
-        others.iter().map(move |other| (one, *other))
-    };
-    some.iter().flat_map(pairs).collect()
+pub(super) fn across(some: &[NodeIndex], others: &[NodeIndex]) -> Vec<(NodeIndex, NodeIndex)> {
+    some.iter()
+        .flat_map(|&one| others.iter().map(move |&other| (one, other)))
+        .collect()
 }
