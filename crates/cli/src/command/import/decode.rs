@@ -73,7 +73,7 @@ mod tests {
 
     use super::*;
 
-    const TEXT: &str = "caf\u{e9} \u{1f33f}\n";
+    const TEXT: &str = "men\u{fc} \u{1f33f}\n";
 
     fn read(bytes: &[u8]) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn other_bytes_pass_unchanged() {
-        for bytes in [&b""[..], b"a", b"caf\xe9\n"] {
+        for bytes in [&b""[..], b"a", b"men\xfc\n"] {
             assert_eq!(read(bytes).unwrap(), bytes);
         }
     }
