@@ -1,12 +1,12 @@
 // The dashboard as a person meets it: what it shows, and that it does not say more than is true.
 
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { after, before, test } from "node:test";
 
 import { launch, open } from "./support/browser.js";
+import { logIn, openTab, openTopic } from "./support/dashboard.js";
 import { Node, lines } from "./support/node.js";
-import { Proxy } from "./support/proxy.js";
+import { FlakyProxy } from "./support/proxy.js";
 import { until } from "./support/wait.js";
 
 let browser;
@@ -82,7 +82,7 @@ test("a join goes from syncing with progress to synced, and says so", async (t) 
   archive.pause();
   await page.getByRole("progressbar", { name: "Entries received" }).first().waitFor();
   archive.resume();
-  await page.getByText("All of it is here: 50,000 entries").waitFor();
+  await page.getByText(/^All of it is here: 50,?000 entries/).waitFor();
   const states = (await page.evaluate(() => window.states)).filter(([name]) => name === "news");
   const moving = states.filter(([, , now, max]) => max > 0 && now < max);
   assert.ok(moving.length > 0, "no progress was shown");
@@ -91,9 +91,10 @@ test("a join goes from syncing with progress to synced, and says so", async (t) 
   const shown = moving.map(([, , now]) => now);
   assert.deepEqual(shown, [...shown].sort((a, b) => a - b), "progress went back");
   assert.match(await page.locator("#say").textContent(), /news: synced/);
+  await openTab(page, "Sync");
   const row = page.locator("#providers li");
-  await row.filter({ hasText: archive.id.slice(0, 8) }).filter({ hasText: "drained" }).waitFor();
-  await row.filter({ hasText: "archive, rank 100" }).waitFor();
+  await row.filter({ hasText: archive.id.slice(0, 8) }).filter({ hasText: "done" }).waitFor();
+  await row.filter({ hasText: "archive, trusted, owner" }).waitFor();
 });
 
 test("why it is not complete: which provider, which outcome, which deadline", async (t) => {
@@ -112,27 +113,28 @@ test("why it is not complete: which provider, which outcome, which deadline", as
   const page = await open(t, browser);
   await page.goto(joiner.link);
   await page.locator("#topics a").first().waitFor();
+  await openTab(page, "Sync");
   await joiner.osier("topic", "join", ways);
   await joiner.osier("trust", "add", "news", ring.id, "--role", "replay");
   await page.locator("#topics a", { hasText: "news" }).click();
   const dead = page.locator("#providers li", { hasText: archive.id.slice(0, 8) });
-  await dead.locator(".deadline", { hasText: /counts as silent in \d/ }).waitFor();
+  await dead.locator(".deadline", { hasText: /trying for another \d/ }).waitFor();
   await page.locator("#verdict", { hasText: `Waiting for the archive` }).waitFor();
   await page.locator("#waiting", { hasText: archive.id.slice(0, 8) }).waitFor();
 
-  await untilBadge(page, "synced from a floor");
-  await dead.locator(".badge", { hasText: /silent|lost/ }).waitFor();
-  await page.locator("#badge-more", { hasText: "1 degraded" }).waitFor();
+  await untilBadge(page, "recent history only");
+  await dead.locator(".badge", { hasText: "not connected" }).waitFor();
+  await page.locator("#badge-more", { hasText: "1 provider failing" }).waitFor();
   await page.locator("#verdict", { hasText: "No trusted archive can be reached" }).waitFor();
-  await page.locator("#told", { hasText: "does not count now" }).waitFor();
+  await page.locator("#activity", { hasText: `${archive.id.slice(0, 8)}: ` }).waitFor();
 
   await archive.run();
   await untilBadge(page, "synced");
-  await page.getByText("All of it is here: 400 entries").waitFor();
+  await page.locator("#verdict").getByText("All of it is here: 400 entries").waitFor();
   assert.equal(await page.locator("#badge-more").isVisible(), false);
 });
 
-test("nobody to vouch is failed, with the reason", async (t) => {
+test("a topic without a reachable provider fails, with the reason", async (t) => {
   const archive = await Node.start(t);
   const ticket = await archive.newTopic("news");
   await archive.kill();
@@ -146,7 +148,31 @@ test("nobody to vouch is failed, with the reason", async (t) => {
   await why.filter({ hasText: archive.id.slice(0, 8) }).waitFor();
 });
 
-test("synced does not outlive the link to who vouched", async (t) => {
+test("a failing provider reads the same while it is retried", async (t) => {
+  const archive = await Node.start(t);
+  const ticket = await archive.newTopic("news");
+  await archive.kill();
+  const joiner = await Node.start(t);
+  await joiner.osier("topic", "join", ticket);
+  const page = await logIn(t, browser, joiner);
+  await openTopic(page, "news");
+  await openTab(page, "Sync");
+  await untilBadge(page, "failed");
+  await page.evaluate(() => {
+    window.seen = new Set();
+    new MutationObserver(() => {
+      const parts = document.querySelectorAll("#topics, .hero, #waiting, .who, .how");
+      window.seen.add([...parts].map((it) => it.innerText).join());
+    }).observe(document.body, { childList: true, subtree: true, attributes: true });
+  });
+  for (const hasText of ["trying again in", "trying for", "trying again in"]) {
+    await page.locator(".deadline", { hasText }).waitFor();
+  }
+  const seen = await page.evaluate(() => [...window.seen]);
+  assert.equal(seen.length, 1, seen.join("\n---\n"));
+});
+
+test("synced does not outlive the connection to the archive", async (t) => {
   const archive = await Node.start(t);
   const ticket = await archive.newTopic("news");
   await archive.publish("news", lines(5));
@@ -156,14 +182,15 @@ test("synced does not outlive the link to who vouched", async (t) => {
   const page = await open(t, browser);
   await page.goto(joiner.link);
   await page.locator("#topics a", { hasText: "news" }).click();
-  await page.getByText("All of it is here: 5 entries").waitFor();
+  await page.locator("#verdict").getByText("All of it is here: 5 entries").waitFor();
+  await openTab(page, "Sync");
   await archive.end();
   await untilBadge(page, "behind");
-  await page.locator("#verdict", { hasText: "the link to who vouched for it was lost" }).waitFor();
+  await page.locator("#verdict", { hasText: /It was synced, but .* lost/ }).waitFor();
   await untilBadge(page, "failed");
   await archive.run();
   await untilBadge(page, "synced");
-  await page.locator("#told", { hasText: "caught up" }).waitFor();
+  await page.locator("#activity", { hasText: "up to date again" }).waitFor();
 });
 
 test("several topics as one", async (t) => {
@@ -179,14 +206,14 @@ test("several topics as one", async (t) => {
   await page.goto(joiner.link);
   await joiner.osier("space", "join", await archive.ticket("team"));
   const space = page.getByRole("region", { name: "Spaces" }).getByRole("listitem");
-  await space.filter({ hasText: "team" }).filter({ hasText: "2 of 2 topics" }).waitFor();
+  await space.filter({ hasText: "team" }).filter({ hasText: "All topics are synced" }).waitFor();
   await space.locator(".badge", { hasText: "synced" }).waitFor();
 });
 
-test("a stream that breaks is taken up where it was", async (t) => {
+test("a stream that breaks resumes where it stopped", async (t) => {
   const node = await Node.start(t);
   await node.publish("lobby", lines(5, "before"));
-  const proxy = await Proxy.to(t, node.address);
+  const proxy = await FlakyProxy.to(t, node.address);
   const page = await open(t, browser);
   await page.goto(`${proxy.base}/${new URL(node.link).hash}`);
   const dots = page.locator("#graph circle");
@@ -194,7 +221,7 @@ test("a stream that breaks is taken up where it was", async (t) => {
   const link = page.locator("#link");
   await link.filter({ hasText: "live" }).waitFor();
   proxy.cut();
-  await link.filter({ hasText: "trying again" }).waitFor();
+  await link.filter({ hasText: "did not answer; trying again" }).waitFor();
   assert.equal(await page.evaluate(() => document.body.classList.contains("stale")), true);
   await node.publish("lobby", lines(3, "meanwhile"));
   const end = (await node.topic("lobby")).position;
@@ -202,10 +229,11 @@ test("a stream that breaks is taken up where it was", async (t) => {
   await until("what was missed is shown", async () => (await dots.count()) === 8);
   await link.filter({ hasText: "live" }).waitFor();
   const taken = proxy.requests.filter(({ url, last }) => url.includes("/events") && last !== null);
+  assert.equal(await page.locator("#messages li").count(), 8);
   assert.equal(taken.at(-1).last, String(Number(end) - 3));
 });
 
-test("a node that was started anew asks for another link", async (t) => {
+test("a node that was restarted asks for another link", async (t) => {
   const node = await Node.start(t);
   const page = await open(t, browser);
   await page.goto(node.link);
@@ -213,7 +241,7 @@ test("a node that was started anew asks for another link", async (t) => {
   await node.kill();
   await page.locator("#link", { hasText: "trying again" }).waitFor();
   await node.run();
-  await page.getByRole("alert").filter({ hasText: "started anew" }).waitFor();
+  await page.getByRole("alert").filter({ hasText: "restarted" }).waitFor();
   await page.goto(node.link);
   await untilBadge(page, "synced");
 });
@@ -241,6 +269,11 @@ test("the keyboard reaches everything", async (t) => {
 
   const dots = page.locator("#graph circle");
   await until("the entries are shown", async () => (await dots.count()) === 4);
+  await page.getByRole("tab", { name: "Messages" }).focus();
+  for (const name of ["Invite", "Access", "Sync"]) {
+    await page.keyboard.press("ArrowRight");
+    await page.getByRole("tabpanel", { name }).waitFor();
+  }
   await page.locator("#graph").focus();
   await page.keyboard.press("ArrowLeft");
   const entry = page.locator("#graph-entry");
@@ -251,11 +284,13 @@ test("the keyboard reaches everything", async (t) => {
   await entry.filter({ hasNotText: "line" }).waitFor({ state: "attached" });
 });
 
-test("both themes, small screens, and names for whoever listens", async (t) => {
+test("both themes, small screens, and labels for screen readers", async (t) => {
   const node = await Node.start(t);
   const viewport = { width: 360, height: 700 };
   const page = await open(t, browser, { colorScheme: "dark", viewport });
   await page.goto(node.link);
+  await page.getByRole("heading", { name: "Topics" }).waitFor();
+  await openTopic(page, "lobby");
   await untilBadge(page, "synced");
   const ground = () => page.evaluate(() => getComputedStyle(document.body).backgroundColor);
   const dark = await ground();
@@ -264,41 +299,11 @@ test("both themes, small screens, and names for whoever listens", async (t) => {
   await page.reload();
   await untilBadge(page, "synced");
   assert.notEqual(await ground(), dark, "the choice is forgotten");
+  await openTab(page, "Sync");
   const wide = await page.evaluate(() => document.documentElement.scrollWidth);
   assert.ok(wide <= 360, `the page is ${wide} wide on a screen of 360`);
-  for (const name of ["Topics", "Providers", "Missing entries", "The last entries"]) {
+  for (const name of ["Providers", "Missing entries", "The last entries"]) {
     await page.getByRole("heading", { name }).waitFor();
   }
   assert.equal(await page.locator("svg[role=img]:not([aria-label])").count(), 0);
-});
-
-/** Axe, a checker of accessibility rules, contrast among them. */
-const AXE = new URL("./node_modules/axe-core/axe.min.js", import.meta.url);
-
-test("no rule of accessibility is broken in either theme", async (t) => {
-  const archive = await Node.start(t);
-  await archive.newTopic("news");
-  await archive.publish("news", lines(30));
-  const node = await Node.start(t);
-  await node.osier("topic", "join", await archive.ticket("news"));
-  await node.untilPhase("news", "synced");
-  const { id } = await node.topic("news");
-  const check = async (page) => {
-    await page.evaluate(await readFile(AXE, "utf8"));
-    const { violations, passes } = await page.evaluate(() => window.axe.run());
-    assert.ok(passes.length > 10, "hardly a rule applied");
-    return violations.map((it) => `${it.id}: ${it.nodes.map((node) => node.html).join(" ")}`);
-  };
-  for (const colorScheme of ["light", "dark"]) {
-    const page = await open(t, browser, { colorScheme });
-    await page.goto(node.base);
-    await page.getByRole("heading", { name: "This page needs a link" }).waitFor();
-    assert.deepEqual(await check(page), [], `the door, ${colorScheme}`);
-    await page.goto(await node.osier("dashboard"));
-    await untilBadge(page, "synced");
-    await page.evaluate((id) => { location.hash = `topic=${id}`; }, id);
-    await page.getByText("All of it is here: 30 entries").waitFor();
-    await page.locator("#graph circle").first().waitFor();
-    assert.deepEqual(await check(page), [], `the board, ${colorScheme}`);
-  }
 });

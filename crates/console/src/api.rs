@@ -10,6 +10,7 @@ mod page;
 mod provider;
 mod resolve;
 mod space;
+mod ticket_qr;
 mod topic;
 mod trust;
 
@@ -42,6 +43,7 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(topic::list, topic::add))
         .routes(routes!(topic::show, topic::leave))
         .routes(routes!(topic::ticket))
+        .routes(routes!(ticket_qr::ticket_qr))
         .routes(routes!(topic::rule))
         .routes(routes!(topic::declare_complete))
         .routes(routes!(entry::page, entry::publish))

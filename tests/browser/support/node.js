@@ -94,10 +94,15 @@ export class Node {
     await this.osier("publish", topic, file, "--lines");
   }
 
-  async topic(name) {
-    const headers = { Authorization: `Bearer ${this.token}` };
-    const answer = await fetch(`${this.base}/v1/topics/${name}`, { headers });
-    return answer.json();
+  /** Calls the HTTP API with JSON, or a buffer of lines. Errors are returned like results. */
+  async api(method, path, data) {
+    const [type, body] = Buffer.isBuffer(data) ? ["x-ndjson", data] : ["json", JSON.stringify(data)];
+    const headers = { Authorization: `Bearer ${this.token}`, "Content-Type": `application/${type}` };
+    return (await fetch(this.base + path, { method, headers, body })).json();
+  }
+
+  topic(name) {
+    return this.api("GET", `/v1/topics/${name}`);
   }
 
   async untilPhase(name, phase) {

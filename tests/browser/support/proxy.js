@@ -2,9 +2,9 @@
 
 import http from "node:http";
 
-export class Proxy {
+export class FlakyProxy {
   static async to(test, address) {
-    const proxy = new Proxy(address);
+    const proxy = new FlakyProxy(address);
     await new Promise((done) => proxy.server.listen(0, "127.0.0.1", done));
     test.after(() => proxy.close());
     return proxy;

@@ -1,5 +1,4 @@
-//! `/` and `/page/...`: the dashboard. It holds no secret, so it needs no token; what it shows, it
-//! asks this API for.
+//! `/` and `/page/...`: the dashboard's static files. They hold no secrets and need no token.
 
 use axum::{
     extract::Path,
@@ -11,28 +10,21 @@ use crate::error::{ApiError, ApiResult};
 
 const INDEX: &str = include_str!("../page/index.html");
 
-/// Name, media type, content.
-const FILES: &[(&str, &str, &str)] = &[
-    ("style.css", "text/css", include_str!("../page/style.css")),
-    ("app.js", SCRIPT, include_str!("../page/app.js")),
-    ("chart.js", SCRIPT, include_str!("../page/chart.js")),
-    ("graph.js", SCRIPT, include_str!("../page/graph.js")),
-    ("node.js", SCRIPT, include_str!("../page/node.js")),
-    ("view.js", SCRIPT, include_str!("../page/view.js")),
-    ("word.js", SCRIPT, include_str!("../page/word.js")),
-    (
-        "icon.svg",
-        "image/svg+xml",
-        include_str!("../page/icon.svg"),
-    ),
-];
+macro_rules! embed {
+    ($($name:literal)*) => { &[$(($name, include_str!(concat!("../page/", $name)))),*] };
+}
 
-const SCRIPT: &str = "text/javascript";
+/// Names and contents.
+const FILES: &[(&str, &str)] = embed! {
+    "access.js" "app.js" "chart.js" "content.js" "dom.js" "form.js" "format.js" "graph.js"
+    "icon.svg" "invite.js" "messages.js" "node.js" "sidebar.js" "status.js" "style.css"
+};
 
-/// Nothing from elsewhere, nothing inline, in no frame, no text becomes script.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
-                      connect-src 'self'; base-uri 'none'; form-action 'none'; \
-                      frame-ancestors 'none'; require-trusted-types-for 'script'";
+/// Forbids foreign content, inline code, framing and HTML sinks. The QR code is a `data:` image.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+                      img-src 'self' data:; connect-src 'self'; base-uri 'none'; \
+                      form-action 'none'; frame-ancestors 'none'; \
+                      require-trusted-types-for 'script'";
 
 /// The dashboard.
 #[utoipa::path(get, path = "/", tag = "dashboard", security(()),
@@ -49,7 +41,12 @@ pub(crate) async fn dashboard() -> Response {
 pub(crate) async fn file(Path(name): Path<String>) -> ApiResult<Response> {
     let found = FILES.iter().find(|(known, ..)| *known == name);
     let absent = || ApiError::not_found(format!("there is no /page/{name}"), "the page is at /");
-    let (_, kind, content) = found.ok_or_else(absent)?;
+    let (_, content) = found.ok_or_else(absent)?;
+    let kind = match name.rsplit('.').next() {
+        Some("css") => "text/css",
+        Some("svg") => "image/svg+xml",
+        _ => "text/javascript",
+    };
     Ok(served(kind, content))
 }
 
@@ -63,7 +60,7 @@ fn served(kind: &str, content: &'static str) -> Response {
             HeaderName::from_static("cross-origin-resource-policy"),
             "same-origin".to_owned(),
         ),
-        // Another version of the node may serve another page at once.
+        // An upgraded node must not be driven by a cached page.
         (header::CACHE_CONTROL, "no-cache".to_owned()),
     ];
     (headers, content).into_response()

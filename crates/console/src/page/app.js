@@ -1,243 +1,240 @@
-// The dashboard: opens with a link, follows the node, shows what it says.
+// The dashboard's entry point: login, navigation and the refresh loop.
 //
-// Nothing is worked out twice: an event of the stream only says that something has changed, and the
-// present state is then asked for.
+// The page derives no sync state. It polls the node for it, and a stream event brings the next
+// poll forward.
 
+import * as access from "./access.js";
 import * as chart from "./chart.js";
+import { at, field, set, text } from "./dom.js";
+import * as form from "./form.js";
+import { short } from "./format.js";
 import * as graph from "./graph.js";
+import * as invite from "./invite.js";
+import * as messages from "./messages.js";
 import * as node from "./node.js";
-import * as view from "./view.js";
-import * as word from "./word.js";
+import * as sidebar from "./sidebar.js";
+import * as status from "./status.js";
 
-/** Between two looks at everything: while something moves, and otherwise. Milliseconds. */
-const LOOK_MS = { moving: 500, still: 2000 };
+/** The pause between polls: after an event, while a topic syncs, and otherwise. */
+const POLL_MS = { event: 120, syncing: 500, idle: 2000 };
 
-/** Least time between two looks, however many events come. Milliseconds. */
-const LOOK_MS_MIN = 120;
+/** Pause at least this many times a poll's duration, to spare a node with many topics. */
+const POLL_BACKOFF = 4;
 
-/** After a look, so many times as long as it took. */
-const REST = 4;
+/** Entries that arrive within this time are drawn together. */
+const DRAW_MS = 100;
 
-/** Between two drawings of the graph while entries stream in. Milliseconds. */
-const DRAW_MS = 150;
+const TABS = ["messages", "invite", "access", "sync"];
+const LOGIN_HASH = /^#[0-9a-f]{64}$/;
+const LOGIN_WAIT = "Waiting for the node to check the link…";
 
-const state = { topics: [], selected: null, stream: null, spoken: new Map(), denied: false };
+/** @type {Topic[]} */
+let topics = [];
+/** @type {Topic | undefined} */
+let selected;
+let tab = TABS[0];
+let stream = new AbortController();
+let drawTimer = 0;
+const poller = { timer: 0, busy: false, again: false, started: 0, applied: 0 };
+const problems = { poll: "", stream: "" };
 
-function showDoor(why) {
-  state.denied = true;
-  state.stream?.abort();
-  state.stream = null;
-  node.keepToken(null);
-  view.at("board").hidden = true;
-  view.at("door").hidden = false;
-  if (why) view.text(view.at("door-error"), why);
-  view.at("link").dataset.state = "closed";
-  view.text(view.at("link"), "not open");
+/** @param {string} secret */
+async function logIn(secret) {
+  await node.logIn(secret);
+  text(at("node"), `node ${short(node.me.node)}, version ${node.me.version}`);
+  text(at("own-id"), node.me.node);
+  at("login").hidden = true;
+  at("board").hidden = false;
+  poll();
 }
 
-function showBoard() {
-  state.denied = false;
-  view.at("door").hidden = true;
-  view.at("board").hidden = false;
+/** Logs in with the address's link or this tab's token, or else asks for a link. */
+async function autoLogIn() {
+  const link = LOGIN_HASH.test(location.hash) ? location.hash : "";
+  // Keep the link's code out of the address bar and the history.
+  if (link) history.replaceState(null, "", "/");
+  const secret = link || node.token();
+  if (secret) await form.attempt(at("login-form"), LOGIN_WAIT, () => logIn(secret));
+  if (at("board").hidden) showLogin();
 }
 
-/** Whether the stream and the last look are well; what is shown is old when the look is not. */
-const well = { stream: true, look: true };
-
-function link(part, ok) {
-  well[part] = ok;
-  const element = view.at("link");
-  element.dataset.state = well.stream && well.look ? "live" : "lost";
-  const lost = well.look ? "the stream broke off; following again" : "no answer; trying again";
-  view.text(element, element.dataset.state === "live" ? "live" : lost);
-  document.body.classList.toggle("stale", !well.look);
+function showLogin() {
+  stream.abort();
+  selected = undefined;
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  at("board").hidden = true;
+  at("login").hidden = false;
+  set(at("link"), { "data-state": "closed" });
+  text(at("link"), "not logged in");
 }
 
-/** Says a change of phase to those who listen; the first state of each topic is not news. */
-function say(topics) {
-  const news = [];
-  for (const topic of topics) {
-    const { text } = word.badge(topic);
-    const known = state.spoken.get(topic.id);
-    if (known !== undefined && known !== text) news.push(`${topic.name}: ${text}`);
-    state.spoken.set(topic.id, text);
+/** @param {keyof typeof problems} source @param {string} problem Empty if the source works. */
+function showHealth(source, problem) {
+  problems[source] = problem;
+  const worst = problems.poll || problems.stream;
+  set(at("link"), { "data-state": worst ? "lost" : "live" });
+  text(at("link"), worst ? `${worst}; trying again` : "live");
+  document.body.classList.toggle("stale", problems.poll !== "");
+}
+
+/** Refreshes now, or right after the refresh in progress, and schedules the next one. */
+async function poll() {
+  poller.again = poller.busy;
+  if (poller.busy || at("board").hidden) return;
+  clearTimeout(poller.timer);
+  poller.busy = true;
+  const start = performance.now();
+  await refresh();
+  poller.busy = false;
+  const isSyncing = topics.some((it) => it.phase !== "synced" && it.phase !== "failed");
+  const isExpected = requestedId() && requestedId() !== selected?.id;
+  const pause = POLL_MS[poller.again ? "event" : isSyncing || isExpected ? "syncing" : "idle"];
+  poller.timer = setTimeout(poll, Math.max(pause, (performance.now() - start) * POLL_BACKOFF));
+}
+
+async function refresh() {
+  const [turn, token] = [++poller.started, node.token()];
+  try {
+    const paths = ["/v1/topics", "/v1/spaces", "/v1/relay"];
+    const [list, { spaces }, { relay }] = await Promise.all(paths.map(node.read));
+    // A list from before a topic was added must not replace a newer one.
+    if (turn < poller.applied) return;
+    poller.applied = turn;
+    topics = list.topics.sort(sidebar.byUrgency);
+    chart.record(topics, Date.now());
+    render();
+    sidebar.spaces(spaces);
+    sidebar.relay(relay);
+    if (selected && tab === "access") await access.load();
+    showHealth("poll", "");
+  } catch (error) {
+    if (!(error instanceof node.ApiError)) reportError(error);
+    showHealth("poll", error instanceof node.ApiError ? error.message : "the page failed");
+    if (node.isDenied(error) && token === node.token()) {
+      node.logOut();
+      showLogin();
+      form.report(at("login-form"), "", "The node was restarted, so this page needs a new link.");
+    }
   }
-  if (news.length) view.text(view.at("say"), news.join(". "));
 }
 
-let looking = null;
-let again = false;
-let timer = null;
+const requestedId = () => /^#topic=([0-9a-f]{64})$/.exec(location.hash)?.[1];
 
-/** Asks for the present state, now or when the look that goes on is over. */
-function look() {
-  if (looking) {
-    again = true;
-    return;
+function render() {
+  const previous = selected?.id;
+  const requested = topics.find((it) => it.id === requestedId());
+  selected = requested ?? topics.find((it) => it.id === previous) ?? topics[0];
+  // A narrow screen shows either the list or one topic.
+  set(at("board"), { "data-view": requested ? "topic" : "list" });
+  at("detail").hidden = !selected;
+  sidebar.topics(topics, selected?.id);
+  if (selected?.id !== previous) {
+    at("activity").replaceChildren();
+    follow();
+    if (selected && tab === "invite") invite.load(selected);
   }
-  clearTimeout(timer);
-  again = false;
-  looking = lookOnce().then((took) => {
-    looking = null;
-    if (state.denied) return;
-    const open = (it) => it.phase !== "synced" && it.phase !== "failed";
-    const expected = named() && named() !== state.selected;
-    const moving = expected || state.topics.some(open);
-    const soon = again ? LOOK_MS_MIN : moving ? LOOK_MS.moving : LOOK_MS.still;
-    // A node with a thousand topics is not kept busy with being looked at.
-    timer = setTimeout(look, Math.max(soon, took * REST));
+  if (!selected) return;
+  status.show(selected);
+  messages.show(selected);
+  access.show(selected);
+  chart.draw(selected, Date.now());
+}
+
+/** Restarts the stream for the selected topic. */
+function follow() {
+  stream.abort();
+  stream = new AbortController();
+  problems.stream = "";
+  graph.clear();
+  if (!selected) return;
+  node.follow(selected.id, graph.SHOWN, stream.signal, {
+    start(position) {
+      graph.clear();
+      messages.start(position);
+      drawSoon();
+    },
+    event(event) {
+      if (event.entry) {
+        graph.add(event.entry, event.phase === "live");
+        messages.add({ ...event.entry, position: event.position }, event.phase === "live");
+        drawSoon();
+      }
+      status.logActivity(event);
+      // A revocation removed entries that may be on screen. `lagged` may have hidden one.
+      if (event.type === "withdrawn" || event.type === "lagged") follow();
+      poll();
+    },
+    health: (problem) => showHealth("stream", problem),
   });
 }
 
-async function lookOnce() {
-  const begun = performance.now();
-  try {
-    const { topics } = await node.read("/v1/topics");
-    const { spaces } = await node.read("/v1/spaces");
-    const { relay } = await node.read("/v1/relay");
-    link("look", true);
-    state.topics = word.sorted(topics);
-    show();
-    view.spaces(spaces);
-    view.relay(relay);
-  } catch (error) {
-    if (error instanceof node.Denied) showDoor("The node was started anew. Print another link.");
-    else link("look", false);
-  }
-  return performance.now() - begun;
-}
-
-function selected() {
-  return state.topics.find((it) => it.id === state.selected);
-}
-
-function show() {
-  const now = Date.now();
-  say(state.topics);
-  for (const topic of state.topics) chart.note(topic, now);
-  chart.forgetAllBut(new Set(state.topics.map((it) => it.id)));
-  choose();
-  view.topics(state.topics, state.selected);
-  const topic = selected();
-  view.at("detail").hidden = !topic;
-  if (!topic) return;
-  view.topic(topic);
-  view.tick();
-  chart.draw(topic, now);
-  document.title = `${topic.name}: ${word.badge(topic).text} - Osier`;
-}
-
-/** The topic that the address names. */
-const named = () => /^#topic=([0-9a-f]{64})$/.exec(location.hash)?.[1];
-
-/** The topic that the address names, once it is there; otherwise the present one, or the first. */
-function choose() {
-  const wanted = state.topics.find((it) => it.id === named()) ?? selected() ?? state.topics[0];
-  if (wanted?.id === state.selected) return;
-  state.selected = wanted?.id ?? null;
-  state.stream?.abort();
-  graph.clear();
-  view.at("told").replaceChildren();
-  if (wanted) follow(wanted.id);
-}
-
-let drawing = null;
-
 function drawSoon() {
-  drawing ??= setTimeout(() => {
-    drawing = null;
+  if (drawTimer) return;
+  drawTimer = setTimeout(() => {
+    drawTimer = 0;
+    messages.draw();
     graph.draw();
   }, DRAW_MS);
 }
 
-function follow(topic) {
-  const stream = new AbortController();
-  state.stream = stream;
-  graph.draw();
-  node.follow(topic, graph.SHOWN, stream.signal, {
-    message(message) {
-      if (message.type === "entry") {
-        graph.add(message);
-        drawSoon();
-      } else {
-        view.told(message, Date.now());
-      }
-      look();
-    },
-    state: (kind) => link("stream", kind === "live"),
-    denied: () => showDoor("The node was started anew. Print another link."),
-  });
-}
-
-async function open(text) {
-  const code = /#([0-9a-f]{64})$/.exec(text)?.[1];
-  try {
-    node.keepToken(code ? await node.redeem(code) : text.trim());
-  } catch (error) {
-    return showDoor(`${word.capital(error.message)}.`);
+/** @param {string} name */
+function openTab(name) {
+  tab = name;
+  for (const it of TABS) {
+    set(at(`${it}-tab`), { "aria-selected": it === tab, tabindex: it === tab ? 0 : -1 });
+    at(`${it}-panel`).hidden = it !== tab;
   }
-  return start();
+  at(`${tab}-tab`).focus();
+  if (selected && tab === "invite") invite.load(selected);
+  if (tab === "access") poll();
 }
 
-async function start() {
-  try {
-    const { node: id, version } = await node.read("/v1/node");
-    view.text(view.at("node"), `node ${word.short(id)}, version ${version}`);
-    view.at("node").title = id;
-    graph.own(id);
-  } catch (error) {
-    if (error instanceof node.Denied) return showDoor(`${word.capital(error.message)}.`);
-    link("look", false);
+function navigate() {
+  if (LOGIN_HASH.test(location.hash)) {
+    autoLogIn();
+  } else if (!at("board").hidden) {
+    render();
+    poll();
+    scrollTo(0, 0);
+    // On a narrow screen the link that had the focus has just been hidden.
+    if (!at("topics").offsetParent) at("detail").focus({ preventScroll: true });
+    if (!at("detail").offsetParent) at("topics").querySelector("a")?.focus();
   }
-  showBoard();
-  look();
 }
 
-function listen() {
-  view.at("door-form").addEventListener("submit", (event) => {
+function toggleTheme() {
+  const { dataset } = document.documentElement;
+  const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+  dataset.theme = (dataset.theme ?? system) === "dark" ? "light" : "dark";
+  localStorage.setItem("osier.theme", dataset.theme);
+}
+
+set(document.documentElement, { "data-theme": localStorage.getItem("osier.theme") ?? undefined });
+form.init();
+sidebar.init(refresh);
+messages.init();
+access.init();
+graph.init();
+TABS.forEach((name, index) => {
+  at(`${name}-tab`).addEventListener("click", () => openTab(name));
+  at(`${name}-tab`).addEventListener("keydown", (event) => {
+    const next = { ArrowLeft: index - 1, ArrowRight: index + 1, Home: 0, End: -1 }[event.key];
+    if (next === undefined) return;
     event.preventDefault();
-    open(view.at("door-text").value);
-    view.at("door-text").value = "";
+    openTab(TABS[(next + TABS.length) % TABS.length]);
   });
-  addEventListener("hashchange", () => {
-    if (/^#[0-9a-f]{64}$/.test(location.hash)) return openFromAddress();
-    if (!location.hash.startsWith("#topic=")) return undefined;
-    show();
-    // On a small screen the topic is below the list that it was chosen from.
-    if (view.isNarrow()) view.at("detail").scrollIntoView();
-    return undefined;
-  });
-  view.at("topics").addEventListener("keydown", (event) => {
-    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    if (!step) return;
-    event.preventDefault();
-    const links = [...view.at("topics").querySelectorAll("a")];
-    links[links.indexOf(document.activeElement) + step]?.focus();
-  });
-  view.at("theme").addEventListener("click", () => {
-    const dark = matchMedia("(prefers-color-scheme: dark)").matches;
-    const now = document.documentElement.dataset.theme ?? (dark ? "dark" : "light");
-    setTheme(now === "dark" ? "light" : "dark");
-  });
-  graph.listen();
-  setInterval(view.tick, 100);
-}
-
-function setTheme(theme) {
-  document.documentElement.dataset.theme = theme;
-  localStorage.setItem("osier.theme", theme);
-}
-
-/** The code of a link is used at once, and does not stay in the address. */
-function openFromAddress() {
-  const address = location.hash;
-  history.replaceState(null, "", "/");
-  return open(address);
-}
-
-const theme = localStorage.getItem("osier.theme");
-if (theme) setTheme(theme);
-listen();
-if (/^#[0-9a-f]{64}$/.test(location.hash)) openFromAddress();
-else if (node.token()) start();
-else showDoor("");
+});
+form.onSubmit("login-form", LOGIN_WAIT, () => {
+  const secret = field("login-text").value.trim();
+  field("login-text").value = "";
+  return logIn(secret);
+});
+at("skip").addEventListener("click", (event) => {
+  // Following the link would replace the topic in the address.
+  event.preventDefault();
+  at("detail").focus();
+});
+at("theme").addEventListener("click", toggleTheme);
+addEventListener("hashchange", navigate);
+setInterval(status.tick, 250);
+autoLogIn();

@@ -1,7 +1,11 @@
 // The last entries of a topic as a graph: authors as lanes, entries as dots, links as lines.
 
-import * as word from "./word.js";
-import { at, make, text } from "./view.js";
+import { describe } from "./content.js";
+import { at, make, text } from "./dom.js";
+import { moment, plural, short } from "./format.js";
+import { me } from "./node.js";
+
+/** @typedef {{entry: Entry, lane: number, x: number, y: number}} Dot */
 
 /** Entries shown. */
 export const SHOWN = 60;
@@ -15,37 +19,34 @@ const LEFT = 96;
 const RIGHT = 26;
 const TOP = 22;
 
-let me = "";
+/** @type {Entry[]} */
 let entries = [];
-let chosen = null;
+/** The selected entry's hash, or "". */
+let chosen = "";
 let fresh = new Set();
-
-/** This node's own id: its lane is named so. */
-export function own(id) {
-  me = id;
-}
 
 export function clear() {
   entries = [];
-  chosen = null;
+  chosen = "";
   fresh = new Set();
 }
 
-/** Takes an entry as the stream tells of it. */
-export function add({ entry, phase }) {
+/** @param {Entry} entry @param {boolean} isLive */
+export function add(entry, isLive) {
   if (entries.some((it) => it.hash === entry.hash)) return;
   entries.push(entry);
   if (entries.length > SHOWN) entries.shift();
-  if (phase === "live") fresh.add(entry.hash);
+  if (isLive) fresh.add(entry.hash);
 }
 
-/** Authors in order of their last entry, the lane of each, and the dots by hash. */
+/** Places the entries that fit, the most recent author on top. @param {number} width */
 function layout(width) {
   const step = Math.max(STEP_MIN, (width - LEFT - RIGHT) / Math.max(1, SHOWN - 1));
   const room = Math.floor((width - LEFT - RIGHT) / step) + 1;
   const visible = entries.slice(-room);
   const authors = [...new Set(visible.map((it) => it.author).reverse())];
   const shown = authors.length > LANES ? authors.slice(0, LANES - 1) : authors;
+  /** @param {string} author */
   const lane = (author) => (shown.includes(author) ? shown.indexOf(author) : shown.length);
   const dots = new Map(visible.map((entry, index) => [entry.hash, {
     entry,
@@ -53,7 +54,7 @@ function layout(width) {
     x: width - RIGHT - (visible.length - 1 - index) * step,
     y: TOP + lane(entry.author) * LANE,
   }]));
-  const names = shown.map((author) => (author === me ? "this node" : word.short(author)));
+  const names = shown.map((author) => (author === me.node ? "this node" : short(author)));
   if (shown.length < authors.length) names.push(`${authors.length - shown.length} others`);
   return { dots, names };
 }
@@ -63,24 +64,26 @@ export function draw() {
   graph.toggleAttribute("hidden", entries.length === 0);
   const width = Math.max(280, graph.clientWidth || 900);
   const { dots, names } = layout(width);
-  if (chosen && !dots.has(chosen)) chosen = null;
+  if (chosen && !dots.has(chosen)) chosen = "";
   const height = TOP + Math.max(1, names.length) * LANE;
   graph.setAttribute("viewBox", `0 0 ${width} ${height}`);
-  graph.setAttribute("height", height);
-  const authors = word.plural(names.length, "author");
+  graph.setAttribute("height", `${height}`);
+  const authors = plural(names.length, "author");
   graph.setAttribute("aria-label",
-    `The last ${word.plural(dots.size, "entry", "entries")}, by ${authors}`);
+    `The last ${plural(dots.size, "entry", "entries")}, by ${authors}`);
   graph.replaceChildren(
     ...names.map((name, lane) => laneOf(name, lane, width)),
     ...[...dots.values()].flatMap((dot) => links(dot, dots)),
     ...[...dots.values()].map(dotOf),
   );
   fresh = new Set();
-  describe(dots.get(chosen));
+  const dot = dots.get(chosen);
+  text(at("graph-entry"), dot ? sentence(dot.entry) : "");
   at("graph-help").hidden = dots.size === 0;
   at("graph-none").hidden = dots.size > 0;
 }
 
+/** @param {string} name @param {number} lane @param {number} width */
 function laneOf(name, lane, width) {
   const y = TOP + lane * LANE;
   return make("g", {},
@@ -88,9 +91,12 @@ function laneOf(name, lane, width) {
     make("text", { x: 4, y: y + 4, class: `label lane-${lane}` }, name));
 }
 
-/** Lines from an entry to what it names; to what is not shown, a short one to the left. */
+/**
+ * Lines to the entries that a dot references, or stubs if those are not shown.
+ * @param {Dot} dot @param {Map<string, Dot>} dots
+ */
 function links({ entry, lane, x, y }, dots) {
-  const own = entry.prev ? [own_link(entry.prev, lane, x, y, dots)] : [];
+  const own = entry.prev ? [chainLink(entry.prev, lane, x, y, dots)] : [];
   const others = entry.deps.map((hash) => {
     const to = dots.get(hash);
     if (!to) return make("path", { d: `M${x} ${y} q-8 -9 -16 -10`, class: "dep away" });
@@ -104,12 +110,17 @@ function links({ entry, lane, x, y }, dots) {
   return [...own, ...others];
 }
 
-function own_link(prev, lane, x, y, dots) {
+/**
+ * @param {string} prev @param {number} lane @param {number} x @param {number} y
+ * @param {Map<string, Dot>} dots
+ */
+function chainLink(prev, lane, x, y, dots) {
   const to = dots.get(prev)?.x ?? Math.max(LEFT - 12, x - STEP_MIN);
   const away = dots.has(prev) ? "" : " away";
   return make("line", { x1: x, x2: to, y1: y, y2: y, class: `prev lane-${lane}${away}` });
 }
 
+/** @param {Dot} dot */
 function dotOf({ entry, lane, x, y }) {
   const state = `${fresh.has(entry.hash) ? " fresh" : ""}${chosen === entry.hash ? " chosen" : ""}`;
   const dot = make("circle", {
@@ -119,24 +130,22 @@ function dotOf({ entry, lane, x, y }) {
   return dot;
 }
 
+/** @param {Entry} entry */
 function sentence(entry) {
-  const [item] = entry.items;
-  const body = item?.text ?? (item?.base64 ? "bytes" : "dropped");
+  const content = describe(entry, entry.items[0] ?? {});
+  const body = [content.label, content.body].filter(Boolean).join(": ");
   const cut = body.length > 160 ? `${body.slice(0, 160)}...` : body;
-  const deps = entry.deps.length ? `, builds on ${entry.deps.map(word.short).join(", ")}` : "";
-  return `${word.short(entry.author)}/${entry.seq} at ${word.moment(entry.time_ms)}${deps}: ${cut}`;
+  const deps = entry.deps.length ? `, builds on ${entry.deps.map(short).join(", ")}` : "";
+  return `${short(entry.author)}/${entry.seq} at ${moment(entry.time_ms)}${deps}: ${cut}`;
 }
 
-function describe(dot) {
-  text(at("graph-entry"), dot ? sentence(dot.entry) : "");
-}
-
+/** @param {string} hash */
 function choose(hash) {
   chosen = hash;
   draw();
 }
 
-/** Left and right walk in order of arrival, up and down to the nearest dot of another lane. */
+/** Left and right follow arrival order; up and down change lanes. @param {string} key */
 function walk(key) {
   const { dots } = layout(Math.max(280, at("graph").clientWidth || 900));
   const all = [...dots.values()];
@@ -148,25 +157,26 @@ function walk(key) {
     const next = all[index + (key === "ArrowLeft" ? -1 : 1)];
     return next && choose(next.entry.hash);
   }
+  /** @param {Dot} dot */
   const wanted = (dot) => (key === "ArrowUp" ? dot.lane < lane : dot.lane > lane);
   const near = all.filter(wanted).sort((a, b) =>
     Math.abs(a.lane - lane) - Math.abs(b.lane - lane) || Math.abs(a.x - x) - Math.abs(b.x - x));
   return near.length && choose(near[0].entry.hash);
 }
 
-export function listen() {
+export function init() {
   const graph = at("graph");
   graph.addEventListener("keydown", (event) => {
     if (event.key.startsWith("Arrow")) {
       event.preventDefault();
       walk(event.key);
     } else if (event.key === "Escape") {
-      choose(null);
+      choose("");
     }
   });
   graph.addEventListener("click", (event) => {
-    const hash = event.target.dataset?.hash;
+    const hash = event.target instanceof SVGElement && event.target.dataset.hash;
     if (hash) choose(hash);
   });
-  new ResizeObserver(() => draw()).observe(graph.parentElement);
+  new ResizeObserver(() => draw()).observe(at("sync-panel"));
 }

@@ -1,109 +1,153 @@
-// The node's HTTP API, as this page speaks to it.
+// The client for the node's HTTP API.
+//
+// The token lives in this tab's session storage and travels in a header. The browser never sends
+// it by itself, so another site cannot forge a request.
 
-const KEPT = "osier.token";
+const TOKEN_KEY = "osier.token";
+const READ_TIMEOUT_MS = 10000;
+const RETRY_MS = { min: 250, max: 5000 };
 
-/** Longest wait between two tries to follow a stream again, in milliseconds. */
-const RETRY_MS_MAX = 5000;
-
-/** The token is not, or no longer, this node's. */
-export class Denied extends Error {}
-
-export function token() {
-  return sessionStorage.getItem(KEPT);
-}
-
-export function keepToken(text) {
-  if (text) sessionStorage.setItem(KEPT, text);
-  else sessionStorage.removeItem(KEPT);
-}
-
-/** Changes the code of a one-time link for the token. */
-export async function redeem(code) {
-  const answer = await fetch("/v1/links/use", {
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ code }),
-  });
-  const body = await answer.json();
-  if (!answer.ok) throw new Denied(body.error);
-  return body.token;
-}
-
-async function ask(path, options = {}) {
-  const headers = { Authorization: `Bearer ${token()}`, ...options.headers };
-  const answer = await fetch(path, { ...options, headers });
-  if (answer.status === 401) throw new Denied("the token is not this node's");
-  return answer;
-}
-
-export async function read(path) {
-  const answer = await ask(path, { signal: AbortSignal.timeout(10000) });
-  const body = await answer.json();
-  if (!answer.ok) throw new Error(body.error);
-  return body;
-}
-
-/**
- * Follows a topic until `signal` is aborted. A stream that breaks is taken up where it was:
- * `Last-Event-ID` names the last message that was handled.
- *
- * told: { message(data), state("live" | "lost"), denied() }
- */
-export async function follow(topic, tail, signal, told) {
-  let last = null;
-  let wait = 250;
-  while (!signal.aborted) {
-    try {
-      const path = `/v1/topics/${topic}/events` + (last === null ? `?tail=${tail}` : "");
-      const headers = last === null ? {} : { "Last-Event-ID": last };
-      const answer = await ask(path, { signal, headers });
-      if (!answer.ok) {
-        // The place is of a log that is gone: the topic was left and joined again.
-        if (answer.status === 400) last = null;
-        throw new Error((await answer.json()).error);
-      }
-      told.state("live");
-      for await (const { id, data } of messages(answer.body)) {
-        told.message(JSON.parse(data));
-        last = id ?? last;
-        wait = 250;
-      }
-    } catch (error) {
-      if (signal.aborted) return;
-      if (error instanceof Denied) return told.denied();
-    }
-    told.state("lost");
-    await pause(wait, signal);
-    wait = Math.min(wait * 2, RETRY_MS_MAX);
+export class ApiError extends Error {
+  /** `status` is 0 if there was no response. @param {string} message */
+  constructor(message, hint = "", status = 0) {
+    super(message);
+    this.hint = hint;
+    this.status = status;
   }
 }
 
-function pause(ms, signal) {
-  return new Promise((done) => {
-    const timer = setTimeout(done, ms);
-    signal.addEventListener("abort", () => { clearTimeout(timer); done(); }, { once: true });
-  });
+/** The node that serves this page, once logged in. @type {NodeInfo} */
+export const me = { node: "", version: "", addresses: [] };
+
+export const token = () => sessionStorage.getItem(TOKEN_KEY);
+
+export const logOut = () => sessionStorage.removeItem(TOKEN_KEY);
+
+/** @param {string} secret A single-use link, or the API token. */
+export async function logIn(secret) {
+  const code = /#([0-9a-f]{64})$/.exec(secret)?.[1];
+  if (!code && !/^[!-~]+$/.test(secret)) throw new ApiError("this is neither a link nor a token");
+  const value = code ? (await write("POST", "/v1/links/use", { code })).token : secret;
+  sessionStorage.setItem(TOKEN_KEY, value);
+  try {
+    Object.assign(me, await read("/v1/node"));
+  } catch (error) {
+    // The node's own hint is meant for programs.
+    if (isDenied(error)) throw new ApiError(error.message, "run `osier dashboard` for a new link");
+    throw error;
+  }
 }
 
-/** Server-sent events of a body: those that ended with an empty line. */
-async function* messages(body) {
+/** @param {unknown} error @returns {error is ApiError} */
+export const isDenied = (error) => error instanceof ApiError && error.status === 401;
+
+/** @param {string} path @param {RequestInit} options */
+async function request(path, options) {
+  const headers = { Authorization: `Bearer ${token()}`, ...options.headers };
+  const response = await fetch(path, { ...options, headers, cache: "no-store" });
+  if (response.ok) return response;
+  const body = await response.json().catch(() => ({ error: `HTTP error ${response.status}` }));
+  throw new ApiError(body.error, body.hint, response.status);
+}
+
+/** Returns JSON parsed, and anything else as text. @param {string} path @param {RequestInit} init */
+async function call(path, init) {
+  try {
+    const response = await request(path, init);
+    const isJson = response.headers.get("Content-Type")?.includes("json");
+    return await (isJson ? response.json() : response.text());
+  } catch (error) {
+    if (error instanceof ApiError) throw error;
+    const unsure = init.method ? ", and whether this took effect before you retry" : "";
+    throw new ApiError("the node did not answer", `check that it is running${unsure}`);
+  }
+}
+
+/** @param {string} path */
+export const read = (path) => call(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+
+/**
+ * Has no timeout: the node would still carry out the write, and a retry would duplicate it.
+ * @param {string} method @param {string} path @param {object} [body]
+ */
+export const write = (method, path, body) =>
+  call(path, {
+    method, headers: { "Content-Type": "application/json" }, body: JSON.stringify(body),
+  });
+
+/**
+ * The newest `count` entries up to and including position `end`, oldest first.
+ *
+ * The API pages only forwards. This page ships with the node, so it may rely on positions being
+ * integers. Pruning and revocations leave gaps in them, hence the widening search.
+ * @param {string} topic @param {number} end @param {number} count
+ */
+export async function entriesUpTo(topic, end, count) {
+  for (let span = count; ; span *= 2) {
+    /** @type {Entry[]} */
+    let found = [];
+    for (let after = Math.max(0, end - span); after < end; ) {
+      const page = await read(`/v1/topics/${topic}/entries?after=${after}&limit=${span}`);
+      found = [...found, ...page.entries].filter((it) => Number(it.position) <= end).slice(-count);
+      after = page.done ? end : Number(page.next);
+    }
+    if (found.length === count || span >= end) return found;
+  }
+}
+
+/**
+ * Follows a topic from its last `tail` entries until `signal` aborts, resuming after errors.
+ * @param {string} topic @param {number} tail @param {AbortSignal} signal
+ * @param {object} on
+ * @param {(position: number) => void} on.start Earlier events are void; entries follow `position`.
+ * @param {(event: StreamEvent) => void} on.event
+ * @param {(problem: string) => void} on.health Called with "" while the stream works.
+ */
+export async function follow(topic, tail, signal, on) {
+  let last = "";
+  let wait = RETRY_MS.min;
+  while (!signal.aborted) {
+    let problem = "live updates were interrupted";
+    try {
+      const path = `/v1/topics/${topic}/events${last ? "" : `?tail=${tail}`}`;
+      const { body } = await request(path, {
+        signal, headers: last ? { "Last-Event-ID": last } : {},
+      });
+      on.health("");
+      for await (const event of body ? events(body) : []) {
+        if (signal.aborted) return;
+        if (!last) on.start(Number(event.position));
+        on.event(event);
+        last = event.position;
+        wait = RETRY_MS.min;
+      }
+    } catch (error) {
+      if (error instanceof ApiError) {
+        problem = error.message;
+        // The position belongs to a deleted log: the topic was left and joined again.
+        if (error.status === 400) last = "";
+      }
+    }
+    if (signal.aborted) return;
+    on.health(problem);
+    await new Promise((done) => setTimeout(done, wait));
+    wait = Math.min(wait * 2, RETRY_MS.max);
+  }
+}
+
+/**
+ * Parses the node's server-sent events, one `data:` line each. `EventSource` cannot send a token.
+ * @param {ReadableStream} body
+ * @returns {AsyncGenerator<StreamEvent>}
+ */
+async function* events(body) {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  let message = { id: null, data: [] };
+  let partial = "";
   for (;;) {
     const { value, done } = await reader.read();
     if (done) return;
-    const lines = (rest + value).split("\n");
-    rest = lines.pop();
-    for (const line of lines) {
-      if (line === "") {
-        if (message.data.length) yield { id: message.id, data: message.data.join("\n") };
-        message = { id: null, data: [] };
-      } else if (line.startsWith("data:")) {
-        message.data.push(line.slice(5).trimStart());
-      } else if (line.startsWith("id:")) {
-        message.id = line.slice(3).trim();
-      }
-    }
+    const lines = (partial + value).split("\n");
+    partial = lines.pop() ?? "";
+    for (const line of lines) if (line.startsWith("data:")) yield JSON.parse(line.slice(5));
   }
 }

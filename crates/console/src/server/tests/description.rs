@@ -35,6 +35,12 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
         None,
     ),
     (
+        "get",
+        "/v1/topics/{t}/ticket.svg",
+        "/v1/topics/lobby/ticket.svg",
+        None,
+    ),
+    (
         "post",
         "/v1/topics/{t}/declare-complete",
         "/v1/topics/lobby/declare-complete",

@@ -1,0 +1,110 @@
+// The fields of the HTTP API that the page reads. Used for type checking only, and not served.
+
+type Role = "archive" | "replay" | "peer";
+
+interface Badge {
+  kind: string;
+  text: string;
+}
+
+interface NodeInfo {
+  node: string;
+  version: string;
+  addresses: string[];
+}
+
+interface Topic {
+  id: string;
+  name: string;
+  owner: string;
+  owned: boolean;
+  writing: "open" | "granted";
+  may_write: boolean;
+  role: Role;
+  rule: string;
+  phase: string;
+  status: {
+    complete: boolean;
+    badge: Badge;
+    brief: string;
+    text: string;
+    progress: { received: number; expected: number } | null;
+    missing: number | null;
+  };
+  entries: number;
+  authors: number;
+  holes: number;
+  state_hash: string;
+  providers: Provider[];
+  waiting: string[];
+  declared_complete: number | null;
+  forks: { author: string; seq: number }[];
+  more_forks: number;
+}
+
+interface Provider {
+  node: string;
+  trusted: boolean;
+  rank: number | null;
+  role: Role;
+  connected: boolean;
+  outcome: string;
+  badge: Badge;
+  why: string;
+  received: number;
+  expected: number | null;
+  deadline_ms: number | null;
+  retry_ms: number | null;
+}
+
+interface Trusted {
+  node: string;
+  trusted: boolean;
+  rank: number | null;
+  role: Role | null;
+  source: "owner" | "grant" | "own";
+}
+
+interface Space {
+  id: string;
+  name: string;
+  badge: Badge;
+  text: string;
+}
+
+interface Relay {
+  url: string;
+  connections: number;
+  subscriptions: number | null;
+  events_in_total: number | null;
+  events_out_total: number | null;
+  refused_total: number | null;
+  refused: { reason: string; total: number }[];
+}
+
+interface Entry {
+  hash: string;
+  author: string;
+  seq: number;
+  prev: string | null;
+  deps: string[];
+  time_ms: number;
+  kind: number;
+  items: Item[];
+  position: string;
+}
+
+interface Item {
+  text?: string;
+  base64?: string;
+  gone?: { why: string };
+}
+
+interface StreamEvent {
+  type: string;
+  position: string;
+  text: string;
+  tone: string;
+  entry?: Entry;
+  phase?: string;
+}
