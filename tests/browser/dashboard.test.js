@@ -83,6 +83,7 @@ test("a join goes from syncing with progress to synced, and says so", async (t) 
   await page.getByRole("progressbar", { name: "Entries received" }).first().waitFor();
   archive.resume();
   await page.getByText(/^All of it is here: 50,?000 entries/).waitFor();
+  await page.locator("#messages li").first().getByText("line 50000").waitFor();
   const states = (await page.evaluate(() => window.states)).filter(([name]) => name === "news");
   const moving = states.filter(([, , now, max]) => max > 0 && now < max);
   assert.ok(moving.length > 0, "no progress was shown");
@@ -208,6 +209,9 @@ test("several topics as one", async (t) => {
   const space = page.getByRole("region", { name: "Spaces" }).getByRole("listitem");
   await space.filter({ hasText: "team" }).filter({ hasText: "All topics are synced" }).waitFor();
   await space.locator(".badge", { hasText: "synced" }).waitFor();
+  await openTopic(page, "team");
+  await openTab(page, "Invite");
+  await page.getByText("gives access to all of its topics").waitFor();
 });
 
 test("a stream that breaks resumes where it stopped", async (t) => {

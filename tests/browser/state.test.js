@@ -76,11 +76,12 @@ test("archives that are away, a declaration and forks stay visible", async (t) =
   const change = await changing(page);
   const since = Date.UTC(2020, 5, 15, 12);
   change.topic = {
-    status: status("synced", "The archive dddddddd has been away."), declared_complete: since,
+    status: status("synced", "The archive dddddddd has been away since 2020-06-15T12:00:00.000Z."),
+    declared_complete: since,
     forks: [{ author: ID("e"), seq: 4, one: ID("1"), other: ID("2") }], more_forks: 2,
   };
   await page.goto(node.link);
-  await page.getByText("The archive dddddddd has been away.").waitFor();
+  await page.getByText(/The archive dddddddd has been away since \d+ Jun 2020/).waitFor();
   const facts = await page.locator("#facts").textContent();
   assert.match(facts, /declared complete\d+ Jun 2020.*eeeeeeee at entry 4, 2 more/);
 });

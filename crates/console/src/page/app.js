@@ -15,14 +15,17 @@ import * as node from "./node.js";
 import * as sidebar from "./sidebar.js";
 import * as status from "./status.js";
 
-/** The pause between polls: after an event, while a topic syncs, and otherwise. */
-const POLL_MS = { event: 120, syncing: 500, idle: 2000 };
+/** The pause between polls: in a flood of events, while a topic syncs, and otherwise. */
+const POLL_MS = { min: 120, syncing: 500, idle: 2000 };
 
-/** Pause at least this many times a poll's duration, to spare a node with many topics. */
+/** Stretch the pause to this multiple of a poll's duration, to spare a node with many topics. */
 const POLL_BACKOFF = 4;
 
 /** Entries that arrive within this time are drawn together. */
 const DRAW_MS = 100;
+
+/** A stream this many entries behind the log skips ahead instead of replaying a large sync. */
+const STREAM_LAG_MAX = 5000;
 
 const TABS = ["messages", "invite", "access", "sync"];
 const LOGIN_HASH = /^#[0-9a-f]{64}$/;
@@ -34,6 +37,8 @@ let topics = [];
 let selected;
 let tab = TABS[0];
 let stream = new AbortController();
+/** The last position received. Infinite while connecting, which must not count as lag. */
+let streamed = Infinity;
 let drawTimer = 0;
 const poller = { timer: 0, busy: false, again: false, started: 0, applied: 0 };
 const problems = { poll: "", stream: "" };
@@ -77,7 +82,7 @@ function showHealth(source, problem) {
   document.body.classList.toggle("stale", problems.poll !== "");
 }
 
-/** Refreshes now, or right after the refresh in progress, and schedules the next one. */
+/** Refreshes as soon as the minimum pause allows, and schedules the next one. */
 async function poll() {
   poller.again = poller.busy;
   if (poller.busy || at("board").hidden) return;
@@ -85,11 +90,13 @@ async function poll() {
   poller.busy = true;
   const start = performance.now();
   await refresh();
+  const rest = Math.max(POLL_MS.min, (performance.now() - start) * POLL_BACKOFF);
+  await new Promise((done) => setTimeout(done, Math.min(rest, POLL_MS.idle)));
   poller.busy = false;
   const isSyncing = topics.some((it) => it.phase !== "synced" && it.phase !== "failed");
   const isExpected = requestedId() && requestedId() !== selected?.id;
-  const pause = POLL_MS[poller.again ? "event" : isSyncing || isExpected ? "syncing" : "idle"];
-  poller.timer = setTimeout(poll, Math.max(pause, (performance.now() - start) * POLL_BACKOFF));
+  const pause = isSyncing || isExpected ? POLL_MS.syncing : POLL_MS.idle;
+  poller.timer = setTimeout(poll, poller.again ? 0 : Math.max(pause, rest));
 }
 
 async function refresh() {
@@ -134,6 +141,7 @@ function render() {
     if (selected && tab === "invite") invite.load(selected);
   }
   if (!selected) return;
+  if (Number(selected.position) - streamed > STREAM_LAG_MAX) follow();
   status.show(selected);
   messages.show(selected);
   access.show(selected);
@@ -144,6 +152,7 @@ function render() {
 function follow() {
   stream.abort();
   stream = new AbortController();
+  streamed = Infinity;
   problems.stream = "";
   graph.clear();
   if (!selected) return;
@@ -154,6 +163,7 @@ function follow() {
       drawSoon();
     },
     event(event) {
+      streamed = Number(event.position);
       if (event.entry) {
         graph.add(event.entry, event.phase === "live");
         messages.add({ ...event.entry, position: event.position }, event.phase === "live");

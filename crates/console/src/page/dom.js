@@ -1,6 +1,8 @@
 // Builds and patches the DOM. Text never becomes markup, and unchanged nodes are left alone, so a
 // refresh keeps the focus and the selection.
 
+import { localTimes } from "./format.js";
+
 const SVG_TAGS = ["svg", "use", "path", "circle", "line", "text", "g", "title"];
 
 /** @param {ParentNode} parent @param {string} selector */
@@ -52,7 +54,7 @@ export function text(element, value) {
 
 /** Shows a sentence with its `commands` as code. @param {Element} element @param {string} value */
 export function prose(element, value) {
-  const parts = value.split(/`([^`]+)`/);
+  const parts = localTimes(value).split(/`([^`]+)`/);
   if (element.textContent === parts.join("")) return;
   element.replaceChildren(...parts.map((part, n) => (n % 2 ? make("code", {}, part) : part)));
 }

@@ -14,13 +14,20 @@ export const plural = (number, one, many = `${one}s`) =>
 export const sentence = (text) =>
   text.charAt(0).toUpperCase() + text.slice(1) + (/(^|[.?!])$/.test(text) ? "" : ".");
 
+const TIME = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const DATE_TIME = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+
 /** Local time, with the date unless it is today. @param {number} ms */
 export function moment(ms) {
   const date = new Date(ms);
-  const today = date.toDateString() === new Date().toDateString();
-  const dateStyle = today ? undefined : "medium";
-  return date.toLocaleString("en-GB", { dateStyle, timeStyle: "medium" });
+  // Authors choose their own timestamps, which may be out of range.
+  if (Number.isNaN(date.getTime())) return "invalid time";
+  return (date.toDateString() === new Date().toDateString() ? TIME : DATE_TIME).format(date);
 }
+
+/** Converts the UTC times in one of the node's sentences. @param {string} text */
+export const localTimes = (text) =>
+  text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => moment(Date.parse(time)));
 
 /** @param {number} ms */
 export const duration = (ms) =>

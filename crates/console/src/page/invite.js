@@ -15,7 +15,12 @@ export function load(topic) {
   at("ticket-local").hidden = !node.me.addresses.every((it) => /^(127\.|\[::1\])/.test(it));
   return attempt(at("invite-panel"), "Waiting for this node to make the ticket…", async () => {
     const { ticket } = await node.read(`/v1/topics/${topic.id}/ticket`);
+    /** @type {{spaces: Space[]}} */
+    const { spaces } = await node.read("/v1/spaces");
     if (selected !== topic.id) return;
+    const isSpace = spaces.some((it) => it.id === topic.id);
+    at("ticket-space").hidden = !isSpace;
+    at("ticket-help").hidden = isSpace;
     text(at("ticket"), ticket);
     at("ticket-box").hidden = false;
     // An <img> cannot send the token, so the image is fetched and embedded.

@@ -31,7 +31,7 @@ export function topics(all, selected) {
     set(find(row, ".name"), { title: name });
     text(find(row, ".name"), name);
     badge(find(row, ".badge"), status.badge);
-    text(find(row, ".brief"), status.brief);
+    prose(find(row, ".brief"), status.brief);
     const bar = find(row, "progress");
     bar.hidden = !status.progress;
     set(bar, { max: status.progress?.expected, value: status.progress?.received });

@@ -17,7 +17,9 @@ export function show(topic) {
   document.title = `${topic.name}: ${topic.status.badge.text} - Osier`;
   text(at("name"), topic.name);
   badge(at("badge"), topic.status.badge);
-  const failing = topic.providers.filter((it) => it.trusted && isFailing(it)).length;
+  // Members come and go, so only the nodes that keep history for others deserve a warning.
+  const keepers = topic.providers.filter((it) => it.trusted && it.role !== "peer");
+  const failing = keepers.filter(isFailing).length;
   at("badge-more").hidden = !(failing && topic.phase === "synced");
   badge(at("badge-more"), { kind: "degraded", text: `${plural(failing, "provider")} failing` });
   prose(at("verdict"), topic.status.text);
@@ -44,11 +46,11 @@ export function show(topic) {
 
 /** @param {Topic["status"]} status */
 function historyBar({ complete, progress, missing, badge: { kind } }) {
-  let [absent, present, label] = [1, 0, "unknown how much is missing"];
+  let [absent, present, label] = [1, 0, "not confirmed"];
   if (complete) {
     [absent, present, label] = [0, 1, "whole history"];
   } else if (kind === "floor") {
-    [absent, present, label] = [OLDER_SHARE, 1 - OLDER_SHARE, "older history may be missing"];
+    [absent, present, label] = [OLDER_SHARE, 1 - OLDER_SHARE, "recent part only"];
   } else if (progress) {
     [absent, present] = [0, progress.received / progress.expected];
     label = `${count(progress.received)} of ${count(progress.expected)} entries`;
@@ -109,7 +111,7 @@ function countdown(element, provider) {
 /** Advances the countdowns between refreshes. */
 export function tick() {
   for (const element of document.querySelectorAll("[data-until]")) {
-    const left = Math.max(0, Number(element.getAttribute("data-until")) - performance.now());
+    const left = Math.max(1, Number(element.getAttribute("data-until")) - performance.now());
     text(element, `${element.getAttribute("data-label")} ${duration(left)}`);
   }
 }

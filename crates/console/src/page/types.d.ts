@@ -33,6 +33,7 @@ interface Topic {
   };
   entries: number;
   authors: number;
+  position: string;
   holes: number;
   state_hash: string;
   providers: Provider[];
