@@ -166,7 +166,7 @@ test("a failing provider reads the same while it is retried", async (t) => {
       window.seen.add([...parts].map((it) => it.innerText).join());
     }).observe(document.body, { childList: true, subtree: true, attributes: true });
   });
-  for (const hasText of ["trying again in", "trying for", "trying again in"]) {
+  for (const hasText of ["trying again in", "trying again now", "trying again in"]) {
     await page.locator(".deadline", { hasText }).waitFor();
   }
   const seen = await page.evaluate(() => [...window.seen]);

@@ -1,7 +1,6 @@
-//! One ordered stream of candidates: the newest first, in one second the lowest id (`NOS-10`).
+//! Streams of candidates, newest first, then lowest id (`NOS-10`).
 //!
-//! A cursor keeps no page of the disk between calls, only the rows that it has read ahead, so that
-//! thousands of them cost little.
+//! Between calls a cursor holds only its read-ahead rows and no disk pages, so thousands are cheap.
 
 use std::{collections::VecDeque, sync::Arc, task::Poll};
 
@@ -12,7 +11,7 @@ use crate::{
     key::{self, Facet, FacetKey},
     limit,
     row::{EventRow, FacetRow, damaged},
-    view::Inner,
+    view::Snapshot,
     work_budget::WorkBudget,
 };
 
@@ -20,13 +19,13 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) version: Version,
-    /// What its row says; none where there is no row but the id.
+    /// `None` if it comes from a set, which stores only time and id.
     pub(crate) row: Option<FacetRow>,
-    /// Whether all conditions of the filter are known to hold, and the viewer to see it.
+    /// Whether it is known to match and be visible without loading the event.
     pub(crate) is_certain: bool,
 }
 
-/// The seconds that are asked for, both inclusive.
+/// An inclusive time range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Window {
     pub(crate) since: Seconds,
@@ -34,53 +33,53 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    pub(crate) fn holds(&self, time: Seconds) -> bool {
+    pub(crate) const ALL: Self = Self {
+        since: Seconds::ZERO,
+        until: Seconds::MAX,
+    };
+
+    pub(crate) fn contains(&self, time: Seconds) -> bool {
         self.since <= time && time <= self.until
     }
 
-    /// The keys of a facet within it: first, last.
+    /// The first and last key of a facet in this window.
     pub(crate) fn keys(&self, facet: &Facet) -> (FacetKey, FacetKey) {
         let from = key::facet(facet, self.until, &[0; 32]);
         (from, key::facet(facet, self.since, &[0xff; 32]))
     }
 }
 
-/// Kinds that are let through; none lets all.
+/// The sorted kinds to accept; `None` accepts all.
 pub(crate) type Kinds = Option<Arc<[EventKind]>>;
 
-/// One stream.
 #[derive(Debug)]
 pub(crate) enum Cursor {
-    /// Events with a facet.
     Facet(FacetCursor),
-    /// A set, without rows.
     Set(Box<SetCursor>),
-    /// What has been looked up, the last first.
+    /// Results of point lookups, in reverse order.
     List(Vec<Candidate>),
 }
 
 impl Cursor {
-    /// A list, in whatever order.
+    /// Sorts `candidates` into a cursor.
     pub(crate) fn list(mut candidates: Vec<Candidate>) -> Self {
         candidates.sort_unstable_by_key(|candidate| std::cmp::Reverse(candidate.version));
         Self::List(candidates)
     }
 
-    /// The next one; not yet if the turn is over before it is found.
     pub(crate) fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
         match self {
-            Self::Facet(cursor) => cursor.next(inner, turn),
-            Self::Set(cursor) => cursor.next(turn),
+            Self::Facet(cursor) => cursor.next(snapshot, budget),
+            Self::Set(cursor) => cursor.next(budget),
             Self::List(list) => Poll::Ready(Ok(list.pop())),
         }
     }
 }
 
-/// Events with a facet.
 #[derive(Debug)]
 pub(crate) struct FacetCursor {
     from: FacetKey,
@@ -88,10 +87,10 @@ pub(crate) struct FacetCursor {
     kinds: Kinds,
     is_certain: bool,
     ahead: VecDeque<Candidate>,
-    /// Rows that are read at once.
+    /// Rows per read.
     step: usize,
-    /// Candidates that are held at once: as many more as have been asked for. A request may have
-    /// thousands of cursors, and most of them give little.
+    /// Read-ahead capacity. It grows with use, because a request may have thousands of cursors that
+    /// yield little.
     room: usize,
     is_done: bool,
 }
@@ -113,54 +112,48 @@ impl FacetCursor {
 
     fn next(
         &mut self,
-        inner: &Inner,
-        turn: &mut WorkBudget,
+        snapshot: &Snapshot,
+        budget: &mut WorkBudget,
     ) -> Poll<Result<Option<Candidate>, redb::Error>> {
-        // Where few rows are of the kinds that are asked for, this may go on for long.
+        // This can take long if few rows have the requested kinds.
         while self.ahead.is_empty() && !self.is_done {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
-            self.read(inner, turn)?;
+            self.read(snapshot, budget)?;
         }
         Poll::Ready(Ok(self.ahead.pop_front()))
     }
 
-    fn read(&mut self, inner: &Inner, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    fn read(&mut self, snapshot: &Snapshot, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut rows = 0;
-        let mut last = self.from;
-        let mut is_end = true;
-        for row in inner
-            .tables
-            .facet
-            .range::<&FacetKey>(&self.from..=&self.to)?
-        {
+        // Finished, unless the loop stops at a row to resume from.
+        let mut resume = None;
+        for row in snapshot.tables.facet_rows((self.from, self.to))? {
+            let (key, row) = row?;
             if rows == self.step || self.ahead.len() == self.room {
-                is_end = false;
+                resume = Some(key);
                 break;
             }
-            let (key, row) = row?;
-            let row = FacetRow::decode(row.value());
-            last = *key.value();
             rows += 1;
-            if self
-                .kinds
-                .as_ref()
-                .is_some_and(|kinds| kinds.binary_search(&row.kind).is_err())
+            if let Some(kinds) = &self.kinds
+                && kinds.binary_search(&row.kind).is_err()
             {
                 continue;
             }
-            let (created_at, id) = key::of_facet(&last).ok_or_else(|| damaged("a facet row"))?;
+            let (created_at, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
             self.ahead.push_back(Candidate {
                 version: Version { created_at, id },
                 row: Some(row),
                 is_certain: self.is_certain,
             });
         }
-        // Finding the range costs something, too.
-        turn.rows(rows + 1);
-        self.is_done = is_end || !increment(&mut last);
-        self.from = last;
+        // One more for the seek.
+        budget.charge_rows(rows + 1);
+        match resume {
+            Some(key) => self.from = key,
+            None => self.is_done = true,
+        }
         self.step = (2 * self.step).min(limit::CURSOR_ROWS_MAX);
         if !self.ahead.is_empty() {
             self.room = (2 * self.room).min(limit::CURSOR_ROWS_MAX);
@@ -169,27 +162,15 @@ impl FacetCursor {
     }
 }
 
-/// The next key; false if there is none.
-fn increment(key: &mut FacetKey) -> bool {
-    for byte in key.iter_mut().rev() {
-        let (next, over) = byte.overflowing_add(1);
-        *byte = next;
-        if !over {
-            return true;
-        }
-    }
-    false
-}
-
-/// A set, which is ordered the other way round: read from its end, second by second.
+/// Reads a set backwards by second, but forwards within each second.
 #[derive(Debug)]
 pub(crate) struct SetCursor {
     set: RangeSet,
     since: Seconds,
     is_certain: bool,
-    /// What lies before it has not been read.
+    /// Items before this one are unread.
     before: Item,
-    /// Where to go on in a second that has more items than are read at once.
+    /// Where to resume in a second that exceeds one read.
     within: Option<Item>,
     ahead: VecDeque<Item>,
     step: usize,
@@ -210,40 +191,37 @@ impl SetCursor {
         }
     }
 
-    fn next(&mut self, turn: &mut WorkBudget) -> Poll<Result<Option<Candidate>, redb::Error>> {
+    fn next(&mut self, budget: &mut WorkBudget) -> Poll<Result<Option<Candidate>, redb::Error>> {
         while self.ahead.is_empty() && !self.is_done {
-            if turn.is_over() {
+            if budget.is_exhausted() {
                 return Poll::Pending;
             }
             match self.within {
-                Some(from) => self.read_within(from, turn)?,
-                None => self.read_before(turn)?,
+                Some(from) => self.read_within(from, budget)?,
+                None => self.read_before(budget)?,
             }
         }
         let Some(item) = self.ahead.pop_front() else {
             return Poll::Ready(Ok(None));
         };
-        let time = Seconds::new(item.time).ok_or_else(|| damaged("an item's time"))?;
-        if time < self.since {
+        let created_at = Seconds::new(item.time).ok_or_else(|| damaged("an item's time"))?;
+        if created_at < self.since {
             self.is_done = true;
             self.ahead.clear();
             return Poll::Ready(Ok(None));
         }
         let id = EventId::from_bytes(item.id);
         Poll::Ready(Ok(Some(Candidate {
-            version: Version {
-                created_at: time,
-                id,
-            },
+            version: Version { created_at, id },
             row: None,
             is_certain: self.is_certain,
         })))
     }
 
-    /// Reads on towards the past; a second that may not be whole is left for the next time.
-    fn read_before(&mut self, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    /// Reads older items. The oldest second may be incomplete, and is left for the next read.
+    fn read_before(&mut self, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let mut items = self.set.before(&self.before, self.step)?;
-        turn.rows(items.len() + 1);
+        budget.charge_rows(items.len() + 1);
         let is_all = items.len() < self.step;
         let oldest = items.last().map_or(0, |item| item.time);
         if is_all {
@@ -262,10 +240,10 @@ impl SetCursor {
         Ok(())
     }
 
-    /// Reads on in a second.
-    fn read_within(&mut self, from: Item, turn: &mut WorkBudget) -> Result<(), redb::Error> {
+    /// Continues within one second.
+    fn read_within(&mut self, from: Item, budget: &mut WorkBudget) -> Result<(), redb::Error> {
         let items = self.set.from(&from, self.step)?;
-        turn.rows(items.len() + 1);
+        budget.charge_rows(items.len() + 1);
         let same = items.iter().take_while(|item| item.time == from.time);
         self.ahead.extend(same);
         let last = items
@@ -279,7 +257,7 @@ impl SetCursor {
     }
 }
 
-/// The next item of the same second; none after the last.
+/// The next possible item in the same second.
 fn successor(item: &Item) -> Option<Item> {
     let mut next = *item;
     for byte in next.id.iter_mut().rev() {
@@ -292,7 +270,7 @@ fn successor(item: &Item) -> Option<Item> {
     None
 }
 
-/// A candidate that has been looked up by its id.
+/// A candidate from a point lookup.
 pub(crate) fn looked_up(id: EventId, row: &EventRow, is_certain: bool) -> Candidate {
     Candidate {
         version: Version {

@@ -105,7 +105,7 @@ function countdown(element, provider) {
     "data-label": provider.deadline_ms === null ? "trying again in" : attempt,
     "data-until": left ? performance.now() + left : undefined,
   });
-  if (!left) text(element, "");
+  if (!left) text(element, provider.retry_ms === 0 && isFailing(provider) ? "trying again now" : "");
 }
 
 /** Advances the countdowns between refreshes. */

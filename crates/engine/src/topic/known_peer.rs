@@ -1,6 +1,5 @@
-//! Where other nodes of the topic were reached: kept over restarts, told in sessions, and dialled
-//! when a topic has nobody else. So members find each other when the node that they joined through
-//! is gone.
+//! The topic's address book. It is stored and exchanged in sessions, so that members still find
+//! each other when their bootstrap node is gone.
 
 use std::cmp::Reverse;
 
@@ -8,14 +7,14 @@ use osier_core::{Instant, KnownPeer, NodeId, Note, Timestamp};
 use osier_policy::start_jitter;
 use osier_proto::{
     PeerAddress,
-    limit::{ADDRESSES_PER_PEER_MAX, PEERS_TOLD_MAX},
+    limit::{ADDRESSES_PER_PEER_MAX, PEERS_SHARED_MAX},
 };
 
 use super::Topic;
 use crate::{
     context::Context,
     limit::{
-        KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_KEPT_EVERY_MS, PEER_KEPT_WITHIN,
+        KNOWN_PEER_ASKS_FIRST, NEIGHBORS_WANTED, PEER_SAVE_DELAY, PEER_SAVE_EVERY_MS,
         RECENT_PEERS_MAX,
     },
     output::Output,
@@ -23,18 +22,17 @@ use crate::{
 };
 
 impl Topic {
-    /// The peers that a topic starts with: those that were kept, those in the ticket, and whoever is
-    /// trusted.
-    pub(super) fn remember_peers(&mut self, kept: Vec<KnownPeer>, me: NodeId, now: Instant) {
-        for known in kept {
+    /// Fills the peer table from the store, the ticket and the trust list.
+    pub(super) fn load_peers(&mut self, stored: Vec<KnownPeer>, me: NodeId, now: Instant) {
+        for known in stored {
             let peer = self.peer_mut(known.node, now);
             peer.addresses = known.addresses;
-            (peer.reached, peer.reached_kept) = (known.reached, known.reached);
+            (peer.reached, peer.reached_saved) = (known.reached, known.reached);
             peer.in_sync_until = known.in_sync_until;
-            peer.may_have_news = known.in_sync_until.is_some();
+            peer.may_be_ahead = known.in_sync_until.is_some();
         }
         for node in self.recent_peers() {
-            self.peer_mut(node, now).may_have_news = true;
+            self.peer_mut(node, now).may_be_ahead = true;
         }
         let in_ticket = self.ticket.bootstrap();
         let in_ticket: Vec<_> = in_ticket.map(|(node, it)| (node, it.to_owned())).collect();
@@ -44,14 +42,14 @@ impl Topic {
                 addresses.push(address);
             }
         }
-        for entry in self.trust.entries() {
-            self.peer_mut(entry.node, now);
+        for (_, node) in self.trust.entries() {
+            self.peer_mut(node, now);
         }
         self.peers.remove(&me);
     }
 
-    /// Who holds a token was here before: a node that starts again, perhaps with many others, which
-    /// must not all ask at one moment (`POL-17`). A joiner asks at once.
+    /// Jitters the first sessions after a restart (`POL-17`). A new member has no tokens and asks
+    /// at once.
     pub(super) fn pace_restart(&mut self, cx: &mut Context<'_>) {
         let at = cx.now.after(start_jitter(cx.random_u64()));
         if !self.tokens.is_empty() {
@@ -61,14 +59,14 @@ impl Topic {
         }
         // Members ask a trusted archive as soon as gossip tells them that it is back (`POL-17`).
         if self.is_trusted_archive(cx.me) {
-            let at = cx.after_about(KNOWN_PEER_ASKS_FIRST);
-            for node in self.peers_where(|id, peer| peer.may_have_news && !self.trusts(id)) {
+            let at = cx.after_jittered(KNOWN_PEER_ASKS_FIRST);
+            for node in self.peers_where(|id, peer| peer.may_be_ahead && !self.trusts(id)) {
                 self.peer_mut(node, cx.now).retry_at = Some(at);
             }
         }
     }
 
-    /// The peers to look for the topic at, the one reached last first.
+    /// The peers to bootstrap from, most recently reached first.
     pub(super) fn recent_peers(&self) -> Vec<NodeId> {
         let mut peers: Vec<_> = self.peers.iter().collect();
         peers.sort_by_key(|(id, it)| Reverse((it.reached, it.addresses.len(), self.trusts(**id))));
@@ -76,7 +74,6 @@ impl Topic {
         peers.into_iter().map(|(node, _)| *node).collect()
     }
 
-    /// Each of these peers with its addresses, the one that worked last first.
     pub(super) fn addresses_of(&self, nodes: &[NodeId]) -> Vec<(NodeId, Vec<String>)> {
         let located = |id: &NodeId| Some((*id, self.peers.get(id)?.addresses.clone()));
         nodes.iter().filter_map(located).collect()
@@ -85,24 +82,23 @@ impl Topic {
     /// Asks these peers to be gossip neighbours.
     pub(super) fn join_through(&self, nodes: &[NodeId], cx: &mut Context<'_>) {
         let (topic, peers) = (self.id(), self.addresses_of(nodes));
-        cx.put(Output::JoinPeers { topic, peers });
+        cx.push(Output::JoinPeers { topic, peers });
     }
 
-    /// The driver has reached a member at this address.
     pub(super) fn reached_at(&mut self, node: NodeId, address: String, cx: &mut Context<'_>) {
         let peer = self.peer_mut(node, cx.now);
-        let age_ms = cx.wall.as_millis().abs_diff(peer.reached_kept.as_millis());
+        let age_ms = cx.wall.as_millis().abs_diff(peer.reached_saved.as_millis());
         peer.reached = cx.wall;
-        if peer.addresses.first() != Some(&address) || age_ms >= PEER_KEPT_EVERY_MS {
+        if peer.addresses.first() != Some(&address) || age_ms >= PEER_SAVE_EVERY_MS {
             peer.addresses.retain(|other| *other != address);
             peer.addresses.insert(0, address);
             peer.addresses.truncate(ADDRESSES_PER_PEER_MAX);
-            self.keep_peer(node, cx);
+            self.save_peer(node, cx);
         }
     }
 
-    /// Other members for a peer that may need them: archives first, then the most recent.
-    pub(super) fn peers_to_tell(&self, to: NodeId, cx: &Context<'_>) -> Vec<PeerAddress> {
+    /// The members to share in a session: archives first, then the most recently reached.
+    pub(super) fn peers_to_share(&self, to: NodeId, cx: &Context<'_>) -> Vec<PeerAddress> {
         let known = self.peers.iter().filter_map(|(node, peer)| {
             let age_ms = cx.wall.as_millis().saturating_sub(peer.reached.as_millis());
             (*node != to && !peer.addresses.is_empty()).then(|| PeerAddress {
@@ -111,18 +107,17 @@ impl Topic {
                 age_secs: if peer.is_reached() { 0 } else { age_ms / 1_000 },
             })
         });
-        let mut told: Vec<PeerAddress> = known.collect();
-        told.sort_by_cached_key(|peer| (!self.is_archive(peer.node), peer.age_secs));
-        told.truncate(PEERS_TOLD_MAX);
-        told
+        let mut shared: Vec<PeerAddress> = known.collect();
+        shared.sort_by_cached_key(|peer| (!self.is_archive(peer.node), peer.age_secs));
+        shared.truncate(PEERS_SHARED_MAX);
+        shared
     }
 
-    /// A peer has told of other members. Node ids are free to make up, so an untrusted one is stored
-    /// only once it has been reached.
-    pub(super) fn hear_of_peers(&mut self, mut told: Vec<PeerAddress>, cx: &mut Context<'_>) {
-        told.retain(|known| known.node != cx.me);
+    /// Merges a peer's list. Node ids are free to create, so untrusted ones are not stored yet.
+    pub(super) fn on_shared_peers(&mut self, mut shared: Vec<PeerAddress>, cx: &mut Context<'_>) {
+        shared.retain(|known| known.node != cx.me);
         let mut to_meet = NEIGHBORS_WANTED.saturating_sub(self.neighbors());
-        for mut known in told {
+        for mut known in shared {
             let peer = self.peer_mut(known.node, cx.now);
             let age_ms = known.age_secs.saturating_mul(1_000);
             let reached = Timestamp::from_millis(cx.wall.as_millis().saturating_sub(age_ms));
@@ -130,7 +125,7 @@ impl Topic {
             if peer.is_reached() || known.addresses.is_empty() {
                 continue;
             }
-            // Hearsay never displaces the address that worked last, nor anything newer than itself.
+            // Second-hand addresses never displace the last working one, or newer ones.
             let held = peer.addresses.len();
             let at = if reached > peer.reached {
                 held.min(1)
@@ -142,7 +137,7 @@ impl Topic {
             peer.reached = peer.reached.max(reached);
             let is_trusted = self.trusts(known.node);
             if is_trusted {
-                self.keep_peer(known.node, cx);
+                self.save_peer(known.node, cx);
             }
             if is_trusted || to_meet > 0 {
                 to_meet = to_meet.saturating_sub(1);
@@ -152,11 +147,11 @@ impl Topic {
         }
     }
 
-    /// Stores a peer's record: an archive's at once, for completeness and tickets depend on it, and
-    /// any other with the next commit, so that a swarm that forms does not cost a disk sync each.
-    pub(super) fn keep_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
+    /// Stores an archive's record at once, since completeness and tickets depend on it. Others wait
+    /// for the next commit, to avoid a disk sync per joining peer.
+    pub(super) fn save_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.unsaved.is_empty() {
-            cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_KEPT_WITHIN));
+            cx.wake_at(TopicTimer::SavePeers, cx.now.after(PEER_SAVE_DELAY));
         }
         self.unsaved.insert(node);
         if self.is_archive(node) {
@@ -164,13 +159,12 @@ impl Topic {
         }
     }
 
-    /// The records that wait for a commit.
     pub(super) fn take_unsaved(&mut self, cx: &mut Context<'_>) -> Vec<Note> {
         cx.cancel(TopicTimer::SavePeers);
         let unsaved = std::mem::take(&mut self.unsaved).into_iter();
         let notes = unsaved.filter_map(|node| {
             let peer = self.peers.get_mut(&node)?;
-            peer.reached_kept = peer.reached;
+            peer.reached_saved = peer.reached;
             Some(Note::Peer(KnownPeer {
                 node,
                 addresses: peer.addresses.clone(),

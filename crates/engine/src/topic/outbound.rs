@@ -1,4 +1,4 @@
-//! Sessions that this node opens: how they move, when their provider is silent, what each came to.
+//! The sessions that this node opens as client: their progress, deadlines and cancellation.
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
 use osier_policy::{Outcome, Phase, silent_at};
@@ -23,37 +23,33 @@ use crate::{
     schedule::TopicTimer,
 };
 
-/// A session that this node has open as client.
 #[derive(Debug)]
 pub(crate) struct OutboundSession {
     pub(crate) key: SessionKey,
     pub(crate) stage: Stage,
     pub(crate) opened: Instant,
-    /// When it last moved.
-    pub(crate) moved: Instant,
-    /// Whether it only looks whether a provider that has drained still agrees: till it finds
-    /// otherwise, what that provider vouched for stands.
+    pub(crate) last_progress: Instant,
+    /// Whether this only re-checks a drained provider, whose evidence stays valid meanwhile.
     pub(crate) verifies: bool,
-    /// Whether its pace is hopeless (`POL-17`).
-    crawls: bool,
-    /// Whether its provider was silent once, and went on.
+    /// Whether the transfer is too slow to wait for (`POL-17`).
+    is_crawling: bool,
+    /// Whether the provider resumed after missing a deadline.
     was_silent: bool,
-    told: Reported,
-    /// Batches of it that are on their way to disk: then the wait is ours, not the provider's.
+    reported: EventThrottle,
+    /// Commits in flight. While there are any, a pause is not the provider's fault.
     storing: u32,
-    /// The last own entry that counted when it began.
+    /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
 }
 
-/// What watchers have heard of a session.
+/// Throttles a session's events.
 #[derive(Debug, Default)]
-struct Reported {
+struct EventThrottle {
     progress: Option<Instant>,
     slow_disk: bool,
 }
 
 impl OutboundSession {
-    /// What the provider said when it granted the session.
     pub(crate) fn granted(&self) -> Option<&Granted> {
         match &self.stage {
             Stage::Dialing { .. } => None,
@@ -64,19 +60,18 @@ impl OutboundSession {
     fn phase(&self) -> Phase {
         match self.granted() {
             None => Phase::Hello,
-            Some(_) if self.crawls => Phase::Crawling,
+            Some(_) if self.is_crawling => Phase::Crawling,
             Some(_) => Phase::Sending,
         }
     }
 
-    /// Whether it waits for this node's disk.
     fn waits_for_disk(&self) -> bool {
         self.storing > 0 || matches!(self.stage, Stage::Settling(..))
     }
 }
 
 impl Topic {
-    /// Opens a session with a provider. One that `verifies` leaves the provider's outcome as it is.
+    /// Opens a session. With `verifies`, the provider keeps its current outcome meanwhile.
     pub(super) fn open_session(&mut self, provider: NodeId, verifies: bool, cx: &mut Context<'_>) {
         if self.stopping {
             return;
@@ -85,7 +80,7 @@ impl Topic {
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
-        let peers = self.peers_to_tell(provider, cx);
+        let peers = self.peers_to_share(provider, cx);
         let peer = self.peer_mut(provider, cx.now);
         assert!(peer.session.is_none(), "one session a provider and topic");
         (peer.comparison.asked, peer.comparison.stale) = (cx.now, None);
@@ -93,11 +88,11 @@ impl Topic {
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
         if !verifies {
-            peer.outcome = Outcome::Streaming {
+            peer.begin_attempt(Outcome::Streaming {
                 since,
                 last_progress: since,
                 phase: Phase::Hello,
-            };
+            });
         }
         peer.session = Some(OutboundSession {
             key,
@@ -105,18 +100,18 @@ impl Topic {
                 with_token: token.is_some(),
             },
             opened: cx.now,
-            moved: cx.now,
+            last_progress: cx.now,
             verifies,
-            crawls: false,
+            is_crawling: false,
             was_silent: false,
-            told: Reported::default(),
+            reported: EventThrottle::default(),
             storing: 0,
             own,
         });
         let addresses = peer.addresses.clone();
         cx.cancel(TopicTimer::Retry(provider));
         cx.wake_at(TopicTimer::Silence(provider), silent_at(since, since));
-        cx.put(Output::OpenSession(OpenSession {
+        cx.push(Output::OpenSession(OpenSession {
             key,
             topic: self.id(),
             keys: self.keys.clone(),
@@ -129,14 +124,14 @@ impl Topic {
         }));
     }
 
-    /// Something came of a session with a peer, whichever side opened it.
-    pub(super) fn session_event(
+    /// Handles an event from an inbound or outbound session.
+    pub(super) fn on_session_event(
         &mut self,
         key: SessionKey,
         event: SessionEvent,
         cx: &mut Context<'_>,
     ) {
-        // A session loses its route when it ends, so this is the peer's present one.
+        // Ended sessions have no route, which filters out their late events.
         let Some(Route { peer, side, .. }) = cx.routes.session(key) else {
             return;
         };
@@ -148,17 +143,17 @@ impl Topic {
             } => {
                 if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
                     session.storing += 1;
-                    self.session_moved(peer, cx);
+                    self.extend_deadline(peer, cx);
                 }
                 let token = token.filter(|_| side == Side::Client);
                 self.commit(entries, Origin::Session((peer, key), batch, token), cx);
             }
-            SessionEvent::Peers(peers) => self.hear_of_peers(peers, cx),
+            SessionEvent::Peers(peers) => self.on_shared_peers(peers, cx),
             SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
             SessionEvent::Started { mode, .. } if side == Side::Provider => {
                 // These modes are chosen only for a client that has nothing to add.
                 if matches!(mode, Mode::Empty | Mode::Resume) {
-                    self.peer_mut(peer, cx.now).may_have_news = false;
+                    self.peer_mut(peer, cx.now).may_be_ahead = false;
                     self.facts_changed = true;
                     self.set_in_sync(peer, true, cx);
                 }
@@ -190,7 +185,7 @@ impl Topic {
         self.peers.get_mut(&provider)?.session.as_mut()
     }
 
-    /// A batch of a session is on disk, or is not.
+    /// Passes a commit's result, with the withheld entries, back to its session.
     pub(super) fn session_stored(
         &mut self,
         (peer, key): (NodeId, SessionKey),
@@ -201,11 +196,11 @@ impl Topic {
         if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
             assert!(session.storing > 0, "every stored batch was handed out");
             session.storing -= 1;
-            self.session_moved(peer, cx);
+            self.extend_deadline(peer, cx);
         }
         let ok = stored.is_ok();
         let withheld = stored.unwrap_or_default();
-        cx.put(Output::SessionDurable {
+        cx.push(Output::SessionDurable {
             key,
             batch,
             ok,
@@ -231,21 +226,25 @@ impl Topic {
         });
         let peer = self.peer_mut(provider, cx.now);
         peer.unanswered = None;
-        peer.role_said = role;
+        peer.claimed_role = role;
         peer.progress.session = Some(session);
+        peer.retrying = None;
+        let is_neighbor = peer.neighbor;
+        // This answer may end the topic's failure.
+        self.facts_changed |= self.completion.is_failed();
         if verifies && mode != Mode::Equal {
-            // Gossip has not brought the two together, so they had better be neighbours.
-            if !peer.neighbor {
+            // Gossip failed to keep us in sync, so link up directly.
+            if !is_neighbor {
                 self.join_through(&[provider], cx);
             }
-            self.holdings_changed(cx);
+            self.on_history_changed(cx);
             if snapshot.set.count() >= self.held.summary.set.count() {
-                self.claims(provider, Claim::all(cx.now, snapshot), cx);
+                self.record_claim(provider, Claim::all(cx.now, snapshot), cx);
             }
         }
         self.connected(provider, cx);
-        self.shown_in_session(provider, snapshot, cx);
-        self.session_moved(provider, cx);
+        self.on_session_summary(provider, snapshot, cx);
+        self.extend_deadline(provider, cx);
         let resumed = mode == Mode::Resume || (with_token && mode == Mode::Equal);
         let started = SyncEvent::SyncStarted {
             provider,
@@ -253,7 +252,7 @@ impl Topic {
             mode,
             resumed,
         };
-        self.tell(started, cx);
+        self.emit(started, cx);
     }
 
     fn session_progress(
@@ -268,22 +267,22 @@ impl Topic {
         };
         let age = cx.now.since(outbound.opened);
         if age >= limit::SESSION_RENEWED_AFTER {
-            // Both sides release their snapshots; the next session goes on from what is stored.
+            // Release both snapshots. The next session resumes from the stored entries.
             return self.cancel_session(provider, SessionResult::Superseded(0), cx);
         }
-        let crawls = pace::is_hopeless(age, received, expected);
-        let slows_down = !std::mem::replace(&mut outbound.crawls, crawls) && crawls;
+        let is_crawling = pace::is_too_slow(age, received, expected);
+        let slows_down = !std::mem::replace(&mut outbound.is_crawling, is_crawling) && is_crawling;
         let every = limit::PROGRESS_EVERY;
         let is_due = outbound
-            .told
+            .reported
             .progress
-            .is_none_or(|told| cx.now.since(told) >= every)
+            .is_none_or(|reported| cx.now.since(reported) >= every)
             || expected == Some(received);
         if is_due {
-            outbound.told.progress = Some(cx.now);
+            outbound.reported.progress = Some(cx.now);
         }
         let session = outbound.granted().map(|granted| granted.session);
-        self.session_moved(provider, cx);
+        self.extend_deadline(provider, cx);
         let progress = &mut self.peer_mut(provider, cx.now).progress;
         assert!(
             received >= progress.received,
@@ -298,7 +297,7 @@ impl Topic {
                 received,
                 expected,
             };
-            self.tell(progress, cx);
+            self.emit(progress, cx);
         }
         if slows_down {
             self.facts_changed = true;
@@ -307,20 +306,19 @@ impl Topic {
         }
     }
 
-    /// A provider brings entries: sessions with trusted ones that are slow or silent are given up,
-    /// for what they sent from now on would come twice. They are asked again when this one is done
-    /// (`POL-17`).
-    fn cancel_slower_sessions(&mut self, carrier: NodeId, cx: &mut Context<'_>) {
-        if !self.carries(carrier, cx.now) {
+    /// Cancels slow sessions that would duplicate the transfer from `sender` (`POL-17`). Their
+    /// providers are asked again afterwards.
+    fn cancel_slower_sessions(&mut self, sender: NodeId, cx: &mut Context<'_>) {
+        if !self.is_transferring(sender, cx.now) {
             return;
         }
         let slower = self.peers_where(|node, peer| {
-            let may_go = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
+            let is_cancellable = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();
             let is_slow = !peer.is_answering() || peer.outcome.is_slow(cx.now);
-            peer.session.as_ref().is_some_and(may_go) && is_slow && self.trusts(node)
+            peer.session.as_ref().is_some_and(is_cancellable) && is_slow && self.trusts(node)
         });
         for node in slower {
-            self.cancel_session(node, SessionResult::LeftToAnother, cx);
+            self.cancel_session(node, SessionResult::Redundant, cx);
         }
     }
 
@@ -332,47 +330,47 @@ impl Topic {
     ) {
         if let Some(session) = self.outbound_mut(with) {
             let (key, reason) = (session.key, FailureReason::Cancelled);
-            cx.put(Output::CancelSession { key, reason });
+            cx.push(Output::CancelSession { key, reason });
             self.on_session_end(with, why, cx);
         }
     }
 
-    /// Whether a trusted peer's session is bringing history now.
-    pub(super) fn carries(&self, node: NodeId, now: Instant) -> bool {
+    /// Whether `node` is trusted and streaming at an acceptable rate.
+    pub(super) fn is_transferring(&self, node: NodeId, now: Instant) -> bool {
         let peer = self.peers.get(&node);
         peer.is_some_and(|peer| peer.outcome.is_streaming_well(now)) && self.trusts(node)
     }
 
-    /// Only progress of this session puts off its deadline; and a provider that was silent and goes
-    /// on is waited for again, with the patience of a start from then on (`POL-17`).
-    fn session_moved(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    /// Extends the session's deadline (`POL-17`). A provider that resumes after a timeout gets the
+    /// longer initial timeout from then on, so that its status does not flap.
+    fn extend_deadline(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
         };
-        let goes_on = matches!(peer.outcome, Outcome::Silent { .. });
+        let resumes = matches!(peer.outcome, Outcome::Silent { .. });
         let Some(session) = &mut peer.session else {
             return;
         };
-        session.moved = cx.now;
-        session.was_silent |= goes_on;
+        session.last_progress = cx.now;
+        session.was_silent |= resumes;
         let since = if session.was_silent {
             cx.now
         } else {
             session.opened
         };
-        if goes_on || matches!(peer.outcome, Outcome::Streaming { .. }) {
+        if resumes || matches!(peer.outcome, Outcome::Streaming { .. }) {
             peer.outcome = Outcome::Streaming {
                 since,
                 last_progress: cx.now,
                 phase: session.phase(),
             };
         }
-        self.facts_changed |= goes_on;
+        self.facts_changed |= resumes;
         cx.wake_at(TopicTimer::Silence(provider), silent_at(since, cx.now));
     }
 
-    /// A session's deadline has come.
-    pub(super) fn provider_is_silent(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    /// Called when a session's deadline expires.
+    pub(super) fn on_session_timeout(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
         };
@@ -380,39 +378,38 @@ impl Topic {
             return;
         };
         if session.waits_for_disk() {
-            return self.disk_is_slow(provider, cx);
+            return self.on_slow_disk(provider, cx);
         }
         let granted = session.granted().map(|granted| granted.session);
         let phase = granted.map_or(Phase::Hello, |_| Phase::Sending);
         peer.unanswered = None;
         peer.outcome = Outcome::Silent { phase };
         self.facts_changed = true;
-        if granted.is_some() || peer.link != (Link::Down { told: true }) {
-            self.tell_degraded(provider, granted, DegradedReason::Timeout, cx);
+        if granted.is_some() || peer.link != (Link::Down { reported: true }) {
+            self.report_degraded(provider, granted, DegradedReason::Timeout, cx);
         }
     }
 
-    /// The provider has done its part, and this node's disk has not: that is told, too, once.
-    fn disk_is_slow(&mut self, provider: NodeId, cx: &mut Context<'_>) {
+    /// Extends the deadline, because the delay is local, and reports a stalled disk once.
+    fn on_slow_disk(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let again = cx.now.after(osier_policy::SILENT_AFTER_PROGRESS);
         cx.wake_at(TopicTimer::Silence(provider), again);
         let Some(session) = self.outbound_mut(provider) else {
             return;
         };
-        if cx.now.since(session.moved) < limit::DISK_SLOW || session.told.slow_disk {
+        if cx.now.since(session.last_progress) < limit::DISK_SLOW || session.reported.slow_disk {
             return;
         }
-        session.told.slow_disk = true;
+        session.reported.slow_disk = true;
         let granted = session.granted().map(|granted| granted.session);
         let seconds = limit::DISK_SLOW.as_millis() / 1_000;
         let cause = format!("it has written nothing for {seconds} s");
-        self.tell_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
+        self.report_degraded(provider, granted, DegradedReason::LocalDisk { cause }, cx);
     }
 
-    /// The machine of a session has ended. One that has drained waits until its entries are
-    /// reported.
+    /// Ends a session. A drained one first waits until watchers have been told of its entries.
     fn client_ended(&mut self, provider: NodeId, end: ClientEnd, cx: &mut Context<'_>) {
-        let last_batch = self.entries_waiting().next_back();
+        let last_batch = self.batches_with_entries().next_back();
         if let (Some(last), ClientEnd::Drained(evidence)) = (last_batch, &end)
             && let Some(session) = self.outbound_mut(provider)
             && let Some(granted) = session.granted().copied()
@@ -425,7 +422,7 @@ impl Topic {
 
     /// Ends the sessions whose entries have all been reported.
     pub(super) fn end_settled_sessions(&mut self, cx: &mut Context<'_>) {
-        let next = self.entries_waiting().next();
+        let next = self.batches_with_entries().next();
         for node in self.peers_where(|_, peer| peer.session.is_some()) {
             if let Some(session) = self.outbound_mut(node)
                 && let Stage::Settling(_, last, evidence) = &session.stage
@@ -437,7 +434,7 @@ impl Topic {
         }
     }
 
-    /// Whether the topic has all the sessions that it may open. Silent ones do not count.
+    /// Whether all session slots are taken. Silent sessions do not count.
     pub(super) fn is_full(&self) -> bool {
         let open = self.peers.values().filter(|peer| peer.is_answering());
         open.count() >= limit::SESSIONS_ASKED_PER_TOPIC_MAX

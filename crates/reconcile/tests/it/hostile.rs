@@ -1,4 +1,4 @@
-//! Bytes and peers that mean no good: an error each, in bounded time and memory.
+//! Invalid frames and faulty peers cause errors in bounded time and memory.
 
 use std::convert::Infallible;
 
@@ -12,7 +12,7 @@ use crate::support::{Sets, cases, limit};
 
 type Outcome = Result<Progress, ReconcileError<Infallible>>;
 
-/// Lets a liar answer until the initiator has had enough.
+/// Runs a faulty responder until the initiator stops.
 fn against(
     set: &VectorStorage,
     opening: &Opening,
@@ -39,7 +39,7 @@ fn broken(outcome: &Outcome) -> Option<Misbehaved> {
 }
 
 #[test]
-fn a_peer_that_never_agrees_is_left() {
+fn a_stalling_peer_ends_the_exchange() {
     let set = Sets::new(1, 10_000, 0, 0, 1_000).left;
     let mut writer = FrameWriter::new();
     writer.fingerprint(&Bound::INFINITY, &[0; 16]);
@@ -50,7 +50,7 @@ fn a_peer_that_never_agrees_is_left() {
 }
 
 #[test]
-fn a_peer_that_creeps_is_left_when_the_rounds_are_used_up() {
+fn a_slow_peer_hits_the_round_limit() {
     let set = Sets::new(1, 100, 0, 0, 1_000).left;
     let opening = Opening {
         rounds_max: 500,
@@ -97,7 +97,7 @@ fn an_id_listed_twice_in_a_reply_is_needed_once() {
 }
 
 #[test]
-fn a_responder_answers_only_so_often() {
+fn a_responder_enforces_its_round_limit() {
     let set = Sets::new(1, 10, 0, 0, 1_000).left;
     let mut responder = Responder::with_rounds_max(FrameLimit::NONE, 2);
     for _ in 0..2 {
@@ -126,7 +126,7 @@ fn a_small_question_gets_a_small_answer() {
     assert!(reply.len() <= 4096);
 }
 
-/// What a frame says, written again.
+/// Re-encodes a frame.
 fn rewritten(frame: &Frame<'_>) -> Vec<u8> {
     let mut writer = FrameWriter::new();
     let mut ranges = frame.ranges();

@@ -1,17 +1,17 @@
-//! While the node runs, a line on standard error for each word on a topic's history.
+//! Logs each topic's notable sync events to standard error while the node runs.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use osier::{Event, Osier, SyncEvent, Topic};
-use osier_console::json;
+use osier_api::Message;
 use tokio::{task::JoinSet, time::sleep};
 
 use crate::{output::Output, text};
 
-/// Topics are made and joined through the API too, so they are looked for this often.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// How often to look for topics that were created or joined through the API.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Follows every topic, present and later, until dropped.
+/// Follows all current and future topics until dropped.
 pub(super) async fn follow_all(out: Output, osier: Osier) {
     let mut followed = BTreeSet::new();
     let mut tasks = JoinSet::new();
@@ -26,11 +26,11 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
             }
         }
         tokio::select! {
-            () = sleep(LOOK_EVERY) => {}
-            // A topic that was left, or joined anew in another role, is followed again.
+            () = sleep(POLL_INTERVAL) => {}
+            // Rejoining in another role ends the watch, so the topic must be picked up again.
             Some(Ok(id)) = tasks.join_next() => {
                 followed.remove(&id);
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
     }
@@ -41,15 +41,16 @@ async fn follow(out: Output, topic: Topic) {
         return;
     };
     while let Some(event) = watch.next().await {
-        if is_told(&event) {
-            let value = json::event(topic.id(), watch.position(), &event);
-            out.note(&format!("{}: {}", topic.name(), text::event(out, &value)));
+        if is_reported(&event) {
+            let message = Message::with_advice(&topic, watch.position(), &event).await;
+            let name = text::one_line(topic.name());
+            out.note(format!("{name}: {}", text::event(out, &message)));
         }
     }
 }
 
-/// What a person who looks after the node wants to see; progress and links are in `osier watch`.
-fn is_told(event: &Event) -> bool {
+/// The events that concern an operator. `osier watch` shows the rest.
+fn is_reported(event: &Event) -> bool {
     let Event::Sync(event) = event else {
         return matches!(event, Event::Broken(_));
     };
