@@ -163,7 +163,7 @@ test("a failing provider reads the same while it is retried", async (t) => {
     window.seen = new Set();
     new MutationObserver(() => {
       const parts = document.querySelectorAll("#topics, .hero, #waiting, .who, .how");
-      window.seen.add([...parts].map((it) => it.innerText).join());
+      window.seen.add([...parts].map((it) => it.textContent).join());
     }).observe(document.body, { childList: true, subtree: true, attributes: true });
   });
   for (const hasText of ["trying again in", "trying again now", "trying again in"]) {

@@ -8,8 +8,12 @@ import { audit, logIn, message, openTab, openTopic, press, send } from "./suppor
 import { Node, lines } from "./support/node.js";
 
 let browser;
-before(async () => { browser = await launch(); });
-after(async () => { await browser?.close(); });
+before(async () => {
+  browser = await launch();
+});
+after(async () => {
+  await browser?.close();
+});
 
 const SCREENS = {
   wide: { viewport: { width: 1180, height: 760 } },
@@ -41,7 +45,10 @@ for (const [screen, options] of Object.entries(SCREENS)) {
       await press(page, "Cancel");
       await openTopic(page, "news");
       const tabs = {
-        Messages: "#messages li", Invite: "#ticket-qr", Access: "#trusted li", Sync: "#graph circle",
+        Messages: "#messages li",
+        Invite: "#ticket-qr",
+        Access: "#trusted li",
+        Sync: "#graph circle",
       };
       for (const [tab, ready] of Object.entries(tabs)) {
         await openTab(page, tab);
@@ -53,12 +60,16 @@ for (const [screen, options] of Object.entries(SCREENS)) {
 
 test("on a phone no inner scrolling hides a topic, and a tap opens it", async (t) => {
   const node = await Node.start(t);
-  for (const name of [...lines(15, "topic"), "zebra"]) await node.api("POST", "/v1/topics", { name });
+  for (const name of [...lines(15, "topic"), "zebra"])
+    await node.api("POST", "/v1/topics", { name });
   const page = await logIn(t, browser, node, SCREENS.phone);
-  const scrollers = () => page.evaluate(() => [...document.querySelectorAll("main, main *")]
-    .filter((it) => getComputedStyle(it).overflowY !== "visible")
-    .filter((it) => it.scrollHeight > it.clientHeight + 1)
-    .map((it) => it.id || it.className));
+  const scrollers = () =>
+    page.evaluate(() =>
+      [...document.querySelectorAll("main, main *")]
+        .filter((it) => getComputedStyle(it).overflowY !== "visible")
+        .filter((it) => it.scrollHeight > it.clientHeight + 1)
+        .map((it) => it.id || it.className),
+    );
   assert.deepEqual(await scrollers(), []);
   await page.getByRole("link", { name: "zebra" }).tap();
   const { y } = await page.getByRole("heading", { name: "zebra" }).boundingBox();

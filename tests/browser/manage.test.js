@@ -12,18 +12,24 @@ import { logIn, message, openTab, openTopic, press, send } from "./support/dashb
 import { Node } from "./support/node.js";
 
 let browser;
-before(async () => { browser = await launch(); });
-after(async () => { await browser?.close(); });
+before(async () => {
+  browser = await launch();
+});
+after(async () => {
+  await browser?.close();
+});
 
 /** Decodes the QR code at the size that it is shown. */
 async function scan(page) {
-  const { size, pixels } = await page.getByRole("img", { name: /QR code/ }).evaluate(async (img) => {
-    await img.decode();
-    const size = img.clientWidth;
-    const canvas = new OffscreenCanvas(size, size).getContext("2d");
-    canvas.drawImage(img, 0, 0, size, size);
-    return { size, pixels: canvas.getImageData(0, 0, size, size).data.join() };
-  });
+  const { size, pixels } = await page
+    .getByRole("img", { name: /QR code/ })
+    .evaluate(async (img) => {
+      await img.decode();
+      const size = img.clientWidth;
+      const canvas = new OffscreenCanvas(size, size).getContext("2d");
+      canvas.drawImage(img, 0, 0, size, size);
+      return { size, pixels: canvas.getImageData(0, 0, size, size).data.join() };
+    });
   return jsQR(Uint8ClampedArray.from(pixels.split(",")), size, size)?.data;
 }
 

@@ -10,8 +10,12 @@ import { Node, lines } from "./support/node.js";
 import { until } from "./support/wait.js";
 
 let browser;
-before(async () => { browser = await launch(); });
-after(async () => { await browser?.close(); });
+before(async () => {
+  browser = await launch();
+});
+after(async () => {
+  await browser?.close();
+});
 
 const shown = (page) => page.locator("#messages .body").allTextContents();
 

@@ -36,7 +36,8 @@ export async function audit(page, name) {
   if (process.env.OSIER_SHOTS) {
     await page.screenshot({ path: `${process.env.OSIER_SHOTS}/${name}.png`, fullPage: true });
   }
-  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(await readFile(AXE, "utf8"));
+  if (!(await page.evaluate(() => "axe" in window)))
+    await page.evaluate(await readFile(AXE, "utf8"));
   const { violations, passed } = await page.evaluate(async () => {
     const { violations, passes } = await window.axe.run({ resultTypes: ["violations"] });
     return { violations, passed: passes.length };

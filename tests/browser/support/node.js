@@ -48,7 +48,9 @@ export class Node {
     });
     this.ended = new Promise((done) => this.child.once("exit", done));
     this.printed = "";
-    this.child.stdout.on("data", (text) => { this.printed += text; });
+    this.child.stdout.on("data", (text) => {
+      this.printed += text;
+    });
     await until("the node is ready", async () => {
       if (this.child.exitCode !== null) throw new Error("osier run ended before it was ready");
       const now = await this.runFile();
@@ -96,8 +98,13 @@ export class Node {
 
   /** Calls the HTTP API with JSON, or a buffer of lines. Errors are returned like results. */
   async api(method, path, data) {
-    const [type, body] = Buffer.isBuffer(data) ? ["x-ndjson", data] : ["json", JSON.stringify(data)];
-    const headers = { Authorization: `Bearer ${this.token}`, "Content-Type": `application/${type}` };
+    const [type, body] = Buffer.isBuffer(data)
+      ? ["x-ndjson", data]
+      : ["json", JSON.stringify(data)];
+    const headers = {
+      Authorization: `Bearer ${this.token}`,
+      "Content-Type": `application/${type}`,
+    };
     return (await fetch(this.base + path, { method, headers, body })).json();
   }
 

@@ -7,8 +7,16 @@ const PREVIEW_BYTES = 16;
 
 /** @type {Record<number, string>} */
 const NOSTR_KINDS = {
-  0: "profile", 1: "note", 3: "follow list", 5: "deletion request", 6: "repost", 7: "reaction",
-  9: "chat message", 1111: "comment", 10002: "relay list", 30023: "article",
+  0: "profile",
+  1: "note",
+  3: "follow list",
+  5: "deletion request",
+  6: "repost",
+  7: "reaction",
+  9: "chat message",
+  1111: "comment",
+  10002: "relay list",
+  30023: "article",
 };
 const NOSTR_ENCRYPTED = [4, 13, 1059];
 
@@ -33,8 +41,9 @@ export function describe(entry, item) {
 
 /** @param {string} bytes One character per byte. */
 function binary(bytes) {
-  const hex = [...bytes.slice(0, PREVIEW_BYTES)]
-    .map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0"));
+  const hex = [...bytes.slice(0, PREVIEW_BYTES)].map((byte) =>
+    byte.charCodeAt(0).toString(16).padStart(2, "0"),
+  );
   if (bytes.length > PREVIEW_BYTES) hex.push("…");
   return { label: `Binary data, ${plural(bytes.length, "byte")}`, body: hex.join(" ") };
 }
@@ -50,7 +59,9 @@ function nostr(raw) {
   if (kind === 0 || kind === 6) {
     // Profiles and reposts carry JSON as their content.
     const inner = parse(content);
-    body = [inner.name, inner.about, inner.content].filter((it) => typeof it === "string").join("\n");
+    body = [inner.name, inner.about, inner.content]
+      .filter((it) => typeof it === "string")
+      .join("\n");
   }
   const label = `Nostr ${name}, key ${short(pubkey)}`;
   return { label, body: printable(body), raw, time: seconds * 1000 };

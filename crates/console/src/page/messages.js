@@ -28,7 +28,11 @@ const drafts = new Map();
  */
 const emptyLog = () => ({
   messages: /** @type {{entry: Entry, index: number}[]} */ ([]),
-  cursor: 0, limit: PAGE, slack: 0, started: false, paging: false,
+  cursor: 0,
+  limit: PAGE,
+  slack: 0,
+  started: false,
+  paging: false,
 });
 let log = emptyLog();
 
@@ -79,9 +83,14 @@ export function draw() {
     log.cursor = Number(shown[0].entry.position) - 1;
   }
   at("older").hidden = log.cursor === 0 && shown.length === log.messages.length;
-  rows(at("messages"), shown.reverse(), (it) => `${it.entry.hash}/${it.index}`, (row, it, isNew) => {
-    if (isNew) fill(row, it.entry, it.entry.items[it.index]);
-  });
+  rows(
+    at("messages"),
+    shown.reverse(),
+    (it) => `${it.entry.hash}/${it.index}`,
+    (row, it, isNew) => {
+      if (isNew) fill(row, it.entry, it.entry.items[it.index]);
+    },
+  );
   text(at("messages-note"), note());
 }
 

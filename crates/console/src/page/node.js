@@ -50,7 +50,7 @@ async function request(path, options) {
   throw new ApiError(body.error, body.hint, response.status);
 }
 
-/** Returns JSON parsed, and anything else as text. @param {string} path @param {RequestInit} init */
+/** Returns parsed JSON, or else text. @param {string} path @param {RequestInit} init */
 async function call(path, init) {
   try {
     const response = await request(path, init);

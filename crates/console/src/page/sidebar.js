@@ -19,34 +19,44 @@ export function topics(all, selected) {
   text(at("topics-sum"), all.length ? `${complete.length} of ${all.length} complete` : "");
   /** @type {string[]} */
   const changes = [];
-  rows(at("topics"), all, (it) => it.id, (row, topic, isNew) => {
-    const { id, name, status } = topic;
-    if (!isNew && find(row, ".badge").textContent !== status.badge.text) {
-      changes.push(`${name}: ${status.badge.text}`);
-    }
-    const heading = status.complete ? "Complete" : "Not complete";
-    set(row, { "data-part": topic === all[0] || topic === complete[0] ? heading : "" });
-    const current = id === selected ? "page" : undefined;
-    set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
-    set(find(row, ".name"), { title: name });
-    text(find(row, ".name"), name);
-    badge(find(row, ".badge"), status.badge);
-    prose(find(row, ".brief"), status.brief);
-    const bar = find(row, "progress");
-    bar.hidden = !status.progress;
-    set(bar, { max: status.progress?.expected, value: status.progress?.received });
-  });
+  rows(
+    at("topics"),
+    all,
+    (it) => it.id,
+    (row, topic, isNew) => {
+      const { id, name, status } = topic;
+      if (!isNew && find(row, ".badge").textContent !== status.badge.text) {
+        changes.push(`${name}: ${status.badge.text}`);
+      }
+      const heading = status.complete ? "Complete" : "Not complete";
+      set(row, { "data-part": topic === all[0] || topic === complete[0] ? heading : "" });
+      const current = id === selected ? "page" : undefined;
+      set(find(row, "a"), { href: `#topic=${id}`, "aria-current": current });
+      set(find(row, ".name"), { title: name });
+      text(find(row, ".name"), name);
+      badge(find(row, ".badge"), status.badge);
+      prose(find(row, ".brief"), status.brief);
+      const bar = find(row, "progress");
+      bar.hidden = !status.progress;
+      set(bar, { max: status.progress?.expected, value: status.progress?.received });
+    },
+  );
   if (changes.length) announce(changes.join(". "));
 }
 
 /** @param {Space[]} all */
 export function spaces(all) {
   at("spaces").hidden = all.length === 0;
-  rows(at("spaces-list"), all, (it) => it.id, (row, space) => {
-    text(find(row, ".name"), space.name);
-    badge(find(row, ".badge"), space.badge);
-    prose(find(row, ".faint"), space.text);
-  });
+  rows(
+    at("spaces-list"),
+    all,
+    (it) => it.id,
+    (row, space) => {
+      text(find(row, ".name"), space.name);
+      badge(find(row, ".badge"), space.badge);
+      prose(find(row, ".faint"), space.text);
+    },
+  );
 }
 
 /** The previous sample, for rates. @type {{time: number, figures: Relay} | undefined} */
@@ -67,7 +77,8 @@ export function relay(figures) {
     return `${((added * 1000) / (time - previous.time)).toFixed(1)}/s`;
   };
   const reasons = new Map();
-  for (const it of figures.refused) reasons.set(it.reason, (reasons.get(it.reason) ?? 0) + it.total);
+  for (const it of figures.refused)
+    reasons.set(it.reason, (reasons.get(it.reason) ?? 0) + it.total);
   const refusals = [...reasons].sort((a, b) => b[1] - a[1]);
   facts(at("relay-facts"), {
     address: figures.url,
@@ -84,7 +95,10 @@ export function relay(figures) {
 /** @param {() => Promise<void>} reload Fetches the topics again. */
 export function init(reload) {
   const bodies = {
-    create: () => ({ name: field("create-name").value.trim(), writing: field("create-writing").value }),
+    create: () => ({
+      name: field("create-name").value.trim(),
+      writing: field("create-writing").value,
+    }),
     join: () => ({
       // Mail and chat programs wrap long tickets.
       ticket: field("join-ticket").value.replace(/\s/g, ""),

@@ -30,7 +30,8 @@ export function show(topic) {
     authors: count(topic.authors),
     owner: topic.owned ? "this node" : short(topic.owner),
     "this node's role": ROLES[topic.role],
-    "who can write": topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes",
+    "who can write":
+      topic.writing === "open" ? "anyone with the ticket" : "owner and granted nodes",
     "declared complete": topic.declared_complete ? moment(topic.declared_complete) : "",
     "authors with conflicting entries": forks.join(", "),
   });
@@ -71,29 +72,37 @@ function historyBar({ complete, progress, missing, badge: { kind } }) {
 
 /** @param {Topic} topic */
 function providers(topic) {
-  const sorted = topic.providers.toSorted((a, b) =>
-    Number(b.trusted) - Number(a.trusted) || (a.rank ?? 0) - (b.rank ?? 0)
-    || a.node.localeCompare(b.node));
+  const sorted = topic.providers.toSorted(
+    (a, b) =>
+      Number(b.trusted) - Number(a.trusted) ||
+      (a.rank ?? 0) - (b.rank ?? 0) ||
+      a.node.localeCompare(b.node),
+  );
   at("no-providers").hidden = sorted.length > 0;
   const awaited = topic.waiting.map(short).join(", ");
   text(at("waiting"), awaited && topic.phase !== "failed" ? `Waiting for ${awaited}.` : "");
-  rows(at("providers"), sorted, (it) => it.node, (row, it) => {
-    set(row, { "data-kind": it.badge.kind });
-    set(find(row, "code"), { title: it.node });
-    text(find(row, "code"), short(it.node));
-    const standing = [ROLES[it.role], it.trusted ? "trusted" : "not trusted"];
-    if (it.node === topic.owner) standing.push("owner");
-    text(find(row, ".standing"), standing.join(", "));
-    text(find(row, ".reach"), it.connected ? "connected" : "not connected");
-    set(find(row, ".reach"), { "data-up": it.connected });
-    find(row, ".reach").hidden = isFailing(it) && !it.connected;
-    badge(find(row, ".badge"), it.badge);
-    prose(find(row, ".why"), sentence(it.why));
-    countdown(find(row, ".deadline"), it);
-    const bar = find(row, "progress");
-    bar.hidden = !(it.outcome === "streaming" && it.expected);
-    set(bar, { max: it.expected ?? 1, value: it.received });
-  });
+  rows(
+    at("providers"),
+    sorted,
+    (it) => it.node,
+    (row, it) => {
+      set(row, { "data-kind": it.badge.kind });
+      set(find(row, "code"), { title: it.node });
+      text(find(row, "code"), short(it.node));
+      const standing = [ROLES[it.role], it.trusted ? "trusted" : "not trusted"];
+      if (it.node === topic.owner) standing.push("owner");
+      text(find(row, ".standing"), standing.join(", "));
+      text(find(row, ".reach"), it.connected ? "connected" : "not connected");
+      set(find(row, ".reach"), { "data-up": it.connected });
+      find(row, ".reach").hidden = isFailing(it) && !it.connected;
+      badge(find(row, ".badge"), it.badge);
+      prose(find(row, ".why"), sentence(it.why));
+      countdown(find(row, ".deadline"), it);
+      const bar = find(row, "progress");
+      bar.hidden = !(it.outcome === "streaming" && it.expected);
+      set(bar, { max: it.expected ?? 1, value: it.received });
+    },
+  );
   tick();
 }
 
@@ -105,7 +114,8 @@ function countdown(element, provider) {
     "data-label": provider.deadline_ms === null ? "trying again in" : attempt,
     "data-until": left ? performance.now() + left : undefined,
   });
-  if (!left) text(element, provider.retry_ms === 0 && isFailing(provider) ? "trying again now" : "");
+  if (!left)
+    text(element, provider.retry_ms === 0 && isFailing(provider) ? "trying again now" : "");
 }
 
 /** Advances the countdowns between refreshes. */
