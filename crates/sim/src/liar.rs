@@ -1,22 +1,20 @@
-//! Byzantine providers: an honest session machine behind a wrapper that bends what it sends.
+//! Byzantine providers: an honest session machine behind a filter that corrupts its messages.
 //!
-//! A liar holds its own key and its own snapshot, so it can sign anything about them; it cannot
-//! sign for others. `marker` bends what is signed at the end, `stream` bends what comes before,
-//! `shown` leaves a part of the history out of the snapshot.
+//! A liar can sign anything with its own key, but cannot sign for others.
 
 mod marker;
-mod shown;
+mod omission;
 mod stream;
 
 use bytes::Bytes;
+pub(crate) use omission::censored;
 use osier_core::{NodeSecret, Signed};
 use osier_proto::{HistorySyncComplete, Message};
-pub(crate) use shown::shown;
+use strum::{EnumIter, IntoEnumIterator};
 
-use crate::{clock::Time, dice::Dice};
+use crate::{clock::Time, rng::Rng};
 
-/// What a byzantine provider does.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, EnumIter)]
 pub enum Lie {
     /// Sends its marker before its entries.
     EarlyMarker,
@@ -28,120 +26,80 @@ pub enum Lie {
     CountsOneMore,
     /// Counts one entry less than it sent; the last one is right.
     CountsOneLess,
-    /// Names another last entry; the count is right.
+    /// Names the wrong last entry; the count is right.
     WrongLast,
     /// Vouches for heads that it does not hold.
     WrongHeads,
-    /// Vouches for another state than it announced.
+    /// Vouches for a different state hash than it announced.
     WrongState,
-    /// Shows the marker of an earlier session.
+    /// Sends the marker of an earlier session.
     Replays,
-    /// Shows a marker for another request.
     OtherRequest,
-    /// Shows a marker for another requester.
     OtherRequester,
-    /// Shows a marker of another session.
     OtherSession,
-    /// Shows a marker that someone else signed.
     OtherSigner,
-    /// Shows a marker for another topic.
     OtherTopic,
     /// Takes the request and never answers.
     NeverAnswers,
-    /// Grants, sends a little and stalls.
+    /// Sends half a batch, then nothing.
     Stalls,
-    /// Sends half and says that this is complete.
+    /// Sends half a batch and a marker that counts it.
     Truncates,
-    /// Sends bytes that are no frames.
+    /// Sends malformed frames.
     Garbage,
-    /// Sends entries that nobody signed.
-    BentEntries,
+    /// Sends entries with invalid signatures.
+    BadSignatures,
     /// Sends its marker twice.
     MarkerTwice,
     /// Sends one entry each 400 ms; otherwise honest.
     Drips,
     /// Sends its marker eight seconds late.
     LateMarker,
-    /// Sends everything and never a marker.
     NoMarker,
     /// Leaves a whole batch out and vouches for it.
     DropsBatch,
-    /// Goes on with entries that it makes up, and does not come to an end.
+    /// Streams fabricated entries instead of a marker.
     NeverEnds,
-    /// Sends its marker hundreds of times, in many versions.
+    /// Sends hundreds of markers, in many versions.
     FloodsMarkers,
-    /// Serves the first half of its history as if it were all; what it signs is true of that.
+    /// Serves only the first half of its history, with a matching marker.
     Stale,
-    /// Hides one author from everybody; what it signs is true of the rest.
+    /// Hides one author, with a matching marker.
     HidesAuthor,
     /// Hides another author from each client.
     Equivocates,
-    /// Sends everything, and instead of its marker signs of life, many at a time.
-    Murmurs,
+    /// Sends a flood of keep-alives instead of a marker.
+    FloodsKeepAlives,
 }
 
-/// All of them, in the order of the knob `lie`.
-pub const ALL_LIES: [Lie; LIES] = [
-    Lie::EarlyMarker,
-    Lie::Withholds,
-    Lie::WithholdsAndCounts,
-    Lie::CountsOneMore,
-    Lie::CountsOneLess,
-    Lie::WrongLast,
-    Lie::WrongHeads,
-    Lie::WrongState,
-    Lie::Replays,
-    Lie::OtherRequest,
-    Lie::OtherRequester,
-    Lie::OtherSession,
-    Lie::OtherSigner,
-    Lie::OtherTopic,
-    Lie::NeverAnswers,
-    Lie::Stalls,
-    Lie::Truncates,
-    Lie::Garbage,
-    Lie::BentEntries,
-    Lie::MarkerTwice,
-    Lie::Drips,
-    Lie::LateMarker,
-    Lie::NoMarker,
-    Lie::DropsBatch,
-    Lie::NeverEnds,
-    Lie::FloodsMarkers,
-    Lie::Stale,
-    Lie::HidesAuthor,
-    Lie::Equivocates,
-    Lie::Murmurs,
-];
+impl Lie {
+    /// The lies of random runs. [`Lie::FloodsKeepAlives`] is left to scenarios: its 7,500 messages per
+    /// session would use up the event budget that detects livelocks.
+    pub(crate) fn random_pool() -> impl Iterator<Item = Self> + Clone {
+        Self::iter().filter(|lie| *lie != Self::FloodsKeepAlives)
+    }
+}
 
-/// How many there are.
-pub const LIES: usize = 30;
-
-/// Seeds draw from the first so many: more would change what a known seed draws.
-pub(crate) const DRAWN_LIES: usize = 29;
-
-/// What goes on the wire.
 #[derive(Debug)]
-pub(crate) enum Said {
+pub(crate) enum Outgoing {
     Message(Message),
-    /// Bytes that are none.
     Raw(Bytes),
-    /// A message, so much later.
+    /// A message with an extra delay.
     Later(Message, Time),
 }
 
-/// What a liar remembers between its sessions.
+/// State that a liar keeps across sessions.
 #[derive(Debug, Default)]
-pub(crate) struct Memory {
+pub(crate) struct LiarState {
     marker: Option<Signed<HistorySyncComplete>>,
 }
 
-/// One session's lie.
+/// Applies a lie to one session.
 #[derive(Debug)]
-pub(crate) struct Telling {
+pub(crate) struct Liar {
     lie: Lie,
     secret: NodeSecret,
-    /// What is held back to be sent later.
+    /// Messages held back until after the marker.
     held: Vec<Message>,
     /// Entries sent so far.
     sent: u64,
@@ -150,7 +108,7 @@ pub(crate) struct Telling {
     silent: bool,
 }
 
-impl Telling {
+impl Liar {
     pub(crate) fn new(lie: Lie, secret: NodeSecret) -> Self {
         Self {
             lie,
@@ -163,17 +121,17 @@ impl Telling {
         }
     }
 
-    /// What is said in place of what the honest machine says.
-    pub(crate) fn say(
+    /// Returns what to send instead of the honest `message`.
+    pub(crate) fn corrupt(
         &mut self,
         message: Message,
-        memory: &mut Memory,
-        dice: &mut Dice,
-    ) -> Vec<Said> {
+        memory: &mut LiarState,
+        rng: &mut Rng,
+    ) -> Vec<Outgoing> {
         if self.silent {
             return Vec::new();
         }
-        let bent = match self.lie {
+        let corrupted = match self.lie {
             Lie::EarlyMarker => self.marker_first(message),
             Lie::Withholds
             | Lie::WithholdsAndCounts
@@ -182,22 +140,22 @@ impl Telling {
             | Lie::Truncates
             | Lie::NoMarker
             | Lie::DropsBatch
-            | Lie::BentEntries => self.bend_stream(message, dice),
+            | Lie::BadSignatures => self.corrupt_stream(message, rng),
             Lie::Drips => return Self::drip(message),
             Lie::LateMarker => return Self::late(message),
-            Lie::Murmurs => return Self::murmur(message),
+            Lie::FloodsKeepAlives => return Self::flood_keep_alives(message),
             Lie::NeverEnds => return self.never_ends(message),
-            Lie::Garbage => return self.garbage(message, dice),
+            Lie::Garbage => return self.garbage(message, rng),
             _ => vec![message],
         };
-        let mut said = Vec::new();
-        for message in bent {
+        let mut outgoing = Vec::new();
+        for message in corrupted {
             self.count(&message);
-            for message in self.bend_marker(message, memory, dice) {
-                said.push(Said::Message(message));
+            for message in self.corrupt_marker(message, memory, rng) {
+                outgoing.push(Outgoing::Message(message));
             }
         }
-        said
+        outgoing
     }
 
     fn count(&mut self, message: &Message) {

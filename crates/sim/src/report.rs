@@ -1,10 +1,9 @@
-//! What is printed.
+//! Prints results.
 
 use std::{fmt, time::Duration};
 
 use osier_sim::{Knobs, Outcome, SEC, Shrunk, command};
 
-/// Sums over all seeds of a call.
 #[derive(Debug, Default)]
 pub(crate) struct Totals {
     seeds: u64,
@@ -20,7 +19,7 @@ impl Totals {
     pub(crate) fn add(&mut self, seed: u64, outcome: Outcome) {
         self.seeds += 1;
         self.virtual_s += outcome.virtual_time / SEC;
-        self.events += outcome.events;
+        self.events += outcome.event_count;
         self.drained += outcome.sessions.0;
         self.undrained += outcome.sessions.1;
         if outcome.violation.is_some() {
@@ -60,43 +59,20 @@ impl fmt::Display for Totals {
     }
 }
 
-/// A seed that failed, and how to see it again.
 pub(crate) fn failure(seed: u64, knobs: &Knobs, outcome: &Outcome) {
     if let Some(violation) = &outcome.violation {
-        say(&format!("seed {seed} fails {violation}"));
+        println!("seed {seed} fails {violation}");
     }
-    say(&format!("replay: {}", command(seed, knobs)));
+    println!("replay: {}", command(seed, knobs));
 }
 
-/// The smallest failing run that was found.
 pub(crate) fn shrunk(seed: u64, shrunk: &Shrunk) {
-    say(&format!(
-        "after {} runs it fails {}",
-        shrunk.runs, shrunk.violation
-    ));
+    println!("after {} runs it fails {}", shrunk.runs, shrunk.violation);
     let calm = Knobs::calm();
     let left = Knobs::NAMES
         .iter()
         .filter(|name| calm.get(name) != shrunk.knobs.get(name));
     let left = left.map(|name| format!("{name}={}", shrunk.knobs.get(name).unwrap_or(0)));
-    say(&format!(
-        "what is left: {}",
-        left.collect::<Vec<_>>().join(" ")
-    ));
-    say(&format!("replay: {}", command(seed, &shrunk.knobs)));
-}
-
-/// One line for people.
-#[expect(clippy::print_stdout, reason = "this is what the program is for")]
-pub(crate) fn say(line: &str) {
-    println!("{line}");
-}
-
-/// One line about a wrong call.
-#[expect(
-    clippy::print_stderr,
-    reason = "a wrong call is told apart from results"
-)]
-pub(crate) fn complain(line: &str) {
-    eprintln!("{line}");
+    println!("what is left: {}", left.collect::<Vec<_>>().join(" "));
+    println!("replay: {}", command(seed, &shrunk.knobs));
 }

@@ -1,7 +1,6 @@
-//! The swarm of a crowd: a random overlay as HyParView keeps it, and broadcasts as PlumTree sends
-//! them. Messages go whole along a tree and by name along all other links; a link that brings what
-//! is known is taken off the tree, and a node that hears a name and not the message puts the link
-//! that named it on.
+//! Gossip in a crowd: a HyParView overlay with PlumTree broadcast. Payloads travel over eager links
+//! and message ids over lazy ones. A duplicate prunes its link, and an id whose payload does not
+//! arrive grafts it.
 
 use std::collections::BTreeMap;
 
@@ -17,133 +16,100 @@ use crate::{
     gossip::NEIGHBORS_MAX,
 };
 
-/// Links that a newcomer asks for.
+/// Links that a joining node requests.
 const LINKS_NEW: usize = 4;
 
-/// Links below which a member looks for another.
+/// A member with fewer links looks for another.
 const LINKS_MIN: usize = 3;
 
-/// How long a node waits for a message that it has heard named; iroh-gossip's.
+/// The graft timeout of iroh-gossip.
 const GRAFT_AFTER: Time = 80 * MS;
 
-/// Bytes of the library around a message.
-pub(super) const HEADER_BYTES: u64 = 39;
+/// The framing that iroh-gossip adds to a payload.
+const HEADER_BYTES: u64 = 39;
 
-/// Bytes of a message's name, a graft or a prune: 32 of a hash and some framing.
-pub(super) const CONTROL_BYTES: u64 = 40;
+/// Size of a message id, graft or prune: a hash plus framing.
+const CONTROL_BYTES: u64 = 40;
 
-/// What a message says, for the figures.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Sort {
-    Watermark,
-    Role,
-    Entry,
-}
-
-/// One hop of a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Hop {
     message: u64,
     from: NodeIndex,
     to: NodeIndex,
     depth: u32,
-    /// Whether the message itself arrives; otherwise its name did, some time ago.
-    whole: bool,
+    /// Whether the payload arrives. Otherwise this is the graft timeout after its id.
+    is_payload: bool,
 }
 
 #[derive(Debug)]
-struct Rumour {
+struct Broadcast {
     bytes: Bytes,
-    sort: Sort,
-    seen: Vec<u64>,
-    /// Hops under way: at none the message is forgotten.
-    under_way: u64,
+    /// Whether it is a watermark or role announcement rather than content.
+    is_overhead: bool,
+    seen: Vec<bool>,
+    /// Hops in flight. The message is dropped at zero.
+    in_flight: u64,
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct ActiveView {
     up: bool,
-    /// Neighbours, and whether messages go to them whole.
-    links: Vec<(NodeIndex, bool)>,
+    /// Neighbours, and whether each link is eager.
+    links: BTreeMap<NodeIndex, bool>,
 }
 
-/// All members and messages.
 #[derive(Debug, Default)]
 pub(super) struct Swarm {
-    places: Vec<Place>,
+    views: Vec<ActiveView>,
     members: Vec<NodeIndex>,
-    rumours: BTreeMap<u64, Rumour>,
+    broadcasts: BTreeMap<u64, Broadcast>,
 }
 
 impl Swarm {
     pub(super) fn add(&mut self) {
-        self.places.push(Place::default());
+        self.views.push(ActiveView::default());
     }
 
     fn linked(&self, one: NodeIndex, other: NodeIndex) -> bool {
-        let mut links = self.places[one].links.iter();
-        links.any(|(peer, _)| *peer == other)
+        self.views[one].links.contains_key(&other)
     }
 
     fn unlink(&mut self, one: NodeIndex, other: NodeIndex) {
-        for (a, b) in [(one, other), (other, one)] {
-            self.places[a].links.retain(|(peer, _)| *peer != b);
-        }
+        self.views[one].links.remove(&other);
+        self.views[other].links.remove(&one);
     }
 
-    fn set_eager(&mut self, one: NodeIndex, other: NodeIndex, eager: bool) {
-        for (a, b) in [(one, other), (other, one)] {
-            let mut links = self.places[a].links.iter_mut();
-            if let Some((_, is)) = links.find(|(peer, _)| *peer == b) {
-                *is = eager;
-            }
-        }
+    fn set_link(&mut self, one: NodeIndex, other: NodeIndex, eager: bool) {
+        self.views[one].links.insert(other, eager);
+        self.views[other].links.insert(one, eager);
     }
 
-    /// A member goes; gives who has lost it.
-    pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<(NodeIndex, NodeIndex)> {
-        self.places[node].up = false;
+    /// Removes a member and returns its neighbours.
+    pub(super) fn leave(&mut self, node: NodeIndex) -> Vec<NodeIndex> {
         self.members.retain(|member| *member != node);
-        let links = std::mem::take(&mut self.places[node].links);
-        for (peer, _) in &links {
-            self.places[*peer].links.retain(|(other, _)| *other != node);
+        let links = std::mem::take(&mut self.views[node]).links;
+        for peer in links.keys() {
+            self.unlink(node, *peer);
         }
-        links.into_iter().map(|(peer, _)| (peer, node)).collect()
-    }
-}
-
-impl Rumour {
-    /// Notes that a node has it; false if it had it before.
-    fn see(&mut self, node: NodeIndex) -> bool {
-        let (word, bit) = (node / 64, 1 << (node % 64));
-        let new = self.seen[word] & bit == 0;
-        self.seen[word] |= bit;
-        new
-    }
-
-    fn has(&self, node: NodeIndex) -> bool {
-        self.seen[node / 64] & (1 << (node % 64)) != 0
+        links.into_keys().collect()
     }
 }
 
 impl Crowd {
-    /// A node takes part, once in a life; what more it learns of the others is not needed here.
     pub(super) fn join(&mut self, node: NodeIndex) {
-        if !self.spec.swarm || self.swarm.places[node].up {
+        if !self.spec.swarm || self.swarm.views[node].up {
             return;
         }
-        self.swarm.places[node].up = true;
+        self.swarm.views[node].up = true;
         for _ in 0..LINKS_NEW {
             self.link_someone(node);
         }
         self.swarm.members.push(node);
     }
 
-    /// Makes a node the neighbour of a random member.
     fn link_someone(&mut self, node: NodeIndex) {
         for _ in 0..8 {
-            let members = self.swarm.members.len() as u64;
-            let at = usize::try_from(self.dice.below(members)).expect("a place in a list");
+            let at = self.rng.index(self.swarm.members.len());
             let Some(peer) = self.swarm.members.get(at).copied() else {
                 return;
             };
@@ -155,20 +121,19 @@ impl Crowd {
 
     fn link(&mut self, node: NodeIndex, peer: NodeIndex) {
         for (a, b) in [(node, peer), (peer, node)] {
-            self.swarm.places[a].links.push((b, true));
-            self.tell_neighbor(a, b, true);
+            self.swarm.views[a].links.insert(b, true);
+            self.notify_neighbor(a, b, true);
         }
         for (a, keep) in [(node, peer), (peer, node)] {
-            if self.swarm.places[a].links.len() > NEIGHBORS_MAX {
-                let others = self.swarm.places[a].links.len() as u64 - 1;
-                let at = usize::try_from(self.dice.below(others)).expect("a place in a list");
-                let links = self.swarm.places[a].links.iter();
-                let mut others = links.filter(|(other, _)| *other != keep);
-                if let Some((gone, _)) = others.nth(at).copied() {
+            if self.swarm.views[a].links.len() > NEIGHBORS_MAX {
+                let links = &self.swarm.views[a].links;
+                let at = self.rng.index(links.len() - 1);
+                let mut others = links.keys().filter(|other| **other != keep);
+                if let Some(gone) = others.nth(at).copied() {
                     self.swarm.unlink(a, gone);
-                    self.tell_neighbor(a, gone, false);
-                    self.tell_neighbor(gone, a, false);
-                    if self.swarm.places[gone].links.len() < LINKS_MIN {
+                    self.notify_neighbor(a, gone, false);
+                    self.notify_neighbor(gone, a, false);
+                    if self.swarm.views[gone].links.len() < LINKS_MIN {
                         self.link_someone(gone);
                     }
                 }
@@ -176,104 +141,110 @@ impl Crowd {
         }
     }
 
-    pub(super) fn tell_neighbor(&mut self, node: NodeIndex, peer: NodeIndex, up: bool) {
+    pub(super) fn notify_neighbor(&mut self, node: NodeIndex, peer: NodeIndex, up: bool) {
         let topic = self.ticket.topic();
         let peer = self.id(peer);
-        self.tell(node, Input::Neighbor { topic, peer, up });
+        self.push_input(node, Input::Neighbor { topic, peer, up });
     }
 
-    /// A node sends to the swarm.
     pub(super) fn broadcast(&mut self, node: NodeIndex, bytes: Bytes) {
         let message = decode_gossip(&bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
-        let sort = match message.expect("own gossip decodes").into_inner().body {
-            Gossip::Watermark(_) => Sort::Watermark,
-            Gossip::Provider { .. } => Sort::Role,
-            Gossip::Live(_) | Gossip::Announce { .. } | Gossip::Ephemeral { .. } => Sort::Entry,
-        };
-        self.figures.broadcast(sort);
-        if !self.swarm.places[node].up {
+        let body = message.expect("own gossip decodes").into_inner().body;
+        self.stats.watermarks += u64::from(matches!(body, Gossip::Watermark(_)));
+        if !self.swarm.views[node].up {
             return;
         }
         self.next += 1;
         let name = self.next;
-        let mut rumour = Rumour {
+        let mut broadcast = Broadcast {
             bytes,
-            sort,
-            seen: vec![0; self.members.len() / 64 + 1],
-            under_way: 0,
+            is_overhead: matches!(body, Gossip::Watermark(_) | Gossip::Provider { .. }),
+            // A node may be added while the message is in flight.
+            seen: vec![false; self.members.len() + 1],
+            in_flight: 0,
         };
-        rumour.see(node);
-        self.swarm.rumours.insert(name, rumour);
-        self.pass_on(name, node, node, 0);
+        broadcast.seen[node] = true;
+        self.swarm.broadcasts.insert(name, broadcast);
+        self.forward(name, node, node, 0);
     }
 
-    /// A node passes a message on to all but the one that it had it from.
-    fn pass_on(&mut self, message: u64, node: NodeIndex, from: NodeIndex, depth: u32) {
-        let links = self.swarm.places[node].links.clone();
+    /// Forwards a message to every neighbour except `from`.
+    fn forward(&mut self, message: u64, node: NodeIndex, from: NodeIndex, depth: u32) {
+        let links = self.swarm.views[node].links.clone();
         for (to, eager) in links.into_iter().filter(|(to, _)| *to != from) {
             self.send_hop(message, node, to, depth + 1, eager);
         }
         self.forget(message);
     }
 
-    fn send_hop(&mut self, message: u64, from: NodeIndex, to: NodeIndex, depth: u32, whole: bool) {
+    fn send_hop(
+        &mut self,
+        message: u64,
+        from: NodeIndex,
+        to: NodeIndex,
+        depth: u32,
+        is_payload: bool,
+    ) {
         let delay = self.delay();
-        let Some(rumour) = self.swarm.rumours.get_mut(&message) else {
+        let Some(broadcast) = self.swarm.broadcasts.get_mut(&message) else {
             return;
         };
-        if whole {
-            let bytes = rumour.bytes.len() as u64 + HEADER_BYTES;
-            self.figures.gossip_bytes(rumour.sort, to, bytes);
-        } else {
-            self.figures.control_bytes(rumour.sort, to, CONTROL_BYTES);
-            if rumour.has(to) {
-                return;
-            }
+        if broadcast.is_overhead {
+            let payload = broadcast.bytes.len() as u64 + HEADER_BYTES;
+            self.stats.overhead_bytes += if is_payload { payload } else { CONTROL_BYTES };
         }
-        rumour.under_way += 1;
-        let wait = if whole { delay } else { delay + GRAFT_AFTER };
+        if !is_payload && broadcast.seen[to] {
+            return;
+        }
+        broadcast.in_flight += 1;
+        let wait = if is_payload {
+            delay
+        } else {
+            delay + GRAFT_AFTER
+        };
         let hop = Hop {
             message,
             from,
             to,
             depth,
-            whole,
+            is_payload,
         };
-        self.plan(self.now + wait, Event::Hop(hop));
+        self.queue.push(self.now + wait, Event::Hop(hop));
     }
 
-    /// A message, or the end of the wait after its name, has come to a node.
     pub(super) fn hop(&mut self, hop: &Hop) {
         let linked = self.swarm.linked(hop.from, hop.to);
-        let is_up = self.swarm.places[hop.to].up;
-        let Some(rumour) = self.swarm.rumours.get_mut(&hop.message) else {
+        let is_up = self.swarm.views[hop.to].up;
+        let Some(broadcast) = self.swarm.broadcasts.get_mut(&hop.message) else {
             return;
         };
-        rumour.under_way -= 1;
-        let (sort, known) = (rumour.sort, rumour.has(hop.to));
-        if hop.whole && !known && is_up {
-            rumour.see(hop.to);
-            let bytes = rumour.bytes.clone();
-            self.figures.hops(hop.depth);
+        broadcast.in_flight -= 1;
+        let known = broadcast.seen[hop.to];
+        if hop.is_payload && !known && is_up {
+            broadcast.seen[hop.to] = true;
+            let bytes = broadcast.bytes.clone();
+            self.stats.hops.push(hop.depth);
             let topic = self.ticket.topic();
-            self.tell(hop.to, Input::Gossip { topic, bytes });
-            return self.pass_on(hop.message, hop.to, hop.from, hop.depth);
+            self.push_input(hop.to, Input::Gossip { topic, bytes });
+            return self.forward(hop.message, hop.to, hop.from, hop.depth);
         }
-        if hop.whole && known && linked {
-            self.figures.control_bytes(sort, hop.from, CONTROL_BYTES);
-            self.swarm.set_eager(hop.from, hop.to, false);
-        } else if !hop.whole && !known && linked {
-            self.figures.control_bytes(sort, hop.from, CONTROL_BYTES);
-            self.swarm.set_eager(hop.from, hop.to, true);
-            self.send_hop(hop.message, hop.from, hop.to, hop.depth, true);
+        let (prune, graft) = (hop.is_payload && known, !hop.is_payload && !known);
+        if linked && (prune || graft) {
+            if broadcast.is_overhead {
+                self.stats.overhead_bytes += CONTROL_BYTES;
+            }
+            self.swarm.set_link(hop.from, hop.to, graft);
+            if graft {
+                self.send_hop(hop.message, hop.from, hop.to, hop.depth, true);
+            }
         }
         self.forget(hop.message);
     }
 
     fn forget(&mut self, message: u64) {
-        let rumour = self.swarm.rumours.get(&message);
-        if rumour.is_some_and(|rumour| rumour.under_way == 0) {
-            self.swarm.rumours.remove(&message);
+        let broadcast = self.swarm.broadcasts.get(&message);
+        if broadcast.is_some_and(|broadcast| broadcast.in_flight == 0) {
+            self.swarm.broadcasts.remove(&message);
         }
     }
 }

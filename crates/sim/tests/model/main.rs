@@ -1,12 +1,8 @@
-//! Every path of a small world, tried: one client, two archives, a network that loses, doubles and
-//! reorders, archives that lie or die, a disk that fails. See `osier_sim::model` for what a state
-//! is and why the search is sound.
+//! Model checking of `osier_sim::model`. On every path within a fault budget, "complete" is true
+//! (`CMP-8`), deadlines hold (`POL-17`) and each session ends once (`CMP-30`). "Complete" must also
+//! be reachable.
 //!
-//! Each search has a budget of things that go wrong and ends when all paths within it are tried. In
-//! all of them nothing is complete that is not (`CMP-8`), nobody waits past its deadline without a
-//! word (`POL-17`), each start has one end (`CMP-30`), and complete can be reached.
-//!
-//! `OSIER_MODEL_DEEP=1` lets one thing more of each kind go wrong; that takes minutes to hours.
+//! `OSIER_MODEL_DEEP=1` allows one more fault of each kind, and takes minutes to hours.
 
 #![expect(
     clippy::print_stdout,
@@ -18,32 +14,33 @@ mod search;
 
 use osier_engine::Rule;
 use osier_sim::{
-    ALL_LIES, Lie,
+    Lie,
     model::{Budget, Setup},
 };
 use search::search;
+use strum::IntoEnumIterator;
 
 /// A search that finds nothing broken, and is not vacuous.
 fn clean(name: &str, setup: Setup) {
     let found = search(setup);
     println!("{name}: {} states, {} steps", found.states, found.steps);
-    assert!(found.broken.is_none(), "{name}:\n{}", found.trace());
+    assert!(found.failure.is_none(), "{name}:\n{}", found.trace());
     assert!(found.synced, "{name}: complete is never reached");
 }
 
-/// One thing more of each kind that may go wrong at all, if that is asked for.
+/// Applies `OSIER_MODEL_DEEP`.
 fn deep(budget: Budget) -> Budget {
     let more = u8::from(std::env::var_os("OSIER_MODEL_DEEP").is_some());
     let raise = |n: u8| if n > 0 { n + more } else { 0 };
     Budget {
         losses: raise(budget.losses),
-        doubles: raise(budget.doubles),
-        overtakes: raise(budget.overtakes),
+        duplicates: raise(budget.duplicates),
+        reorders: raise(budget.reorders),
         crashes: raise(budget.crashes),
         disk_failures: raise(budget.disk_failures),
         writes: raise(budget.writes),
         waits: raise(budget.waits),
-        quiets: raise(budget.quiets),
+        idle_waits: raise(budget.idle_waits),
     }
 }
 
@@ -59,20 +56,20 @@ fn calm_with(budget: Budget) -> Setup {
 fn a_bad_network() {
     let budget = Budget {
         losses: 1,
-        doubles: 1,
-        overtakes: 1,
-        quiets: 1,
+        duplicates: 1,
+        reorders: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("a bad network", calm_with(budget));
 }
 
-/// All that is under way waits while time passes, then arrives.
+/// Messages and writes are delayed past timeouts.
 #[test]
 fn a_slow_network() {
     let budget = Budget {
         waits: 1,
-        quiets: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("a slow network", calm_with(budget));
@@ -84,7 +81,7 @@ fn an_archive_dies() {
     let budget = Budget {
         losses: 1,
         crashes: 1,
-        quiets: 2,
+        idle_waits: 2,
         ..Budget::default()
     };
     clean("an archive dies", calm_with(budget));
@@ -97,7 +94,7 @@ fn an_archive_joined_empty() {
     for empty in 0..2 {
         let mut setup = calm_with(Budget {
             crashes: 1,
-            quiets: 1,
+            idle_waits: 1,
             ..Budget::default()
         });
         setup.joined_empty = Some(empty);
@@ -112,33 +109,33 @@ fn the_disk_fails() {
     let budget = Budget {
         losses: 1,
         disk_failures: 1,
-        quiets: 2,
+        idle_waits: 2,
         ..Budget::default()
     };
     clean("the disk fails", calm_with(budget));
 }
 
-/// An archive gets an entry at any moment: a marker speaks of what was there before.
+/// An archive gains an entry at any moment. Its marker covers only the snapshot.
 #[test]
 fn an_archive_writes() {
     let budget = Budget {
         losses: 1,
         writes: 1,
-        quiets: 1,
+        idle_waits: 1,
         ..Budget::default()
     };
     clean("an archive writes", calm_with(budget));
 }
 
-/// All three hold something else, and the client has an entry of its own. Who asks for agreement
-/// asks those who differ once more, which makes paths longer and more: there nothing is lost.
+/// All three nodes hold different entries. Rules that need agreement ask twice, which multiplies
+/// paths, so they run without message loss.
 #[test]
 fn three_histories() {
     let rules = [Rule::StorageFirst, Rule::FirstTrusted, Rule::StrictMajority];
-    for (rule, (losses, quiets)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
+    for (rule, (losses, idle_waits)) in rules.into_iter().zip([(1, 1), (1, 1), (0, 3)]) {
         let budget = Budget {
             losses,
-            quiets,
+            idle_waits,
             ..Budget::default()
         };
         let setup = Setup {
@@ -150,14 +147,18 @@ fn three_histories() {
     }
 }
 
-/// An archive tells any of the lies. Those that are messages without end, or hundreds of them, have
-/// no end of paths either; scenarios show them.
+/// Every lie except floods and endless streams, which have too many paths. Scenarios cover those.
 fn every_lie_of(liar: usize) {
-    let endless = |lie: &Lie| matches!(lie, Lie::NeverEnds | Lie::FloodsMarkers | Lie::Murmurs);
-    for lie in ALL_LIES.into_iter().filter(|lie| !endless(lie)) {
+    let endless = |lie: &Lie| {
+        matches!(
+            lie,
+            Lie::NeverEnds | Lie::FloodsMarkers | Lie::FloodsKeepAlives
+        )
+    };
+    for lie in Lie::iter().filter(|lie| !endless(lie)) {
         let budget = Budget {
             // An archive that has begun to send is waited for, beside the honest one (`POL-6`).
-            quiets: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
+            idle_waits: 2 + u8::from(matches!(lie, Lie::Stalls | Lie::Drips)),
             ..Budget::default()
         };
         let setup = Setup {
@@ -184,8 +185,8 @@ fn a_liar_and_a_bad_network() {
     for lie in [Lie::Withholds, Lie::EarlyMarker, Lie::Drips] {
         let budget = Budget {
             losses: 1,
-            doubles: 1,
-            quiets: 1,
+            duplicates: 1,
+            idle_waits: 1,
             ..Budget::default()
         };
         let setup = Setup {

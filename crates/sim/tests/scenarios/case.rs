@@ -1,4 +1,4 @@
-//! Faults that others had in public, each as a story that must end well here.
+//! Publicly reported faults of other systems.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use osier_sim::{Action, Knobs, MS, NodeSpec, SEC, World};
 use crate::{
     provider,
     support::{
-        entries, has_degraded, has_told, joined_through, no_violation, phase, reaches, seeded,
+        entries, has_degraded, has_emitted, joined_through, no_violation, phase, reaches, seeded,
         sessions_begun, start_all, synced, tuned, vouchers, world,
     },
 };
@@ -22,8 +22,7 @@ fn pair() -> World {
     world(vec![NodeSpec::archive(), NodeSpec::peer()])
 }
 
-/// case IR-06: what is written while a node joins is not lost to it, whether its session or gossip
-/// has to bring it, however messages race.
+/// case IR-06: entries written during a join arrive, however session and gossip race.
 #[test]
 fn case_ir_06_what_is_written_during_a_join_arrives() {
     for seed in 0..20 {
@@ -45,7 +44,7 @@ fn case_ir_06_what_is_written_during_a_join_arrives() {
     }
 }
 
-/// case IR-09: no stamp is refused, none drags another clock along, none before 1970 is a panic.
+/// case IR-09: no timestamp is refused, affects another clock or panics, even before 1970.
 #[test]
 fn case_ir_09_a_wrong_clock_shuts_nobody_out() {
     let day_ms = 86_400_000_i64;
@@ -62,7 +61,7 @@ fn case_ir_09_a_wrong_clock_shuts_nobody_out() {
     }
 }
 
-/// case IR-09: nor does the last stamp that there is.
+/// case IR-09: the same for the maximum timestamp.
 #[test]
 fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
     let mut world = pair();
@@ -76,8 +75,7 @@ fn case_ir_09_the_last_stamp_of_all_drags_no_clock_along() {
     stamps_stay_right(&mut world, 2, None);
 }
 
-/// Node 0, whose clock is right and which wrote the first entry, writes on in order and by its own
-/// clock, though entries with other stamps came between; node 1 by its own, which is off by that.
+/// Each node keeps stamping entries by its own clock. Node 0's is right, node 1's is off.
 fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     let (right, wrong) = (world.node_id(0), world.node_id(1));
     let (_, first) = world.stamps(0, 0)[0];
@@ -107,34 +105,34 @@ fn stamps_stay_right(world: &mut World, held: u64, off_ms: Option<i64>) {
     assert_eq!(states.map(|state| state.holes), [0, 0]);
 }
 
-/// case PL-01: "synced" is no final word: who was away is behind, asks again and is complete.
+/// case PL-01: a synced node that was offline falls behind and syncs again.
 #[test]
-fn case_pl_01_who_was_away_is_behind_and_then_complete() {
+fn case_pl_01_a_returning_node_is_behind_and_then_complete() {
     let mut world = pair();
     start_all(&mut world);
     world.publish(0, 0, 5);
     reaches(&mut world, 1, 5, 5 * SEC);
     let cut = world.now();
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     for _ in 0..30 {
         world.publish(0, 0, 1);
         world.run_for(10 * SEC);
     }
     assert_ne!(phase(&world, 1), Some(TopicPhase::Synced));
     let healed = world.now();
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 1, 35, 20 * SEC);
     assert!(sessions_begun(&world, 1, healed) > 0, "a new round");
-    let told = world.told(1, 0).into_iter().filter(|(at, _)| *at > cut);
-    let told: Vec<_> = told.collect();
-    let place = |what: fn(&SyncEvent) -> bool| told.iter().position(|(_, event)| what(event));
+    let events = world.events(1, 0).into_iter().filter(|(at, _)| *at > cut);
+    let events: Vec<_> = events.collect();
+    let place = |what: fn(&SyncEvent) -> bool| events.iter().position(|(_, event)| what(event));
     let behind = place(|event| matches!(event, SyncEvent::Behind { .. }));
     let synced = place(|event| matches!(event, SyncEvent::HistorySynced(_)));
-    assert!(behind.is_some() && behind < synced, "{told:?}");
+    assert!(behind.is_some() && behind < synced, "{events:?}");
 }
 
-/// case PL-02: a session that breaks each time is tried with growing pauses, each end is told, and
-/// what one brought the next does not bring again.
+/// case PL-02: a session that keeps breaking is retried with backoff, reports each end and
+/// transfers nothing twice.
 #[test]
 fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     let slow = |knobs: &mut Knobs| {
@@ -144,7 +142,7 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], slow);
     world.start(0);
     world.publish_large(0, 0, 400, 2_000);
-    world.deafen(1, true);
+    world.drop_gossip(1, true);
     world.start(1);
     let until = world.now() + 60 * SEC;
     let mut broken = 0;
@@ -153,24 +151,27 @@ fn case_pl_02_a_session_that_always_breaks_is_tried_less_and_less() {
         if world.run_while(left, |world| sessions_begun(world, 1, 0) == broken) {
             broken += 1;
             world.run_for(300 * MS);
-            assert!(world.snap(0, 1), "it is under way");
+            assert!(world.disconnect(0, 1), "it is under way");
         }
     }
     no_violation(&world);
-    let told = world.told(1, 0).into_iter();
-    let told = told.filter(
+    let events = world.events(1, 0).into_iter();
+    let events = events.filter(
         |(_, event)| matches!(event, SyncEvent::SyncEnded { outcome, .. } if *outcome == "lost"),
     );
-    assert_eq!(told.count(), broken);
+    assert_eq!(events.count(), broken);
     assert!((3..=12).contains(&broken), "{broken} sessions in a minute");
     assert!(has_degraded(&world, 1, 0));
     assert_eq!(synced(&world, 1), []);
     reaches(&mut world, 1, 400, 120 * SEC);
-    assert!(world.came_twice(1) <= 5 * broken as u64, "it resumes");
+    assert!(
+        world.duplicates_received(1) <= 5 * broken as u64,
+        "it resumes"
+    );
 }
 
-/// case PL-05: both entries of a fork are at everybody and told as such, before anything that holds
-/// both is called complete; what others wrote comes meanwhile.
+/// case PL-05: every node stores and reports a fork before it is complete. Other authors are
+/// unaffected.
 #[test]
 fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     let mut world = world(vec![
@@ -183,7 +184,7 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     let common: Vec<_> = (0..4).map(|_| chain.next(b"common")).collect();
     world.deliver(1, common);
     (0..3).for_each(|node| reaches(&mut world, node, 4, 20 * SEC));
-    world.part(&[0, 1], &[2]);
+    world.partition(&[0, 1], &[2]);
     let pair = [chain.clone().next(b"one"), chain.next(b"other")];
     let mut hashes = pair.clone().map(|entry| entry.hash());
     hashes.sort_unstable();
@@ -192,35 +193,35 @@ fn case_pl_05_both_entries_of_a_fork_are_held_and_told() {
     world.deliver(2, [other]);
     world.publish(1, 0, 3);
     reaches(&mut world, 0, 8, 20 * SEC);
-    world.join(&[0, 1], &[2]);
+    world.reconnect(&[0, 1], &[2]);
     for node in 0..3 {
         reaches(&mut world, node, 9, 60 * SEC);
         let log = world.read_log(node, 0, Lsn::START);
         let holds = |hash: &EntryHash| log.iter().any(|(_, held)| held == hash);
         assert!(hashes.iter().all(holds), "n{node}");
-        let told = world.told(node, 0).into_iter().map(|(_, event)| event);
-        let told: Vec<_> = told.collect();
-        let forks = told.iter().filter_map(|event| match event {
+        let events = world.events(node, 0).into_iter().map(|(_, event)| event);
+        let events: Vec<_> = events.collect();
+        let forks = events.iter().filter_map(|event| match event {
             SyncEvent::AuthorForked { one, other, .. } => Some([*one.min(other), *one.max(other)]),
             _ => None,
         });
         assert_eq!(forks.collect::<Vec<_>>(), [hashes], "n{node}");
-        let place = |what: fn(&SyncEvent) -> bool| told.iter().position(|event| what(event));
+        let place = |what: fn(&SyncEvent) -> bool| events.iter().position(|event| what(event));
         let forked = place(|event| matches!(event, SyncEvent::AuthorForked { .. }));
         let whole =
             |said: &SyncEvent| matches!(said, SyncEvent::HistorySynced(said) if said.entries == 9);
-        let synced = told.iter().position(|event| whole(event));
+        let synced = events.iter().position(|event| whole(event));
         assert!(
             synced.is_none_or(|synced| forked < Some(synced)),
-            "{told:?}"
+            "{events:?}"
         );
     }
     let states = [0, 1, 2].map(|node| world.state(node, 0).map(|state| state.state_hash));
     assert!(states.iter().all(|state| *state == states[0]));
 }
 
-/// case PL-06: a provider that has just started serves what it holds, never an empty view, whoever
-/// of the two is there first and whatever the disk takes for its time.
+/// case PL-06: a provider never serves an empty view at startup, whatever the start order and disk
+/// latency.
 #[test]
 fn case_pl_06_a_provider_that_starts_never_serves_nothing() {
     for (first, then) in [(0, 1), (1, 0)] {
@@ -248,7 +249,7 @@ fn case_pl_06_a_provider_that_starts_never_serves_nothing() {
     }
 }
 
-/// case PL-10: a token that was just given means "wait": an idle topic costs no sessions.
+/// case PL-10: a fresh token triggers no further session.
 #[test]
 fn case_pl_10_a_token_that_was_just_given_is_not_shown_at_once() {
     let mut world = pair();
@@ -284,8 +285,8 @@ fn case_pl_11_a_restart_is_met_with_few_sessions() {
     for node in 1..=clients {
         assert_eq!(phase(&world, node), Some(TopicPhase::Synced), "n{node}");
         let owner = world.node_id(0);
-        let told = world.told(node, 0).into_iter();
-        let with_owner = told.filter(|(at, event)| {
+        let events = world.events(node, 0).into_iter();
+        let with_owner = events.filter(|(at, event)| {
             let begun =
                 matches!(event, SyncEvent::SyncStarted { provider, .. } if *provider == owner);
             *at >= before && begun
@@ -308,8 +309,8 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     world.publish_large(0, 0, 100, 20_000);
     world.run_for(SEC);
     world.start(1);
-    world.run_while(20 * SEC, |world| world.taken(1, 0) < 30);
-    let before = world.taken(1, 0);
+    world.run_while(20 * SEC, |world| world.stored_count(1, 0) < 30);
+    let before = world.stored_count(1, 0);
     assert!((30..60).contains(&before), "{before}");
     world.crash(1);
     world.start(1);
@@ -318,10 +319,10 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
         world.publish(0, 0, 50);
     }
     reaches(&mut world, 1, 600, 90 * SEC);
-    assert_eq!(world.came_twice(1), 0, "nothing begins again");
+    assert_eq!(world.duplicates_received(1), 0, "nothing begins again");
     let mut last = BTreeMap::new();
     let (mut reached, mut steps) = (Vec::new(), 0);
-    for (_, event) in world.told(1, 0) {
+    for (_, event) in world.events(1, 0) {
         match event {
             SyncEvent::Progress {
                 session,
@@ -350,8 +351,8 @@ fn case_pl_13_progress_is_monotone_and_reaches_its_end() {
     assert!(reached.iter().any(|(received, _)| *received >= 40));
 }
 
-/// case WI-01: the owner serves and counts without any grant. A plain member serves as well, and
-/// its word does not count: what it sends is held and nothing is vouched for.
+/// case WI-01: the owner is trusted without a grant. A plain member's entries are stored, but its
+/// marker does not count.
 #[test]
 fn case_wi_01_an_owner_needs_no_grant() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -372,12 +373,12 @@ fn case_wi_01_an_owner_needs_no_grant() {
         matches!(event, SyncEvent::SyncEnded { provider, outcome: "drained", .. }
             if *provider == member)
     };
-    assert!(has_told(&world, 2, drained), "with a marker at the end");
+    assert!(has_emitted(&world, 2, drained), "with a marker at the end");
     assert_eq!(synced(&world, 2), [], "a plain member vouches for nobody");
     let shown = world.state(2, 0).expect("it runs").providers;
     let shown = shown.iter().find(|provider| provider.node == member);
     assert!(shown.is_some_and(|member| !member.trusted));
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::HistorySyncFailed { .. }
     )));
@@ -386,9 +387,9 @@ fn case_wi_01_an_owner_needs_no_grant() {
     assert!(vouchers(&world, 2).iter().all(|voucher| *voucher == owner));
 }
 
-/// case WI-02: whatever the way in which a difference was found, there is a word at its end.
+/// case WI-02: every sync mode ends with an event.
 #[test]
-fn case_wi_02_every_way_ends_with_a_word() {
+fn case_wi_02_every_mode_ends_with_an_event() {
     // Nothing on either side; everything on one; the same; a little more; some on each side.
     let mut world = world(vec![
         NodeSpec::archive(),
@@ -403,16 +404,16 @@ fn case_wi_02_every_way_ends_with_a_word() {
     world.stop(1);
     world.start(1);
     reaches(&mut world, 1, 20, 20 * SEC);
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.publish(0, 0, 3);
     world.publish(1, 0, 4);
     world.run_for(40 * SEC);
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 1, 27, 90 * SEC);
     reaches(&mut world, 0, 27, 90 * SEC);
 }
 
-/// case WI-09: a joiner with nothing, and one with half, reach all, however much that is.
+/// case WI-09: empty and half-filled joiners get a history of any size.
 #[test]
 fn case_wi_09_more_than_one_page_is_reached() {
     let mut world = world(vec![
@@ -434,8 +435,8 @@ fn case_wi_09_more_than_one_page_is_reached() {
     assert_eq!(entries(&world, 2), 1_200);
 }
 
-/// A chain of so many badly signed entries, each vouched for by the next, and the last signed well.
-fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> {
+/// Badly signed entries, authenticated only by a valid one at the end of the chain.
+pub(crate) fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> {
     let mut chain = Chain::in_topic(author, world.topic(0));
     let mut entries = Vec::new();
     for _ in 0..bad {
@@ -447,14 +448,13 @@ fn badly_signed(world: &World, author: u64, bad: usize) -> Vec<Verified<Entry>> 
     entries
 }
 
-/// case WI-10: thousands of orphans by one author take no other author's place: what must wait for
-/// its successor waits, and what comes out of order is taken in.
+/// case WI-10: one author's orphans do not evict another's pending or out-of-order entries.
 #[test]
 fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     let mut world = pair();
     start_all(&mut world);
     world.run_for(3 * SEC);
-    world.part(&[0], &[1]);
+    world.partition(&[0], &[1]);
     world.flood_with_orphans(1, 6_000);
     assert_eq!(entries(&world, 1), 0);
     let waits = badly_signed(&world, 2_002, 3);
@@ -466,13 +466,12 @@ fn case_wi_10_orphans_by_one_author_take_nobody_elses_place() {
     world.run_for(SEC);
     let state = world.state(1, 0).expect("it runs");
     assert_eq!((state.entries, state.holes), (7, 0));
-    world.join(&[0], &[1]);
+    world.reconnect(&[0], &[1]);
     reaches(&mut world, 0, 7, 60 * SEC);
     reaches(&mut world, 1, 7, 60 * SEC);
 }
 
-/// case WI-12: a long chain that comes in reverse, genesis last, and then again: all of it is held,
-/// linked, and there once.
+/// case WI-12: a long chain delivered twice in reverse is stored once, fully linked.
 #[test]
 fn case_wi_12_a_chain_in_reverse_is_taken_in_once() {
     let mut world = pair();
@@ -491,8 +490,8 @@ fn case_wi_12_a_chain_in_reverse_is_taken_in_once() {
     }
 }
 
-/// case WI-12: as many badly signed entries as may wait are taken in with the one that vouches for
-/// them. One more is dropped, known to be missing, and fetched again.
+/// case WI-12: a full buffer of badly signed entries is accepted with its valid successor. One more
+/// is dropped and fetched again.
 #[test]
 fn case_wi_12_what_may_not_wait_is_fetched_again() {
     let share = limit::GOSSIP_UNAUTHENTIC_PER_AUTHOR_MAX;
@@ -500,7 +499,7 @@ fn case_wi_12_what_may_not_wait_is_fetched_again() {
         let mut world = pair();
         let all = badly_signed(&world, 2_002, waiting);
         world.preload(0, all.clone());
-        world.part(&[0], &[1]);
+        world.partition(&[0], &[1]);
         start_all(&mut world);
         world.run_for(3 * SEC);
         world.deliver(1, all.clone());
@@ -508,7 +507,7 @@ fn case_wi_12_what_may_not_wait_is_fetched_again() {
         let state = world.state(1, 0).expect("it runs");
         assert_eq!(state.entries, at_once as u64);
         assert_eq!(state.holes > 0, waiting > share, "it knows what is missing");
-        world.join(&[0], &[1]);
+        world.reconnect(&[0], &[1]);
         reaches(&mut world, 1, all.len() as u64, 60 * SEC);
         assert_eq!(world.state(1, 0).map(|state| state.holes), Some(0));
     }

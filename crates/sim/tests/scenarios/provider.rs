@@ -1,12 +1,12 @@
 //! Providers that restart, never end, disagree, or keep only the newest (`POL-5`, `POL-6`).
 
-use osier_core::{Coverage, Role};
+use osier_core::{Coverage, Role, testing::Chain};
 use osier_engine::{Convergence, Rule, SyncEvent, TopicPhase};
 use osier_sim::{Action, Knobs, Lie, MS, NodeSpec, SEC, World};
 
 use crate::support::{
-    alone_with_liar, coverages, entries, has_degraded, has_told, no_violation, phase, reaches,
-    start_all, synced, tuned, vouchers, with_liar, world,
+    alone_with_liar, coverages, entries, has_degraded, has_emitted, no_violation, phase, reaches,
+    sessions_begun, start_all, synced, tuned, vouchers, with_liar, world,
 };
 
 /// A link on which a few hundred kilobytes take seconds.
@@ -15,15 +15,15 @@ pub(crate) fn slow(knobs: &mut Knobs) {
     knobs.window_kib = 64;
 }
 
-/// What came stays, the application is told, and the same provider's next life sends the rest.
+/// The client keeps what arrived, reports the failure and gets the rest after the restart.
 #[test]
 fn provider_restarts_mid_stream() {
     let mut world = tuned(vec![NodeSpec::archive(), NodeSpec::peer()], slow);
     world.start(0);
     world.publish_large(0, 0, 100, 20_000);
     world.start(1);
-    world.run_while(60 * SEC, |world| world.taken(1, 0) < 30);
-    let before = world.taken(1, 0);
+    world.run_while(60 * SEC, |world| world.stored_count(1, 0) < 30);
+    let before = world.stored_count(1, 0);
     assert!((30..90).contains(&before), "{before}");
     world.stop(0);
     world.run_for(SEC);
@@ -31,19 +31,19 @@ fn provider_restarts_mid_stream() {
     assert_eq!(synced(&world, 1), []);
     world.start(0);
     reaches(&mut world, 1, 100, 60 * SEC);
-    assert_eq!(world.came_twice(1), 0);
+    assert_eq!(world.duplicates_received(1), 0);
 }
 
-/// Entries that a liar makes up are progress, and never the end of it: nothing is called complete,
-/// nobody is left without a word, and memory does not grow with what is announced.
+/// Endless fabricated entries count as progress but never complete. Memory does not grow with the
+/// announced size.
 #[test]
 fn never_ending_stream() {
     let mut world = alone_with_liar(Lie::NeverEnds, |_| {});
     world.run_for(60 * SEC);
     no_violation(&world);
     assert_eq!(synced(&world, 1), []);
-    let told = world.told(1, 0);
-    let last = told.iter().rev().find_map(|(at, event)| match event {
+    let events = world.events(1, 0);
+    let last = events.iter().rev().find_map(|(at, event)| match event {
         SyncEvent::Progress { .. } => Some(*at),
         _ => None,
     });
@@ -51,8 +51,7 @@ fn never_ending_stream() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Syncing));
 }
 
-/// POL-17: a stream that does not end keeps nobody from an honest provider for ever, and a drip
-/// that does not end for hours neither.
+/// POL-17: an endless or dripping stream does not block an honest provider.
 #[test]
 fn one_that_never_ends_does_not_keep_others_away() {
     for lie in [Lie::NeverEnds, Lie::Drips] {
@@ -95,9 +94,33 @@ fn disagreeing(archives: usize, liar_rank: u16) -> World {
     for node in 0..archives {
         reaches(&mut world, node, 10 * archives as u64, 20 * SEC);
     }
-    world.deafen(archives, true);
+    world.drop_gossip(archives, true);
     world.start(archives);
     world
+}
+
+/// POL-6: a divergence is compared again when either side changes, and not before.
+#[test]
+fn divergence_is_rechecked_when_either_side_changes() {
+    for is_local in [true, false] {
+        let mut world = disagreeing(2, 10);
+        world.run_for(20 * SEC);
+        // Sessions opened by the archives would hide a missing recheck.
+        world.drop_gossip(0, true);
+        world.drop_gossip(1, true);
+        let before = world.now();
+        world.run_for(2 * SEC);
+        assert_eq!(phase(&world, 2), Some(TopicPhase::Diverged));
+        assert_eq!(sessions_begun(&world, 2, before), 0);
+        if is_local {
+            world.deliver(2, [Chain::in_topic(77, world.topic(0)).next(b"new")]);
+        } else {
+            world.send_watermark(1, 2, |_| {});
+        }
+        world.run_for(3 * SEC);
+        no_violation(&world);
+        assert!(sessions_begun(&world, 2, before) > 0, "local: {is_local}");
+    }
 }
 
 #[test]
@@ -165,13 +188,13 @@ fn replay_only() {
         "a ring's word counts when nobody has more"
     );
     assert!(!said.iter().any(Coverage::is_complete));
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::HistoryTruncated { .. }
     )));
 }
 
-/// The archive completed the joiner; when it dies, the ring's word reaches back to what was held.
+/// After the archive dies, the ring's coverage connects to what the joiner already holds.
 #[test]
 fn archive_dies_replay_remains() {
     let mut world = with_ring();
@@ -191,7 +214,7 @@ fn archive_dies_replay_remains() {
             .last()
             .is_some_and(Coverage::is_complete)
     );
-    assert!(has_told(&world, 2, |event| matches!(
+    assert!(has_emitted(&world, 2, |event| matches!(
         event,
         SyncEvent::ProviderDown { .. }
     )));
@@ -213,8 +236,7 @@ fn equal_topic() {
     assert!(bytes < 4_096, "{bytes}");
 }
 
-/// A ring drops while it serves: its snapshot does not, and the joiner is told the floor that held
-/// when it asked.
+/// Pruning does not affect a session's snapshot or its reported floor.
 #[test]
 fn pruning_during_a_session() {
     let ring = NodeSpec::replay(40).trusting(0, 10, Role::Archive);
@@ -227,10 +249,12 @@ fn pruning_during_a_session() {
         world.run_for(20 * MS);
     }
     world.run_for(20 * SEC);
-    assert_eq!(world.taken(1, 0), 60);
+    assert_eq!(world.stored_count(1, 0), 60);
     world.stop(0);
-    world.deafen(2, true);
+    world.drop_gossip(2, true);
     world.start(2);
+    // Waiting for the absent owner would leave time for a second session.
+    world.trust(2, 0, 0, None);
     world.run_while(30 * SEC, |world| world.entries_sent(1, 2) < 10);
     let half_way = world.entries_sent(1, 2);
     let before = world.state(1, 0).expect("it runs").coverage;
@@ -249,7 +273,7 @@ fn pruning_during_a_session() {
     assert_eq!(synced(&world, 2)[0].1.coverage, before);
 }
 
-/// An author names what never was: listed, blocking nobody, the same everywhere.
+/// Links to nonexistent entries are listed as the same holes everywhere and block nothing.
 #[test]
 fn author_with_a_dep_or_prev_that_never_existed() {
     let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::peer()];
@@ -279,7 +303,7 @@ fn author_with_a_dep_or_prev_that_never_existed() {
     assert_eq!(Some(said.dangling), holes(2));
 }
 
-/// POL-6: what was written between two sessions is no disagreement: who is asked again agrees.
+/// POL-6: a write between two sessions is not a divergence.
 #[test]
 fn writes_during_a_join_are_no_disagreement() {
     for rule in [Rule::StrictMajority, Rule::StorageFirst] {
