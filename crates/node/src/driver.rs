@@ -26,7 +26,7 @@ use crate::{
     limit::SESSION_COMMANDS_MAX,
     metric::SharedCounters,
     net::{
-        Ask, Connections, Decision, SessionCommand, blocking, is_local, open_session,
+        Connections, Decision, SessionCommand, SessionRequest, blocking, is_local, open_session,
         retain_dialable,
     },
     watch::Watchers,
@@ -99,7 +99,7 @@ impl Driver {
     pub(crate) fn on_network(&mut self, event: DriverEvent) {
         match event {
             DriverEvent::Input(input) => self.input(input),
-            DriverEvent::Asked(ask) => self.on_ask(ask),
+            DriverEvent::SessionRequested(ask) => self.on_session_request(ask),
             DriverEvent::Session { key, event } => self.session(key, event),
         }
     }
@@ -166,7 +166,7 @@ impl Driver {
         }
     }
 
-    fn on_ask(&mut self, ask: Ask) {
+    fn on_session_request(&mut self, ask: SessionRequest) {
         self.asks.insert(ask.id, ask.decide);
         self.input(Input::SessionAsked {
             ask: ask.id,
@@ -181,8 +181,8 @@ impl Driver {
     }
 
     fn session(&mut self, key: SessionKey, mut event: SessionEvent) {
-        if let SessionEvent::Peers(told) = &mut event {
-            retain_dialable(told, is_local(&self.connections.endpoint().addr()));
+        if let SessionEvent::Peers(peers) = &mut event {
+            retain_dialable(peers, is_local(&self.connections.endpoint().addr()));
         }
         let ends = matches!(
             event,
@@ -213,15 +213,15 @@ impl Driver {
                 ok,
                 withheld,
             } => {
-                let order = SessionCommand::Durable {
+                let command = SessionCommand::Durable {
                     batch,
                     ok,
                     withheld,
                 };
-                self.order(key, order);
+                self.send_to_session(key, command);
             }
             Output::CancelSession { key, reason } => {
-                self.order(key, SessionCommand::Cancel(reason));
+                self.send_to_session(key, SessionCommand::Cancel(reason));
             }
             Output::JoinGossip {
                 topic,
@@ -242,22 +242,22 @@ impl Driver {
     }
 
     fn open(&mut self, open: Box<OpenSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
-        self.sessions.insert(open.key, orders);
-        let task = open_session(Arc::clone(&self.connections), open, taken);
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
+        self.sessions.insert(open.key, commands);
+        let task = open_session(Arc::clone(&self.connections), open, receiver);
         self.connections.net().sessions.spawn(task);
     }
 
     fn grant(&mut self, grant: Box<GrantSession>) {
-        let (orders, taken) = mpsc::channel(SESSION_COMMANDS_MAX);
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
         let (ask, key) = (grant.ask, grant.key);
         let decision = Decision::Grant {
             grant,
-            orders: taken,
+            commands: receiver,
         };
         let decide = self.asks.remove(&ask);
         if decide.is_some_and(|decide| decide.send(decision).is_ok()) {
-            self.sessions.insert(key, orders);
+            self.sessions.insert(key, commands);
         } else {
             // The stream's task has exited and cannot report the end itself.
             let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
@@ -268,11 +268,11 @@ impl Driver {
 
     /// Sends a command to a session. A full queue means that the session is out of step with the
     /// engine, so the sender is dropped, which cancels it.
-    fn order(&mut self, key: SessionKey, order: SessionCommand) {
-        let Some(orders) = self.sessions.get(&key) else {
+    fn send_to_session(&mut self, key: SessionKey, command: SessionCommand) {
+        let Some(commands) = self.sessions.get(&key) else {
             return;
         };
-        if orders.try_send(order).is_err() {
+        if commands.try_send(command).is_err() {
             self.sessions.remove(&key);
         }
     }
@@ -280,7 +280,7 @@ impl Driver {
     pub(crate) fn cancel_sessions(&mut self) {
         let keys: Vec<SessionKey> = self.sessions.keys().copied().collect();
         for key in keys {
-            self.order(key, SessionCommand::Cancel(FailureReason::Restarting));
+            self.send_to_session(key, SessionCommand::Cancel(FailureReason::Restarting));
         }
     }
 }

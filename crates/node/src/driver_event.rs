@@ -4,7 +4,9 @@ use osier_core::TopicId;
 use osier_engine::{CommandId, Input, Reply, SessionEvent, SessionKey, TopicState};
 use tokio::sync::oneshot;
 
-use crate::{ephemeral::EphemeralStream, error::NodeError, net::Ask, watch::EventStream};
+use crate::{
+    ephemeral::EphemeralStream, error::NodeError, net::SessionRequest, watch::EventStream,
+};
 
 pub(crate) type Responder<T> = oneshot::Sender<Result<T, NodeError>>;
 
@@ -13,7 +15,7 @@ pub(crate) type Responder<T> = oneshot::Sender<Result<T, NodeError>>;
 pub(crate) enum DriverEvent {
     /// Goes to the engine unchanged.
     Input(Input),
-    Asked(Ask),
+    SessionRequested(SessionRequest),
     Session {
         key: SessionKey,
         event: SessionEvent,

@@ -167,7 +167,7 @@ impl Swarms {
     fn endpoints(&self, nodes: Vec<(NodeId, Vec<String>)>) -> Vec<EndpointId> {
         let mut ids = Vec::new();
         for (node, addresses) in nodes {
-            self.inner.book.note_all(node, &addresses);
+            self.inner.book.add_all(node, &addresses);
             let id = endpoint_id(node).filter(|id| *id != self.inner.endpoint.id());
             ids.extend(id.filter(|id| !ids.contains(id)));
         }

@@ -30,7 +30,6 @@ mod limit;
 mod log_throttle;
 mod metric;
 mod net;
-mod shared;
 mod shutdown;
 mod start;
 mod store_writer;

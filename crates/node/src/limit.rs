@@ -118,14 +118,14 @@ pub(crate) const SWARM_PEERS_MAX: usize = 64;
 pub(crate) const GOSSIP_HEADER_BYTES: usize = 39;
 
 /// Timeout for an inbound handshake, and for the hello on an inbound stream.
-pub(crate) const HELLO_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An inbound connection is closed unless the peer proves within this time that it shares a topic,
 /// through a granted session or a swarm id.
 pub(crate) const PROOF_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Without this, QUIC keeps dialling until the idle timeout.
-pub(crate) const DIAL_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout for delivering a session's last bytes.
 pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,6 +3,7 @@
 mod accept;
 mod address;
 mod connection;
+mod context;
 mod dial;
 mod endpoint;
 mod local_network;
@@ -12,9 +13,10 @@ mod session;
 mod stream;
 mod transport;
 
-pub(crate) use accept::{Acceptor, Ask, Decision};
+pub(crate) use accept::{Acceptor, Decision, SessionRequest};
 pub(crate) use address::{AddressBook, is_local, retain_dialable};
 pub(crate) use connection::Connections;
+pub(crate) use context::NetContext;
 pub(crate) use dial::open_session;
 pub(crate) use endpoint::{Bound, addresses, bind};
 pub(crate) use own::OwnAddresses;

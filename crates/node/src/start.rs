@@ -22,8 +22,7 @@ use crate::{
         NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
-    net::{Acceptor, Bound, Connections, bind},
-    shared::Shared,
+    net::{Acceptor, Bound, Connections, NetContext, bind},
     shutdown,
     store_writer::StoreWriter,
     watch::Watchers,
@@ -50,14 +49,14 @@ pub(crate) async fn start(
     } = bind(&config).await?;
     let writer = StoreWriter::new(store.clone(), clock);
     let disk = Disk::start(writer, disk_in, Arc::clone(&counters))?;
-    let shared = Arc::new(Shared::new(
+    let net = Arc::new(NetContext::new(
         config.secret.clone(),
         Arc::new(store.clone()),
         clock,
         Arc::clone(&counters),
         network_in,
     ));
-    let connections = Arc::new(Connections::new(endpoint.clone(), book.clone(), shared));
+    let connections = Arc::new(Connections::new(endpoint.clone(), book.clone(), net));
     let swarms = Swarms::start(
         &endpoint,
         book,

@@ -215,17 +215,17 @@ async fn the_wire_is_that_of_iroh_gossip() {
 async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     let (mut one, mut two) = (Node::start(1).await, Node::start(2).await);
     one.join(&[]);
-    let deaf = Endpoint::builder(presets::Minimal)
+    let send_closed = Endpoint::builder(presets::Minimal)
         .clear_ip_transports()
         .bind_addr("127.0.0.1:0")
         .unwrap();
-    let deaf = deaf.bind().await.unwrap();
+    let send_closed = send_closed.bind().await.unwrap();
     let narrow = QuicTransportConfig::builder()
         .receive_window(1024_u32.into())
         .build();
     let options = ConnectOptions::new().with_transport_config(narrow);
     let at = one.bound.endpoint.addr();
-    let connecting = deaf.connect_with_opts(at, GOSSIP_ALPN, options);
+    let connecting = send_closed.connect_with_opts(at, GOSSIP_ALPN, options);
     let connection = connecting.await.unwrap().await.unwrap();
     let (queue, frames) = mpsc::channel(1);
     queue.send(join()).await.unwrap();

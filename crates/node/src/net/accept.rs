@@ -23,13 +23,13 @@ use crate::{
     gossip::Swarms,
     limit::{
         CONNECTIONS_ACCEPTED_MAX, CONNECTIONS_PER_ADDRESS_MAX, CONNECTIONS_RELAYED_MAX,
-        HELLO_WITHIN, UNVERIFIED_SHARE,
+        HELLO_TIMEOUT, UNVERIFIED_SHARE,
     },
 };
 
 /// An inbound session request awaiting the engine's decision.
 #[derive(Debug)]
-pub(crate) struct Ask {
+pub(crate) struct SessionRequest {
     pub(crate) id: AskId,
     /// Authenticated by the connection.
     pub(crate) peer: NodeId,
@@ -43,7 +43,7 @@ pub(crate) struct Ask {
 pub(crate) enum Decision {
     Grant {
         grant: Box<GrantSession>,
-        orders: mpsc::Receiver<SessionCommand>,
+        commands: mpsc::Receiver<SessionCommand>,
     },
     Refuse(Refuse),
 }
@@ -97,7 +97,7 @@ impl Acceptor {
         let Ok(accepting) = incoming.accept() else {
             return;
         };
-        let connection = match timeout(HELLO_WITHIN, accepting).await {
+        let connection = match timeout(HELLO_TIMEOUT, accepting).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) => return tracing::debug!(%error, "handshake failed"),
             Err(_) => return tracing::debug!("handshake took too long"),

@@ -88,7 +88,7 @@ impl AddressBook {
     }
 
     /// Adds addresses given best first, skipping invalid ones.
-    pub(crate) fn note_all(&self, peer: NodeId, addresses: &[String]) {
+    pub(crate) fn add_all(&self, peer: NodeId, addresses: &[String]) {
         for address in addresses.iter().rev() {
             if self.add_text(peer, address).is_err() {
                 tracing::debug!(%address, "no peer can be at this address");

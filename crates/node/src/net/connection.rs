@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, time::sleep};
 
 use super::{
-    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::answer, endpoint_id, node_id,
-    transport::connect,
+    AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,
+    node_id, transport::connect,
 };
 use crate::{
     driver_event::DriverEvent,
     limit::{CONNECTIONS_PER_PEER_MAX, PROBE_TIMEOUT},
-    shared::Shared,
+    net::NetContext,
 };
 
 const PROBE_STEP: Duration = Duration::from_millis(50);
@@ -26,7 +26,7 @@ const PROBE_STEP: Duration = Duration::from_millis(50);
 pub(crate) struct Connections {
     endpoint: Endpoint,
     book: AddressBook,
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
@@ -60,7 +60,7 @@ impl Link {
 }
 
 impl Connections {
-    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<Shared>) -> Self {
+    pub(crate) fn new(endpoint: Endpoint, book: AddressBook, net: Arc<NetContext>) -> Self {
         Self {
             endpoint,
             book,
@@ -77,7 +77,7 @@ impl Connections {
         &self.book
     }
 
-    pub(crate) fn net(&self) -> &Arc<Shared> {
+    pub(crate) fn net(&self) -> &Arc<NetContext> {
         &self.net
     }
 
@@ -206,7 +206,7 @@ impl Connections {
         let streams = async {
             while let Ok(stream) = connection.accept_bi().await {
                 let (connection, probation) = (connection.clone(), probation.clone());
-                let ask = answer(Arc::clone(&self.net), connection, probation, stream);
+                let ask = accept_session(Arc::clone(&self.net), connection, probation, stream);
                 self.net.sessions.spawn(ask);
             }
         };
@@ -226,7 +226,7 @@ impl Connections {
     async fn on_closed(&self, peer: NodeId) {
         if self.forget_closed(peer) {
             let lost = DriverEvent::Input(Input::PeerLost { peer });
-            let _ = self.net.arrivals.send(lost).await;
+            let _ = self.net.to_driver.send(lost).await;
         }
     }
 
@@ -265,16 +265,16 @@ mod tests {
     async fn a_peer_that_cannot_be_reached_is_dialed_once_and_forgotten() {
         let Bound { endpoint, book, .. } = bind(&NodeConfig::new(secret(1))).await.unwrap();
         let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
-        let (arrivals, _taken) = mpsc::channel(1);
+        let (to_driver, _taken) = mpsc::channel(1);
         let counters = SharedCounters::default();
-        let shared = Shared::new(
+        let net = NetContext::new(
             secret(1),
             Arc::new(store),
             Clock::start(),
             counters,
-            arrivals,
+            to_driver,
         );
-        let connections = Arc::new(Connections::new(endpoint, book, Arc::new(shared)));
+        let connections = Arc::new(Connections::new(endpoint, book, Arc::new(net)));
         let (peer, silent) = (
             secret(2).node_id(),
             std::net::UdpSocket::bind("127.0.0.1:0").unwrap(),

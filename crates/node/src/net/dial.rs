@@ -1,4 +1,4 @@
-//! Starts sessions: `open_session` as the client, and `answer` as the provider.
+//! Starts sessions: `open_session` as the client, and `accept_session` as the provider.
 
 use std::sync::Arc;
 
@@ -11,39 +11,39 @@ use tokio::{
 };
 
 use super::{
-    Ask, Connections, Decision, Probation, binding, node_id,
+    Connections, Decision, Probation, SessionRequest, binding, node_id,
     reporter::{SessionReporter, Side},
     session::{Runner, SessionCommand, blocking},
     stream::Wire,
 };
 use crate::{
     driver_event::DriverEvent,
-    limit::{DIAL_WITHIN, HELLO_WITHIN},
-    shared::Shared,
+    limit::{DIAL_TIMEOUT, HELLO_TIMEOUT},
+    net::NetContext,
 };
 
 /// Opens a session with a provider and runs it to its end.
 pub(crate) async fn open_session(
     connections: Arc<Connections>,
     open: Box<OpenSession>,
-    orders: mpsc::Receiver<SessionCommand>,
+    commands: mpsc::Receiver<SessionCommand>,
 ) {
     let net = Arc::clone(connections.net());
     let reporter = SessionReporter::new(open.key, Side::Client, net);
-    let task = run_client(connections, *open, orders, reporter.clone());
+    let task = run_client(connections, *open, commands, reporter.clone());
     reporter.supervise(task).await;
 }
 
 async fn run_client(
     connections: Arc<Connections>,
     open: OpenSession,
-    mut orders: mpsc::Receiver<SessionCommand>,
+    mut commands: mpsc::Receiver<SessionCommand>,
     reporter: SessionReporter,
 ) {
-    connections.book().note_all(open.provider, &open.addresses);
+    connections.book().add_all(open.provider, &open.addresses);
     let reached = tokio::select! {
-        reached = reach(&connections, &open) => reached,
-        Some(SessionCommand::Cancel(reason)) = orders.recv() => return reporter.failed(reason).await,
+        reached = open_stream(&connections, &open) => reached,
+        Some(SessionCommand::Cancel(reason)) = commands.recv() => return reporter.failed(reason).await,
     };
     let (binding, send, recv) = match reached {
         Ok(reached) => reached,
@@ -56,7 +56,7 @@ async fn run_client(
     match blocking(|| SessionDriver::connect(config, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
-            Runner::new(machine, wire, orders, reporter).run().await;
+            Runner::new(machine, wire, commands, reporter).run().await;
         }
         Err(error) => {
             wire.abort(CloseCode::Internal);
@@ -65,7 +65,7 @@ async fn run_client(
     }
 }
 
-async fn reach(
+async fn open_stream(
     connections: &Arc<Connections>,
     open: &OpenSession,
 ) -> Result<([u8; 32], SendStream, RecvStream), String> {
@@ -73,12 +73,12 @@ async fn reach(
     if let Some(input) = super::reached(open.topic, &connection) {
         let _ = connections
             .net()
-            .arrivals
+            .to_driver
             .send(DriverEvent::Input(input))
             .await;
     }
     let binding = binding(&connection)?;
-    match timeout(DIAL_WITHIN, connection.open_bi()).await {
+    match timeout(DIAL_TIMEOUT, connection.open_bi()).await {
         Ok(Ok((send, recv))) => Ok((binding, send, recv)),
         Ok(Err(error)) => Err(format!("the connection closed: {error}")),
         Err(_) => Err("the provider grants no further stream".to_owned()),
@@ -86,17 +86,17 @@ async fn reach(
 }
 
 /// Reads the hello from an inbound stream, and serves the session if the engine grants it.
-pub(super) async fn answer(
-    net: Arc<Shared>,
+pub(super) async fn accept_session(
+    net: Arc<NetContext>,
     connection: Connection,
     probation: Probation,
     (send, recv): (SendStream, RecvStream),
 ) {
     let mut wire = Wire::new(send, recv, Arc::clone(&net.counters));
-    let Ok(place) = net.asks.try_acquire() else {
+    let Ok(permit) = net.asks.try_acquire() else {
         return wire.abort(CloseCode::Cancelled);
     };
-    let hello = match timeout(HELLO_WITHIN, wire.first_message()).await {
+    let hello = match timeout(HELLO_TIMEOUT, wire.first_message()).await {
         Ok(Some(Message::Hello(hello))) => hello,
         Ok(_) => return without_hello(&net, wire, CloseCode::Malformed),
         Err(_) => return without_hello(&net, wire, CloseCode::Silent),
@@ -106,30 +106,35 @@ pub(super) async fn answer(
     };
     let peer = node_id(connection.remote_id());
     let (decide, decided) = oneshot::channel();
-    let ask = Ask {
+    let ask = SessionRequest {
         id: net.next_ask(),
         peer,
         binding,
         hello: Box::new(hello.clone()),
         decide,
     };
-    if net.arrivals.send(DriverEvent::Asked(ask)).await.is_err() {
+    if net
+        .to_driver
+        .send(DriverEvent::SessionRequested(ask))
+        .await
+        .is_err()
+    {
         return wire.abort(CloseCode::Cancelled);
     }
     let decision = decided.await;
-    drop(place);
+    drop(permit);
     match decision {
-        Ok(Decision::Grant { grant, orders }) => {
+        Ok(Decision::Grant { grant, commands }) => {
             probation.pass(&connection);
             if let Some(input) = super::reached(grant.topic, &connection) {
-                let _ = net.arrivals.send(DriverEvent::Input(input)).await;
+                let _ = net.to_driver.send(DriverEvent::Input(input)).await;
             }
             let reporter = SessionReporter::new(grant.key, Side::Provider, Arc::clone(&net));
             let task = serve(
                 &net,
                 (peer, binding),
                 (*grant, hello),
-                orders,
+                commands,
                 wire,
                 &reporter,
             );
@@ -143,16 +148,16 @@ pub(super) async fn answer(
     }
 }
 
-fn without_hello(net: &Shared, wire: Wire, code: CloseCode) {
+fn without_hello(net: &NetContext, wire: Wire, code: CloseCode) {
     net.counters.streams_without_hello.one();
     wire.abort(code);
 }
 
 async fn serve(
-    net: &Arc<Shared>,
+    net: &Arc<NetContext>,
     (client, binding): (osier_core::NodeId, [u8; 32]),
     (grant, hello): (GrantSession, Hello),
-    orders: mpsc::Receiver<SessionCommand>,
+    commands: mpsc::Receiver<SessionCommand>,
     mut wire: Wire,
     reporter: &SessionReporter,
 ) {
@@ -162,7 +167,7 @@ async fn serve(
     match blocking(|| SessionDriver::accept(config, hello, now)) {
         Ok(machine) => {
             net.counters.sessions_granted.one();
-            Runner::new(machine, wire, orders, reporter.clone())
+            Runner::new(machine, wire, commands, reporter.clone())
                 .run()
                 .await;
         }

@@ -14,7 +14,7 @@ use futures_util::FutureExt;
 use osier_engine::{SessionEvent, SessionKey};
 use osier_proto::{ClientEnd, FailureReason, Fault, ProviderEnd};
 
-use crate::{driver_event::DriverEvent, shared::Shared};
+use crate::{driver_event::DriverEvent, net::NetContext};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
@@ -27,12 +27,12 @@ pub(crate) enum Side {
 pub(crate) struct SessionReporter {
     key: SessionKey,
     side: Side,
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     ended: Arc<AtomicBool>,
 }
 
 impl SessionReporter {
-    pub(crate) fn new(key: SessionKey, side: Side, net: Arc<Shared>) -> Self {
+    pub(crate) fn new(key: SessionKey, side: Side, net: Arc<NetContext>) -> Self {
         Self {
             key,
             side,
@@ -47,7 +47,7 @@ impl SessionReporter {
 
     /// Sends the oldest event. Cancel-safe: it is dequeued only once the channel has room.
     pub(super) async fn send_next(&self, events: &mut VecDeque<SessionEvent>) {
-        let Ok(permit) = self.net.arrivals.reserve().await else {
+        let Ok(permit) = self.net.to_driver.reserve().await else {
             // The driver has stopped.
             events.clear();
             return;
@@ -68,7 +68,7 @@ impl SessionReporter {
         self.ended.load(Ordering::Relaxed)
     }
 
-    pub(super) fn net(&self) -> &Arc<Shared> {
+    pub(super) fn net(&self) -> &Arc<NetContext> {
         &self.net
     }
 

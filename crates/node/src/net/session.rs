@@ -15,14 +15,14 @@ use super::{
     reporter::SessionReporter,
     stream::{Exchanged, Wire},
 };
-use crate::{limit::OUTBOX_BYTES_MAX, shared::Shared};
+use crate::{limit::OUTBOX_BYTES_MAX, net::NetContext};
 
 pub(crate) struct Runner {
     session: SessionDriver,
     wire: Wire,
     commands: mpsc::Receiver<SessionCommand>,
     reporter: SessionReporter,
-    net: Arc<Shared>,
+    net: Arc<NetContext>,
     /// Events waiting for the driver. The stream is not read until they are sent.
     events: VecDeque<SessionEvent>,
     code: CloseCode,
@@ -86,7 +86,7 @@ impl Runner {
                     blocking(|| self.handle(SessionInput::Work));
                 }
             }
-            if self.net.arrivals.is_closed() {
+            if self.net.to_driver.is_closed() {
                 return self.wire.abort(CloseCode::Cancelled);
             }
         }
@@ -120,7 +120,7 @@ impl Runner {
     fn has_work(&self) -> bool {
         let feeds = self.unread && self.accepts_input();
         let closes = self.wire.has_ended() && !self.input_closed;
-        let pulls = self.wire.waiting_bytes() == 0 && !self.wire.is_deaf();
+        let pulls = self.wire.waiting_bytes() == 0 && !self.wire.is_send_closed();
         feeds || closes || pulls
     }
 
@@ -144,7 +144,7 @@ impl Runner {
             self.handle(SessionInput::Closed);
         }
         let capacity = Capacity {
-            send: self.wire.waiting_bytes() == 0 && !self.wire.is_deaf(),
+            send: self.wire.waiting_bytes() == 0 && !self.wire.is_send_closed(),
             // `run` works in slices, so that commands and keep-alives are not delayed.
             work: false,
         };

@@ -28,7 +28,7 @@ pub(crate) struct Wire {
     /// The peer finished or reset its side.
     ended: bool,
     /// The peer stopped reading.
-    deaf: bool,
+    send_closed: bool,
     counters: SharedCounters,
 }
 
@@ -52,7 +52,7 @@ impl Wire {
             outbox: VecDeque::new(),
             outbox_bytes: 0,
             ended: false,
-            deaf: false,
+            send_closed: false,
             counters,
         }
     }
@@ -107,7 +107,7 @@ impl Wire {
     /// `None` means that the write failed.
     fn on_written(&mut self, written: Option<usize>) {
         let (Some(written), Some(front)) = (written, self.outbox.front_mut()) else {
-            self.deaf = true;
+            self.send_closed = true;
             self.outbox.clear();
             self.outbox_bytes = 0;
             return;
@@ -134,7 +134,7 @@ impl Wire {
     }
 
     pub(crate) fn push(&mut self, message: &Message) {
-        if !self.deaf {
+        if !self.send_closed {
             let frame = encode_frame(message);
             self.outbox_bytes += frame.len();
             self.outbox.push_back(frame);
@@ -145,8 +145,8 @@ impl Wire {
         self.outbox_bytes
     }
 
-    pub(crate) fn is_deaf(&self) -> bool {
-        self.deaf
+    pub(crate) fn is_send_closed(&self) -> bool {
+        self.send_closed
     }
 
     /// Flushes with a timeout and closes both directions. An unfinished direction gets `code`.
@@ -156,7 +156,7 @@ impl Wire {
                 self.exchange(false, true).await;
             }
         };
-        let flushed = timeout(FLUSH_TIMEOUT, flush).await.is_ok() && !self.deaf;
+        let flushed = timeout(FLUSH_TIMEOUT, flush).await.is_ok() && !self.send_closed;
         if !self.ended {
             let _ = self.recv.stop(code.get().into());
         }

@@ -24,7 +24,7 @@ use tokio::time::{sleep, timeout};
 
 use super::SYNC_ALPN;
 use crate::limit::{
-    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_WITHIN, GOSSIP_STREAMS_PER_CONNECTION_MAX,
+    CONNECTION_IDLE, CONNECTION_WINDOW_BYTES, DIAL_TIMEOUT, GOSSIP_STREAMS_PER_CONNECTION_MAX,
     KEEP_ALIVE, PROOF_TIMEOUT, STREAMS_PER_CONNECTION_MAX, UNPROVEN_STREAMS_MAX,
     UNPROVEN_WINDOW_BYTES,
 };
@@ -105,11 +105,11 @@ pub(crate) async fn connect(
     };
     // A panic in iroh must still produce a result for those waiting on the dial.
     let connect = AssertUnwindSafe(connect).catch_unwind();
-    match timeout(DIAL_WITHIN, connect).await {
+    match timeout(DIAL_TIMEOUT, connect).await {
         Ok(Ok(Ok(connection))) => Ok(connection),
         Ok(Ok(Err(cause))) => Err(format!("cannot connect: {cause}")),
         Ok(Err(_)) => Err("cannot connect: iroh has failed".to_owned()),
-        Err(_) => Err(format!("no answer to a dial for {DIAL_WITHIN:?}")),
+        Err(_) => Err(format!("no answer to a dial for {DIAL_TIMEOUT:?}")),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
     clock::Clock, driver_event::DriverEvent, limit::ASKS_WAITING_MAX, metric::SharedCounters,
 };
 
-pub(crate) struct Shared {
+pub(crate) struct NetContext {
     pub(crate) me: NodeSecret,
     /// Snapshots for sessions.
     pub(crate) source: Arc<dyn Source>,
@@ -23,7 +23,7 @@ pub(crate) struct Shared {
     pub(crate) seal: TokenSeal,
     pub(crate) clock: Clock,
     pub(crate) counters: SharedCounters,
-    pub(crate) arrivals: mpsc::Sender<DriverEvent>,
+    pub(crate) to_driver: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
     /// Connection tasks, tracked so that shutdown can wait for them.
@@ -35,13 +35,13 @@ pub(crate) struct Shared {
     next_ask: AtomicU64,
 }
 
-impl Shared {
+impl NetContext {
     pub(crate) fn new(
         me: NodeSecret,
         source: Arc<dyn Source>,
         clock: Clock,
         counters: SharedCounters,
-        arrivals: mpsc::Sender<DriverEvent>,
+        to_driver: mpsc::Sender<DriverEvent>,
     ) -> Self {
         Self {
             seal: TokenSeal::new(&me),
@@ -49,7 +49,7 @@ impl Shared {
             source,
             clock,
             counters,
-            arrivals,
+            to_driver,
             asks: Semaphore::new(ASKS_WAITING_MAX),
             tasks: TaskTracker::new(),
             sessions: TaskTracker::new(),
@@ -63,7 +63,7 @@ impl Shared {
     }
 }
 
-impl std::fmt::Debug for Shared {
+impl std::fmt::Debug for NetContext {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Shared")
             .field("me", &self.me.node_id())
