@@ -23,7 +23,7 @@ pub(crate) struct NetContext {
     pub(crate) seal: TokenSeal,
     pub(crate) clock: Clock,
     pub(crate) counters: SharedCounters,
-    pub(crate) arrivals: mpsc::Sender<DriverEvent>,
+    pub(crate) to_driver: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
     /// Connection tasks, tracked so that shutdown can wait for them.
@@ -41,7 +41,7 @@ impl NetContext {
         source: Arc<dyn Source>,
         clock: Clock,
         counters: SharedCounters,
-        arrivals: mpsc::Sender<DriverEvent>,
+        to_driver: mpsc::Sender<DriverEvent>,
     ) -> Self {
         Self {
             seal: TokenSeal::new(&me),
@@ -49,7 +49,7 @@ impl NetContext {
             source,
             clock,
             counters,
-            arrivals,
+            to_driver,
             asks: Semaphore::new(ASKS_WAITING_MAX),
             tasks: TaskTracker::new(),
             sessions: TaskTracker::new(),
