@@ -2,10 +2,15 @@
 //!
 //! It is sharded by connection, so a client that keeps resubscribing contends with one shard only.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use osier_nostr::{Commit, ConnectionId, Event, Fanout, Filter, Moving, RequestKey};
 use parking_lot::{Mutex, MutexGuard};
+use tokio::time::{Instant, sleep_until};
 
 use crate::{
     limit,
@@ -63,26 +68,28 @@ impl Hub {
         self.all().map(|shard| shard.index.len()).sum()
     }
 
-    /// Checks one of [`limit::TIMEOUT_CHECK_GROUPS`] groups of connections, to spread pings over time.
-    pub(crate) fn check_timeouts(
-        &self,
-        group: u32,
-        now_ms: u64,
-        ping_after_ms: u64,
-        idle_timeout_ms: u64,
-    ) {
-        let is_due =
-            |id: &ConnectionId| id.0 % u64::from(limit::TIMEOUT_CHECK_GROUPS) == u64::from(group);
-        for peer in self.peers(is_due) {
-            peer.check_timeouts(now_ms, ping_after_ms, idle_timeout_ms);
+    /// Checks every connection once, in groups spread over `interval`, and returns when it is over.
+    pub(crate) async fn sweep(&self, interval: Duration, mut check: impl FnMut(&Peer)) {
+        let start = Instant::now();
+        // Weak, so that a connection that closes meanwhile frees its queues.
+        let peers: Vec<_> = self.peers().iter().map(Arc::downgrade).collect();
+        let size = peers.len().div_ceil(limit::TIMEOUT_CHECK_GROUPS as usize);
+        for (group, step) in peers
+            .chunks(size.max(limit::TIMEOUT_CHECK_GROUP_MIN))
+            .zip(0..)
+        {
+            sleep_until(start + interval / limit::TIMEOUT_CHECK_GROUPS * step).await;
+            for peer in group.iter().filter_map(Weak::upgrade) {
+                check(&peer);
+            }
         }
+        sleep_until(start + interval).await;
     }
 
-    fn peers(&self, which: impl Fn(&ConnectionId) -> bool) -> Vec<Arc<Peer>> {
+    fn peers(&self) -> Vec<Arc<Peer>> {
         let mut peers = Vec::new();
         for shard in self.all() {
-            let some = shard.peers.iter().filter(|(id, _)| which(id));
-            peers.extend(some.map(|(_, peer)| Arc::clone(peer)));
+            peers.extend(shard.peers.values().cloned());
         }
         peers
     }
@@ -128,7 +135,7 @@ impl Hub {
 
     /// Closes all subscriptions after live events were lost (`NOS-40`).
     pub(crate) fn close_subscriptions(&self) {
-        for peer in self.peers(|_| true) {
+        for peer in self.peers() {
             peer.post(ConnectionEvent::Lost);
         }
     }
@@ -196,8 +203,8 @@ mod tests {
     }
 
     /// Every connection is still checked once per interval, so the timeouts hold.
-    #[test]
-    fn pings_are_spread_over_time() {
+    #[tokio::test(start_paused = true)]
+    async fn pings_are_spread_over_time() {
         let hub = Hub::new(3);
         let peers: Vec<Arc<Peer>> = (0..1_000)
             .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
@@ -205,27 +212,30 @@ mod tests {
         for peer in &peers {
             hub.register(peer);
         }
-        let millis = |time: std::time::Duration| u64::try_from(time.as_millis()).unwrap();
+        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap();
         let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::IDLE_TIMEOUT));
         let every = millis(limit::TIMEOUT_CHECK_INTERVAL);
-        let (mut asked, mut ended) = (0, 0);
-        for tick in 0_u32.. {
-            let now = u64::from(tick) * every / u64::from(limit::TIMEOUT_CHECK_GROUPS);
-            if now > gone + every {
-                break;
-            }
-            hub.check_timeouts(tick % limit::TIMEOUT_CHECK_GROUPS, now, ping, gone);
-            let events = peers.iter().flat_map(|peer| peer.take_events());
-            let (pings, others): (Vec<_>, Vec<_>) =
-                events.partition(|it| matches!(it, ConnectionEvent::Ping));
-            assert!(pings.len() <= 20, "{} at once", pings.len());
-            assert!(pings.is_empty() || now >= ping);
-            assert!(others.is_empty() || now >= gone);
-            if now <= ping + every {
-                asked += pings.len();
-            }
-            ended += others.len();
+        let (start, mut pings, mut ended) = (Instant::now(), BTreeMap::<u64, usize>::new(), 0);
+        while millis(start.elapsed()) < gone + every {
+            let check = |peer: &Peer| {
+                let now = millis(start.elapsed());
+                peer.check_timeouts(now, ping, gone);
+                for event in peer.take_events() {
+                    if matches!(event, ConnectionEvent::Ping) {
+                        *pings.entry(now).or_default() += 1;
+                    } else {
+                        assert!(now >= gone);
+                        ended += 1;
+                    }
+                }
+            };
+            hub.sweep(limit::TIMEOUT_CHECK_INTERVAL, check).await;
         }
+        assert!(
+            pings.iter().all(|(&at, &count)| at >= ping && count <= 20),
+            "{pings:?}"
+        );
+        let asked: usize = pings.range(..=ping + every).map(|(_, count)| count).sum();
         assert_eq!(asked, 1_000);
         assert!(ended >= 1_000);
     }

@@ -114,8 +114,11 @@ pub const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 /// How often the three timeouts above are checked.
 pub const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Connections are checked in this many groups: pinging all at once would delay live events.
+/// Connections are checked in up to this many groups: pinging all at once delays live events.
 pub const TIMEOUT_CHECK_GROUPS: u32 = 50;
+
+/// The smallest such group, so that a relay with few clients wakes once per interval.
+pub const TIMEOUT_CHECK_GROUP_MIN: usize = 20;
 
 /// How often expired events leave the index. Until then they are hidden, but slow down counts.
 pub const PURGE_EVERY: Duration = Duration::from_secs(10);

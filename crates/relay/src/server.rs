@@ -22,6 +22,7 @@ use crate::{
     limit,
     metric::Figures,
     mirror::Mirror,
+    peer::Peer,
     proxies::Proxies,
     purge,
     relay::{Relay, cores},
@@ -284,12 +285,12 @@ impl Drop for Server {
 async fn check_timeouts(frontend: Arc<Frontend>, settings: Settings) {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let (ping, gone) = (millis(settings.ping_after), millis(settings.idle_timeout));
-    let mut ticks =
-        tokio::time::interval(settings.timeout_check_interval / limit::TIMEOUT_CHECK_GROUPS);
-    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    for part in (0..limit::TIMEOUT_CHECK_GROUPS).cycle() {
-        ticks.tick().await;
-        let now = frontend.relay.clock.millis();
-        frontend.relay.hub.check_timeouts(part, now, ping, gone);
+    let relay = &frontend.relay;
+    let check = |peer: &Peer| peer.check_timeouts(relay.clock.millis(), ping, gone);
+    loop {
+        relay
+            .hub
+            .sweep(settings.timeout_check_interval, check)
+            .await;
     }
 }
