@@ -23,7 +23,7 @@ use crate::{
     ephemeral::Listeners,
     error::NodeError,
     gossip::Swarms,
-    limit::SESSION_COMMANDS_MAX,
+    limit::{INLINE_PUBLISH_BYTES_MAX, SESSION_COMMANDS_MAX},
     metric::SharedCounters,
     net::{
         Connections, Decision, SessionCommand, SessionRequest, blocking, is_local, open_session,
@@ -57,6 +57,8 @@ pub(crate) struct Driver {
     pub(crate) sessions: BTreeMap<SessionKey, mpsc::Sender<SessionCommand>>,
     pub(crate) asks: BTreeMap<AskId, oneshot::Sender<Decision>>,
     pub(crate) replies: BTreeMap<CommandId, Responder<Reply>>,
+    /// Whether the unanswered commands may amount to more than one small entry.
+    pub(crate) bulk_publish: bool,
     /// Pending `Close` commands, each with the number of commits that must finish first.
     pub(crate) closing: VecDeque<(u64, Responder<()>)>,
 }
@@ -91,8 +93,8 @@ impl Driver {
         if matches!(input, Input::Durable { .. }) {
             self.disk.on_finished();
         }
-        // The engine may now sign thousands of entries that were waiting for the disk.
-        blocking(|| self.input(input));
+        // The engine may now sign entries that were waiting for the disk.
+        self.signing_input(input);
         self.acknowledge_closes();
     }
 
@@ -112,11 +114,14 @@ impl Driver {
             }
             Command::Request(id, input, reply) => {
                 self.replies.insert(id, reply);
-                match input {
-                    // Signing a large batch must not stall other tasks.
-                    Input::Publish { .. } => blocking(|| self.input(input)),
-                    _ => self.input(input),
+                if let Input::Publish { entries, .. } = &input {
+                    let items = entries.iter().flatten();
+                    let bytes: usize = items.map(bytes::Bytes::len).sum();
+                    self.bulk_publish |= self.replies.len() > 1
+                        || entries.len() > 1
+                        || bytes > INLINE_PUBLISH_BYTES_MAX;
                 }
+                self.signing_input(input);
             }
             Command::Close(topic, reply) => {
                 self.input(Input::Close { topic });
@@ -163,6 +168,17 @@ impl Driver {
         self.engine.handle(self.clock.now(), input);
         while let Some(output) = self.engine.poll() {
             self.execute(output);
+        }
+    }
+
+    /// Signing in bulk must not stall other tasks. But moving them to another thread costs more
+    /// than signing one small entry.
+    fn signing_input(&mut self, input: Input) {
+        if self.bulk_publish {
+            blocking(|| self.input(input));
+            self.bulk_publish = !self.replies.is_empty();
+        } else {
+            self.input(input);
         }
     }
 

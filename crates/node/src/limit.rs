@@ -31,6 +31,10 @@ pub(crate) const MERGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// How often an idle disk thread checks for failed reads, since the node may never write.
 pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
+/// A lone entry up to this size is signed without leaving the async worker: hashing it takes about
+/// as long as the signature.
+pub(crate) const INLINE_PUBLISH_BYTES_MAX: usize = 16 * 1024;
+
 /// New entries between prunes of a ring. Trades overshoot against the cost of pruning.
 pub(crate) const PRUNE_EVERY_ENTRIES: usize = 1024;
 

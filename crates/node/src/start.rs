@@ -98,6 +98,7 @@ pub(crate) async fn start(
         sessions: BTreeMap::new(),
         asks: BTreeMap::new(),
         replies: BTreeMap::new(),
+        bulk_publish: false,
         closing: std::collections::VecDeque::new(),
     };
     let stop_reason = shutdown::StopReason::default();
