@@ -8,9 +8,10 @@ use crate::{
     error::{Cause, Result, StoreError},
     item::LogItems,
     key::TopicNo,
-    remove_topic,
+    remove_topic, schema,
     schema::ReadTables,
     store::Store,
+    topic,
 };
 
 /// An index over the log, such as the Nostr event index. It is updated in the log's own
@@ -114,7 +115,8 @@ impl Store {
         txn: &ReadTransaction,
         topic: &TopicId,
     ) -> Result<Option<TopicNo>, StoreError> {
-        let read = || ReadTables::open(txn)?.number(topic);
+        // Called for every live event, so it opens only the table that it needs.
+        let read = || topic::number(&txn.open_table(schema::topic_number)?, topic);
         read().map_err(|cause: Cause| self.error("look up a topic of", cause))
     }
 }

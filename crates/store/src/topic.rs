@@ -14,7 +14,7 @@ use crate::{
     key::TopicNo,
     note,
     retention::Retention,
-    schema::{ReadTables, TableSet, Tables, Transaction},
+    schema::{Fixed, ReadTables, TableSet, Tables, Transaction},
     store::{Store, WriteTxn},
 };
 
@@ -110,10 +110,17 @@ pub(crate) fn check_size(what: &str, bytes: usize, limit: usize) -> Result<()> {
     Err(Cause::misuse(text))
 }
 
+pub(crate) fn number(
+    table: &impl ReadableTable<Fixed<32>, Fixed<4>>,
+    topic: &TopicId,
+) -> Result<Option<TopicNo>> {
+    let row = table.get(topic.as_bytes())?;
+    Ok(row.map(|row| TopicNo(u32::from_be_bytes(*row.value()))))
+}
+
 impl<T: Transaction> TableSet<T> {
     pub(crate) fn number(&self, topic: &TopicId) -> Result<Option<TopicNo>> {
-        let row = self.topic_number.get(topic.as_bytes())?;
-        Ok(row.map(|row| TopicNo(u32::from_be_bytes(*row.value()))))
+        number(&self.topic_number, topic)
     }
 
     /// For reading and deleting only: nothing may be written under [`TopicNo::UNKNOWN`].
