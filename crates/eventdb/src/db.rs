@@ -183,6 +183,10 @@ impl EventDb {
 }
 
 impl Projection for EventDb {
+    fn catches_up(&self) -> bool {
+        true
+    }
+
     fn ended(&self, committed: bool) {
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {

@@ -243,8 +243,8 @@ fn open(image: &SimDisk, id: StoreId, is_relay: bool) -> (Store, Option<EventInd
         let projection: Arc<EventDb> = Arc::clone(db);
         options = options.projection(projection);
     }
-    let store = options
-        .open_backend(image.backend(), "simulated disk", id)
+    let store = image
+        .open(options, id)
         .expect("whatever a crash leaves is a store");
     let attach = |db: Arc<EventDb>| db.attach(&store, &mut |_, _| {});
     let index = db.map(attach).transpose();

@@ -13,7 +13,7 @@ use redb::{Builder, ReadTransaction, backends::FileBackend};
 use crate::{
     error::{Cause, Result, StoreError},
     file::{private, publish, with_suffix},
-    note,
+    format, note,
     projection::Projection,
     schema,
     store::{Store, transact},
@@ -118,6 +118,7 @@ fn write(txn: &ReadTransaction, projections: &[Arc<dyn Projection>], file: File)
         }
         // The backup may be put in place by hand, bypassing `restore` (`STO-22`).
         note::clear_all_completeness(target)?;
+        format::set_wal_position(target, None)?;
         Ok(rows)
     })
 }

@@ -26,6 +26,20 @@ pub(crate) struct TopicBatch {
     pub(crate) notes: Vec<Note>,
 }
 
+impl TopicBatch {
+    pub(crate) fn has_metadata(&self) -> bool {
+        // Exhaustive, so that the write-ahead log cannot lose a field added later.
+        let Self {
+            entries: _,
+            tokens,
+            controls,
+            trust,
+            notes,
+        } = self;
+        !(tokens.is_empty() && controls.is_empty() && trust.is_empty() && notes.is_empty())
+    }
+}
+
 impl Batch {
     /// An empty batch.
     pub fn new() -> Self {

@@ -243,7 +243,7 @@ macro_rules! from_redb {
     )+};
 }
 from_redb!(Error StorageError TableError CursorError);
-from_redb!(TransactionError CommitError DatabaseError CompactionError);
+from_redb!(TransactionError CommitError DatabaseError CompactionError SetDurabilityError);
 
 /// Projections use redb's error type.
 impl From<Cause> for redb::Error {

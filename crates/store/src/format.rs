@@ -1,25 +1,31 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
-//! There is one version so far. A migration to another must first copy the file.
+//! Version 2 is version 1 with a write-ahead log in use. Releases that would overlook the log
+//! refuse it (`STO-23`). Any other migration must first copy the file.
 
 use osier_proto::StoreId;
-use redb::{Database, ReadOnlyTable, ReadableDatabase, TableError};
+use redb::{
+    Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, TableError, WriteTransaction,
+};
 
 use crate::{
     codec,
-    codec::Field,
+    codec::{Field, Row},
     error::{Cause, Result, StoreFault, ensure},
     schema,
     schema::{Blob, ReadTables, Tables},
     store::transact,
+    wal::record::Position,
 };
 
-pub(crate) const VERSION: u32 = 1;
+const SELF_CONTAINED: u32 = 1;
+pub(crate) const VERSION: u32 = 2;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
 pub(crate) const FORMAT: &str = "format";
 const STORE_ID: &str = "store id";
+const WAL: &str = "wal";
 
 /// Turns an empty database into a store, and leaves any other unchanged.
 pub(crate) fn init(db: &Database, id: StoreId) -> Result<()> {
@@ -29,7 +35,7 @@ pub(crate) fn init(db: &Database, id: StoreId) -> Result<()> {
     transact(db, |txn| {
         let meta = &mut Tables::open(txn)?.meta;
         meta.insert(MAGIC.0, MAGIC.1)?;
-        meta.insert(FORMAT, VERSION.to_be_bytes().as_slice())?;
+        meta.insert(FORMAT, SELF_CONTAINED.to_be_bytes().as_slice())?;
         meta.insert(STORE_ID, id.as_bytes().as_slice())?;
         Ok(())
     })
@@ -50,8 +56,28 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     if found > known {
         return Err(StoreFault::Newer { found, known }.into());
     }
-    ensure(found == known, FORMAT)?;
+    ensure(found == version(meta.get(WAL)?.is_some()), FORMAT)?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
+}
+
+fn version(has_wal: bool) -> u32 {
+    if has_wal { VERSION } else { SELF_CONTAINED }
+}
+
+/// Where the write-ahead log continues this state, if one is in use.
+pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
+    let row = txn.open_table(schema::meta)?.get(WAL)?;
+    row.map(|row| Position::decode(row.value())).transpose()
+}
+
+pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
+    let mut meta = txn.open_table(schema::meta)?;
+    meta.insert(FORMAT, version(at.is_some()).to_be_bytes().as_slice())?;
+    match at {
+        Some(at) => meta.insert(WAL, at.encode().as_slice())?,
+        None => meta.remove(WAL)?,
+    };
+    Ok(())
 }
 
 fn read<T: Field>(meta: &ReadOnlyTable<&str, Blob>, name: &'static str) -> Result<T> {

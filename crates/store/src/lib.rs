@@ -6,6 +6,7 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `commit` | the write path, [`Store::commit`]: **start here** |
+//! | `wal` | makes small commits durable cheaply |
 //! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
 //! | `retention`, `acl` | optional per topic: pruning, write access |
 //! | `snapshot`, `lookup` | the read path |
@@ -58,6 +59,7 @@ mod token;
 mod topic;
 mod topic_txn;
 mod trust;
+mod wal;
 
 pub use acl::quarantine::{
     QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,

@@ -19,6 +19,8 @@ use crate::{
     probe::Probe,
     projection::Projection,
     store::Store,
+    wal,
+    wal::{Location, Wal},
 };
 
 /// The default size of the page cache.
@@ -82,16 +84,27 @@ impl StoreOptions {
                 Probe::validate(path)?;
             }
             let db = catch_corruption(|| Ok(self.builder().open(path)?))?;
-            self.finish(db, path.to_owned())
+            let wal = wal::path_of(&std::path::absolute(path)?);
+            self.finish(db, Location::File(wal), path.to_owned())
         };
         run().map_err(|cause: Cause| StoreError::new("open", path, cause))
     }
 
-    /// Opens or creates a store in a custom backend, such as a simulated disk. `name` appears in
+    /// Opens or creates a store in a custom backend, without a write-ahead log. `name` appears in
     /// errors.
     pub fn open_backend(
+        self,
+        backend: impl StorageBackend,
+        name: &str,
+        fresh: StoreId,
+    ) -> Result<Store, StoreError> {
+        self.open_with_wal(backend, Location::Nowhere, name, fresh)
+    }
+
+    pub(crate) fn open_with_wal(
         mut self,
         backend: impl StorageBackend,
+        wal: Location,
         name: &str,
         fresh: StoreId,
     ) -> Result<Store, StoreError> {
@@ -101,7 +114,7 @@ impl StoreOptions {
         let run = || {
             let db = catch_corruption(|| Ok(self.builder().create_with_backend(backend)?))?;
             format::init(&db, fresh)?;
-            self.finish(db, path.clone())
+            self.finish(db, wal, path.clone())
         };
         run().map_err(|cause: Cause| StoreError::new("open", &path, cause))
     }
@@ -125,10 +138,12 @@ impl StoreOptions {
         Ok(made)
     }
 
-    fn finish(self, db: Database, path: PathBuf) -> Result<Store> {
+    fn finish(self, db: Database, wal: Location, path: PathBuf) -> Result<Store> {
         let id = catch_corruption(|| format::check(&db))?;
         catch_corruption(|| format::create_missing_tables(&db))?;
-        Ok(Store::new(db, path, id, self))
+        let store = Store::new(db, Wal::new(wal, id), path, id, self);
+        store.recover()?;
+        Ok(store)
     }
 }
 

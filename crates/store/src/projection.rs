@@ -40,6 +40,13 @@ pub trait Projection: Send + Sync {
         let _ = kept;
     }
 
+    /// Whether it indexes, by itself, entries that were stored while it was absent. Small commits
+    /// use the faster write-ahead log only if all projections do, because a program without them
+    /// may be the one that replays it. Replay calls [`Projection::stored`] while the store opens.
+    fn catches_up(&self) -> bool {
+        false
+    }
+
     /// Copies any rows that cannot be rebuilt from the log into a backup, and returns their number.
     /// An error aborts the backup.
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {

@@ -7,14 +7,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use osier_proto::StoreId;
 use redb::Builder;
 
 use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
     file::{check_kind, private, publish, sync_directory, with_suffix},
-    note,
+    format, note,
     probe::Probe,
-    store::transact,
+    store::{Store, transact},
+    wal,
 };
 
 /// Names to try for the replaced store.
@@ -58,6 +60,7 @@ pub fn restore(from: &Path, to: &Path, replace: bool) -> Result<Restored, StoreE
     if installed.is_err() {
         // Best effort: the original error matters more.
         let _ = fs::remove_file(&part);
+        let _ = fs::remove_file(wal::path_of(&part));
     }
     installed
 }
@@ -90,14 +93,35 @@ fn copy(from: &Path, part: &Path) -> Result<u64> {
         // An error means that the file system has no locks.
         Ok(()) | Err(TryLockError::Error(_)) => {}
     }
-    let mut file = private().create(true).truncate(true).open(part)?;
-    io::copy(&mut source, &mut file)?;
-    file.sync_all()?;
-    drop(file);
+    write_copy(&mut source, part)?;
     Probe::validate(part)?;
-    // The backup lacks everything written after it (`STO-22`).
-    catch_corruption(|| transact(&Builder::new().open(part)?, note::clear_all_completeness))?;
+    if copy_wal(from, part)? {
+        // Opening replays it. The id is unused, since the file exists.
+        Store::open(part, StoreId::from_bytes([0; 16])).map_err(|error| error.reason)?;
+    }
+    catch_corruption(|| {
+        transact(&Builder::new().open(part)?, |txn| {
+            // A store that has lost its write-ahead log is a backup as of its last checkpoint.
+            format::set_wal_position(txn, None)?;
+            // The backup lacks everything written after it (`STO-22`).
+            note::clear_all_completeness(txn)
+        })
+    })?;
     Ok(fs::metadata(part)?.len())
+}
+
+/// Copies the write-ahead log that a crash left beside a store. Returns whether there is one.
+fn copy_wal(from: &Path, to: &Path) -> Result<bool> {
+    match File::open(wal::path_of(from)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        source => write_copy(&mut source?, &wal::path_of(to)).map(|()| true),
+    }
+}
+
+fn write_copy(source: &mut File, to: &Path) -> Result<()> {
+    let mut file = private().create(true).truncate(true).open(to)?;
+    io::copy(source, &mut file)?;
+    Ok(file.sync_all()?)
 }
 
 fn already_exists() -> StoreFault {
@@ -121,6 +145,7 @@ fn install(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>> {
         return Err(StoreFault::Locked.into());
     }
     let before = preserve(to)?;
+    copy_wal(to, &before)?;
     fs::rename(part, to)?;
     sync_directory(to)?;
     Ok(Some(before))

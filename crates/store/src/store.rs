@@ -18,13 +18,16 @@ use redb::{
 use crate::{
     batch::{Batch, Committed},
     commit, disk_space,
-    error::{Cause, Result, StoreError, StoreFault},
+    error::{Cause, Result, StoreError, StoreFault, catch_corruption},
+    format,
     key::TopicNo,
     open::StoreOptions,
     order::cache::IndexCache,
     projection::Projection,
     schema::{ReadTables, Tables},
     snapshot::Snapshot,
+    wal,
+    wal::Wal,
 };
 
 /// A handle to a node's store; clones share it. Reads use snapshots and never wait for writes.
@@ -40,24 +43,39 @@ struct Inner {
     id: StoreId,
     options: StoreOptions,
     /// Held until a transaction has ended and the projections have been notified.
-    writer: Mutex<()>,
+    writer: Mutex<Wal>,
     /// Held while waiting for `writer`, so that a multi-step job cannot starve other writers.
     next: Mutex<()>,
     indexes: IndexCache,
     /// Destinations of running backups.
     backups: Mutex<BTreeSet<PathBuf>>,
-    /// The first disk failure. redb refuses everything after it.
+    /// The first disk failure. All writes are refused after it.
     failure: OnceLock<String>,
 }
 
+impl Drop for Inner {
+    fn drop(&mut self) {
+        // If this is skipped or fails, the next open recovers as after a crash.
+        if !std::thread::panicking() {
+            let _ = catch_corruption(|| self.writer.get_mut().close(&self.db));
+        }
+    }
+}
+
 impl Store {
-    pub(crate) fn new(db: Database, path: PathBuf, id: StoreId, options: StoreOptions) -> Self {
+    pub(crate) fn new(
+        db: Database,
+        wal: Wal,
+        path: PathBuf,
+        id: StoreId,
+        options: StoreOptions,
+    ) -> Self {
         let inner = Inner {
             db,
             path,
             id,
             options,
-            writer: Mutex::new(()),
+            writer: Mutex::new(wal),
             next: Mutex::new(()),
             indexes: IndexCache::new(),
             backups: Mutex::new(BTreeSet::new()),
@@ -66,6 +84,27 @@ impl Store {
         Self {
             inner: Arc::new(inner),
         }
+    }
+
+    /// Replays the write-ahead log after a crash, in one transaction.
+    pub(crate) fn recover(&self) -> Result<()> {
+        let wal = self.wait_for_writer();
+        let position = format::wal_position(&self.inner.db.begin_read()?)?;
+        if let Some(at) = position {
+            let batches = wal.read(at)?;
+            self.guarded(|| {
+                transact(&self.inner.db, |inner| {
+                    format::set_wal_position(inner, None)?;
+                    let txn = &mut WriteTxn::open(self, inner)?;
+                    // One by one: merging batches could change log positions.
+                    batches
+                        .iter()
+                        .try_for_each(|batch| commit::run(txn, batch).map(drop))
+                })
+            })?;
+        }
+        wal.discard();
+        Ok(())
     }
 
     /// The id assigned when the store was created.
@@ -103,7 +142,12 @@ impl Store {
         const DOING: &str = "commit entries to";
         disk_space::check(&self.inner.path, self.inner.options.leaves_free)
             .map_err(|fault| self.error(DOING, fault.into()))?;
-        self.write(DOING, |txn| commit::run(txn, batch))
+        self.write(DOING, |txn| {
+            if self.projections().iter().all(|it| it.catches_up()) {
+                txn.redo = wal::record::encode(batch);
+            }
+            commit::run(txn, batch)
+        })
     }
 
     /// A snapshot of a topic as of the last durable batch. An unknown topic is an empty one.
@@ -144,26 +188,34 @@ impl Store {
         doing: &'static str,
         write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
     ) -> Result<T, StoreError> {
-        let _writer = self.wait_for_writer();
-        let run = || {
-            transact(&self.inner.db, |inner| {
-                write(&mut WriteTxn {
-                    store: self,
-                    inner,
-                    tables: Tables::open(inner)?,
-                })
-            })
-        };
+        let mut wal = self.wait_for_writer();
+        self.guarded(|| {
+            if let Some(why) = self.failure() {
+                return Err(StoreFault::Closed(why.to_owned()).into());
+            }
+            let inner = self.inner.db.begin_write()?;
+            let (value, redo) = {
+                let mut txn = WriteTxn::open(self, &inner)?;
+                (write(&mut txn)?, txn.redo)
+            };
+            wal.commit(inner, redo.as_deref())?;
+            Ok(value)
+        })
+        .map_err(|cause| self.error(doing, cause))
+    }
+
+    /// Runs a transaction and notifies the projections of its end, even after a panic.
+    fn guarded<T>(&self, run: impl FnOnce() -> Result<T>) -> Result<T> {
         // A panic must not kill the disk thread, which other tasks are waiting on.
         let done = catch_unwind(AssertUnwindSafe(run));
         let done = done.unwrap_or_else(|_| Err(StoreFault::Panicked.into()));
         for projection in self.projections() {
             projection.ended(done.is_ok());
         }
-        done.map_err(|cause| self.error(doing, cause))
+        done
     }
 
-    fn wait_for_writer(&self) -> MutexGuard<'_, ()> {
+    fn wait_for_writer(&self) -> MutexGuard<'_, Wal> {
         let _next = self.inner.next.lock();
         self.inner.writer.lock()
     }
@@ -205,6 +257,19 @@ pub(crate) struct WriteTxn<'txn> {
     pub(crate) store: &'txn Store,
     pub(crate) inner: &'txn WriteTransaction,
     pub(crate) tables: Tables<'txn>,
+    /// A record for the write-ahead log that reproduces the whole transaction, if there is one.
+    pub(crate) redo: Option<Vec<u8>>,
+}
+
+impl<'txn> WriteTxn<'txn> {
+    fn open(store: &'txn Store, inner: &'txn WriteTransaction) -> Result<Self> {
+        Ok(Self {
+            store,
+            inner,
+            tables: Tables::open(inner)?,
+            redo: None,
+        })
+    }
 }
 
 /// Runs and commits a redb transaction.
@@ -212,12 +277,16 @@ pub(crate) fn transact<T>(
     db: &Database,
     write: impl FnOnce(&WriteTransaction) -> Result<T>,
 ) -> Result<T> {
-    let mut txn = db.begin_write()?;
+    let txn = db.begin_write()?;
+    let value = write(&txn)?;
+    commit_durably(txn)?;
+    Ok(value)
+}
+
+pub(crate) fn commit_durably(mut txn: WriteTransaction) -> Result<()> {
     // Otherwise opening after a crash walks the whole file (`STO-8`).
     txn.set_quick_repair(true);
-    let value = write(&txn)?;
-    txn.commit()?;
-    Ok(value)
+    Ok(txn.commit()?)
 }
 
 impl Source for Store {

@@ -2,17 +2,28 @@
 //!
 //! A crash keeps everything up to the last sync, and an arbitrary subset of the sectors written
 //! since. Writes may therefore be torn or reordered.
+//!
+//! The write-ahead log takes the start of the disk, and the redb file the rest.
 
 use std::{io, sync::Arc};
 
+use osier_proto::StoreId;
 use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
+
+use crate::{
+    Store, StoreError, StoreOptions,
+    wal::{Location, record::BLOCK},
+};
+
+/// Small, so that short tests fill the write-ahead log.
+const WAL_BYTES: usize = 8 * BLOCK;
 
 /// The unit of atomic writes, in bytes.
 const SECTOR: usize = 512;
 
 /// Clones share the same disk.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct SimDisk {
     state: Arc<Mutex<State>>,
 }
@@ -55,6 +66,12 @@ impl DiskFault {
     }
 }
 
+impl Default for SimDisk {
+    fn default() -> Self {
+        Self::from_image(vec![0; WAL_BYTES])
+    }
+}
+
 impl SimDisk {
     pub fn new() -> Self {
         Self::default()
@@ -69,14 +86,21 @@ impl SimDisk {
 
     /// A disk with this content, all of it durable.
     pub fn from_image(image: Vec<u8>) -> Self {
-        let disk = Self::new();
+        let disk = Self {
+            state: Arc::default(),
+        };
         disk.lock().now.clone_from(&image);
         disk.lock().durable = image;
         disk
     }
 
-    pub fn backend(&self) -> SimBackend {
-        SimBackend { disk: self.clone() }
+    /// Opens or creates the store on this disk.
+    pub fn open(&self, options: StoreOptions, fresh: StoreId) -> Result<Store, StoreError> {
+        let [wal, file] = [0, WAL_BYTES as u64].map(|start| SimBackend {
+            disk: self.clone(),
+            start,
+        });
+        options.open_with_wal(file, Location::Simulated(wal), "simulated disk", fresh)
     }
 
     pub fn syncs(&self) -> usize {
@@ -112,7 +136,7 @@ impl SimDisk {
         let state = self.lock();
         let record = state.record.as_ref().expect("a recording disk");
         assert!(sync <= state.syncs, "only {} syncs so far", state.syncs);
-        let (mut image, mut after, mut seen) = (Vec::new(), Vec::new(), 0);
+        let (mut image, mut after, mut seen) = (vec![0; WAL_BYTES], Vec::new(), 0);
         for change in record {
             if seen == sync {
                 match change {
@@ -226,15 +250,26 @@ fn to_index(offset: u64) -> usize {
     usize::try_from(offset).expect("a disk in memory fits it")
 }
 
-/// A [`SimDisk`] as redb sees it.
+/// One of the two files on a [`SimDisk`].
 #[derive(Debug, Clone)]
-pub struct SimBackend {
+pub(crate) struct SimBackend {
     disk: SimDisk,
+    start: u64,
+}
+
+impl SimBackend {
+    pub(crate) fn erased(&self) -> io::Result<Self> {
+        self.write(0, &vec![0; to_index(self.len()?)])?;
+        Ok(self.clone())
+    }
 }
 
 impl StorageBackend for SimBackend {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.disk.lock().now.len() as u64)
+        Ok(match self.start {
+            0 => WAL_BYTES as u64,
+            start => self.disk.lock().now.len() as u64 - start,
+        })
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
@@ -242,14 +277,14 @@ impl StorageBackend for SimBackend {
         if state.unreadable {
             return Err(DiskFault::Broken.error());
         }
-        let start = to_index(offset);
+        let start = to_index(self.start + offset);
         let data = state.now.get(start..start + out.len());
         out.copy_from_slice(data.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.disk.lock().change(Change::Length(len))
+        self.disk.lock().change(Change::Length(self.start + len))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -257,6 +292,7 @@ impl StorageBackend for SimBackend {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let offset = self.start + offset;
         let end = to_index(offset) + data.len();
         let mut state = self.disk.lock();
         if end > state.now.len() {

@@ -15,3 +15,4 @@ mod restore;
 mod ring;
 mod small;
 mod vector;
+mod wal;

@@ -31,6 +31,7 @@ pub(crate) struct TopicTxn<'a, 'txn> {
     pub(crate) store: &'txn Store,
     txn: &'txn WriteTransaction,
     pub(crate) tables: &'a mut Tables<'txn>,
+    redo: &'a mut Option<Vec<u8>>,
     id: TopicId,
     pub(crate) no: TopicNo,
     pub(crate) stats: TopicStats,
@@ -47,6 +48,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             txn: txn.inner,
             stats: txn.tables.stats(no)?,
             tables: &mut txn.tables,
+            redo: &mut txn.redo,
             id,
             no,
             authors: BTreeMap::new(),
@@ -91,6 +93,9 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         if lsns.is_empty() {
             return Ok(());
         }
+        // A projection that is absent during replay can catch up with new entries, but would never
+        // learn of removed ones.
+        *self.redo = None;
         let no = self.no;
         let mut dropped = Vec::new();
         let mut items = Vec::new();

@@ -24,6 +24,10 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
         // A copy of the file while it is open is what a kill leaves behind.
         let crashed = folder.path().join("crashed.redb");
         std::fs::copy(&path, &crashed)?;
+        let wal = path.with_extension("redb.wal");
+        if wal.exists() {
+            std::fs::copy(wal, crashed.with_extension("redb.wal"))?;
+        }
         // Flush the copy, or the first sync of the measured open would pay for it.
         std::fs::File::open(&crashed)?.sync_all()?;
         let begun = Instant::now();

@@ -86,7 +86,11 @@ fn shown(entries: usize) -> Vec<Event> {
 }
 
 fn examine(image: Vec<u8>, least: usize) {
-    let fixture = Fixture::on(&SimDisk::from_image(image), settings());
+    examine_disk(&SimDisk::from_image(image), least);
+}
+
+fn examine_disk(disk: &SimDisk, least: usize) {
+    let fixture = Fixture::on(disk, settings());
     let report = fixture.index.check(&mut |_, _| {}).unwrap();
     assert!(report.is_clean(), "{:#?}", report.findings);
     let held = entries(&fixture.index);
@@ -183,5 +187,20 @@ fn a_batch_that_the_disk_refuses_leaves_no_trace() {
         let found = fixture.ids("{}", &super::support::viewer(&[]), 9);
         assert_eq!(found, [two.id(), one.id()]);
         fixture.check();
+    }
+}
+
+/// STO-23.
+#[test]
+fn the_index_catches_up_with_a_replay_in_its_absence() {
+    let disk = SimDisk::recording();
+    for done in workload(&disk, settings()) {
+        let crashed = SimDisk::from_image(disk.image_at(done.syncs));
+        drop(
+            crashed
+                .open(osier_store::StoreOptions::new(), super::support::ID)
+                .unwrap(),
+        );
+        examine_disk(&crashed, done.entries);
     }
 }

@@ -181,9 +181,7 @@ fn an_index_that_was_left_behind_catches_up() {
     let deletion = testing::event(1, 4, 5, &[&["e", &first.id().to_string()]], "");
     let mut writer = EntryWriter::new(2);
     {
-        let store = StoreOptions::new()
-            .open_backend(disk.backend(), "disk", ID)
-            .unwrap();
+        let store = disk.open(StoreOptions::new(), ID).unwrap();
         let mut batch = Batch::new();
         batch.push(writer.entry(topic(), vec![second.to_bytes(), deletion.to_bytes()]));
         store.commit(&batch).unwrap();
@@ -191,7 +189,7 @@ fn an_index_that_was_left_behind_catches_up() {
     let db = EventDb::new(Settings::default());
     let projection: Arc<EventDb> = Arc::clone(&db);
     let options = StoreOptions::new().projection(projection);
-    let store = options.open_backend(disk.backend(), "disk", ID).unwrap();
+    let store = disk.open(options, ID).unwrap();
     // What comes before it is attached is not the next entry: it waits for what lies between.
     let mut batch = Batch::new();
     batch.push(writer.entry(topic(), vec![third.to_bytes()]));

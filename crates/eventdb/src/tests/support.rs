@@ -121,7 +121,7 @@ impl Fixture {
         let options = StoreOptions::new()
             .cache_bytes(4 << 20)
             .projection(projection);
-        let store = options.open_backend(disk.backend(), "disk", ID).unwrap();
+        let store = disk.open(options, ID).unwrap();
         Self::over(&db, &store)
     }
 

@@ -5,7 +5,7 @@ use osier_core::{Kind, Role};
 use osier_node::NodeError;
 use osier_proto::StoreId;
 use osier_store::{
-    Store,
+    StoreOptions,
     testing::{DiskFault, SimDisk},
 };
 
@@ -14,7 +14,7 @@ use crate::support::{open, publish, start, ticket, topic, within};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_disk_fails_stops_and_says_what_failed() {
     let disk = SimDisk::new();
-    let store = Store::open_backend(disk.backend(), "failing", StoreId::from_bytes([1; 16]));
+    let store = disk.open(StoreOptions::new(), StoreId::from_bytes([1; 16]));
     let node = start(1, store.unwrap()).await;
     open(&node, &ticket(), Role::Archive).await;
     publish(&node, 10, "before").await;

@@ -17,9 +17,7 @@ const SECOND: TopicId = TopicId::from_bytes([8; 32]);
 
 fn open(disk: &SimDisk) -> Store {
     let options = StoreOptions::new().cache_bytes(1 << 20);
-    options
-        .open_backend(disk.backend(), "crash image", ID)
-        .unwrap()
+    disk.open(options, ID).unwrap()
 }
 
 /// What was acknowledged after how many syncs.
@@ -73,9 +71,9 @@ fn workload(disk: &SimDisk) -> Vec<Acknowledged> {
 }
 
 fn examine(image: Vec<u8>, acknowledged: Option<&Acknowledged>) {
-    let backend = SimDisk::from_image(image).backend();
+    let disk = SimDisk::from_image(image);
     let options = StoreOptions::new().cache_bytes(1 << 20);
-    let store = match options.open_backend(backend, "crash image", ID) {
+    let store = match disk.open(options, ID) {
         Ok(store) => store,
         // Torn during creation. Real files are created under a temporary name and never opened.
         Err(error) if acknowledged.is_none() && error.is_refused_file() => return,
@@ -133,6 +131,10 @@ fn a_failing_disk_loses_nothing_that_was_acknowledged() {
             let (mut first, mut second) = (Batch::new(), Batch::new());
             first.extend(entries[..20].iter().cloned());
             second.extend(entries[20..].iter().cloned());
+            // Metadata forces a checkpoint, which has many writes that can fail.
+            second.keep_token(topic(), entries[0].signer(), Token(vec![1]));
+            // Starts the write-ahead log, so that `first` is only there.
+            store.commit(&Batch::new()).unwrap();
             store.commit(&first).unwrap();
             disk.fail_after(writes, fault);
             let failed = store.commit(&second);

@@ -50,7 +50,7 @@ fn a_nearly_full_disk_takes_no_entries_and_is_read() {
 #[test]
 fn a_store_that_has_failed_says_what_failed() {
     let disk = SimDisk::new();
-    let store = Store::open_backend(disk.backend(), "failing", ID).unwrap();
+    let store = disk.open(StoreOptions::new(), ID).unwrap();
     store.commit(&batch(1, 3)).unwrap();
     assert_eq!(store.failure(), None);
     disk.fail_after(0, DiskFault::Full);
@@ -71,12 +71,12 @@ fn a_store_that_has_failed_says_what_failed() {
 #[test]
 fn a_read_that_fails_is_noticed_without_a_write() {
     let disk = SimDisk::new();
-    let store = Store::open_backend(disk.backend(), "failing", ID).unwrap();
+    let store = disk.open(StoreOptions::new(), ID).unwrap();
     store.commit(&batch(1, 500)).unwrap();
     drop(store);
     // What is in memory needs no disk.
     let options = StoreOptions::new().cache_bytes(0);
-    let store = options.open_backend(disk.backend(), "failing", ID).unwrap();
+    let store = disk.open(options, ID).unwrap();
     let view = store.snapshot(topic()).unwrap();
     assert_eq!(store.look_for_failure(), None);
     disk.fail_reads();

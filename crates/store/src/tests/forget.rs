@@ -47,7 +47,7 @@ fn an_interrupted_removal_resumes() {
     let disk = SimDisk::recording();
     let open = |disk: &SimDisk| {
         let options = StoreOptions::new().cache_bytes(1 << 20);
-        options.open_backend(disk.backend(), "crash image", ID)
+        disk.open(options, ID)
     };
     let store = open(&disk).unwrap();
     store.commit(&batch(OTHER, 20)).unwrap();

@@ -8,17 +8,18 @@ use osier_core::{
     Seq, SetSum, SignedEntry, StateHash, Timestamp, WireEntry,
     testing::{Chain, secret},
 };
-use osier_proto::Lsn;
+use osier_proto::{Lsn, StoreId};
 use osier_reconcile::{Sum, Summary};
 use serde_json::{Value, json};
 
 use crate::{
-    Retention, TopicRecord, TrustRow,
+    Batch, Retention, TopicRecord, TrustRow,
     acl::{access::AccessRow, quarantine::QuarantineUsage},
     codec::Row,
     frontier_tree::{Leaf, rows_of},
     key::{self, AuthorNo, TopicNo},
     log, note, row, trust,
+    wal::record,
 };
 
 const NO: TopicNo = TopicNo(7);
@@ -197,6 +198,19 @@ fn rows() -> Value {
     })
 }
 
+/// STO-23.
+fn wal() -> Value {
+    let mut batch = Batch::new();
+    batch.push(Chain::new(1).next(b"body"));
+    let payload = record::encode(&batch).unwrap();
+    let at = record::Position::new(StoreId::from_bytes([7; 16]), &payload, 1 << 20).rewound();
+    let block = record::frame(at, &payload);
+    json!({
+        "position": hex(&at.encode()),
+        "record, without padding": hex(&block[..37 + payload.len()]),
+    })
+}
+
 #[test]
 fn vectors_of_keys_and_rows() {
     let made = json!({
@@ -206,6 +220,7 @@ fn vectors_of_keys_and_rows() {
         ],
         "keys": keys(),
         "rows": rows(),
+        "wal": wal(),
     });
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../specs/vectors/store.json");
     if std::env::var_os("OSIER_BLESS").is_some() {
