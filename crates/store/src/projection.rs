@@ -8,9 +8,10 @@ use crate::{
     error::{Cause, Result, StoreError},
     item::LogItems,
     key::TopicNo,
-    remove_topic,
+    remove_topic, schema,
     schema::ReadTables,
     store::Store,
+    topic,
 };
 
 /// An index over the log, such as the Nostr event index. It is updated in the log's own
@@ -37,6 +38,13 @@ pub trait Projection: Send + Sync {
     /// `kept` says whether it committed.
     fn ended(&self, kept: bool) {
         let _ = kept;
+    }
+
+    /// Whether it indexes, by itself, entries that were stored while it was absent. Small commits
+    /// use the faster write-ahead log only if all projections do, because a program without them
+    /// may be the one that replays it. Replay calls [`Projection::stored`] while the store opens.
+    fn catches_up(&self) -> bool {
+        false
     }
 
     /// Copies any rows that cannot be rebuilt from the log into a backup, and returns their number.
@@ -114,7 +122,8 @@ impl Store {
         txn: &ReadTransaction,
         topic: &TopicId,
     ) -> Result<Option<TopicNo>, StoreError> {
-        let read = || ReadTables::open(txn)?.number(topic);
+        // Called for every live event, so it opens only the table that it needs.
+        let read = || topic::number(&txn.open_table(schema::topic_number)?, topic);
         read().map_err(|cause: Cause| self.error("look up a topic of", cause))
     }
 }
