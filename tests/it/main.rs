@@ -19,6 +19,7 @@ mod relay_drop;
 mod relay_ephemeral;
 mod relay_frame;
 mod relay_mirror;
+mod relay_nips;
 mod relay_peer;
 mod relay_quota;
 mod relay_route;

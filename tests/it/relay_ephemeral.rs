@@ -76,6 +76,7 @@ fn an_ephemeral_event_reaches_subscribers_of_the_other_node() {
     // Too large for gossip: clients here get it, and its publisher is told.
     let large = testing::event(1, 3, 20_001, &[], &"x".repeat(5_000));
     let (taken, remark) = at_first.publish(&large);
+    assert!(remark.starts_with("warning: "), "{remark}");
     assert!(taken && remark.contains("too large"), "{remark}");
     let id = large.id().to_string();
     assert_eq!(at_first.expect("EVENT", "live")[2]["id"], json!(id));

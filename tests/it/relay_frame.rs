@@ -88,18 +88,20 @@ fn case_nr_22_refusals_carry_the_id() {
     let mut client = Client::connect(&node);
     let tagged = testing::event(1, 5, 1, &[&["e", &"a".repeat(64)]], "");
     client.publish_all([&tagged]);
-    for filter in [
-        json!({ "kind": 3, "tags": [] }),
-        json!({ "kinds": "1" }),
-        json!(7),
-    ] {
+    for filter in [json!({ "kinds": "1" }), json!(7)] {
         let reason = client.refused("REQ", "bad", std::slice::from_ref(&filter));
         assert!(reason.starts_with("invalid: "), "{filter}: {reason}");
     }
     let reason = client.refused("REQ", "none", &[]);
     assert!(reason.starts_with("invalid: "), "{reason}");
-    let reason = client.refused("REQ", "search", &[json!({ "search": "x" })]);
-    assert!(reason.starts_with("unsupported: "), "{reason}");
+    for filter in [
+        json!({ "search": "x" }),
+        json!({ "kind": 3, "tags": [] }),
+        json!({ "#title": ["x"] }),
+    ] {
+        let reason = client.refused("REQ", "unknown", &[filter]);
+        assert!(reason.starts_with("unsupported: "), "{reason}");
+    }
     let long = "l".repeat(1_000);
     client.ask("REQ", &long, &[json!({})]);
     client.expect("CLOSED", &long[..64]);
@@ -203,7 +205,7 @@ fn case_nr_27_the_document_is_true() {
 /// NOS-60: a client that cannot read hints has a URL at which there are none.
 #[test]
 fn hints_can_be_done_without() {
-    let node = Node::start();
+    let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_ANY_PATH", "true")]);
     let note = testing::note(1, 5, "x");
     Client::connect(&node).publish_all([&note]);
     let notes = [json!({ "kinds": [1] })];

@@ -63,6 +63,7 @@ fn settings(config: &Config, listen: SocketAddr) -> Settings {
     let relay = &config.relay;
     let mut settings = Settings::new(listen);
     settings.urls.clone_from(&relay.urls);
+    settings.any_path = relay.any_path;
     if !relay.topics.is_empty() {
         settings.topics = Some(relay.topics.iter().copied().collect());
     }
@@ -73,6 +74,11 @@ fn settings(config: &Config, listen: SocketAddr) -> Settings {
         pubkey: relay.pubkey,
         contact: some(&relay.contact),
         icon: some(&relay.icon),
+        banner: some(&relay.banner),
+        terms_of_service: some(&relay.terms_of_service),
+        relay_key: relay.relay_key,
+        payments_url: some(&relay.payments_url),
+        fees: relay.fees_json(),
         ..Identity::default()
     };
     let nostr = &mut settings.nostr;
@@ -87,6 +93,8 @@ fn settings(config: &Config, listen: SocketAddr) -> Settings {
     nostr.min_pow = relay.min_pow;
     nostr.newest_s = relay.newest_s;
     nostr.page_events_max = relay.page_events_max.get();
+    nostr.subscriptions_max = relay.subscriptions_max.get();
+    nostr.filters_max = relay.filters_max.get();
     let quota = |per_minute| (per_minute > 0).then_some(per_minute);
     nostr.quotas = osier_relay::Quotas {
         events_per_key: quota(relay.events_per_minute_per_key),

@@ -118,6 +118,11 @@ impl Topic {
         self.ticket.owner()
     }
 
+    /// This node's role in the topic when the handle was obtained.
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
     /// A ticket that lets its holder join and read. It lists this node and the known archives, so
     /// it also works while this node is away.
     ///

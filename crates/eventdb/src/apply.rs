@@ -1,7 +1,7 @@
 //! The write path: updates the index as events enter and leave the log.
 //!
 //! The result depends only on the set of events (`NOS-27`, `NOS-101`). Arrival order and batching
-//! show only in the `entry` table.
+//! show only in the `entry` table and in those of [`crate::purge`].
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,7 @@ use std::{
 };
 
 use osier_nostr::{
-    Effect, Effects, Event, EventId, EventKind, Ledger, Letter, Seconds, UnverifiedEvent, effects,
+    Effect, Effects, Event, EventId, EventKind, Letter, Seconds, UnverifiedEvent, effects,
 };
 use osier_store::{Item, ItemPlace, ItemSource, LogItems, TopicNo};
 use redb::{CursorError, ReadableTable, Table, WriteTransaction};
@@ -41,11 +41,11 @@ pub(crate) struct Writer<'a> {
     pub(crate) db: &'a EventDb,
     pub(crate) txn: &'a WriteTransaction,
     pub(crate) tables: Tables<'a>,
-    items: &'a LogItems<'a>,
+    pub(crate) items: &'a LogItems<'a>,
     /// The topic of the batch; `None` when only removing events.
     pub(crate) topic: Option<TopicNo>,
-    /// The effects of this batch alone.
-    pub(crate) batch_effects: Ledger,
+    /// The subjects and times that this batch's effects reach.
+    pub(crate) to_review: Vec<(Facet, Window)>,
     /// Events that expired by this time have been purged and must not return.
     pub(crate) purged: Seconds,
 }
@@ -65,7 +65,7 @@ impl<'a> Writer<'a> {
             tables,
             items,
             topic,
-            batch_effects: Ledger::default(),
+            to_review: Vec::new(),
             purged,
         })
     }
@@ -76,26 +76,34 @@ impl<'a> Writer<'a> {
         batch: Vec<LoggedEvent>,
         postdated: &[Event],
     ) -> Result<Vec<LoggedEvent>, redb::Error> {
+        let settings = self.db.settings();
         let mut unknown = Vec::new();
         for (id, mut copies) in by_id(batch) {
             copies.sort_unstable_by_key(|logged| logged.position);
             match self.tables.event_row(&id)? {
                 Some(row) => {
+                    self.record_in_topic(id, &effects(&copies[0].event, &settings.urls))?;
                     self.add_copies(&id, row, copies.iter().map(|logged| logged.position))?;
                 }
                 None => unknown.push(copies),
             }
         }
         let mut affected = BTreeSet::new();
-        let settings = self.db.settings();
         for logged in unknown.iter().filter_map(|copies| copies.first()) {
-            self.record(effects(&logged.event, &settings.urls), &mut affected)?;
+            let event = &logged.event;
+            self.record(event.id(), effects(event, &settings.urls), &mut affected)?;
         }
         for event in postdated {
-            self.record(postdated::effects(settings, event), &mut affected)?;
+            self.record(
+                event.id(),
+                postdated::effects(settings, event),
+                &mut affected,
+            )?;
         }
         self.remove_hidden(&affected)?;
-        self.insert_visible(unknown)
+        let visible = self.insert_visible(unknown)?;
+        self.review_retained()?;
+        Ok(visible)
     }
 
     /// Records more copies of an indexed event. The lowest position becomes the primary one, so
@@ -125,14 +133,15 @@ impl<'a> Writer<'a> {
     /// Stores an event's effects and collects the events they may hide.
     fn record(
         &mut self,
+        id: EventId,
         effects: Vec<Effect>,
         affected: &mut BTreeSet<EventId>,
     ) -> Result<(), redb::Error> {
+        self.record_in_topic(id, &effects)?;
         for effect in effects {
             if self.find_affected(&effect, affected)? {
                 effect::insert(&mut self.tables, &effect)?;
             }
-            self.batch_effects.record(effect);
         }
         Ok(())
     }
@@ -227,9 +236,7 @@ impl<'a> Writer<'a> {
             let mut copies = copies.into_iter();
             let Some(first) = copies.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
-                if self.is_hidden_in_topic(&first.event, hidden)? {
-                    self.queue_drop(&first.event, hidden, &positions)?;
-                }
+                self.purge_copies(&first.event, hidden, &positions)?;
                 continue;
             }
             for other in copies {
@@ -262,7 +269,7 @@ impl<'a> Writer<'a> {
     ) -> Result<(), redb::Error> {
         let id = event.id();
         let Some(mut row) = self.tables.event_row(&id)? else {
-            return Ok(());
+            return self.forget_retained(event, position);
         };
         if row.position != *position {
             self.tables.copy.remove(&key::copy(&id, position))?;

@@ -106,6 +106,23 @@ pub(crate) fn decode_copy(key: &[u8; 45]) -> ItemPlace {
     decode_position(&part(key, 32))
 }
 
+pub(crate) fn retained(subject: &Facet, time: Seconds, position: [u8; 13]) -> [u8; 37] {
+    concat(&[subject, &time.get().to_be_bytes(), &position])
+}
+
+pub(crate) fn decode_retained(key: &[u8; 37]) -> ItemPlace {
+    decode_position(&part(key, 24))
+}
+
+pub(crate) fn outbox(topic: TopicNo, id: &EventId) -> [u8; 36] {
+    concat(&[&topic.get().to_be_bytes(), id.as_bytes()])
+}
+
+pub(crate) fn decode_outbox(key: &[u8; 36]) -> (TopicNo, EventId) {
+    let topic = TopicNo::new(u32::from_be_bytes(part(key, 0)));
+    (topic, EventId::from_bytes(part(key, 4)))
+}
+
 pub(crate) fn entry(topic: TopicNo, lsn: Lsn) -> [u8; 12] {
     concat(&[&topic.get().to_be_bytes(), &lsn.get().to_be_bytes()])
 }

@@ -4,9 +4,8 @@
 /// the older half is evicted and verified again on arrival.
 pub const VOUCHED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Rows searched per facet for the request that hides an incoming event. If it is not among them,
-/// the body stays in the log.
-pub(crate) const HIDING_ROWS_MAX: usize = 64;
+/// Events read from the outbox at once: at most 16 MiB. The rest wait for the next step.
+pub(crate) const OUTBOX_STEP_EVENTS: usize = 64;
 
 /// Entries whose fresh events are kept in memory for [`crate::EventIndex::fresh`].
 /// Over it: the oldest are read from the disk when asked for.

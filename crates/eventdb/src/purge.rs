@@ -1,28 +1,41 @@
 //! Drops the bodies of permanently hidden events from the log (`NOS-27`).
+//!
+//! A hidden copy is queued for dropping once its own topic hides it and implies its effects. Until
+//! then it is *retained*: filed under each subject whose effects could change that, and reviewed
+//! when one arrives.
+
+use std::collections::BTreeSet;
 
 use osier_core::DropReason;
 use osier_nostr::{
-    Effects, Event, EventId, EventKind, Hidden, Letter, hidden_from_all, nip::nip01::Version,
+    Effect, Effects, Event, EventId, EventKind, Hidden, Seconds, hidden_from_all,
+    nip::{nip01::Version, nip09},
+    read_item,
 };
-use osier_store::ItemPlace;
-use redb::{ReadableTable, ReadableTableMetadata};
+use osier_store::{ItemPlace, ItemSource};
+use redb::{ReadableTable, ReadableTableMetadata, StorageError};
 
 use crate::{
     apply::Writer,
     cursor::Window,
     error::{Context, EventDbError},
     index::EventIndex,
-    key::{self, Facet},
-    limit, meta,
-    row::damaged,
+    key, limit, meta,
+    row::{self, damaged},
     schema,
+    topic_effect::{Action, Slot, TopicEffects},
 };
 
 /// Whether a peer that never sees this event still reaches the same state, because a newer version,
 /// an address deletion or a vanish request implies its effects.
-fn effects_are_implied<F: Effects>(event: &Event, effects: &F) -> Result<bool, F::Error> {
-    if matches!(event.kind(), EventKind::DELETION | EventKind::VANISH) {
-        return Ok(false);
+fn effects_are_implied(
+    event: &Event,
+    effects: &TopicEffects<'_, '_>,
+) -> Result<bool, StorageError> {
+    match event.kind() {
+        EventKind::VANISH => return Ok(false),
+        EventKind::DELETION => return vanish_implies(event, effects),
+        _ => {}
     }
     let Some(address) = event.address() else {
         return Ok(true);
@@ -34,110 +47,146 @@ fn effects_are_implied<F: Effects>(event: &Event, effects: &F) -> Result<bool, F
         || effects.vanished_until(&event.pubkey())? >= at)
 }
 
+/// Whether a vanish request covers a deletion request and all its targets. A target that was never
+/// seen may be dated after the vanish request, so that only the deletion hides it.
+fn vanish_implies(request: &Event, effects: &TopicEffects<'_, '_>) -> Result<bool, StorageError> {
+    let until = effects.vanished_until(&request.pubkey())?;
+    for id in request.values("e").filter_map(EventId::from_hex) {
+        let deletion = key::deletion(&id, &request.pubkey());
+        let time = effects.tables.deleted_time.get(&deletion)?;
+        if time.is_none_or(|time| until < Some(row::decode_until(*time.value()))) {
+            return Ok(false);
+        }
+    }
+    Ok(until >= Some(request.created_at()))
+}
+
 impl Writer<'_> {
-    /// Queues the body of a newly hidden event for dropping, in the topic that hides it.
+    /// Records that the batch's topic holds these effects of the event `id`.
+    pub(crate) fn record_in_topic(
+        &mut self,
+        id: EventId,
+        effects: &[Effect],
+    ) -> Result<(), redb::Error> {
+        let Some(topic) = self.topic else {
+            return Ok(());
+        };
+        for (slot, until) in effects.iter().map(Slot::of) {
+            let new = Version {
+                created_at: until,
+                id,
+            };
+            let old = slot.get(&self.tables, topic)?;
+            if old.is_some_and(|old| !new.beats(&old)) {
+                continue;
+            }
+            self.tables
+                .topic_effect
+                .insert(&slot.key(topic), &row::encode_version(&new))?;
+            let since = match (slot.0, old) {
+                // A key may have any number of retained events, so review each only once.
+                (Action::Vanish, Some(old)) => old.created_at.after(1),
+                _ => Seconds::ZERO,
+            };
+            if since <= until {
+                self.to_review.push((slot.1, Window { since, until }));
+            }
+        }
+        Ok(())
+    }
+
+    /// Purges all copies of an indexed event that has become hidden.
     pub(crate) fn purge_hidden(
         &mut self,
         event: &Event,
         hidden: Hidden,
     ) -> Result<(), redb::Error> {
-        let mut positions = self.tables.positions(&event.id())?;
-        positions.retain(|position| self.topic.is_none_or(|topic| position.topic == topic));
-        self.queue_drop(event, hidden, &positions)
+        let positions = self.tables.positions(&event.id())?;
+        self.purge_copies(event, hidden, &positions)
     }
 
-    /// Queues these copies for [`EventIndex::drop_hidden`], unless peers still need the event.
-    pub(crate) fn queue_drop(
+    /// Queues each copy for [`EventIndex::drop_hidden`], or retains it.
+    pub(crate) fn purge_copies(
         &mut self,
         event: &Event,
         hidden: Hidden,
         positions: &[ItemPlace],
     ) -> Result<(), redb::Error> {
-        let implied = effects_are_implied(event, &self.tables)?;
-        let Some(reason) = hidden.drop_reason().filter(|_| implied) else {
-            return Ok(());
-        };
+        for owner in nip09::owners(event) {
+            if self.tables.deletes_event(&event.id(), &owner)? {
+                let deletion = key::deletion(&event.id(), &owner);
+                let time = event.created_at().get().to_be_bytes();
+                self.tables.deleted_time.insert(&deletion, &time)?;
+            }
+        }
         for position in positions {
-            let why = [reason.to_byte()];
-            self.tables
-                .drop_queue
-                .insert(&key::position(position), &why)?;
+            let effects = TopicEffects {
+                tables: &self.tables,
+                topic: position.topic,
+            };
+            let in_topic = match hidden {
+                Hidden::Expired => Some(hidden),
+                _ => hidden_from_all(event, &effects, self.purged)?,
+            };
+            match in_topic.and_then(Hidden::drop_reason) {
+                Some(reason) if effects_are_implied(event, &effects)? => {
+                    self.tables
+                        .drop_queue
+                        .insert(&key::position(position), &[reason.to_byte()])?;
+                }
+                _ => self.retain(event, position)?,
+            }
         }
         Ok(())
     }
 
-    /// Whether a bounded search finds the cause of hiding in the batch's topic. Only then do that
-    /// topic's peers learn why the body is missing.
-    pub(crate) fn is_hidden_in_topic(
-        &self,
+    /// Files a copy for review, and queues what hides it elsewhere for copying to its topic.
+    fn retain(&mut self, event: &Event, position: &ItemPlace) -> Result<(), redb::Error> {
+        for slot in Slot::affecting(event) {
+            let key = key::retained(&slot.1, event.created_at(), key::position(position));
+            self.tables.retained.insert(&key, ())?;
+            if let Some(cause) = slot.missing_cause(&self.tables, position.topic, event)? {
+                self.tables
+                    .outbox
+                    .insert(&key::outbox(position.topic, &cause), ())?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn forget_retained(
+        &mut self,
         event: &Event,
-        hidden: Hidden,
-    ) -> Result<bool, redb::Error> {
-        let Ok(by_batch) = hidden_from_all(event, &self.batch_effects, self.purged);
-        if by_batch.is_some() {
-            return Ok(true);
+        position: &ItemPlace,
+    ) -> Result<(), redb::Error> {
+        for slot in Slot::affecting(event) {
+            let key = key::retained(&slot.1, event.created_at(), key::position(position));
+            self.tables.retained.remove(&key)?;
         }
-        let author = key::author(&event.pubkey());
-        let address = event.address();
-        match hidden {
-            Hidden::Expired => Ok(true),
-            Hidden::Gated => Ok(false),
-            Hidden::Vanished => self.topic_has_request(&author, EventKind::VANISH, event),
-            Hidden::Replaced => {
-                let newest = address.map(|address| self.tables.newest(&address));
-                match newest.transpose()?.flatten() {
-                    Some(newest) => self.topic_has_event(&newest.id),
-                    None => Ok(false),
-                }
-            }
-            Hidden::Deleted => {
-                let by_id = key::tag(Letter::E, &event.id().to_string());
-                if self.topic_has_request(&by_id, EventKind::DELETION, event)? {
-                    return Ok(true);
-                }
-                let Some(address) = address else {
-                    return Ok(false);
-                };
-                let by_address = key::tag(Letter::A, &address.to_string());
-                self.topic_has_request(&by_address, EventKind::DELETION, event)
-            }
-        }
+        Ok(())
     }
 
-    /// Whether the facet's newest events include a request of this kind, by the same author and in
-    /// the batch's topic.
-    fn topic_has_request(
-        &self,
-        facet: &Facet,
-        kind: EventKind,
-        of: &Event,
-    ) -> Result<bool, redb::Error> {
-        let rows = self.tables.facet_rows(Window::ALL.keys(facet))?;
-        for row in rows.take(limit::HIDING_ROWS_MAX) {
-            let (key, row) = row?;
-            if row.kind != kind {
+    /// Reconsiders the retained copies that the batch's effects reach.
+    pub(crate) fn review_retained(&mut self) -> Result<(), redb::Error> {
+        let mut positions = BTreeSet::new();
+        for (subject, window) in std::mem::take(&mut self.to_review) {
+            let from = key::retained(&subject, window.since, [0; 13]);
+            let to = key::retained(&subject, window.until, [0xff; 13]);
+            for row in self.tables.retained.range::<&[u8; 37]>(&from..=&to)? {
+                positions.insert(key::decode_retained(row?.0.value()));
+            }
+        }
+        for position in positions {
+            let Some(Ok(event)) = self.items.item(position)?.map(|item| read_item(&item)) else {
                 continue;
-            }
-            let (_, id) = key::decode_facet(&key).ok_or_else(|| damaged("a facet row"))?;
-            let request = self.load(&id)?;
-            if request.is_some_and(|request| request.pubkey() == of.pubkey())
-                && self.topic_has_event(&id)?
-            {
-                return Ok(true);
+            };
+            let event = event.trust_stored();
+            if let Some(hidden) = self.hidden(&event)? {
+                self.forget_retained(&event, &position)?;
+                self.purge_copies(&event, hidden, &[position])?;
             }
         }
-        Ok(false)
-    }
-
-    fn topic_has_event(&self, id: &EventId) -> Result<bool, redb::Error> {
-        let Some(topic) = self.topic else {
-            return Ok(true);
-        };
-        Ok(self
-            .tables
-            .positions(id)?
-            .iter()
-            .any(|it| it.topic == topic))
+        Ok(())
     }
 
     /// Why the event is permanently hidden, if it is.

@@ -84,6 +84,14 @@ tables! {
     deleted_address = "nostr_deleted_address": Fixed<16> => Fixed<8>;
     /// Public key to the second up to which it has vanished.
     vanished = "nostr_vanished": Fixed<32> => Fixed<8>;
+    /// See [`crate::topic_effect::Slot`].
+    topic_effect = "nostr_topic_effect": Fixed<21> => Fixed<40>;
+    /// Deletion of an event by a key, to that event's time if it was seen.
+    deleted_time = "nostr_deleted_time": Fixed<16> => Fixed<8>;
+    /// Subject, time and position of a hidden copy that cannot be dropped yet.
+    retained = "nostr_retained": Fixed<37> => ();
+    /// Topic number and the id of an event to copy there.
+    outbox = "nostr_outbox": Fixed<36> => ();
     /// Position of a body queued for dropping, to the reason.
     drop_queue = "nostr_doomed": Fixed<13> => Fixed<1>;
     /// Query and facet to the cached count and sketch.

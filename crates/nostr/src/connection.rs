@@ -26,7 +26,10 @@ use osier_core::{Bucket, Instant};
 pub use output::{Frame, Output, Page, Verdict};
 pub use settings::{Quotas, Settings};
 
-use self::{count::PendingCount, query::Subscription};
+use self::{
+    count::PendingCount,
+    query::{Deferred, Subscription},
+};
 use crate::{
     filter::Filter,
     key::EventId,
@@ -47,6 +50,8 @@ pub struct Connection {
     // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
     by_id: BTreeMap<SubscriptionId, Generation>,
+    // Gated `REQ`s that wait for `AUTH`. `None` once the grace period is over.
+    deferred: Option<BTreeMap<SubscriptionId, Deferred>>,
     counts: BTreeMap<Generation, PendingCount>,
     sessions: BTreeMap<Generation, Session>,
     // Events that have no OK yet.
@@ -86,6 +91,7 @@ impl Connection {
             last_generation: Generation(0),
             subscriptions: BTreeMap::new(),
             by_id: BTreeMap::new(),
+            deferred: Some(BTreeMap::new()),
             counts: BTreeMap::new(),
             sessions: BTreeMap::new(),
             unanswered: 0,
@@ -125,7 +131,7 @@ impl Connection {
 
     /// How many subscriptions, counts and sessions are open.
     pub fn open_requests(&self) -> usize {
-        self.subscriptions.len() + self.counts.len() + self.sessions.len()
+        self.open_subscriptions() + self.counts.len() + self.sessions.len()
     }
 
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
@@ -163,6 +169,7 @@ impl Connection {
                 generation,
                 outcome,
             } => self.neg_answered(now, generation, outcome, out),
+            Input::AuthGraceEnded => self.end_auth_grace(now, out),
             Input::Tick => {
                 self.expire_scans(now, out);
                 self.expire_counts(now, out);
@@ -216,13 +223,22 @@ impl Connection {
         self.stop_counts(id, out);
     }
 
-    /// Returns the weight of new filters, unless they would exceed the connection's budget
-    /// (`NOS-47`).
+    /// Returns the weight of new filters, unless there are too many or they would exceed the
+    /// connection's budget (`NOS-47`).
     fn weigh(&self, filters: &[Filter]) -> Result<usize, Reason> {
+        if filters.len() > self.settings.filters_max {
+            let sentence = format!("more than {} filters", self.settings.filters_max);
+            return Err(Reason::new(Prefix::Invalid, &sentence));
+        }
+        let deferred = self.deferred.iter().flatten().map(|(_, it)| it.weight);
         let subscriptions = self.subscriptions.values().map(|it| it.weight);
         let counts = self.counts.values().map(|it| it.weight);
         let sessions = self.sessions.values().map(|it| it.weight);
-        let open: usize = subscriptions.chain(counts).chain(sessions).sum();
+        let open: usize = subscriptions
+            .chain(deferred)
+            .chain(counts)
+            .chain(sessions)
+            .sum();
         let weight = filters.iter().map(Filter::weight).sum();
         if open + weight > limit::OPEN_VALUES_MAX {
             let sentence = "the filters of your open requests have too many values; close some";
@@ -249,6 +265,7 @@ impl Connection {
             .chain(take(&mut self.sessions).into_keys());
         out.extend(open.map(|generation| Output::Stop { generation }));
         self.by_id.clear();
+        self.deferred = None;
     }
 }
 

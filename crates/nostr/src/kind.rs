@@ -59,6 +59,11 @@ impl EventKind {
         }
     }
 
+    /// Whether this is a deletion or vanish request.
+    pub const fn is_removal(self) -> bool {
+        matches!(self, Self::DELETION | Self::VANISH)
+    }
+
     /// Whether events of this kind are never stored. Includes [`Self::AUTH`].
     pub const fn is_ephemeral(self) -> bool {
         matches!(self.class(), Class::Ephemeral)

@@ -11,6 +11,10 @@ pub const MESSAGE_BYTES_MAX: usize = 512 * 1024;
 /// Over it: `invalid:`; an item that is longer is not an event.
 pub const EVENT_JSON_BYTES_MAX: usize = 256 * 1024;
 
+/// Characters of content: what fits beside the other fields of a note without tags.
+/// Over it: `invalid:`.
+pub const CONTENT_CHARS_MAX: usize = EVENT_JSON_BYTES_MAX - 342;
+
 /// Tags of one event. Follow lists have thousands. Over it: `invalid:`.
 pub const EVENT_TAGS_MAX: usize = 5_000;
 
@@ -24,7 +28,10 @@ pub const SKIP_DEPTH_MAX: usize = 32;
 pub const NUMBER_DIGITS_MAX: usize = 64;
 
 /// Filters of one `REQ` or `COUNT`. Over it: `CLOSED invalid:`.
-pub const FILTERS_MAX: usize = 20;
+pub const FILTERS_MAX: usize = 200;
+
+/// The most that [`FILTERS_MAX`] can be raised to. A scan visits every filter for each event.
+pub const FILTERS_HARD_MAX: usize = 1_000;
 
 /// Values of one filter, all lists together: the follow list of a busy reader.
 /// Over it: `CLOSED invalid:`.
@@ -43,8 +50,9 @@ pub const SUBSCRIPTION_ID_CHARS_MAX: usize = 64;
 /// Characters of peer input echoed in a reason. The rest is truncated.
 pub const ECHO_CHARS_MAX: usize = 64;
 
-/// Open `REQ` subscriptions of one connection. Over it: `CLOSED rate-limited:`.
-pub const SUBSCRIPTIONS_MAX: usize = 64;
+/// Open `REQ` subscriptions of one connection. Some clients open one per filter.
+/// Over it: `CLOSED rate-limited:`.
+pub const SUBSCRIPTIONS_MAX: usize = 200;
 
 /// Concurrent `COUNT`s per connection. Over it: `CLOSED rate-limited:`.
 pub const COUNTS_MAX: usize = 16;
@@ -69,6 +77,10 @@ pub const AUTH_KEYS_MAX: usize = 32;
 /// Seconds between an `AUTH` event's time and ours (NIP-42 suggests ten minutes).
 /// Over it: `OK false invalid:`.
 pub const AUTH_WINDOW_S: u64 = 600;
+
+/// Milliseconds that a connection's first gated requests wait for an `AUTH` already on its way.
+/// Short, since other clients authenticate only once refused. Reached: `CLOSED auth-required:`.
+pub const AUTH_GRACE_MS: u64 = 1_000;
 
 /// Characters of our `AUTH` challenge. Longer ones are truncated.
 pub const CHALLENGE_CHARS_MAX: usize = 128;

@@ -113,7 +113,12 @@ impl Routes {
 
     pub fn topic_of(&self, event: &Event) -> Option<TopicId> {
         let route = self.routes.iter().find(|(filter, _)| filter.matches(event));
-        route.map(|(_, topic)| *topic).or(self.default)
+        // A relay that takes any events must also take requests to remove them.
+        let fallback = || self.topics().next().filter(|_| event.kind().is_removal());
+        route
+            .map(|(_, topic)| *topic)
+            .or(self.default)
+            .or_else(fallback)
     }
 
     /// Every destination. All must be complete before the relay sends `finish`, because a topic may

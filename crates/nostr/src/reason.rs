@@ -72,9 +72,9 @@ impl Reason {
         Self(text.chars().take(REASON_CHARS_MAX).collect())
     }
 
-    /// A note without a prefix, for a success.
-    pub fn remark(sentence: &str) -> Self {
-        Self::from_peer(sentence)
+    /// A caveat on a success. NIP-01 requires a prefix but defines none for this.
+    pub fn warning(sentence: &str) -> Self {
+        Self::from_peer(&format!("warning: {sentence}"))
     }
 
     /// The empty reason of a plain success.

@@ -44,7 +44,10 @@ impl Hidden {
     /// The refusal for a client that publishes the event (`NOS-32`).
     pub fn reason(self) -> Reason {
         let (prefix, sentence) = match self {
-            Self::Vanished => (Prefix::Blocked, "its author asked to vanish from here"),
+            Self::Vanished => (
+                Prefix::Blocked,
+                "it is dated before its author or recipient asked to vanish",
+            ),
             Self::Deleted => (Prefix::Blocked, "its author deleted this event"),
             Self::Replaced => (Prefix::Blocked, "a newer version of this event is held"),
             Self::Expired => (Prefix::Invalid, "the event has expired"),
@@ -90,7 +93,7 @@ fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
     if event.kind() == EventKind::VANISH {
         return Ok(false);
     }
-    for key in std::iter::once(event.pubkey()).chain(nip09::recipients(event)) {
+    for key in nip09::owners(event) {
         if effects.vanished_until(&key)? >= Some(event.created_at()) {
             return Ok(true);
         }
@@ -99,7 +102,7 @@ fn vanished<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
 }
 
 fn deleted<E: Effects>(event: &Event, effects: &E) -> Result<bool, E::Error> {
-    for key in std::iter::once(event.pubkey()).chain(nip09::recipients(event)) {
+    for key in nip09::owners(event) {
         let asked = effects.deletes_event(&event.id(), &key)?;
         if asked && nip09::may_delete(&key, event) {
             return Ok(true);

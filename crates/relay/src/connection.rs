@@ -6,14 +6,17 @@ use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     future::poll_fn,
     ops::{Bound, ControlFlow},
+    pin::Pin,
     sync::Arc,
     task::Poll,
+    time::Duration,
 };
 
 use osier_nostr::{
     Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
     Purpose, Reason, ScanEnd, Settings, UnverifiedEvent,
 };
+use tokio::time::{Sleep, sleep};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::{
@@ -44,6 +47,7 @@ pub(crate) struct Connection {
     outputs: VecDeque<Output>,
     /// Number of events at the verifiers.
     verifying: usize,
+    auth_grace: Option<Pin<Box<Sleep>>>,
 }
 
 enum Wakeup {
@@ -51,6 +55,7 @@ enum Wakeup {
     /// A paused scan can continue.
     Writable,
     Frame(Option<Result<Message, Error>>),
+    AuthGraceEnded,
     Failed,
 }
 
@@ -83,6 +88,7 @@ impl Connection {
             live: BTreeSet::new(),
             outputs: out.into(),
             verifying: 0,
+            auth_grace: None,
         })
     }
 
@@ -108,6 +114,7 @@ impl Connection {
                     }
                 }
                 Wakeup::Writable => self.resume(),
+                Wakeup::AuthGraceEnded => self.handle(Input::AuthGraceEnded),
                 Wakeup::Frame(Some(Ok(message))) => self.message(&message),
                 Wakeup::Frame(Some(Err(error))) => return CloseReason::of_read_error(&error),
                 Wakeup::Frame(None) | Wakeup::Failed => return None,
@@ -158,10 +165,20 @@ impl Connection {
                 && self.peer.can_queue_read()
                 && self.relay.ingest.has_room(&self.peer);
             self.peer.set_reading(reads, || self.relay.clock.millis());
-            if reads {
-                return self.socket.read(cx).map(Wakeup::Frame);
+            if !reads {
+                return Poll::Pending;
             }
-            Poll::Pending
+            if let Poll::Ready(frame) = self.socket.read(cx) {
+                return Poll::Ready(Wakeup::Frame(frame));
+            }
+            // Checked last, because the `AUTH` may be queued behind other requests.
+            match self
+                .auth_grace
+                .take_if(|it| it.as_mut().poll(cx).is_ready())
+            {
+                Some(_) => Poll::Ready(Wakeup::AuthGraceEnded),
+                None => Poll::Pending,
+            }
         })
         .await
     }
@@ -313,6 +330,11 @@ impl Connection {
                     self.scans.insert(generation, None);
                     self.read(generation, Work::StartScan(pages, viewer));
                 }
+                Output::StartAuthGrace => {
+                    let grace = Duration::from_millis(osier_nostr::limit::AUTH_GRACE_MS);
+                    self.auth_grace
+                        .get_or_insert_with(|| Box::pin(sleep(grace)));
+                }
                 Output::Mark { generation } => self.mark(generation),
                 Output::Count {
                     generation,
@@ -347,7 +369,11 @@ impl Connection {
 
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
         let now = self.relay.clock.now().instant;
-        let refusal = self.relay.quota.charge_address(self.address, now);
+        let refusal = if event.claimed_kind().is_removal() {
+            self.relay.quota.charge_removal(self.address, now)
+        } else {
+            self.relay.quota.charge_address(self.address, now)
+        };
         if let Some(reason) = refusal.or_else(|| self.relay.ingest.refusal()) {
             return self.refuse(event.claimed_id(), reason);
         }
@@ -357,10 +383,12 @@ impl Connection {
 
     fn publish(&mut self, event: Event) {
         let now = self.relay.clock.now().instant;
-        match self.relay.quota.charge_key(event.pubkey(), now) {
-            Some(reason) => self.refuse(event.id(), reason),
-            None => self.relay.ingest.publish(&self.peer, event),
+        if !event.kind().is_removal()
+            && let Some(reason) = self.relay.quota.charge_key(event.pubkey(), now)
+        {
+            return self.refuse(event.id(), reason);
         }
+        self.relay.ingest.publish(&self.peer, event);
     }
 
     fn refuse(&mut self, id: EventId, reason: Reason) {

@@ -7,7 +7,9 @@ use http_body_util::Full;
 use hyper::{
     Method, Request, Response, StatusCode,
     body::Incoming,
-    header::{ACCEPT, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, UPGRADE},
+    header::{
+        ACCEPT, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_VERSION, UPGRADE,
+    },
     server::conn::http1,
     service::service_fn,
     upgrade::Upgraded,
@@ -53,11 +55,14 @@ pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAd
 }
 
 fn answer(frontend: &Arc<Frontend>, request: Request<Incoming>, from: IpAddr) -> HttpResponse {
-    if asks_for_websocket(request.headers()) {
+    let mut answer = if !asks_for_websocket(request.headers()) {
+        describe(frontend, &request)
+    } else if let Some(refusal) = refuse_upgrade(frontend, &request) {
+        refusal
+    } else {
         let ip = frontend.proxies.client(from, request.headers());
         return upgrade(frontend, request, ip);
-    }
-    let mut answer = describe(frontend, &request);
+    };
     // No keep-alive: an idle connection would hold a handshake permit.
     let close = HeaderValue::from_static("close");
     answer.headers_mut().insert(CONNECTION, close);
@@ -119,6 +124,23 @@ fn plain(status: StatusCode, text: &'static str) -> HttpResponse {
     let media = HeaderValue::from_static("text/plain; charset=utf-8");
     answer.headers_mut().insert(CONTENT_TYPE, media);
     answer
+}
+
+fn refuse_upgrade(frontend: &Frontend, request: &Request<Incoming>) -> Option<HttpResponse> {
+    if !frontend.is_endpoint(request.uri().path()) {
+        let text = "no relay at this path; its operator can set relay.urls or relay.any_path\n";
+        return Some(plain(StatusCode::NOT_FOUND, text));
+    }
+    // RFC 6455, section 4.2.2.
+    let version = HeaderValue::from_static("13");
+    if request.headers().get(SEC_WEBSOCKET_VERSION)? == version {
+        return None;
+    }
+    let mut answer = plain(StatusCode::UPGRADE_REQUIRED, "use WebSocket version 13\n");
+    let headers = answer.headers_mut();
+    headers.insert(SEC_WEBSOCKET_VERSION, version);
+    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+    Some(answer)
 }
 
 fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr) -> HttpResponse {

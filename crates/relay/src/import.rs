@@ -11,7 +11,7 @@ use osier_nostr::{
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{
-    admission::BatchAdmission, clock::Clock, error::RelayError, ingest::no_topic, limit,
+    admission::BatchAdmission, clock::Clock, error::RelayError, ingest::no_topic, limit, propagate,
     relay::cores, target::Target,
 };
 
@@ -90,6 +90,7 @@ impl Importer {
             for event in &fresh {
                 self.index.db().vouch(event);
             }
+            propagate::to_routes(target, &fresh).await?;
             for topic in target.topics() {
                 let own = fresh.iter().filter(|it| target.of(it) == Some(topic.id()));
                 let entries = bodies(own);

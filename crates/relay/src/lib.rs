@@ -46,6 +46,7 @@ mod memory_budget;
 mod metric;
 mod mirror;
 mod peer;
+mod propagate;
 mod proxies;
 mod purge;
 mod quota;

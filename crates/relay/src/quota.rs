@@ -35,6 +35,7 @@ impl ClientAddr {
 pub(crate) struct Quota {
     keys: Option<Mutex<RateLimiter<PublicKey>>>,
     addresses: Option<Mutex<RateLimiter<ClientAddr>>>,
+    removals: Option<Mutex<RateLimiter<ClientAddr>>>,
 }
 
 impl Quota {
@@ -46,6 +47,7 @@ impl Quota {
         Self {
             keys: table(quotas.events_per_key),
             addresses: table(quotas.events_per_address),
+            removals: table(quotas.events_per_address),
         }
     }
 
@@ -54,6 +56,14 @@ impl Quota {
         let addresses = self.addresses.as_ref().filter(|_| !address.is_loopback())?;
         let message = "too many events from your address in a minute; see NIP-11";
         refusal(addresses, address, now, message)
+    }
+
+    /// The same for a deletion or vanish request. These have their own bucket, so that publishing
+    /// cannot block them and claiming their kind does not allow a flood.
+    pub(crate) fn charge_removal(&self, address: ClientAddr, now: Instant) -> Option<Reason> {
+        let removals = self.removals.as_ref().filter(|_| !address.is_loopback())?;
+        let message = "too many deletions from your address in a minute; one can name many events";
+        refusal(removals, address, now, message)
     }
 
     /// The same for a key. Verify the event first, or anyone could use up another's quota.

@@ -276,7 +276,7 @@ mod tests {
     fn reader(fixture: &Fixture, held_max: u64) -> Reader {
         Reader {
             index: fixture.index.clone(),
-            completion: Arc::new(Completion::new(watch::channel(0).1)),
+            completion: Arc::new(Completion::new(watch::channel(0).1, 0)),
             clock: fixture.clock,
             neg_items_max: 10_000,
             memory: MemoryBudget::new(held_max, held_max),

@@ -70,11 +70,24 @@ pub(crate) struct Frontend {
     pub(crate) handshake_timeout: Duration,
     /// Settings for clients of the `/plain` URL.
     plain: Arc<osier_nostr::Settings>,
+    any_path: bool,
     identity: Identity,
     completion: Arc<Completion>,
 }
 
 impl Frontend {
+    /// Whether upgrades are accepted at a path (`NOS-40`). The local URLs supply the root, for
+    /// proxies that strip a prefix.
+    pub(crate) fn is_endpoint(&self, path: &str) -> bool {
+        let mut urls = self
+            .relay
+            .settings
+            .urls
+            .iter()
+            .chain(self.plain.urls.iter());
+        self.any_path || urls.any(|url| url.path() == path.trim_end_matches('/'))
+    }
+
     /// The settings for a URL path (`NOS-60`).
     pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
         let last = path.trim_end_matches('/').rsplit('/').next();
@@ -91,7 +104,14 @@ impl Frontend {
             count: None,
         };
         let topics = self.completion.nip11_states();
-        nip11::document(&self.identity, self.settings(path), &[forever], &topics)
+        // A replay node keeps a number of entries, which is neither a time nor an event count.
+        let retention = self.completion.keeps_everything().then_some(forever);
+        nip11::document(
+            &self.identity,
+            self.settings(path),
+            retention.as_slice(),
+            &topics,
+        )
     }
 }
 
@@ -183,12 +203,19 @@ impl Attached {
         let feed = start_feed(&index, &hub, clock)?;
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let served = settings.topics.clone();
-        let watcher = TopicWatcher::start(osier, served, feed, Arc::clone(&ephemeral)).await?;
+        let watcher =
+            TopicWatcher::start(osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let nostr = settings.enforced(address);
         let relay = Relay::start(clock, nostr, hub, index.clone(), watcher.completion());
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
-        let purging = purge::run(index.clone(), clock, settings.drop_hidden);
         let (retarget, target) = watch::channel(target.into());
+        let purging = purge::run(
+            osier,
+            target.clone(),
+            index.clone(),
+            clock,
+            settings.drop_hidden,
+        );
         let forwarder = EphemeralForwarder {
             waiting: Arc::clone(&relay.ingest.to_forward),
             target: target.clone(),
@@ -214,6 +241,7 @@ impl Attached {
             proxies: settings.proxies.clone(),
             tasks: TaskTracker::new(),
             handshake_timeout: settings.handshake_timeout,
+            any_path: settings.any_path,
             identity: settings.identity.clone(),
             completion: watcher.completion(),
         });

@@ -19,6 +19,8 @@ pub struct Settings {
     pub listen: SocketAddr,
     /// The relay's public URLs. Local ones are added automatically.
     pub urls: Vec<RelayUrl>,
+    /// Accept upgrades at every path, not only at those of the URLs.
+    pub any_path: bool,
     /// The topics to serve, or `None` for all.
     pub topics: Option<BTreeSet<TopicId>>,
     /// Protocol settings. Their URLs and connection limits are overridden by the fields here.
@@ -44,6 +46,7 @@ impl Settings {
         Self {
             listen,
             urls: Vec::new(),
+            any_path: false,
             topics: None,
             nostr: osier_nostr::Settings {
                 quotas: Quotas {
@@ -77,6 +80,7 @@ impl Settings {
         let shown = |count: usize| u32::try_from(count).ok();
         let mut nostr = self.nostr.clone();
         nostr.urls = self.all_urls(listen);
+        nostr.vanish_urls = self.index().urls;
         nostr.quotas.connections = shown(self.connections_max);
         nostr.quotas.connections_per_address = shown(self.connections_per_ip_max);
         nostr.bounded()

@@ -66,6 +66,11 @@ impl Target {
         self.routes.topic_of(event)
     }
 
+    /// Whether the topic is the default or that of a current route.
+    pub(crate) fn routes_to(&self, id: TopicId) -> bool {
+        self.routes.topics().any(|topic| topic == id)
+    }
+
     pub(crate) fn topic(&self, id: TopicId) -> Option<&Topic> {
         self.topics.get(&id)
     }

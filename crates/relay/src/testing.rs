@@ -47,7 +47,7 @@ impl Fixture {
         assert_eq!(imported.expect("it is stored").stored, notes);
         let clock = Clock::start();
         let index = attached.index.clone();
-        let completion = Arc::new(Completion::new(watch::channel(0).1));
+        let completion = Arc::new(Completion::new(watch::channel(0).1, 0));
         let hub = Arc::new(Hub::new(1));
         let relay = Relay::start(
             clock,

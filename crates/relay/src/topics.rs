@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use osier::{Coverage, Fault, Lsn, Osier, SyncEvent, Synced, Topic, TopicId, TopicPhase};
+use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
 use osier_nostr::nip::nip11::TopicState;
 use parking_lot::Mutex;
 use tokio::{
@@ -26,12 +26,15 @@ pub(crate) struct Completion {
     /// The version of the topic list that `topics` reflects.
     version: AtomicU64,
     changes: watch::Receiver<u64>,
+    /// How many topics must be joined: all configured ones, and at least one.
+    required: usize,
 }
 
 #[derive(Debug)]
 struct ServedTopic {
     name: String,
     state: State,
+    prunes: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
@@ -70,19 +73,25 @@ impl State {
 }
 
 impl Completion {
-    pub(crate) fn new(changes: watch::Receiver<u64>) -> Self {
+    pub(crate) fn new(changes: watch::Receiver<u64>, configured: usize) -> Self {
         Self {
             topics: Mutex::default(),
             // Until the list has been read once, nothing is complete.
             version: AtomicU64::new(u64::MAX),
             changes,
+            required: configured.max(1),
         }
     }
 
     pub(crate) fn is_complete(&self) -> bool {
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
         let complete = |served: &ServedTopic| matches!(served.state, State::Sole | State::Complete);
-        current && self.topics.lock().values().all(complete)
+        let topics = self.topics.lock();
+        current && topics.len() >= self.required && topics.values().all(complete)
+    }
+
+    pub(crate) fn keeps_everything(&self) -> bool {
+        !self.topics.lock().values().any(|served| served.prunes)
     }
 
     pub(crate) fn nip11_states(&self) -> Vec<TopicState> {
@@ -129,8 +138,9 @@ impl TopicWatcher {
         ephemeral: Arc<Ephemeral>,
     ) -> osier::Result<Self> {
         let changes = osier.topic_changes();
+        let configured = served.as_ref().map_or(0, BTreeSet::len);
         let mut watcher = Self {
-            completion: Arc::new(Completion::new(changes.clone())),
+            completion: Arc::new(Completion::new(changes.clone(), configured)),
             osier,
             served,
             changes,
@@ -208,6 +218,7 @@ impl TopicWatcher {
         let served = ServedTopic {
             name: topic.name().to_owned(),
             state: State::Pending,
+            prunes: topic.role() == Role::Replay,
         };
         self.completion.topics.lock().insert(id, served);
         let mut events = topic.events().await?;

@@ -1,10 +1,13 @@
 //! The `[relay]` section of the settings.
 
-use std::num::{NonZeroU64, NonZeroUsize};
+use std::{
+    collections::BTreeMap,
+    num::{NonZeroU64, NonZeroUsize},
+};
 
 use osier::TopicId;
 use osier_relay::{Filter, HllRule, Network, Proxies, PublicKey, RelayUrl};
-use serde::{Deserialize, Deserializer, de::Error};
+use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -16,6 +19,7 @@ pub(crate) struct RelayConfig {
     pub(crate) routes: Vec<Route>,
     #[serde(deserialize_with = "urls")]
     pub(crate) urls: Vec<RelayUrl>,
+    pub(crate) any_path: bool,
     #[serde(deserialize_with = "urls")]
     pub(crate) mirrors: Vec<RelayUrl>,
     pub(crate) name: String,
@@ -24,6 +28,12 @@ pub(crate) struct RelayConfig {
     pub(crate) pubkey: Option<PublicKey>,
     pub(crate) contact: String,
     pub(crate) icon: String,
+    pub(crate) banner: String,
+    pub(crate) terms_of_service: String,
+    #[serde(rename = "self", deserialize_with = "pubkey")]
+    pub(crate) relay_key: Option<PublicKey>,
+    pub(crate) payments_url: String,
+    pub(crate) fees: Vec<Fee>,
     pub(crate) eose_hints: bool,
     pub(crate) finish_needs_sync: bool,
     pub(crate) gate_messages: bool,
@@ -35,6 +45,8 @@ pub(crate) struct RelayConfig {
     pub(crate) min_pow: u32,
     pub(crate) newest_s: u64,
     pub(crate) page_events_max: NonZeroU64,
+    pub(crate) subscriptions_max: NonZeroUsize,
+    pub(crate) filters_max: NonZeroUsize,
     pub(crate) connections_max: NonZeroUsize,
     pub(crate) events_per_minute_per_key: u32,
     pub(crate) events_per_minute_per_ip: u32,
@@ -51,6 +63,42 @@ pub(crate) struct Route {
     #[serde(deserialize_with = "filter")]
     pub(crate) filter: Filter,
     pub(crate) topic: String,
+}
+
+/// A fee to advertise. Serializes as an element of a NIP-11 fee list.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "a table with `type`, `amount` and `unit`"
+)]
+pub(crate) struct Fee {
+    #[serde(rename = "type", skip_serializing)]
+    category: FeeCategory,
+    amount: u64,
+    unit: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    period: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kinds: Option<Vec<u16>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum FeeCategory {
+    Admission,
+    Subscription,
+    Publication,
+}
+
+impl RelayConfig {
+    /// The `fees` object of NIP-11, if there are any.
+    pub(crate) fn fees_json(&self) -> Option<serde_json::Value> {
+        let mut lists: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for fee in &self.fees {
+            lists.entry(fee.category).or_default().push(fee);
+        }
+        (!lists.is_empty()).then(|| serde_json::json!(lists))
+    }
 }
 
 #[derive(Deserialize)]

@@ -131,6 +131,38 @@ fn a_text_stays_where_nothing_hides_it() {
         drop_all(&fixture, 9);
         assert_eq!(gone(&fixture), [None, None], "hiding first: {hiding_first}");
         assert_eq!(shown(&fixture)[0].len(), 2);
+
+        // The outbox has what the topic lacks, also after a rebuild.
+        assert_eq!(fixture.index.outbox().unwrap().unwrap().events.len(), 2);
+        for event in &all {
+            fixture.index.db().vouch(event);
+        }
+        fixture.index.rebuild(&mut |_, _| {}).unwrap();
+        let batch = fixture.index.outbox().unwrap().unwrap();
+        assert_eq!(batch.topic, Some(topic()));
+        let copies = batch.events.iter().map(|(event, _)| event.to_bytes());
+        take(&fixture, &[writer.entry(topic(), copies.collect())], &all);
+        fixture.index.acknowledge(&batch).unwrap();
+        assert!(fixture.index.outbox().unwrap().is_none());
+        drop_all(&fixture, 9);
+        let dropped = [DropReason::Replaced, DropReason::Deleted].map(Some);
+        assert_eq!(gone(&fixture), [dropped, [None; 2]].concat());
+    }
+}
+
+/// NOS-27: a gift wrap's signer is a throwaway key, so its recipient's requests must be found.
+#[test]
+fn a_late_gift_wrap_leaves_the_log() {
+    let wrap = event(2, 1, 1_059, &[&["p", &author(1).to_string()]], "");
+    for (kind, tag, reason) in [
+        (5, ["e", &wrap.id().to_string()], DropReason::Deleted),
+        (62, ["relay", "ALL_RELAYS"], DropReason::Vanished),
+    ] {
+        let mut fixture = Fixture::new();
+        fixture.commit_one(&event(1, 2, kind, &[&tag], ""));
+        fixture.commit_one(&wrap);
+        drop_all(&fixture, 9);
+        assert_eq!(gone(&fixture), [None, Some(reason)]);
     }
 }
 

@@ -66,6 +66,8 @@ pub enum Input<'a> {
         /// The reply frame, or why the session ended.
         outcome: Result<Vec<u8>, NegEnd>,
     },
+    /// The answer to [`super::Output::StartAuthGrace`].
+    AuthGraceEnded,
     /// Due at least every ten seconds while a scan, count or session is open.
     Tick,
     /// The client disconnected.

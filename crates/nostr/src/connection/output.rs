@@ -43,6 +43,9 @@ pub enum Output {
     Mark {
         generation: Generation,
     },
+    /// Answer with [`super::Input::AuthGraceEnded`] once [`crate::limit::AUTH_GRACE_MS`] have
+    /// passed and no frame is left to read.
+    StartAuthGrace,
     /// Count; answer with [`super::Input::Counted`].
     Count {
         generation: Generation,

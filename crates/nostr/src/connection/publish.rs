@@ -7,7 +7,7 @@ use crate::{
     kind::EventKind,
     limit,
     message::RelayMessage,
-    nip::{nip13, nip40, nip42, nip70},
+    nip::{nip13, nip40, nip42, nip62, nip70},
     reason::{Prefix, Reason},
 };
 
@@ -55,6 +55,7 @@ impl Connection {
                 // No verdict: `AUTH` does not count as a published event in the metrics.
                 let text = ok_message(id, outcome).to_json();
                 out.push(Output::Send(Frame::Text(text)));
+                self.end_auth_grace(now, out);
             }
             Purpose::Publish => match self.admit(now, &event) {
                 Err(reason) => self.answer(id, Err(reason), out),
@@ -123,7 +124,10 @@ impl Connection {
         if event.content().len() > max && event.content().chars().count() > max {
             return invalid("the content is too long");
         }
-        nip13::check(event, settings.min_pow)?;
+        if !event.kind().is_removal() {
+            nip13::check(event, settings.min_pow)?;
+        }
+        nip62::check(event, &settings.vanish_urls)?;
         nip70::check(event, self.viewer.keys())
     }
 
@@ -144,7 +148,7 @@ fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
     };
     if listeners > 0 {
         let sentence = format!("only clients of this node got it: {obstacle}");
-        return Ok(Reason::remark(&sentence));
+        return Ok(Reason::warning(&sentence));
     }
     Err(Reason::new(Prefix::Mute, &format!("{NOBODY}; {obstacle}")))
 }
@@ -176,7 +180,10 @@ mod tests {
         }
         for reach in [Reach::TooLarge, Reach::TooMany] {
             let remark = broadcast(1, reach).unwrap();
-            assert!(remark.text().starts_with("only clients"), "{remark:?}");
+            assert!(
+                remark.text().starts_with("warning: only clients"),
+                "{remark:?}"
+            );
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `REQ` and `CLOSE`: stored events, then live ones, without gaps or duplicates.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use crate::{
     nip::{
         nip17::Access,
         nip40,
-        nip67::{Hints, ScanSummary},
+        nip67::{Hints, ScanSummary, Withheld},
     },
     reason::{Prefix, Reason},
     subscription::{Generation, SubscriptionId},
@@ -49,8 +49,14 @@ struct Scanning {
     buffered_bytes: usize,
     /// A filter has `limit: 0`, so its stored events are not read.
     unread: bool,
-    /// Gated events may be withheld from this viewer.
-    withheld: bool,
+    withheld: Withheld,
+}
+
+/// A gated request sent before `AUTH`. Some clients, such as Damus, never repeat a refused one.
+#[derive(Debug)]
+pub(super) struct Deferred {
+    filters: Vec<Filter>,
+    pub(super) weight: usize,
 }
 
 impl Connection {
@@ -64,22 +70,51 @@ impl Connection {
     ) -> Result<(), Refusal> {
         self.close(&id, out);
         let refuse = |reason| Target::Request(id.clone()).refuse(reason);
-        let access = filters.iter().map(|filter| self.viewer.access(filter));
-        if let Some(reason) = Access::of_any(access).refusal() {
-            return Err(refuse(reason));
-        }
-        if self.subscriptions.len() >= self.settings.subscriptions_max {
+        if self.open_subscriptions() >= self.settings.subscriptions_max {
             let sentence = "too many subscriptions are open";
             return Err(refuse(Reason::new(Prefix::RateLimited, sentence)));
         }
         let weight = self.weigh(&filters).map_err(refuse)?;
-        let withheld = filters.iter().any(|filter| self.viewer.may_miss(filter));
+        let access = Access::of_any(filters.iter().map(|filter| self.viewer.access(filter)));
+        match (access.refusal(), &mut self.deferred) {
+            (None, _) => self.subscribe(now, id, filters, weight, out),
+            (Some(_), Some(deferred)) => {
+                deferred.insert(id, Deferred { filters, weight });
+                out.push(Output::StartAuthGrace);
+            }
+            (Some(reason), None) => return Err(refuse(reason)),
+        }
+        Ok(())
+    }
+
+    /// Serves or refuses the deferred requests. Later ones are decided at once (`NOS-40`).
+    pub(super) fn end_auth_grace(&mut self, now: Now, out: &mut Vec<Output>) {
+        for (id, request) in self.deferred.take().unwrap_or_default() {
+            if let Err(refusal) = self.req(now, id, request.filters, out) {
+                self.refuse(refusal, out);
+            }
+        }
+    }
+
+    pub(super) fn open_subscriptions(&self) -> usize {
+        self.subscriptions.len() + self.deferred.as_ref().map_or(0, BTreeMap::len)
+    }
+
+    fn subscribe(
+        &mut self,
+        now: Now,
+        id: SubscriptionId,
+        filters: Vec<Filter>,
+        weight: usize,
+        out: &mut Vec<Output>,
+    ) {
+        let withheld = Withheld::new(&self.viewer, filters.iter().filter(|it| is_scanned(it)));
         // Subscribe to forbidden filters too: the client may authenticate later, and each live
         // event is checked for visibility (`NOS-40`).
         let live: Arc<[Filter]> = filters.iter().cloned().collect();
         let filters: Arc<[Filter]> = filters
             .into_iter()
-            .filter(|filter| self.viewer.access(filter) == Access::Served)
+            .filter(|filter| self.viewer.access(filter) != Access::AuthRequired)
             .collect();
         let generation = self.next_generation();
         let unread = !filters.iter().all(is_scanned);
@@ -118,14 +153,18 @@ impl Connection {
                 viewer,
             }
         });
-        Ok(())
     }
 
     fn page(&self, filter: &Filter) -> Page {
         let cap = self.settings.page_events_max;
-        let asked = filter.limit().unwrap_or(u64::MAX);
+        // A client that pages at our advertised maximum could otherwise never get past a second
+        // with more events than that: `more` would lead it to the same page forever.
+        let limit = filter
+            .limit()
+            .filter(|limit| *limit < cap || filter.until().is_none());
+        let asked = limit.unwrap_or(u64::MAX);
         Page {
-            filter: filter.clone(),
+            filter: filter.clone().with_limit(limit),
             events_max: cap.min(asked),
             whole_second: cap < asked,
         }
@@ -133,6 +172,9 @@ impl Connection {
 
     /// Ends a subscription without a reply. Unknown ids are ignored.
     pub(super) fn close(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
+        if let Some(deferred) = &mut self.deferred {
+            deferred.remove(id);
+        }
         if let Some(generation) = self.by_id.remove(id) {
             self.subscriptions.remove(&generation);
             out.push(Output::Stop { generation });
@@ -141,10 +183,13 @@ impl Connection {
 
     /// Sends a stored event. Visibility is checked again as a last defence against leaks.
     pub(super) fn stored(&mut self, generation: Generation, event: &Event, out: &mut Vec<Output>) {
-        let Some(subscription) = self.subscriptions.get(&generation) else {
+        let Some(subscription) = self.subscriptions.get_mut(&generation) else {
             return;
         };
-        if matches!(subscription.state, State::Scanning(_)) && self.viewer.sees(event) {
+        if let State::Scanning(scan) = &mut subscription.state
+            && self.viewer.sees(event)
+        {
+            scan.withheld.sent(&event.id());
             out.push(Output::Send(subscription.frame(event)));
         }
     }
@@ -177,7 +222,7 @@ impl Connection {
             hints = Hints::decide(ScanSummary {
                 drained: drained && !scan.unread,
                 more,
-                withheld: scan.withheld,
+                withheld: scan.withheld.is_possible(),
                 challenged: true,
                 synced: synced || !self.settings.finish_needs_sync,
             });

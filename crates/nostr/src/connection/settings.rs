@@ -15,8 +15,10 @@ use crate::{
     reason = "switches that do not depend on each other"
 )]
 pub struct Settings {
-    /// The relay's public URLs.
+    /// The URLs that `AUTH` may name.
     pub urls: RelayUrls,
+    /// The URLs that vanish requests may name.
+    pub vanish_urls: RelayUrls,
     pub gate: Gate,
     /// Whether `COUNT` is answered.
     pub counts: bool,
@@ -37,6 +39,8 @@ pub struct Settings {
     pub newest_s: u64,
     /// Open subscriptions of one connection.
     pub subscriptions_max: usize,
+    /// Filters of one `REQ` or `COUNT`.
+    pub filters_max: usize,
     /// Stored events returned per filter.
     pub page_events_max: u64,
     /// Records collected in memory for one negentropy session.
@@ -67,6 +71,9 @@ impl Settings {
     #[must_use]
     pub fn bounded(mut self) -> Self {
         self.page_events_max = self.page_events_max.clamp(1, limit::PAGE_EVENTS_HARD_MAX);
+        self.filters_max = self.filters_max.min(limit::FILTERS_HARD_MAX);
+        // Each subscription weighs at least one value.
+        self.subscriptions_max = self.subscriptions_max.min(limit::OPEN_VALUES_MAX);
         self
     }
 
@@ -93,6 +100,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             urls: RelayUrls::default(),
+            vanish_urls: RelayUrls::default(),
             gate: Gate::default(),
             counts: true,
             hll_rule: HllRule::default(),
@@ -100,11 +108,12 @@ impl Default for Settings {
             hints: true,
             finish_needs_sync: true,
             min_pow: 0,
-            content_chars_max: limit::EVENT_JSON_BYTES_MAX,
+            content_chars_max: limit::CONTENT_CHARS_MAX,
             oldest_s: None,
             // Phone clocks are minutes off. An event dated later would top every result until then.
             newest_s: 900,
             subscriptions_max: limit::SUBSCRIPTIONS_MAX,
+            filters_max: limit::FILTERS_MAX,
             page_events_max: limit::PAGE_EVENTS_MAX,
             neg_items_max: limit::NEG_ITEMS_MAX,
             neg_idle: Duration::from_millis(limit::NEG_IDLE_MS),

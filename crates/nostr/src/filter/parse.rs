@@ -17,7 +17,7 @@ pub enum FilterInvalid {
     Json(#[from] Malformed),
     #[error("a filter has the unknown key {0:?}")]
     UnknownKey(String),
-    /// Full-text search (NIP-50).
+    /// Full-text search (NIP-50). Reported only after the whole filter has been read.
     #[error("search is not offered here")]
     Search,
     /// Refused because parsers disagree on which value counts.
@@ -36,7 +36,7 @@ impl FilterInvalid {
     /// The refusal to send to the client.
     pub fn reason(&self) -> Reason {
         let prefix = match self {
-            Self::Search => Prefix::Unsupported,
+            Self::Search | Self::UnknownKey(_) => Prefix::Unsupported,
             _ => Prefix::Invalid,
         };
         Reason::new(prefix, &self.to_string())
@@ -52,6 +52,7 @@ struct Parts {
     since: Option<Int>,
     until: Option<Int>,
     limit: Option<Int>,
+    search: bool,
     values: usize,
 }
 
@@ -90,7 +91,10 @@ impl Parts {
             "since" => self.since.replace(reader.integer()?).is_some(),
             "until" => self.until.replace(reader.integer()?).is_some(),
             "limit" => self.limit.replace(reader.integer()?).is_some(),
-            "search" => return Err(FilterInvalid::Search),
+            "search" => {
+                reader.skip()?;
+                std::mem::replace(&mut self.search, true)
+            }
             _ => self.tag(reader, key)?,
         };
         if twice {
@@ -156,6 +160,9 @@ impl Parts {
     }
 
     fn finish(self) -> Result<Filter, FilterInvalid> {
+        if self.search {
+            return Err(FilterInvalid::Search);
+        }
         let mut filter = Filter {
             ids: self.ids.map(sorted),
             authors: self.authors.map(sorted),

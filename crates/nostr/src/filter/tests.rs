@@ -18,10 +18,10 @@ fn matches(filter: &Value, event: &Event) -> bool {
 #[test]
 fn invalid_filters_are_refused() {
     for (filter, prefix) in [
-        (json!({"kind": 3}), "invalid: "),
-        (json!({"tags": []}), "invalid: "),
-        (json!({"#ab": ["x"]}), "invalid: "),
-        (json!({"&t": ["x"]}), "invalid: "),
+        (json!({"kind": 3}), "unsupported: "),
+        (json!({"tags": []}), "unsupported: "),
+        (json!({"#ab": ["x"]}), "unsupported: "),
+        (json!({"&t": ["x"]}), "unsupported: "),
         (json!({"search": "x"}), "unsupported: "),
         (json!({"ids": "x"}), "invalid: "),
         (json!({"ids": ["x"]}), "invalid: "),

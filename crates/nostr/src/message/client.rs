@@ -5,7 +5,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
     event::{EventMalformed, UnverifiedEvent, recover_id},
-    filter::Filter,
+    filter::{Filter, FilterInvalid},
     json::{Malformed, Reader},
     key::EventId,
     limit,
@@ -88,11 +88,23 @@ impl ClientMessage {
             "REQ" => {
                 let id = subscription_id(&mut reader, Target::Request)?;
                 let filters = filters(&mut reader, &id)?;
+                if filters.iter().all(Option::is_none) {
+                    return Err(no_search(&id));
+                }
+                // A search matches nothing and counts as unread, which rules out `finish`.
+                let unread = || Filter::default().with_ids([]).with_limit(Some(0));
+                let filters = filters
+                    .into_iter()
+                    .map(|it| it.unwrap_or_else(unread))
+                    .collect();
                 Ok(Self::Req { id, filters })
             }
             "COUNT" => {
                 let id = subscription_id(&mut reader, Target::Request)?;
-                let filters = filters(&mut reader, &id)?;
+                let filters = filters(&mut reader, &id)?
+                    .into_iter()
+                    .collect::<Option<_>>()
+                    .ok_or_else(|| no_search(&id))?;
                 Ok(Self::Count { id, filters })
             }
             "CLOSE" => {
@@ -170,16 +182,24 @@ fn subscription_id(
     })
 }
 
-/// The remaining elements: 1 to [`limit::FILTERS_MAX`] filters.
-fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, Refusal> {
+fn no_search(id: &SubscriptionId) -> Refusal {
+    Target::Request(id.clone()).refuse(FilterInvalid::Search.reason())
+}
+
+/// The remaining elements: 1 to [`limit::FILTERS_HARD_MAX`] filters, with `None` for a search.
+fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Option<Filter>>, Refusal> {
     let target = || Target::Request(id.clone());
     let mut filters = Vec::new();
     while reader.take(b',') {
-        if filters.len() == limit::FILTERS_MAX {
-            let why = format!("more than {} filters", limit::FILTERS_MAX);
+        if filters.len() == limit::FILTERS_HARD_MAX {
+            let why = format!("more than {} filters", limit::FILTERS_HARD_MAX);
             return Err(Refusal::invalid(target(), &why));
         }
-        filters.push(Filter::read(reader).map_err(|why| target().refuse(why.reason()))?);
+        filters.push(match Filter::read(reader) {
+            Ok(filter) => Some(filter),
+            Err(FilterInvalid::Search) => None,
+            Err(why) => return Err(target().refuse(why.reason())),
+        });
     }
     end(reader, target())?;
     if filters.is_empty() {

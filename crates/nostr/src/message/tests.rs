@@ -41,7 +41,7 @@ fn a_refusal_carries_the_id_that_it_refuses() {
         ),
         (
             r#"["REQ","s",{"x":1}]"#.to_owned(),
-            "[\"CLOSED\",\"s\",\"invalid: ".to_owned(),
+            "[\"CLOSED\",\"s\",\"unsupported: ".to_owned(),
         ),
         (
             r#"["REQ","s",{}"#.to_owned(),
@@ -79,7 +79,10 @@ fn a_refusal_carries_the_id_that_it_refuses() {
         let refused = refused(&text);
         assert!(refused.starts_with(&start), "{text}: {refused}");
     }
-    let many = format!(r#"["REQ","s"{}]"#, ",{}".repeat(limit::FILTERS_MAX + 1));
+    let many = format!(
+        r#"["REQ","s"{}]"#,
+        ",{}".repeat(limit::FILTERS_HARD_MAX + 1)
+    );
     assert!(refused(&many).contains("more than"));
     let event = testing::note(1, 1, "x");
     let twice = refused(&format!(r#"["EVENT",{},1]"#, event.json()));

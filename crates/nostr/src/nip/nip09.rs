@@ -36,8 +36,12 @@ pub fn deletions(event: &Event) -> Vec<Deletion> {
 /// Whether `by` may delete the event (`NOS-27`). Its signer may, and so may the recipient of a gift
 /// wrap, whose signing key is thrown away (NIP-59). Deletion and vanish requests are permanent.
 pub fn may_delete(by: &PublicKey, target: &Event) -> bool {
-    let lasting = [EventKind::DELETION, EventKind::VANISH].contains(&target.kind());
-    !lasting && (target.pubkey() == *by || recipients(target).any(|recipient| recipient == *by))
+    !target.kind().is_removal() && owners(target).any(|owner| owner == *by)
+}
+
+/// The keys whose requests apply to an event: its signer and a gift wrap's recipients.
+pub fn owners(event: &Event) -> impl Iterator<Item = PublicKey> + '_ {
+    std::iter::once(event.pubkey()).chain(recipients(event))
 }
 
 /// The recipients of a gift wrap; empty for other kinds.

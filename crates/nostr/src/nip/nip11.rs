@@ -38,6 +38,11 @@ pub struct Identity {
     pub contact: Option<String>,
     pub terms_of_service: Option<String>,
     pub software: Option<String>,
+    /// The relay's own key, published as `self`.
+    pub relay_key: Option<PublicKey>,
+    pub payments_url: Option<String>,
+    /// Lists of fees by type. The relay does not collect them.
+    pub fees: Option<Value>,
 }
 
 /// The retention policy for some kinds.
@@ -60,10 +65,11 @@ pub struct TopicState {
 
 /// The NIPs that these settings enable (`NOS-47`).
 pub fn supported_nips(settings: &Settings) -> Vec<u16> {
-    let mut nips = vec![1, 9, 11, 40, 42, 62, 70];
+    let mut nips = vec![1, 9, 11, 40, 42, 70];
     let mut add = |on: bool, more: &[u16]| nips.extend(more.iter().copied().filter(|_| on));
     add(settings.min_pow > 0, &[13]);
     add(settings.gate.kinds().next().is_some(), &[4, 17, 59]);
+    add(settings.vanish_urls.iter().next().is_some(), &[62]);
     add(settings.hints, &[67]);
     add(settings.counts, &[45]);
     add(settings.negentropy, &[77]);
@@ -90,6 +96,9 @@ pub fn document(
         "contact": identity.contact,
         "terms_of_service": identity.terms_of_service,
         "software": identity.software,
+        "self": identity.relay_key.map(|key| key.to_string()),
+        "payments_url": identity.payments_url,
+        "fees": identity.fees,
         "version": env!("CARGO_PKG_VERSION"),
         "supported_nips": supported_nips(settings),
         "limitation": limitation(settings),
@@ -103,12 +112,14 @@ fn limitation(settings: &Settings) -> Value {
     without_nulls(json!({
         "max_message_length": limit::MESSAGE_BYTES_MAX,
         "max_subscriptions": settings.subscriptions_max,
-        "max_filters": limit::FILTERS_MAX,
+        "max_filters": settings.filters_max,
+        "max_filter_values": limit::FILTER_VALUES_MAX,
         "max_open_values": limit::OPEN_VALUES_MAX,
         "max_limit": settings.page_events_max,
         "default_limit": settings.page_events_max,
         "max_page": limit::PAGE_EVENTS_HARD_MAX,
         "max_subid_length": limit::SUBSCRIPTION_ID_CHARS_MAX,
+        "max_event_length": limit::EVENT_JSON_BYTES_MAX,
         "max_event_tags": limit::EVENT_TAGS_MAX,
         "max_content_length": settings.content_chars_max,
         "min_pow_difficulty": settings.min_pow,

@@ -38,6 +38,14 @@ impl RelayUrl {
         Some(Self(url.into()))
     }
 
+    /// The path without query and trailing slash; empty for the root.
+    pub fn path(&self) -> &str {
+        let (url, _query) = self.0.split_once('?').unwrap_or((&self.0, ""));
+        let start = url.match_indices('/').nth(2);
+        let path = start.and_then(|(at, _)| url.get(at..));
+        path.unwrap_or_default().trim_end_matches('/')
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

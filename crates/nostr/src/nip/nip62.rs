@@ -1,7 +1,13 @@
 //! NIP-62, requests to vanish: <https://github.com/nostr-protocol/nips/blob/master/62.md>.
 
 use super::nip42::RelayUrls;
-use crate::{event::Event, key::PublicKey, kind::EventKind, time::Seconds};
+use crate::{
+    event::Event,
+    key::PublicKey,
+    kind::EventKind,
+    reason::{Prefix, Reason},
+    time::Seconds,
+};
 
 /// The value of a `relay` tag that means every relay.
 const ALL_RELAYS: &str = "ALL_RELAYS";
@@ -13,8 +19,7 @@ pub struct Vanish {
     pub until: Seconds,
 }
 
-/// Reads a vanish request that names this relay or all relays (`NOS-27`). Requests for other relays
-/// are stored like any event and have no effect.
+/// Reads a vanish request that names this relay or all relays (`NOS-27`). Others have no effect.
 pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
     let named = |url: &str| url == ALL_RELAYS || urls.contains(url);
     let asks = event.kind() == EventKind::VANISH && event.values("relay").any(named);
@@ -22,6 +27,18 @@ pub fn vanish(event: &Event, urls: &RelayUrls) -> Option<Vanish> {
         pubkey: event.pubkey(),
         until: event.created_at(),
     })
+}
+
+/// Refuses a request that would have no effect, since `OK true` would suggest otherwise (`NOS-32`).
+pub fn check(event: &Event, urls: &RelayUrls) -> Result<(), Reason> {
+    if event.kind() != EventKind::VANISH || vanish(event, urls).is_some() {
+        return Ok(());
+    }
+    let sentence = match urls.iter().next() {
+        Some(url) => format!("nothing was deleted: name {} or {ALL_RELAYS}", url.as_str()),
+        None => format!("nothing was deleted: relay.urls is not set, so only {ALL_RELAYS} works"),
+    };
+    Err(Reason::new(Prefix::Invalid, &sentence))
 }
 
 #[cfg(test)]

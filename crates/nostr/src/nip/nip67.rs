@@ -2,7 +2,10 @@
 //!
 //! The hints are `finish`, `more` and `auth`.
 
-use crate::escape;
+use std::collections::BTreeSet;
+
+use super::nip17::Viewer;
+use crate::{escape, filter::Filter, key::EventId};
 
 /// A relay's statement about stored events that it has not sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -11,7 +14,7 @@ pub struct Hints {
     pub finish: bool,
     /// There are more matches.
     pub more: bool,
-    /// Another key might see more.
+    /// Authenticating might reveal more.
     pub auth: bool,
 }
 
@@ -28,10 +31,42 @@ pub struct ScanSummary {
     pub more: bool,
     /// Gated matches may have been withheld from this viewer.
     pub withheld: bool,
-    /// A challenge was sent, so the client can authenticate another key.
+    /// A challenge was sent, so the client can authenticate.
     pub challenged: bool,
     /// Every served topic is complete, or the settings don't require it.
     pub synced: bool,
+}
+
+/// What authenticating could add to a result. Depends only on the request and on the events sent,
+/// so it reveals nothing about gated ones (`NOS-60`).
+#[derive(Debug)]
+pub(crate) enum Withheld {
+    Anything,
+    Only(BTreeSet<EventId>),
+}
+
+impl Withheld {
+    pub(crate) fn new<'a>(viewer: &Viewer, filters: impl Iterator<Item = &'a Filter>) -> Self {
+        let mut unsent = BTreeSet::new();
+        // An authenticated client that followed the hint would only get it again.
+        for filter in filters.filter(|it| viewer.keys().is_empty() && viewer.may_miss(it)) {
+            match filter.ids() {
+                Some(ids) => unsent.extend(ids),
+                None => return Self::Anything,
+            }
+        }
+        Self::Only(unsent)
+    }
+
+    pub(crate) fn sent(&mut self, id: &EventId) {
+        if let Self::Only(unsent) = self {
+            unsent.remove(id);
+        }
+    }
+
+    pub(crate) fn is_possible(&self) -> bool {
+        !matches!(self, Self::Only(unsent) if unsent.is_empty())
+    }
 }
 
 impl Hints {

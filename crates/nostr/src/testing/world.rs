@@ -42,6 +42,7 @@ impl World {
     /// A relay with these settings, at second 1,000,000.
     pub fn new(mut settings: Settings) -> Self {
         settings.urls = RelayUrl::parse(URL).into_iter().collect();
+        settings.vanish_urls = settings.urls.clone();
         Self {
             oracle: Oracle::new(settings.urls.clone()),
             synced: true,
@@ -179,6 +180,7 @@ impl World {
                 }
                 self.scanned(connection, generation, answer.drained);
             }
+            Output::StartAuthGrace => self.input(connection, Input::AuthGraceEnded),
             Output::Mark { generation } => self.scanned(connection, generation, true),
             Output::Count {
                 generation,

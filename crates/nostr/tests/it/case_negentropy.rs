@@ -63,7 +63,7 @@ fn case_ng_01_a_refusal_names_the_session() {
         (r#"["NEG-MSG","n","61"]"#, "[\"NEG-ERR\",\"n\",\"closed: "),
         (
             r#"["NEG-OPEN","n",{"x":1},"61"]"#,
-            "[\"NEG-ERR\",\"n\",\"invalid: ",
+            "[\"NEG-ERR\",\"n\",\"unsupported: ",
         ),
         (
             r#"["NEG-OPEN","n",{"kinds":[1059]},"61"]"#,

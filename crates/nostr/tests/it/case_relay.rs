@@ -52,10 +52,13 @@ fn case_nr_02_the_empty_filter_is_everything_and_unknown_keys_are_refused() {
         event_ids(&world.publish(id, &testing::note(1, 4, "live"))).len(),
         1
     );
-    for request in [r#"["REQ","b",{"kind":3,"tags":[]}]"#, r#"["REQ","b"]"#] {
+    for (request, prefix) in [
+        (r#"["REQ","b",{"kind":3,"tags":[]}]"#, "unsupported"),
+        (r#"["REQ","b"]"#, "invalid"),
+    ] {
         let frames = world.say(id, request);
         assert_eq!(
-            count(&frames, "[\"CLOSED\",\"b\",\"invalid: "),
+            count(&frames, &format!("[\"CLOSED\",\"b\",\"{prefix}: ")),
             1,
             "{frames:?}"
         );

@@ -20,6 +20,7 @@ use crate::{
     clock::Clock,
     limit,
     peer::{ConnectionEvent, Peer},
+    propagate,
     scan::index_failure,
     target::Target,
 };
@@ -145,6 +146,19 @@ impl Appender {
         fresh
     }
 
+    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) -> osier::Result<()> {
+        let events = events.iter().map(|(first, _)| &first.event);
+        let removals: Vec<Event> = events
+            .filter(|it| it.kind().is_removal())
+            .cloned()
+            .collect();
+        if removals.is_empty() {
+            return Ok(());
+        }
+        let target = self.target.borrow().clone();
+        propagate::to_routes(&target, &removals).await
+    }
+
     async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
         for (first, _) in &events {
             self.index.db().vouch(&first.event);
@@ -155,8 +169,12 @@ impl Appender {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
             None => Err(osier::Error::UnknownTopic(topic)),
         };
+        let written = match written {
+            Ok(_) => self.copy_removals(&events).await,
+            Err(error) => Err(error),
+        };
         let outcome = match &written {
-            Ok(_) => Published::Stored,
+            Ok(()) => Published::Stored,
             Err(error) => Published::Refused(refusal(error)),
         };
         for (first, duplicates) in events {
