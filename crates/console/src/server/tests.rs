@@ -9,6 +9,7 @@ use ureq::{Agent, Body, http::Response};
 
 use super::*;
 
+mod advice;
 mod description;
 mod page;
 
