@@ -11,7 +11,7 @@ use std::{
 use osier_nostr::{
     Effect, Effects, Event, EventId, EventKind, Letter, Seconds, UnverifiedEvent, effects,
 };
-use osier_store::{Item, ItemPlace, ItemSource, LogItems, TopicNo};
+use osier_store::{Item, ItemLocation, ItemSource, LogItems, TopicNo};
 use redb::{CursorError, ReadableTable, Table, WriteTransaction};
 
 use crate::{
@@ -112,7 +112,7 @@ impl<'a> Writer<'a> {
         &mut self,
         id: &EventId,
         mut row: EventRow,
-        positions: impl Iterator<Item = ItemPlace>,
+        positions: impl Iterator<Item = ItemLocation>,
     ) -> Result<(), redb::Error> {
         for position in positions {
             if position == row.position {
@@ -232,7 +232,7 @@ impl<'a> Writer<'a> {
     ) -> Result<Vec<LoggedEvent>, redb::Error> {
         let mut visible = Vec::new();
         for copies in unknown {
-            let positions: Vec<ItemPlace> = copies.iter().map(|it| it.position).collect();
+            let positions: Vec<ItemLocation> = copies.iter().map(|it| it.position).collect();
             let mut copies = copies.into_iter();
             let Some(first) = copies.next() else { continue };
             if let Some(hidden) = self.hidden(&first.event)? {
@@ -265,7 +265,7 @@ impl<'a> Writer<'a> {
     pub(crate) fn dropped(
         &mut self,
         event: &Event,
-        position: &ItemPlace,
+        position: &ItemLocation,
     ) -> Result<(), redb::Error> {
         let id = event.id();
         let Some(mut row) = self.tables.event_row(&id)? else {
@@ -285,7 +285,7 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn first_copy(&self, id: &EventId) -> Result<Option<ItemPlace>, redb::Error> {
+    fn first_copy(&self, id: &EventId) -> Result<Option<ItemLocation>, redb::Error> {
         let (from, to) = key::copies(id);
         let first = self.tables.copy.range::<&[u8; 45]>(&from..=&to)?.next();
         Ok(first
@@ -416,7 +416,7 @@ impl<'a> Writer<'a> {
 /// Reads an indexed event from the log. It was verified before it was indexed.
 pub(crate) fn read_event(
     items: &impl ItemSource,
-    position: ItemPlace,
+    position: ItemLocation,
 ) -> Result<Event, redb::Error> {
     let item = items
         .item(position)?

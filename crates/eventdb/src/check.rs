@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::TopicId;
 use osier_nostr::{Event, Ledger, hidden_from_all, read_item};
-use osier_store::{ItemPlace, Lsn, RangeSet, RangeSets, TopicNo};
+use osier_store::{ItemLocation, Lsn, RangeSet, RangeSets, TopicNo};
 use redb::ReadableTableMetadata;
 
 use crate::{
@@ -92,7 +92,7 @@ struct Checker<'a> {
     total: u64,
     done: u64,
     /// Items that are not valid events, or are postdated.
-    invalid: BTreeSet<ItemPlace>,
+    invalid: BTreeSet<ItemLocation>,
     effects: Ledger,
     /// Whether entries or bodies have left the log.
     pruned: bool,
@@ -239,7 +239,7 @@ impl<'a> Checker<'a> {
     fn compare_event(
         &mut self,
         event: &Event,
-        position: ItemPlace,
+        position: ItemLocation,
         row: &EventRow,
     ) -> Result<(), redb::Error> {
         let (tables, settings) = (&self.snapshot.tables, self.snapshot.db.settings());

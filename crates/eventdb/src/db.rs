@@ -12,7 +12,7 @@ use std::{
 use bytes::Bytes;
 use osier_core::{Entry, TopicId, Verified, WireEntry};
 use osier_nostr::{Commit, ENTRY_KIND, Event};
-use osier_store::{ItemPlace, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
+use osier_store::{ItemLocation, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
 use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
 
@@ -248,15 +248,15 @@ impl Projection for EventDb {
 pub(crate) fn items(
     topic: TopicNo,
     entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
-) -> Vec<(ItemPlace, Bytes)> {
-    let mut items: Vec<(ItemPlace, Bytes)> = Vec::new();
+) -> Vec<(ItemLocation, Bytes)> {
+    let mut items: Vec<(ItemLocation, Bytes)> = Vec::new();
     for (lsn, entry) in entries {
         let (lsn, entry) = (*lsn, entry.borrow());
         if entry.header().kind() != ENTRY_KIND {
             continue;
         }
         for (body, item) in entry.items().iter().zip(0_u16..) {
-            let position = ItemPlace { topic, lsn, item };
+            let position = ItemLocation { topic, lsn, item };
             items.extend(body.bytes().map(|bytes| (position, bytes.clone())));
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use osier_core::TopicId;
 use osier_nostr::{Commit, Event, EventId, Hidden, Seconds};
-use osier_store::{ItemPlace, ItemSource, LogItems, Lsn, Store};
+use osier_store::{ItemLocation, ItemSource, LogItems, Lsn, Store};
 use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
@@ -75,7 +75,7 @@ impl EventIndex {
             added = cached.events;
         } else {
             for item in first.into_iter().map(u16::from) {
-                let position = ItemPlace { topic, lsn, item };
+                let position = ItemLocation { topic, lsn, item };
                 // The body may have been dropped since.
                 if snapshot.items.item(position)?.is_some() {
                     added.push(read_event(&snapshot.items, position)?);

@@ -4,7 +4,7 @@
 //! collision takes 2^64 steps to find.
 
 use osier_nostr::{Address, EventId, EventKind, Letter, PublicKey, Seconds};
-use osier_store::{Item, ItemPlace, Lsn, TopicNo};
+use osier_store::{Item, ItemLocation, Lsn, TopicNo};
 
 /// A hashed attribute of events: an author, a kind, a tag value or an involved key.
 pub(crate) type Facet = [u8; 16];
@@ -77,14 +77,14 @@ pub(crate) fn decode_expiry(key: &[u8; 40]) -> EventId {
 }
 
 /// A log position, sorted in log order.
-pub(crate) fn position(position: &ItemPlace) -> [u8; 13] {
+pub(crate) fn position(position: &ItemLocation) -> [u8; 13] {
     // An entry has at most 256 items, so this never saturates.
     let item = u8::try_from(position.item).unwrap_or(u8::MAX);
     concat(&[&entry(position.topic, position.lsn), &[item]])
 }
 
-pub(crate) fn decode_position(key: &[u8; 13]) -> ItemPlace {
-    ItemPlace {
+pub(crate) fn decode_position(key: &[u8; 13]) -> ItemLocation {
+    ItemLocation {
         topic: TopicNo::new(u32::from_be_bytes(part(key, 0))),
         lsn: Lsn::new(u64::from_be_bytes(part(key, 4))),
         item: u16::from(key[12]),
@@ -92,7 +92,7 @@ pub(crate) fn decode_position(key: &[u8; 13]) -> ItemPlace {
 }
 
 /// An additional position of an event that the log holds more than once.
-pub(crate) fn copy(id: &EventId, at: &ItemPlace) -> [u8; 45] {
+pub(crate) fn copy(id: &EventId, at: &ItemLocation) -> [u8; 45] {
     concat(&[id.as_bytes(), &position(at)])
 }
 
@@ -102,7 +102,7 @@ pub(crate) fn copies(id: &EventId) -> ([u8; 45], [u8; 45]) {
     (bound(0), bound(0xff))
 }
 
-pub(crate) fn decode_copy(key: &[u8; 45]) -> ItemPlace {
+pub(crate) fn decode_copy(key: &[u8; 45]) -> ItemLocation {
     decode_position(&part(key, 32))
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn retained(subject: &Facet, time: Seconds, position: [u8; 13]) -> [u
     concat(&[subject, &time.get().to_be_bytes(), &position])
 }
 
-pub(crate) fn decode_retained(key: &[u8; 37]) -> ItemPlace {
+pub(crate) fn decode_retained(key: &[u8; 37]) -> ItemLocation {
     decode_position(&part(key, 24))
 }
 

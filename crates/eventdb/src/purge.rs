@@ -12,7 +12,7 @@ use osier_nostr::{
     nip::{nip01::Version, nip09},
     read_item,
 };
-use osier_store::{ItemPlace, ItemSource};
+use osier_store::{ItemLocation, ItemSource};
 use redb::{ReadableTable, ReadableTableMetadata, StorageError};
 
 use crate::{
@@ -110,7 +110,7 @@ impl Writer<'_> {
         &mut self,
         event: &Event,
         hidden: Hidden,
-        positions: &[ItemPlace],
+        positions: &[ItemLocation],
     ) -> Result<(), redb::Error> {
         for owner in nip09::owners(event) {
             if self.tables.deletes_event(&event.id(), &owner)? {
@@ -141,7 +141,7 @@ impl Writer<'_> {
     }
 
     /// Files a copy for review, and queues what hides it elsewhere for copying to its topic.
-    fn retain(&mut self, event: &Event, position: &ItemPlace) -> Result<(), redb::Error> {
+    fn retain(&mut self, event: &Event, position: &ItemLocation) -> Result<(), redb::Error> {
         for slot in Slot::affecting(event) {
             let key = key::retained(&slot.1, event.created_at(), key::position(position));
             self.tables.retained.insert(&key, ())?;
@@ -157,7 +157,7 @@ impl Writer<'_> {
     pub(crate) fn forget_retained(
         &mut self,
         event: &Event,
-        position: &ItemPlace,
+        position: &ItemLocation,
     ) -> Result<(), redb::Error> {
         for slot in Slot::affecting(event) {
             let key = key::retained(&slot.1, event.created_at(), key::position(position));

@@ -4,7 +4,7 @@ use osier_nostr::{
     Commit, Event, EventId, EventKind, REGISTERS, Seconds, Sketch,
     nip::{nip01::Version, nip40},
 };
-use osier_store::{ItemPlace, ViewError};
+use osier_store::{ItemLocation, ViewError};
 
 use crate::{
     key::{self, concat, part},
@@ -61,11 +61,11 @@ pub(crate) struct EventRow {
     pub(crate) kind: EventKind,
     pub(crate) expires: Expires,
     /// The lowest log position that holds the event.
-    pub(crate) position: ItemPlace,
+    pub(crate) position: ItemLocation,
 }
 
 impl EventRow {
-    pub(crate) fn new(event: &Event, position: ItemPlace) -> Self {
+    pub(crate) fn new(event: &Event, position: ItemLocation) -> Self {
         Self {
             time: event.created_at(),
             kind: event.kind(),

@@ -1,7 +1,7 @@
 //! The index's tables, which share the log's file (`NOS-101`).
 
 use osier_nostr::EventId;
-use osier_store::ItemPlace;
+use osier_store::ItemLocation;
 use redb::{
     Key, ReadOnlyTable, ReadTransaction, ReadableTable, StorageError, Table, TableDefinition,
     TableError, Value, WriteTransaction,
@@ -105,7 +105,7 @@ impl<T: Transaction> TableSet<T> {
     }
 
     /// Every log position of an indexed event, in order.
-    pub(crate) fn positions(&self, id: &EventId) -> Result<Vec<ItemPlace>, redb::Error> {
+    pub(crate) fn positions(&self, id: &EventId) -> Result<Vec<ItemLocation>, redb::Error> {
         let mut positions = Vec::from_iter(self.event_row(id)?.map(|row| row.position));
         let (from, to) = key::copies(id);
         for row in self.copy.range::<&[u8; 45]>(&from..=&to)? {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use osier_nostr::{Event, EventId, read_item};
-use osier_store::ItemPlace;
+use osier_store::ItemLocation;
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{cache::EventCache, limit};
@@ -11,7 +11,7 @@ use crate::{cache::EventCache, limit};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LoggedEvent {
     pub(crate) event: Event,
-    pub(crate) position: ItemPlace,
+    pub(crate) position: ItemLocation,
 }
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ impl Verifier {
     pub(crate) fn events(
         &self,
         known: Option<&EventCache>,
-        items: Vec<(ItemPlace, Bytes)>,
+        items: Vec<(ItemLocation, Bytes)>,
     ) -> Vec<LoggedEvent> {
         let mut found: Vec<Option<Event>> = items
             .iter()
@@ -101,12 +101,12 @@ mod tests {
 
     use super::*;
 
-    fn positions(items: Vec<Bytes>) -> Vec<(ItemPlace, Bytes)> {
+    fn positions(items: Vec<Bytes>) -> Vec<(ItemLocation, Bytes)> {
         let position = |(n, item)| {
             let item_no = u16::try_from(n).unwrap();
             let (topic, lsn) = (TopicNo::new(1), Lsn::new(1));
             (
-                ItemPlace {
+                ItemLocation {
                     topic,
                     lsn,
                     item: item_no,

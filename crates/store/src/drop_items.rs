@@ -8,7 +8,7 @@ use redb::{ReadableTable, WriteTransaction};
 
 use crate::{
     error::{Result, StoreError},
-    item::{ItemPlace, LogItems},
+    item::{ItemLocation, LogItems},
     key,
     key::TopicNo,
     log,
@@ -27,11 +27,11 @@ impl Store {
         choose: impl FnOnce(
             &WriteTransaction,
             &LogItems<'_>,
-        ) -> Result<Vec<(ItemPlace, DropReason)>, redb::Error>,
+        ) -> Result<Vec<(ItemLocation, DropReason)>, redb::Error>,
     ) -> Result<u64, StoreError> {
         self.write(doing, |txn| {
             let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-            for (ItemPlace { topic, lsn, item }, reason) in
+            for (ItemLocation { topic, lsn, item }, reason) in
                 choose(txn.inner, &LogItems::of(&txn.tables))?
             {
                 entries
@@ -106,7 +106,7 @@ mod tests {
         let topic = store.topic_number(&txn, &topic()).unwrap().unwrap();
         drop(txn);
         let (lsn, item) = (Lsn::new(lsn), 0);
-        let location = ItemPlace { topic, lsn, item };
+        let location = ItemLocation { topic, lsn, item };
         let dropped = store.drop_items("drop items of", |_, _| Ok(vec![(location, reason)]));
         dropped.unwrap()
     }
@@ -158,7 +158,7 @@ mod tests {
         );
         let txn = store.begin_read().unwrap();
         let number = store.topic_number(&txn, &topic()).unwrap().unwrap();
-        let location = ItemPlace {
+        let location = ItemLocation {
             topic: number,
             lsn: Lsn::new(2),
             item: 0,

@@ -29,7 +29,7 @@ pub struct LogEnd {
 
 /// The location of an item in this store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ItemPlace {
+pub struct ItemLocation {
     /// The topic's number.
     pub topic: TopicNo,
     /// The entry's position in the log.
@@ -42,7 +42,7 @@ pub struct ItemPlace {
 pub trait ItemSource {
     /// Returns an item's bytes if they are stored. Costs one lookup, or two for a large entry, and
     /// one copy.
-    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error>;
+    fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error>;
 }
 
 /// Items within a write transaction.
@@ -79,7 +79,7 @@ impl<'a> LogItems<'a> {
 }
 
 impl ItemSource for LogItems<'_> {
-    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
+    fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
         Ok(log::item(self.log, self.body, location)?)
     }
 }
@@ -124,7 +124,7 @@ impl ItemReader {
 }
 
 impl ItemSource for ItemReader {
-    fn item(&self, location: ItemPlace) -> Result<Option<Bytes>, redb::Error> {
+    fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
         Ok(log::item(&self.log, &self.body, location)?)
     }
 }

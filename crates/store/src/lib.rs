@@ -72,7 +72,7 @@ pub use control::{CONTROLS_KEPT_MAX, ControlRow};
 pub use disk_space::FREE_BYTES_MIN;
 pub use error::{StoreError, StoreFault};
 pub use fork::FORKS_SHOWN_MAX;
-pub use item::{ItemPlace, ItemReader, ItemSource, LogEnd, LogItems};
+pub use item::{ItemLocation, ItemReader, ItemSource, LogEnd, LogItems};
 pub use key::TopicNo;
 pub use note::KNOWN_PEERS_MAX;
 pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};

@@ -24,7 +24,7 @@ use redb::Table;
 use crate::{
     codec::Field,
     error::{Cause, Result, ensure},
-    item::ItemPlace,
+    item::ItemLocation,
     key,
     key::TopicNo,
     schema::{Blob, Fixed},
@@ -131,7 +131,7 @@ pub(crate) fn decode(row: &[u8], body: &dyn Fn(u16) -> Result<Option<Bytes>>) ->
 pub(crate) fn item(
     log: &impl Scan<12, Blob>,
     body: &impl Scan<14, Blob>,
-    ItemPlace { topic, lsn, item }: ItemPlace,
+    ItemLocation { topic, lsn, item }: ItemLocation,
 ) -> Result<Option<Bytes>> {
     let Some(row) = log.get(&key::log(topic, lsn))? else {
         return Ok(None);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use osier_core::{Role, TopicId, testing::topic};
 use osier_nostr::{CommonQuery, Event, nip::nip45::HllRule, testing};
 use osier_store::{
-    Batch, ItemPlace, Lsn, Retention, Storage, Store, StoreOptions, TopicNo, TopicRecord,
+    Batch, ItemLocation, Lsn, Retention, Storage, Store, StoreOptions, TopicNo, TopicRecord,
     testing::SimDisk,
 };
 
@@ -552,7 +552,7 @@ fn a_check_finds_what_was_changed() {
             tables.expiry.retain(|_, ()| false).unwrap();
         }),
         ("nostr_copy", |tables, event| {
-            let at = ItemPlace {
+            let at = ItemLocation {
                 topic: TopicNo::new(1),
                 lsn: Lsn::new(9),
                 item: 0,

@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER;
 use osier_nostr::{
     Address, Commit, EventId, EventKind, Letter, PublicKey, Sketch, nip::nip01::Version,
 };
-use osier_store::{ItemPlace, Lsn, TopicNo};
+use osier_store::{ItemLocation, Lsn, TopicNo};
 use serde_json::{Value, json};
 
 use super::support::{event, seconds};
@@ -17,7 +17,7 @@ use crate::{
 
 const PUBKEY: PublicKey = PublicKey::from_bytes([0xcd; 32]);
 const ID: EventId = EventId::from_bytes([0xab; 32]);
-const PLACE: ItemPlace = ItemPlace {
+const PLACE: ItemLocation = ItemLocation {
     topic: TopicNo::new(3),
     lsn: Lsn::new(0x0102_0304_0506_0708),
     item: 255,
