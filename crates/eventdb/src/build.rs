@@ -120,7 +120,7 @@ impl EventIndex {
         let items = ItemReader::open(&txn)?;
         let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
         for logged in self.db.verified_events(number, &read_entries(&page)?) {
-            self.db.vouch(&logged.event);
+            self.db.mark_verified(&logged.event);
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ use crate::{
 
 /// A resumable collection of records from one snapshot.
 #[derive(Debug)]
-pub struct Gathering {
+pub struct RecordCollector {
     request: Request,
     /// Planned on the first call.
     source: Option<Source>,
@@ -70,7 +70,7 @@ struct Set {
     overlay: Overlay,
 }
 
-impl Gathering {
+impl RecordCollector {
     pub(crate) fn new(
         view: EventView,
         filter: Filter,

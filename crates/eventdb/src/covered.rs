@@ -23,14 +23,14 @@ const COVERED: TableDefinition<'static, &[u8; 24], &[u8; 8]> =
 
 /// A digest of the relay, destination logs, filter and authenticated key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CoveredKey([u8; 16]);
+pub struct CoverageKey([u8; 16]);
 
 /// The store's numbers for some topics. A rejoined topic gets a new number, and so inherits no
 /// coverage.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logs(Vec<u8>);
 
-impl CoveredKey {
+impl CoverageKey {
     /// Ignores the filter's times and limit.
     pub fn new(relay: &str, logs: &Logs, filter: &Filter, who: Option<PublicKey>) -> Self {
         let filter = filter.clone().with_since(None).with_until(None);
@@ -63,7 +63,7 @@ impl EventIndex {
     }
 
     /// The spans that have been fully read.
-    pub fn coverage(&self, key: CoveredKey) -> Result<Coverage, EventDbError> {
+    pub fn coverage(&self, key: CoverageKey) -> Result<Coverage, EventDbError> {
         let doing = "read mirror progress from";
         match self.store.begin_read().context(doing)?.open_table(COVERED) {
             Err(TableError::TableDoesNotExist(_)) => Ok(Coverage::none()),
@@ -72,7 +72,7 @@ impl EventIndex {
     }
 
     /// Durably marks a span as read under each key. Its events must already be durable.
-    pub fn cover(&self, keys: &[CoveredKey], span: Span) -> Result<(), EventDbError> {
+    pub fn cover(&self, keys: &[CoverageKey], span: Span) -> Result<(), EventDbError> {
         let written = self.store.project("record mirror progress in", |txn, _| {
             let mut table = txn.open_table(COVERED)?;
             for key in keys {
@@ -95,7 +95,7 @@ impl EventIndex {
 
 fn read(
     table: &impl ReadableTable<&'static [u8; 24], &'static [u8; 8]>,
-    key: CoveredKey,
+    key: CoverageKey,
 ) -> Result<Coverage, redb::Error> {
     let (from, to) = (key.row(0), key.row(u64::MAX));
     let mut coverage = Coverage::none();
@@ -118,7 +118,7 @@ mod tests {
     /// NOS-101: the row, byte by byte.
     #[test]
     fn a_row_is_the_digest_and_the_first_second() {
-        let row = CoveredKey([7; 16]).row(0x0102);
+        let row = CoverageKey([7; 16]).row(0x0102);
         assert_eq!(row[..16], [7; 16]);
         assert_eq!(row[16..], [0, 0, 0, 0, 0, 0, 1, 2]);
     }

@@ -71,7 +71,7 @@ impl EventDb {
 
     /// Marks an event as verified, so that the identical bytes are not parsed or verified again
     /// when they reach the log. Bounded by [`limit::VOUCHED_BYTES_MAX`].
-    pub fn vouch(&self, event: &Event) {
+    pub fn mark_verified(&self, event: &Event) {
         self.verifier.vouched.insert(event);
     }
 

@@ -3,7 +3,7 @@
 use osier_nostr::{Prefix, Reason};
 use osier_store::{StoreError, ViewError};
 
-/// A storage failure, or a query that is too expensive ([`EventDbError::is_too_much`]).
+/// A storage failure, or a query that is too expensive ([`EventDbError::is_too_expensive`]).
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {doing} the event index: {cause}")]
 pub struct EventDbError {
@@ -38,7 +38,7 @@ impl<T, E: Into<Cause>> Context<T> for Result<T, E> {
 
 impl EventDbError {
     /// Whether the query exceeded [`crate::Settings::read_events_max`].
-    pub fn is_too_much(&self) -> bool {
+    pub fn is_too_expensive(&self) -> bool {
         matches!(self.cause, Cause::TooExpensive)
     }
 

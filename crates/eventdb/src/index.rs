@@ -33,7 +33,7 @@ pub struct Fresh {
 }
 
 impl EventIndex {
-    /// The index itself, for [`EventDb::vouch`].
+    /// The index itself, for [`EventDb::mark_verified`].
     pub fn db(&self) -> &Arc<EventDb> {
         &self.db
     }

@@ -82,9 +82,9 @@ mod work_budget;
 
 pub use build::RebuildReport;
 pub use check::{CheckReport, Finding};
-pub use collect::Gathering;
+pub use collect::RecordCollector;
 pub use count::Count;
-pub use covered::{CoveredKey, Logs};
+pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};

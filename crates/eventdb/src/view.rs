@@ -11,7 +11,7 @@ use redb::ReadTransaction;
 
 use crate::{
     apply::read_event,
-    collect::Gathering,
+    collect::RecordCollector,
     count::Count,
     db::EventDb,
     error::{Cause, Context, EventDbError},
@@ -45,7 +45,7 @@ pub enum Admission {
     /// Neither indexed nor hidden.
     New,
     /// Already indexed.
-    Held,
+    Duplicate,
     /// It would never be served (`NOS-32`).
     Hidden(Hidden),
 }
@@ -55,7 +55,7 @@ impl Admission {
     pub fn answer(self) -> Option<Published> {
         match self {
             Self::New => None,
-            Self::Held => Some(Published::Duplicate),
+            Self::Duplicate => Some(Published::Duplicate),
             Self::Hidden(hidden) => Some(Published::Refused(hidden.reason())),
         }
     }
@@ -98,7 +98,7 @@ impl EventView {
             return Ok(Admission::Hidden(hidden));
         }
         let row = self.snapshot.row(&event.id()).context(doing)?;
-        Ok(row.map_or(Admission::New, |_| Admission::Held))
+        Ok(row.map_or(Admission::New, |_| Admission::Duplicate))
     }
 
     /// The event with this id, if it is indexed and visible to the viewer.
@@ -155,8 +155,8 @@ impl EventView {
         viewer: &Viewer,
         now: Seconds,
         cap: u64,
-    ) -> Gathering {
-        Gathering::new(self.clone(), filter, viewer, now, cap)
+    ) -> RecordCollector {
+        RecordCollector::new(self.clone(), filter, viewer, now, cap)
     }
 
     /// Runs [`Self::start_records`] to completion without yielding.

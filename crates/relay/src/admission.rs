@@ -29,7 +29,7 @@ impl<'i> BatchAdmission<'i> {
     /// A new event counts as stored for the rest of the batch.
     pub(crate) fn admit(&mut self, event: &Event) -> Result<Admission, EventDbError> {
         if self.admitted.contains(&event.id()) {
-            return Ok(Admission::Held);
+            return Ok(Admission::Duplicate);
         }
         let Ok(hidden) = hidden_from_all(event, &self.effects, self.now);
         if let Some(hidden) = hidden {
@@ -63,7 +63,7 @@ mod tests {
         let deletion = testing::event(2, 6, 5, &[&["e", &id]], "");
         let mut admit = |event: &Event| admission.admit(event).unwrap();
         assert_eq!(admit(&profile(9)), Admission::New);
-        assert_eq!(admit(&profile(9)), Admission::Held);
+        assert_eq!(admit(&profile(9)), Admission::Duplicate);
         assert_eq!(admit(&profile(8)), Admission::Hidden(Hidden::Replaced));
         assert_eq!(admit(&profile(10)), Admission::New);
         assert_eq!(admit(&deletion), Admission::New);

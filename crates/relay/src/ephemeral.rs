@@ -82,7 +82,7 @@ impl Ephemeral {
             .and_then(|view| view.admit(event, now.wall));
         match admission {
             Ok(Admission::Hidden(hidden)) => Some(Published::Refused(hidden.reason())),
-            Ok(Admission::New | Admission::Held) => None,
+            Ok(Admission::New | Admission::Duplicate) => None,
             Err(error) => Some(Published::Refused(index_failure(&error))),
         }
     }

@@ -40,7 +40,7 @@ impl Exporter {
                 Admission::Hidden(why) => hidden.push((index, why.drop_reason())),
                 // The index skips a postdated event, and every event of a topic that is not served.
                 Admission::New if is_served && view.is_caught_up() => hidden.push((index, None)),
-                Admission::New | Admission::Held => {}
+                Admission::New | Admission::Duplicate => {}
             }
         }
         Ok(hidden)

@@ -88,7 +88,7 @@ impl Importer {
                 self.admit_batch(batch, (target, giver), &mut imported)
             })?;
             for event in &fresh {
-                self.index.db().vouch(event);
+                self.index.db().mark_verified(event);
             }
             propagate::to_routes(target, &fresh).await?;
             for topic in target.topics() {
@@ -129,7 +129,7 @@ impl Importer {
             let is_first = seen.insert(event.id());
             match admission.admit(&event)? {
                 Admission::New => fresh.push(event),
-                Admission::Held => match &filled {
+                Admission::Duplicate => match &filled {
                     Some(topic) if is_first && !topic.contains(&event.id())? => fresh.push(event),
                     _ => imported.held += 1,
                 },

@@ -9,7 +9,9 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use osier_eventdb::{Budget, Count, EventDbError, EventIndex, Gathering, Records, Scan, ScanChunk};
+use osier_eventdb::{
+    Budget, Count, EventDbError, EventIndex, RecordCollector, Records, Scan, ScanChunk,
+};
 use osier_nostr::{
     CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd,
     nip::{
@@ -53,7 +55,7 @@ pub(crate) enum Work {
     Count(Box<Count>),
     NegOpen(Filter, Viewer, NegFrame),
     /// Collects the records needed to answer the opening frame.
-    NegCollect(Box<Gathering>, Reservation, NegFrame),
+    NegCollect(Box<RecordCollector>, Reservation, NegFrame),
     NegAnswer(Box<Session>, NegFrame),
 }
 
@@ -183,7 +185,7 @@ impl Reader {
     /// Collects records within the session's limit and the shared memory budget (`NOS-80`).
     fn collect(
         &self,
-        mut collector: Box<Gathering>,
+        mut collector: Box<RecordCollector>,
         mut memory: Reservation,
         frame: NegFrame,
     ) -> Step {
@@ -256,7 +258,7 @@ fn neg_end(end: NegEnd) -> Reply {
 
 /// The reason to give the client. Logs the details, unless the query was merely too expensive.
 pub(crate) fn index_failure(error: &EventDbError) -> Reason {
-    if !error.is_too_much() {
+    if !error.is_too_expensive() {
         tracing::error!(%error, "the event index cannot be read");
     }
     error.reason()

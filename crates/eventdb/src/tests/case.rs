@@ -151,7 +151,7 @@ fn case_nr_08_equal_times_converge_and_the_first_d_counts() {
         assert_eq!(fixture.ids("{}", &nobody, 9), [low.id()]);
         assert_eq!(
             fixture.view().admit(&low, seconds(9)).unwrap(),
-            Admission::Held
+            Admission::Duplicate
         );
         let replaced = fixture.view().admit(&high, seconds(9)).unwrap();
         assert_eq!(replaced, Admission::Hidden(Hidden::Replaced));

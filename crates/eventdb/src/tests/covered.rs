@@ -5,7 +5,7 @@ use osier_nostr::{Coverage, Span, testing};
 use osier_store::testing::SimDisk;
 
 use super::support::{EntryWriter, Fixture, filter, seconds};
-use crate::{CoveredKey, Settings};
+use crate::{CoverageKey, Settings};
 
 const RELAY: &str = "wss://relay.example";
 
@@ -13,9 +13,9 @@ fn span(since: u64, until: u64) -> Span {
     Span::between(seconds(since), seconds(until)).unwrap()
 }
 
-fn key(fixture: &Fixture, text: &str) -> CoveredKey {
+fn key(fixture: &Fixture, text: &str) -> CoverageKey {
     let logs = fixture.index.logs(&[topic()]).unwrap();
-    CoveredKey::new(RELAY, &logs, &filter(text), None)
+    CoverageKey::new(RELAY, &logs, &filter(text), None)
 }
 
 /// NOS-72, NOS-101: coverage survives a reopen and is keyed by name.
@@ -37,7 +37,7 @@ fn coverage_is_stored() {
     let same = key(&fixture, r#"{"kinds":[1],"since":3,"until":9,"limit":5}"#);
     assert_eq!(same, notes, "times take no part");
     let logs = fixture.index.logs(&[topic()]).unwrap();
-    let of = |relay, who| CoveredKey::new(relay, &logs, &filter(r#"{"kinds":[1]}"#), who);
+    let of = |relay, who| CoverageKey::new(relay, &logs, &filter(r#"{"kinds":[1]}"#), who);
     assert_eq!(of(RELAY, None), notes);
     assert_ne!(of(RELAY, Some(testing::pubkey(1))), notes, "as whom");
     assert_ne!(of("wss://b.example", None), notes);
@@ -61,5 +61,5 @@ fn leaving_a_topic_drops_its_coverage() {
     let other = osier_core::TopicId::from_bytes([8; 32]);
     fixture.commit_in(other, &[testing::note(2, 10, "x")]);
     let both = fixture.index.logs(&[topic(), other]).unwrap();
-    assert_ne!(CoveredKey::new(RELAY, &both, &filter("{}"), None), after);
+    assert_ne!(CoverageKey::new(RELAY, &both, &filter("{}"), None), after);
 }

@@ -37,7 +37,7 @@ fn gone(fixture: &Fixture) -> Vec<Option<DropReason>> {
 fn take(fixture: &Fixture, entries: &[Verified<Entry>], events: &[Event]) {
     for entry in entries {
         for event in events {
-            fixture.index.db().vouch(event);
+            fixture.index.db().mark_verified(event);
         }
         let mut batch = Batch::new();
         batch.push(entry.clone());
@@ -52,7 +52,7 @@ fn drop_all(fixture: &Fixture, now: u64) {
 
 fn check(fixture: &Fixture, events: &[Event]) {
     for event in events {
-        fixture.index.db().vouch(event);
+        fixture.index.db().mark_verified(event);
     }
     let report = fixture.index.check(&mut |_, _| {}).unwrap();
     assert!(report.is_clean(), "{:#?}", report.findings);
@@ -135,7 +135,7 @@ fn a_text_stays_where_nothing_hides_it() {
         // The outbox has what the topic lacks, also after a rebuild.
         assert_eq!(fixture.index.outbox().unwrap().unwrap().events.len(), 2);
         for event in &all {
-            fixture.index.db().vouch(event);
+            fixture.index.db().mark_verified(event);
         }
         fixture.index.rebuild(&mut |_, _| {}).unwrap();
         let batch = fixture.index.outbox().unwrap().unwrap();

@@ -25,7 +25,7 @@ fn queries_are_send() {
     fn is_shared<T: Send + Sync + 'static>() {}
     is::<Scan>();
     is::<crate::Count>();
-    is::<crate::Gathering>();
+    is::<crate::RecordCollector>();
     is::<crate::Records>();
     is_shared::<EventView>();
     is_shared::<EventIndex>();
@@ -460,7 +460,7 @@ fn a_question_that_reads_too_much_is_refused() {
     let (counted, records) = ask(&fixture, &both);
     for refused in [counted, records] {
         let error = refused.unwrap_err();
-        assert!(error.is_too_much());
+        assert!(error.is_too_expensive());
         assert!(error.reason().text().starts_with("blocked: "), "{error}");
     }
 }

@@ -150,7 +150,7 @@ impl Fixture {
         let mut batch = Batch::new();
         batch.push(self.writer.entry(topic, items));
         for event in events {
-            self.index.db().vouch(event);
+            self.index.db().mark_verified(event);
             self.oracle.receive(event);
             self.events.push(event.clone());
         }
@@ -169,7 +169,7 @@ impl Fixture {
     pub(super) fn vouch_again(&self) {
         self.events
             .iter()
-            .for_each(|event| self.index.db().vouch(event));
+            .for_each(|event| self.index.db().mark_verified(event));
     }
 
     /// The index agrees with the log.

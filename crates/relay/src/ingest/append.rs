@@ -161,7 +161,7 @@ impl Appender {
 
     async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
         for (first, _) in &events {
-            self.index.db().vouch(&first.event);
+            self.index.db().mark_verified(&first.event);
         }
         let entries = bodies(events.iter().map(|(first, _)| &first.event));
         let known = self.target.borrow().topic(topic).cloned();

@@ -1,6 +1,6 @@
 //! Remembers which time ranges of a relay have been read (`NOS-72`).
 
-use osier_eventdb::{CoveredKey, EventDbError, EventIndex};
+use osier_eventdb::{CoverageKey, EventDbError, EventIndex};
 use osier_nostr::{Coverage, EventKind, Filter, Seconds, Span, nip::nip42::RelayUrl};
 
 use super::{Target, TransferOptions};
@@ -15,7 +15,7 @@ const VERSION: u32 = 2;
 pub(super) struct Checkpoint {
     index: EventIndex,
     /// One key per kind, so that filters with overlapping kinds share coverage.
-    keys: Vec<CoveredKey>,
+    keys: Vec<CoverageKey>,
     covered: Coverage,
     within: Span,
     /// Events dated after this may still reach the relay.
@@ -38,8 +38,8 @@ impl Checkpoint {
         let logs = index.logs(&topics)?;
         // A run that skipped events held in other topics has not filled this one.
         let source = format!("{VERSION} {} {url}", target.filled.is_some());
-        let key = |filter: &Filter| CoveredKey::new(&source, &logs, filter, who);
-        let keys: Vec<CoveredKey> = each_kind(&options.filter).iter().map(key).collect();
+        let key = |filter: &Filter| CoverageKey::new(&source, &logs, filter, who);
+        let keys: Vec<CoverageKey> = each_kind(&options.filter).iter().map(key).collect();
         let mut covered = Coverage::none();
         if !options.again && options.filter.limit().is_none() {
             let mut of_kinds = Coverage::none();

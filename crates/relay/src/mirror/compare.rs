@@ -46,7 +46,7 @@ impl Transfer<'_> {
         let view = self.mirror.index.view()?;
         let records = match view.records(filter, &self.viewer, now, u64::MAX) {
             Ok(records) => records,
-            Err(error) if error.is_too_much() => return Ok(Err(error.to_string())),
+            Err(error) if error.is_too_expensive() => return Ok(Err(error.to_string())),
             Err(error) => return Err(error.into()),
         };
         let (mut own, frame) = match NegAsking::open(&records) {
