@@ -21,7 +21,7 @@ mod settings;
 
 use std::{collections::BTreeMap, mem::take, sync::Arc};
 
-pub use input::{Commit, Input, Now, Published, Purpose, Reach, ScanEnd};
+pub use input::{Commit, Forwarding, Input, Now, Published, Purpose, ScanEnd};
 use osier_core::{Bucket, Instant};
 pub use output::{Frame, Output, Page, Verdict};
 pub use settings::{Quotas, Settings};
@@ -103,7 +103,7 @@ impl Connection {
     }
 
     /// Overrides the relay's settings for this client. Call it before the first message.
-    pub fn hold_to(&mut self, settings: Arc<Settings>) {
+    pub fn override_settings(&mut self, settings: Arc<Settings>) {
         self.settings = settings;
     }
 

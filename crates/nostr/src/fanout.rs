@@ -10,7 +10,7 @@ mod update;
 use std::{collections::BTreeMap, sync::Arc};
 
 use self::bucket::{Bucket, Slot, cost, values_of};
-pub use self::update::Moving;
+pub use self::update::FanoutUpdate;
 use crate::{
     event::Event,
     filter::Filter,
@@ -108,7 +108,7 @@ impl<K: Ord + Copy> Fanout<K> {
 
     /// Starts registering a filter, unless it matches nothing. It may miss events until
     /// [`Self::go_on`] has finished.
-    pub fn enter(&mut self, key: K, filter: Filter) -> Option<Moving> {
+    pub fn enter(&mut self, key: K, filter: Filter) -> Option<FanoutUpdate> {
         let slots = self.by_key.entry(key).or_default();
         if filter.matches_nothing() {
             return None;
@@ -124,7 +124,7 @@ impl<K: Ord + Copy> Fanout<K> {
             dimension,
         };
         self.slots.insert(slot, registered);
-        Some(Moving {
+        Some(FanoutUpdate {
             slot,
             filter,
             dimension,
@@ -134,13 +134,13 @@ impl<K: Ord + Copy> Fanout<K> {
     }
 
     /// Ends a subscription at once. Pass the results to [`Self::go_on`] to free its memory.
-    pub fn leave(&mut self, key: &K) -> Option<Vec<Moving>> {
+    pub fn leave(&mut self, key: &K) -> Option<Vec<FanoutUpdate>> {
         let slots = self.by_key.remove(key)?;
         let removals = slots.into_iter().filter_map(|slot| {
             let Registered {
                 filter, dimension, ..
             } = self.slots.remove(&slot)?;
-            Some(Moving {
+            Some(FanoutUpdate {
                 slot,
                 filter,
                 dimension,
@@ -153,7 +153,7 @@ impl<K: Ord + Copy> Fanout<K> {
 
     /// Processes up to `values_max` values and returns whether any remain. A registration must
     /// finish before its subscription ends.
-    pub fn go_on(&mut self, update: &mut Moving, values_max: usize) -> bool {
+    pub fn go_on(&mut self, update: &mut FanoutUpdate, values_max: usize) -> bool {
         let filter = Arc::clone(&update.filter);
         match update.dimension {
             Dimension::Ids => {

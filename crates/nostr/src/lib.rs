@@ -53,13 +53,13 @@ mod time;
 mod visible;
 
 pub use connection::{
-    Commit, Connection, Frame, Input, Now, Output, Page, Published, Purpose, Quotas, Reach,
+    Commit, Connection, Forwarding, Frame, Input, Now, Output, Page, Published, Purpose, Quotas,
     ScanEnd, Settings, Verdict,
 };
 pub use coverage::{Coverage, Span};
 pub use effect::{Effect, Effects, Ledger, effects};
 pub use event::{Event, EventDraft, EventForged, EventKey, EventMalformed, UnverifiedEvent};
-pub use fanout::{Fanout, Moving};
+pub use fanout::{Fanout, FanoutUpdate};
 pub use filter::{Filter, FilterInvalid, TagCondition};
 pub use json::{Malformed, SyntaxError};
 pub use key::{EventId, PublicKey, Signature};
@@ -68,7 +68,7 @@ pub use mapping::{ENTRY_KIND, ItemInvalid, Routes, bodies, read_ephemeral_item, 
 pub use message::{ClientMessage, CountAnswer, Refusal, RelayMessage, RelayMessageInvalid, Target};
 // Re-exported because the relay crate does not depend on `osier_core`.
 pub use osier_core::{Bucket, Rate};
-pub use outgoing::{Asking, Ending, Step};
+pub use outgoing::{Ending, OutboundRequest, Step};
 pub use reason::{Prefix, Reason};
 pub use sketch::{CommonQuery, REGISTERS, Sketch};
 pub use subscription::{ConnectionId, Generation, RequestKey, SubscriptionId};

@@ -19,7 +19,7 @@ pub enum Ending {
     /// The relay said that it has sent everything.
     Drained,
     /// The relay ended the page, and there may be more.
-    Cut {
+    Truncated {
         /// Whether the relay knows that there is more.
         more: bool,
     },
@@ -37,7 +37,7 @@ pub enum Step {
     None,
     /// An event that has to be verified.
     Event(UnverifiedEvent),
-    /// Answer this challenge, then resend the request and call [`Asking::again`].
+    /// Answer this challenge, then resend the request and call [`OutboundRequest::again`].
     Authenticate(Box<str>),
     /// A negentropy reply.
     Frame(Vec<u8>),
@@ -60,7 +60,7 @@ enum RequestKind {
 /// One request to a relay: a `REQ` up to its end of stored events, a negentropy session, or a
 /// `COUNT`.
 #[derive(Debug, Clone)]
-pub struct Asking {
+pub struct OutboundRequest {
     id: SubscriptionId,
     kind: RequestKind,
     timeout: Duration,
@@ -72,7 +72,7 @@ pub struct Asking {
     ended: bool,
 }
 
-impl Asking {
+impl OutboundRequest {
     /// Starts a `REQ` and returns the message to send.
     pub fn read(
         id: SubscriptionId,
@@ -158,7 +158,7 @@ impl Asking {
                 return self.end(if hints.is_complete() {
                     Ending::Drained
                 } else {
-                    Ending::Cut { more: hints.more }
+                    Ending::Truncated { more: hints.more }
                 });
             }
             RelayMessage::NegMsg { id, frame } if id == self.id => {

@@ -71,7 +71,7 @@ impl Connection {
         let mut out = Vec::new();
         let id = relay.next_connection();
         let mut machine = Machine::open(id, Arc::clone(&relay.settings), challenge, &mut out);
-        machine.hold_to(settings);
+        machine.override_settings(settings);
         let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
         let peer = Arc::new(peer);
         relay.hub.register(&peer);

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use osier_nostr::{Commit, ConnectionId, Event, Fanout, Filter, Moving, RequestKey};
+use osier_nostr::{Commit, ConnectionId, Event, Fanout, FanoutUpdate, Filter, RequestKey};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep_until};
 
@@ -153,7 +153,7 @@ impl Hub {
 
 /// Adds or removes a filter in steps. `bump` hands the lock to a waiting thread after each, so that
 /// a long filter does not delay live events.
-fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: Moving) {
+fn apply_in_steps(shard: &mut MutexGuard<'_, Shard>, mut filter: FanoutUpdate) {
     while shard.index.go_on(&mut filter, limit::FILTER_VALUES_AT_ONCE) {
         MutexGuard::bump(shard);
     }

@@ -250,8 +250,8 @@ fn neg_answer(mut session: Box<Session>, frame: &[u8]) -> Reply {
 }
 
 fn neg_end(end: NegEnd) -> Reply {
-    if let Some(trouble) = &end.trouble {
-        tracing::error!(%trouble, "a negentropy session failed");
+    if let Some(internal_error) = &end.internal_error {
+        tracing::error!(%internal_error, "a negentropy session failed");
     }
     Reply::Neg(Err(end))
 }

@@ -91,14 +91,14 @@ pub enum Published {
     Broadcast {
         /// The number of local subscriptions that received it.
         listeners: usize,
-        reach: Reach,
+        reach: Forwarding,
     },
     Refused(Reason),
 }
 
 /// Whether an ephemeral event was forwarded to other nodes (`NOS-32`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Reach {
+pub enum Forwarding {
     /// Gossiped in its topic, to an unknown number of subscribers.
     Topic,
     /// There are no other nodes now.

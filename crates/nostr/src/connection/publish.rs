@@ -1,6 +1,6 @@
 //! `EVENT` and `AUTH` (`NOS-40`). Every event gets exactly one `OK`.
 
-use super::{Connection, Frame, Now, Output, Published, Purpose, Reach, send};
+use super::{Connection, Forwarding, Frame, Now, Output, Published, Purpose, send};
 use crate::{
     event::{Event, EventForged, UnverifiedEvent},
     key::EventId,
@@ -138,13 +138,13 @@ impl Connection {
 }
 
 /// The `OK` for an ephemeral event, based on who may have received it (`NOS-32`).
-fn broadcast(listeners: usize, reach: Reach) -> Result<Reason, Reason> {
+fn broadcast(listeners: usize, reach: Forwarding) -> Result<Reason, Reason> {
     let obstacle = match reach {
-        Reach::Topic => return Ok(Reason::none()),
-        Reach::Alone if listeners > 0 => return Ok(Reason::none()),
-        Reach::Alone => return Err(Reason::new(Prefix::Mute, NOBODY)),
-        Reach::TooLarge => "it is too large to be passed on to other nodes",
-        Reach::TooMany => "too many are passed on to other nodes at once",
+        Forwarding::Topic => return Ok(Reason::none()),
+        Forwarding::Alone if listeners > 0 => return Ok(Reason::none()),
+        Forwarding::Alone => return Err(Reason::new(Prefix::Mute, NOBODY)),
+        Forwarding::TooLarge => "it is too large to be passed on to other nodes",
+        Forwarding::TooMany => "too many are passed on to other nodes at once",
     };
     if listeners > 0 {
         let sentence = format!("only clients of this node got it: {obstacle}");
@@ -172,13 +172,13 @@ mod tests {
     /// NOS-32.
     #[test]
     fn the_publisher_is_told_how_far_an_ephemeral_event_went() {
-        assert_eq!(broadcast(0, Reach::Topic), Ok(Reason::none()));
-        assert_eq!(broadcast(3, Reach::Alone), Ok(Reason::none()));
-        for reach in [Reach::Alone, Reach::TooLarge, Reach::TooMany] {
+        assert_eq!(broadcast(0, Forwarding::Topic), Ok(Reason::none()));
+        assert_eq!(broadcast(3, Forwarding::Alone), Ok(Reason::none()));
+        for reach in [Forwarding::Alone, Forwarding::TooLarge, Forwarding::TooMany] {
             let refused = broadcast(0, reach).unwrap_err();
             assert_eq!(refused.prefix(), Some(Prefix::Mute), "{refused:?}");
         }
-        for reach in [Reach::TooLarge, Reach::TooMany] {
+        for reach in [Forwarding::TooLarge, Forwarding::TooMany] {
             let remark = broadcast(1, reach).unwrap();
             assert!(
                 remark.text().starts_with("warning: only clients"),

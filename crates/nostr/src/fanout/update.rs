@@ -11,7 +11,7 @@ use crate::filter::Filter;
 /// An unfinished insertion or removal. A long filter takes milliseconds, so the owner of the index
 /// can release its lock between calls to [`super::Fanout::go_on`].
 #[derive(Debug)]
-pub struct Moving {
+pub struct FanoutUpdate {
     pub(super) slot: Slot,
     pub(super) filter: Arc<Filter>,
     pub(super) dimension: Dimension,
@@ -20,7 +20,7 @@ pub struct Moving {
     pub(super) done: usize,
 }
 
-impl Moving {
+impl FanoutUpdate {
     /// Processes up to `values_max` values and returns whether any remain.
     pub(super) fn step<V: Ord + Clone>(
         &mut self,

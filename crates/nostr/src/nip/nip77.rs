@@ -1,7 +1,7 @@
 //! NIP-77, negentropy: <https://github.com/nostr-protocol/nips/blob/master/77.md>.
 //!
 //! [`NegSession`] is the responder. Its driver holds a snapshot of exactly the events that the
-//! client can see and fetch (`NOS-80`). [`NegAsking`] is the initiator, used with other relays.
+//! client can see and fetch (`NOS-80`). [`NegInitiator`] is the initiator, used with other relays.
 
 use std::error::Error;
 
@@ -28,7 +28,7 @@ pub struct NegEnd {
     /// The record limit, if it was exceeded.
     pub cap: Option<u64>,
     /// An internal error, for the log only.
-    pub trouble: Option<Box<str>>,
+    pub internal_error: Option<Box<str>>,
 }
 
 impl NegEnd {
@@ -40,7 +40,7 @@ impl NegEnd {
         Self {
             reason,
             cap: None,
-            trouble: None,
+            internal_error: None,
         }
     }
 
@@ -113,7 +113,7 @@ impl NegSession {
 fn failed(error: &dyn Error) -> NegEnd {
     let end = NegEnd::new(Prefix::Error, "the records cannot be read now");
     NegEnd {
-        trouble: Some(error.to_string().into()),
+        internal_error: Some(error.to_string().into()),
         ..end
     }
 }
@@ -131,11 +131,11 @@ pub struct Differences {
 
 /// The client's end of one session.
 #[derive(Debug)]
-pub struct NegAsking {
+pub struct NegInitiator {
     initiator: Initiator,
 }
 
-impl NegAsking {
+impl NegInitiator {
     /// Starts reconciliation and returns the first frame.
     pub fn open<S: Storage + ?Sized>(storage: &S) -> Result<(Self, Vec<u8>), String> {
         let frames = FrameLimit::new(limit::NEG_FRAME_BYTES_MAX).unwrap_or(FrameLimit::SMALLEST);

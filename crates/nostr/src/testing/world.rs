@@ -8,7 +8,9 @@ use secp256k1::{Secp256k1, VerifyOnly};
 
 use super::Oracle;
 use crate::{
-    connection::{Commit, Connection, Input, Now, Output, Published, Reach, ScanEnd, Settings},
+    connection::{
+        Commit, Connection, Forwarding, Input, Now, Output, Published, ScanEnd, Settings,
+    },
     event::Event,
     fanout::Fanout,
     message::CountAnswer,
@@ -161,7 +163,7 @@ impl World {
             }
             Output::Broadcast(event) => {
                 let listeners = self.fan_out(&event, None);
-                let (id, reach) = (event.id(), Reach::Alone);
+                let (id, reach) = (event.id(), Forwarding::Alone);
                 let outcome = Published::Broadcast { listeners, reach };
                 self.input(connection, Input::Published { id, outcome });
             }

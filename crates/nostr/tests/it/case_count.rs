@@ -2,8 +2,8 @@
 
 use osier_core::{Duration, Instant};
 use osier_nostr::{
-    Asking, CountAnswer, Ending, EventDraft, Filter, PublicKey, Reason, RelayMessage, Settings,
-    Sketch, Step, SubscriptionId,
+    CountAnswer, Ending, EventDraft, Filter, OutboundRequest, PublicKey, Reason, RelayMessage,
+    Settings, Sketch, Step, SubscriptionId,
     nip::{
         nip45::{HllRule, RelayCount, total},
         nip67::Hints,
@@ -214,10 +214,11 @@ fn case_ct_10_four_ends_are_told_apart() {
     let start = Instant::START;
     let ask = || {
         let id = SubscriptionId::new("s").unwrap();
-        Asking::read(id, Filter::default(), patience, start).0
+        OutboundRequest::read(id, Filter::default(), patience, start).0
     };
-    let say =
-        |asking: &mut Asking, text: &str| asking.handle(start, RelayMessage::parse(text).unwrap());
+    let say = |asking: &mut OutboundRequest, text: &str| {
+        asking.handle(start, RelayMessage::parse(text).unwrap())
+    };
     let event = testing::note(1, 7, "x");
     let found = format!(r#"["EVENT","s",{}]"#, event.json());
 
@@ -232,7 +233,7 @@ fn case_ct_10_four_ends_are_told_apart() {
     let mut cut = ask();
     say(&mut cut, &found);
     let end = say(&mut cut, r#"["EOSE","s"]"#);
-    assert_eq!(end, Step::Ended(Ending::Cut { more: false }));
+    assert_eq!(end, Step::Ended(Ending::Truncated { more: false }));
 
     // A wall, with the challenge before it: the read resumes, once.
     let wall = r#"["CLOSED","s","auth-required: who are you"]"#;
@@ -262,7 +263,7 @@ fn events_that_were_not_asked_for_are_passed_over() {
     let (patience, start) = (Duration::from_secs(5), Instant::START);
     let id = SubscriptionId::new("s").unwrap();
     let filter = Filter::parse(r#"{"kinds":[7],"until":9}"#).unwrap();
-    let (mut asking, _) = Asking::read(id, filter, patience, start);
+    let (mut asking, _) = OutboundRequest::read(id, filter, patience, start);
     let later = start.after(patience);
     let mut send = |event: &osier_nostr::Event| {
         let text = format!(r#"["EVENT","s",{}]"#, event.json());

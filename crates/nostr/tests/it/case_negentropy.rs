@@ -3,7 +3,8 @@
 use data_encoding::HEXLOWER as HEX;
 use osier_core::{Duration, Instant};
 use osier_nostr::{
-    Asking, Ending, Event, Filter, Input, RelayMessage, Seconds, Settings, Step, SubscriptionId,
+    Ending, Event, Filter, Input, OutboundRequest, RelayMessage, Seconds, Settings, Step,
+    SubscriptionId,
     nip::{
         nip17::{Gate, Viewer},
         nip77::{NegSession, item},
@@ -81,7 +82,7 @@ fn case_ng_01_a_refusal_is_never_in_sync() {
     let patience = Duration::from_secs(5);
     let ask = || {
         let filter = Filter::default();
-        Asking::compare(id(), filter, vec![0x61], patience, Instant::START).0
+        OutboundRequest::compare(id(), filter, vec![0x61], patience, Instant::START).0
     };
     for text in [
         r#"["NOTICE","ERROR: bad msg: unknown cmd"]"#,
@@ -117,7 +118,8 @@ fn case_ng_01_a_refusal_is_never_in_sync() {
 fn a_notice_beside_an_answer_refuses_nothing() {
     let id = SubscriptionId::new("n").unwrap();
     let (patience, start) = (Duration::from_secs(30), Instant::START);
-    let (mut asking, _) = Asking::compare(id, Filter::default(), vec![0x61], patience, start);
+    let (mut asking, _) =
+        OutboundRequest::compare(id, Filter::default(), vec![0x61], patience, start);
     let mut say = |text: &str| asking.handle(start, RelayMessage::parse(text).unwrap());
     assert_eq!(say(r#"["NOTICE","welcome"]"#), Step::None);
     assert_eq!(say(r#"["NEG-MSG","n","61"]"#), Step::Frame(vec![0x61]));

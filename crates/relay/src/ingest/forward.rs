@@ -4,7 +4,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt;
 use osier::{Kind, PassedOn};
-use osier_nostr::{Event, Published, Reach};
+use osier_nostr::{Event, Forwarding, Published};
 use tokio::sync::watch;
 
 use super::append::{Pending, PendingQueue};
@@ -43,26 +43,26 @@ impl EphemeralForwarder {
         let Some(listeners) = self.ephemeral.deliver(event) else {
             return Published::Duplicate;
         };
-        if listeners == 0 && reach != Reach::Topic {
+        if listeners == 0 && reach != Forwarding::Topic {
             self.ephemeral.forget(&id);
         }
         Published::Broadcast { listeners, reach }
     }
 
-    async fn send_to_peers(&self, event: &Event) -> Reach {
+    async fn send_to_peers(&self, event: &Event) -> Forwarding {
         let id = self.target.borrow().of(event);
         let topic = id.and_then(|id| self.target.borrow().topic(id).cloned());
         let Some(topic) = topic else {
-            return Reach::Alone;
+            return Forwarding::Alone;
         };
         match topic.pass_on(Kind::NOSTR, event.to_bytes()).await {
-            Ok(PassedOn::Sent) => Reach::Topic,
-            Ok(PassedOn::TooLarge) => Reach::TooLarge,
-            Ok(PassedOn::TooMany) => Reach::TooMany,
-            Ok(PassedOn::Alone) => Reach::Alone,
+            Ok(PassedOn::Sent) => Forwarding::Topic,
+            Ok(PassedOn::TooLarge) => Forwarding::TooLarge,
+            Ok(PassedOn::TooMany) => Forwarding::TooMany,
+            Ok(PassedOn::Alone) => Forwarding::Alone,
             Err(error) => {
                 tracing::warn!(%error, "an ephemeral event is not passed on");
-                Reach::Alone
+                Forwarding::Alone
             }
         }
     }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use osier_nostr::{Asking, ClientMessage, Ending, EventId, Step, nip::nip77::NegAsking};
+use osier_nostr::{
+    ClientMessage, Ending, EventId, OutboundRequest, Step, nip::nip77::NegInitiator,
+};
 
 use super::{Direction, MirrorError, Result, Transfer, reason_text};
 use crate::limit;
@@ -49,7 +51,7 @@ impl Transfer<'_> {
             Err(error) if error.is_too_expensive() => return Ok(Err(error.to_string())),
             Err(error) => return Err(error.into()),
         };
-        let (mut own, frame) = match NegAsking::open(&records) {
+        let (mut own, frame) = match NegInitiator::open(&records) {
             Ok(opened) => opened,
             Err(why) => return Ok(Err(why)),
         };
@@ -63,7 +65,8 @@ impl Transfer<'_> {
         };
         let id = link.next_id();
         let (now, patience) = (link.now(), link.request_timeout());
-        let (mut asking, open) = Asking::compare(id.clone(), filter.clone(), frame, patience, now);
+        let (mut asking, open) =
+            OutboundRequest::compare(id.clone(), filter.clone(), frame, patience, now);
         link.begin(ACTION, &mut asking, &open).await?;
         let mut difference = Difference::default();
         loop {

@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use osier_nostr::{
-    Asking, CountAnswer, EventKey, Filter, Step,
+    CountAnswer, EventKey, Filter, OutboundRequest, Step,
     nip::nip45::{self, RelayCount, Total},
 };
 
@@ -51,7 +51,7 @@ async fn ask(
 ) -> Result<CountAnswer> {
     let mut link = Link::open(url, key, limit::MIRROR_TIMEOUT, clock).await?;
     let (id, now, patience) = (link.next_id(), link.now(), link.request_timeout());
-    let (mut asking, request) = Asking::count(id, filter, patience, now);
+    let (mut asking, request) = OutboundRequest::count(id, filter, patience, now);
     link.begin(ACTION, &mut asking, &request).await?;
     loop {
         match link.step(ACTION, &mut asking, &request).await? {

@@ -124,12 +124,12 @@ impl Pager {
         match (oldest, end) {
             // Reaching the limit proves nothing about coverage.
             _ if self.wanted == Some(0) => (Next::End, None),
-            (Some(oldest), PageEnd::Cut { more }) => self.advance(page, oldest, more),
-            (None, PageEnd::Cut { more: true }) => {
+            (Some(oldest), PageEnd::Truncated { more }) => self.advance(page, oldest, more),
+            (None, PageEnd::Truncated { more: true }) => {
                 self.incomplete = Some(WITHHELD);
                 (Next::End, None)
             }
-            (None, PageEnd::Cut { more: false }) | (_, PageEnd::Drained) => self.end(),
+            (None, PageEnd::Truncated { more: false }) | (_, PageEnd::Drained) => self.end(),
         }
     }
 

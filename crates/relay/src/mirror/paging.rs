@@ -39,7 +39,7 @@ impl Transfer<'_> {
                 .collect();
             self.store(fresh).await?;
             self.report.refuse(&page.unreadable);
-            if page.exceeds_until && matches!(end, Ok(PageEnd::Cut { .. })) {
+            if page.exceeds_until && matches!(end, Ok(PageEnd::Truncated { .. })) {
                 if pager.until_ignored() == Next::End {
                     return Ok(());
                 }

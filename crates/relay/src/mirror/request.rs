@@ -1,7 +1,7 @@
 //! Drives one request to another relay.
 
 use osier_nostr::{
-    Asking, ClientMessage, Ending, EventId, Filter, Step, SubscriptionId, UnverifiedEvent,
+    ClientMessage, Ending, EventId, Filter, OutboundRequest, Step, SubscriptionId, UnverifiedEvent,
 };
 
 use super::{Link, MirrorError, Result, reason_text};
@@ -22,7 +22,7 @@ pub(super) enum PageEnd {
     /// The relay hinted `finish`.
     Drained,
     /// Possibly truncated; certainly if `more`.
-    Cut { more: bool },
+    Truncated { more: bool },
 }
 
 impl Link {
@@ -49,7 +49,7 @@ impl Link {
         let (now, patience) = (self.now(), self.request_timeout());
         // Let events beyond `until` through for now: they show that the relay ignores it.
         let (mut asking, _) =
-            Asking::read(id.clone(), filter.clone().with_until(None), patience, now);
+            OutboundRequest::read(id.clone(), filter.clone().with_until(None), patience, now);
         let request = ClientMessage::Req {
             id: id.clone(),
             filters: vec![filter.clone()],
@@ -65,7 +65,7 @@ impl Link {
     async fn page(
         &mut self,
         action: &'static str,
-        (asking, request): (&mut Asking, &ClientMessage),
+        (asking, request): (&mut OutboundRequest, &ClientMessage),
         page: &mut Page,
     ) -> Result<PageEnd> {
         self.begin(action, asking, request).await?;
@@ -77,11 +77,11 @@ impl Link {
                     page.events.push(event);
                     // The relay may never stop. Store this much, then ask for the rest.
                     if bytes > limit::MIRROR_PAGE_BYTES {
-                        return Ok(PageEnd::Cut { more: true });
+                        return Ok(PageEnd::Truncated { more: true });
                     }
                 }
                 Step::Ended(Ending::Drained) => return Ok(PageEnd::Drained),
-                Step::Ended(Ending::Cut { more }) => return Ok(PageEnd::Cut { more }),
+                Step::Ended(Ending::Truncated { more }) => return Ok(PageEnd::Truncated { more }),
                 Step::Ended(ending) => return Err(self.ended(action, &ending)),
                 Step::None | Step::Frame(_) | Step::Counted(_) | Step::Authenticate(_) => {}
             }
@@ -95,7 +95,7 @@ impl Link {
                 let notice = notice.as_ref().map(reason_text).unwrap_or_default();
                 self.silent(action, &notice)
             }
-            Ending::Drained | Ending::Cut { .. } => self.silent(action, ""),
+            Ending::Drained | Ending::Truncated { .. } => self.silent(action, ""),
         }
     }
 
@@ -107,7 +107,7 @@ impl Link {
     pub(super) async fn begin(
         &mut self,
         action: &'static str,
-        asking: &mut Asking,
+        asking: &mut OutboundRequest,
         request: &ClientMessage,
     ) -> Result<()> {
         if let Some(challenge) = &self.challenge {
@@ -120,7 +120,7 @@ impl Link {
     pub(super) async fn step(
         &mut self,
         action: &'static str,
-        asking: &mut Asking,
+        asking: &mut OutboundRequest,
         request: &ClientMessage,
     ) -> Result<Step> {
         let message = self.next(action, limit::MIRROR_TICK).await?;

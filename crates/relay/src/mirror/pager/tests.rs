@@ -49,7 +49,7 @@ impl Relay {
         for _ in 0..10_000 {
             let page = self.answer(&pager.filter());
             seen.extend(page.iter().map(UnverifiedEvent::claimed_id));
-            let (mut next, mut drained) = pager.read(&page, PageEnd::Cut { more: false });
+            let (mut next, mut drained) = pager.read(&page, PageEnd::Truncated { more: false });
             if let Next::Probe(events) = next {
                 let all = self.events.len() + self.others;
                 let largest_page = all.min(self.page).min(usize::try_from(events).unwrap() + 1);
@@ -186,13 +186,16 @@ fn hints_end_paging() {
     assert_eq!(pager.read(&some, PageEnd::Drained), drained);
     assert_eq!(pager.incomplete(), None);
     let mut pager = begin();
-    let more = PageEnd::Cut { more: true };
+    let more = PageEnd::Truncated { more: true };
     assert_eq!(pager.read(&[], more), (Next::End, None));
     assert_eq!(pager.incomplete(), Some(WITHHELD));
     // `more` without older events means that the last second was truncated.
     let mut pager = begin();
     assert_eq!(pager.read(&some, more).0, Next::Page);
-    assert_eq!(pager.read(&[], PageEnd::Cut { more: false }).0, Next::End);
+    assert_eq!(
+        pager.read(&[], PageEnd::Truncated { more: false }).0,
+        Next::End
+    );
     assert_eq!(pager.incomplete(), Some(DENSE));
 }
 
@@ -203,7 +206,7 @@ fn unsorted_pages_cover_nothing() {
         let some: Vec<UnverifiedEvent> = events(count, 1).into_iter().map(Into::into).collect();
         let mut pager = Pager::new(&Filter::default(), Seconds::MAX);
         pager.begin(Span::ALL);
-        let cut = PageEnd::Cut { more: false };
+        let cut = PageEnd::Truncated { more: false };
         assert_eq!(pager.read(&some, cut), (Next::Page, None));
         let mut end = pager.read(&some[..1], cut);
         if let Next::Probe(events) = end.0 {
