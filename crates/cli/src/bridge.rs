@@ -14,7 +14,7 @@ use osier::{Osier, Topic};
 use osier_api::{Entry, Imported, Item, RefusedLine};
 use osier_console::Nostr;
 use osier_relay::{
-    Attached, Bridge, Exporter, Gate, Giver, Identity, Importer, Mirror, RelayError, Server,
+    Attached, Bridge, EventSource, Exporter, Gate, Identity, Importer, Mirror, RelayError, Server,
     Settings, Target,
 };
 use serde_json::{Value, json};
@@ -259,7 +259,7 @@ impl Nostr for Intake {
         let importer = self.importer.clone();
         async move {
             let imported = importer
-                .import(&Target::fill(topic), &lines, Giver::Operator)
+                .import(&Target::fill(topic), &lines, EventSource::Operator)
                 .await;
             let done = imported.map_err(|error| error.to_string())?;
             let reasons = done.reasons.into_iter();

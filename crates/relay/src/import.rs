@@ -26,13 +26,13 @@ pub struct Importer {
 
 /// The source of the events. It decides whether protected events are accepted (`NOS-32`).
 #[derive(Debug, Clone, Copy)]
-pub enum Giver<'k> {
+pub enum EventSource<'k> {
     Operator,
     /// A relay to which this node authenticates with these keys.
     Relay(&'k BTreeSet<PublicKey>),
 }
 
-impl Giver<'_> {
+impl EventSource<'_> {
     fn refusal(self, event: &Event) -> Option<Reason> {
         match self {
             Self::Operator => None,
@@ -79,13 +79,13 @@ impl Importer {
         &self,
         target: &Target,
         lines: &Bytes,
-        giver: Giver<'_>,
+        event_source: EventSource<'_>,
     ) -> Result<Imported, RelayError> {
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
             let fresh = tokio::task::block_in_place(|| {
-                self.admit_batch(batch, (target, giver), &mut imported)
+                self.admit_batch(batch, (target, event_source), &mut imported)
             })?;
             for event in &fresh {
                 self.index.db().mark_verified(event);
@@ -106,7 +106,7 @@ impl Importer {
     fn admit_batch(
         &self,
         batch: &[Numbered<&[u8]>],
-        (target, giver): (&Target, Giver<'_>),
+        (target, event_source): (&Target, EventSource<'_>),
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
@@ -122,7 +122,7 @@ impl Importer {
                 }
             };
             let unrouted = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = unrouted.or_else(|| giver.refusal(&event)) {
+            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event)) {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }

@@ -65,8 +65,8 @@ mod write_coalescer;
 
 pub use error::RelayError;
 pub use export::Exporter;
-pub use import::{Giver, Imported, Importer, is_authentic};
-pub use metric::{Figures, Refusals};
+pub use import::{EventSource, Imported, Importer, is_authentic};
+pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };

@@ -11,7 +11,7 @@ use crate::{hub::Hub, relay::Relay};
 
 /// A handle to the metrics. Reading a gauge briefly locks each hub shard.
 #[derive(Debug, Clone)]
-pub struct Figures {
+pub struct Metrics {
     hub: Arc<Hub>,
     counters: Arc<Counters>,
 }
@@ -19,7 +19,7 @@ pub struct Figures {
 /// Non-zero refusal counts by reason prefix.
 pub type Refusals = Vec<(&'static str, u64)>;
 
-impl Figures {
+impl Metrics {
     pub(crate) fn of(relay: &Relay) -> Self {
         Self {
             hub: Arc::clone(&relay.hub),

@@ -20,7 +20,7 @@ use crate::{
     import::Importer,
     ingest::{Appender, EphemeralForwarder},
     limit,
-    metric::Figures,
+    metric::Metrics,
     mirror::Mirror,
     peer::Peer,
     proxies::Proxies,
@@ -285,8 +285,8 @@ impl Server {
         self.address
     }
 
-    pub fn figures(&self) -> Figures {
-        Figures::of(&self.frontend.relay)
+    pub fn figures(&self) -> Metrics {
+        Metrics::of(&self.frontend.relay)
     }
 
     /// Closes all connections and releases the store, within a few seconds.

@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use crate::{
-    Bridge, Giver, Settings, Target, clock::Clock, connection::Connection, hub::Hub,
+    Bridge, EventSource, Settings, Target, clock::Clock, connection::Connection, hub::Hub,
     quota::ClientAddr, relay::Relay, socket::Socket, topics::Completion,
 };
 
@@ -41,7 +41,7 @@ impl Fixture {
             .import(
                 &Target::to(topic),
                 &Bytes::from(lines.join("\n")),
-                Giver::Operator,
+                EventSource::Operator,
             )
             .await;
         assert_eq!(imported.expect("it is stored").stored, notes);

@@ -69,7 +69,7 @@ impl Transfer<'_> {
         let imported = self
             .mirror
             .importer
-            .import(self.target, &lines, self.link.giver())
+            .import(self.target, &lines, self.link.event_source())
             .await?;
         self.report.stored += imported.stored;
         self.report.held += imported.held;

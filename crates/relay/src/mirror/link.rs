@@ -21,7 +21,7 @@ use tokio_tungstenite::{
 };
 
 use super::{MirrorError, Result, reason_text};
-use crate::{clock::Clock, import::Giver, limit};
+use crate::{clock::Clock, import::EventSource, limit};
 
 /// How much of an unreadable answer its error quotes.
 const EXCERPT_CHARS: usize = 80;
@@ -94,8 +94,8 @@ impl Link {
         Ok(link)
     }
 
-    pub(super) fn giver(&self) -> Giver<'_> {
-        Giver::Relay(&self.own)
+    pub(super) fn event_source(&self) -> EventSource<'_> {
+        EventSource::Relay(&self.own)
     }
 
     /// Authenticates up front if possible. Otherwise the relay may silently omit private events.
