@@ -156,7 +156,7 @@ impl Engine {
             Input::Session { key, .. } => self.routes.session(*key)?.topic,
             Input::Durable { batch, .. } => self.routes.end_batch(*batch)?,
             // A request identifies its topic only by proving knowledge of the secret (`SES-2`).
-            Input::SessionAsked {
+            Input::SessionRequested {
                 peer,
                 binding,
                 hello,
@@ -179,7 +179,7 @@ impl Engine {
             | Input::DeclareComplete { command, topic } => {
                 self.reply(command, Err(CommandError::UnknownTopic(topic)));
             }
-            Input::SessionAsked { ask, hello, .. } => {
+            Input::SessionRequested { ask, hello, .. } => {
                 let refusal = Output::refusal(ask, &hello, RefuseReason::UnknownTopic, 0);
                 self.outbox.push_back(refusal);
             }

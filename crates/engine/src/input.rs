@@ -79,7 +79,7 @@ pub enum Input {
     /// Gossip of this topic has dropped messages.
     GossipLagged { topic: TopicId },
     /// A peer requests a session.
-    SessionAsked {
+    SessionRequested {
         ask: AskId,
         /// Authenticated by the connection.
         peer: NodeId,

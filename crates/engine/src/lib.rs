@@ -61,7 +61,7 @@ pub use input::{
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::{AccessList, Rank, Rule, RuleTextInvalid};
 pub use output::{
-    CommandError, Commit, ControlRecord, GrantSession, NotGranted, NotGrantedBecause, OpenSession,
+    AdmitSession, CommandError, Commit, ControlRecord, NotGranted, NotGrantedBecause, OpenSession,
     Output, PassedOn, Reply,
 };
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};

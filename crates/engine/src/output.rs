@@ -23,7 +23,7 @@ pub enum Output {
     /// Answered by [`crate::Input::Durable`]. The driver may merge commits but not reorder them.
     Commit(Commit),
     OpenSession(OpenSession),
-    GrantSession(GrantSession),
+    AdmitSession(AdmitSession),
     RefuseSession {
         ask: AskId,
         refuse: Refuse,
@@ -165,7 +165,7 @@ impl OpenSession {
 
 /// Serve a session that a peer requested.
 #[derive(Debug, Clone)]
-pub struct GrantSession {
+pub struct AdmitSession {
     pub ask: AskId,
     pub key: SessionKey,
     pub topic: TopicId,

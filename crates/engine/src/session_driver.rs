@@ -12,7 +12,7 @@ use osier_proto::{
     ProviderConfig, ProviderSession, Refuse, Session, SessionOutput, Source, TokenSeal,
 };
 
-use crate::{input::SessionEvent, output::GrantSession};
+use crate::{input::SessionEvent, output::AdmitSession};
 
 /// A client or provider session that takes the engine's commands and produces its events.
 pub struct SessionDriver(Box<dyn Session + Send>);
@@ -156,7 +156,7 @@ impl Capacity {
     };
 }
 
-impl GrantSession {
+impl AdmitSession {
     /// Configures the session that serves `client` on the connection with this channel `binding`.
     pub fn into_config(
         self,

@@ -98,7 +98,7 @@ pub(crate) struct Topic {
     /// The latest timestamp committed, ignoring those that were in the future on arrival.
     recent: Option<Timestamp>,
     /// Local entries to gossip once they are durable.
-    just_written: Vec<Verified<Entry>>,
+    own_in_flight: Vec<Verified<Entry>>,
     forks: Forks,
     /// Set by a handler to have completion evaluated after the current event.
     facts_changed: bool,
@@ -144,7 +144,7 @@ impl Topic {
             unauthentic: Unauthentic::default(),
             sequencer: Sequencer::new(random.next_u64()),
             ephemeral: Bucket::default(),
-            just_written: Vec::new(),
+            own_in_flight: Vec::new(),
             forks: setup.forks,
             facts_changed: true,
             stopping: false,
@@ -212,7 +212,7 @@ impl Topic {
             Input::PeerLost { peer } => self.connection_lost(peer, cx),
             Input::Gossip { bytes, .. } => self.on_gossip(&bytes, cx),
             Input::GossipLagged { .. } => self.fall_behind(BehindCause::GossipLagged, cx),
-            Input::SessionAsked {
+            Input::SessionRequested {
                 ask, peer, hello, ..
             } => self.on_session_request(ask, peer, &hello, cx),
             Input::Session { key, event } => self.on_session_event(key, event, cx),

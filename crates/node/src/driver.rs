@@ -10,7 +10,7 @@ use std::{
 
 use osier_core::TopicId;
 use osier_engine::{
-    AskId, CommandError, CommandId, Engine, GrantSession, Input, OpenSession, Output, Reply,
+    AdmitSession, AskId, CommandError, CommandId, Engine, Input, OpenSession, Output, Reply,
     SessionEvent, SessionKey, TopicState,
 };
 use osier_proto::{FailureReason, ProviderEnd};
@@ -184,7 +184,7 @@ impl Driver {
 
     fn on_session_request(&mut self, ask: SessionRequest) {
         self.asks.insert(ask.id, ask.decide);
-        self.input(Input::SessionAsked {
+        self.input(Input::SessionRequested {
             ask: ask.id,
             peer: ask.peer,
             binding: ask.binding,
@@ -216,7 +216,7 @@ impl Driver {
         match output {
             Output::Commit(commit) => self.disk.push(commit),
             Output::OpenSession(open) => self.open(Box::new(open)),
-            Output::GrantSession(grant) => self.grant(Box::new(grant)),
+            Output::AdmitSession(grant) => self.grant(Box::new(grant)),
             Output::RefuseSession { ask, refuse } => {
                 self.counters.sessions_refused.one();
                 if let Some(decide) = self.asks.remove(&ask) {
@@ -264,7 +264,7 @@ impl Driver {
         self.connections.net().sessions.spawn(task);
     }
 
-    fn grant(&mut self, grant: Box<GrantSession>) {
+    fn grant(&mut self, grant: Box<AdmitSession>) {
         let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
         let (ask, key) = (grant.ask, grant.key);
         let decision = Decision::Grant {

@@ -7,7 +7,7 @@ use std::{
 
 use osier_core::{Instant, NodeId, NodeSecret};
 use osier_engine::{
-    AskId, Engine, EngineConfig, GrantSession, Input, Now, OpenSession, Output, SessionCommand,
+    AdmitSession, AskId, Engine, EngineConfig, Input, Now, OpenSession, Output, SessionCommand,
     SessionDriver, SessionEvent, SessionInput, SessionKey,
 };
 use osier_proto::{ClientEnd, Hello, ProviderEnd, Source, TokenSeal};
@@ -55,7 +55,7 @@ impl Driver {
     }
 
     pub(crate) fn handle(&mut self, input: Input, now: Now) {
-        if let Input::SessionAsked {
+        if let Input::SessionRequested {
             ask,
             peer,
             binding,
@@ -138,10 +138,10 @@ impl Driver {
         self.abort(key, SessionEvent::Unreachable { cause });
     }
 
-    /// Answers [`Output::GrantSession`]. Returns whether the session started.
+    /// Answers [`Output::AdmitSession`]. Returns whether the session started.
     pub(crate) fn accept(
         &mut self,
-        grant: GrantSession,
+        grant: AdmitSession,
         source: Arc<dyn Source>,
         now: Instant,
     ) -> bool {

@@ -171,7 +171,7 @@ impl MemoryNode {
         let now = Clock::default().read(now);
         loop {
             match self.driver.poll(now.at) {
-                Some(Effect::Output(Output::GrantSession(grant))) => {
+                Some(Effect::Output(Output::AdmitSession(grant))) => {
                     let accepted = HostAction::Accepted(grant.ask, grant.key);
                     if self.driver.accept(grant, self.source.clone(), now.at) {
                         self.actions.push_back(accepted);

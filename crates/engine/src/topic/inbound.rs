@@ -9,7 +9,7 @@ use crate::{
     context::Context,
     input::{AskId, SessionKey},
     limit,
-    output::{GrantSession, Output},
+    output::{AdmitSession, Output},
     routes::Side,
 };
 
@@ -126,7 +126,7 @@ impl Topic {
         let name = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx);
         let peers = self.peers_to_share(client, cx);
-        cx.push(Output::GrantSession(GrantSession {
+        cx.push(Output::AdmitSession(AdmitSession {
             ask,
             key,
             topic: self.id(),

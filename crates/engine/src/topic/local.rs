@@ -41,7 +41,7 @@ impl Topic {
             cx.reply(command, Err(error));
         }
         if !written.entries.is_empty() {
-            self.just_written.clone_from(&written.entries);
+            self.own_in_flight.clone_from(&written.entries);
             self.commit(written.entries, Origin::Own, cx);
         }
     }
@@ -53,7 +53,7 @@ impl Topic {
         dropped: &[EntryHash],
         cx: &mut Context<'_>,
     ) {
-        let mut entries: Vec<Verified<Entry>> = std::mem::take(&mut self.just_written);
+        let mut entries: Vec<Verified<Entry>> = std::mem::take(&mut self.own_in_flight);
         let is_kept = |hash| !withheld.contains(&hash) && !dropped.contains(&hash);
         entries.retain(|entry| is_kept(entry.hash()));
         // The tip also advances past quarantined entries, or a later grant would reveal a fork.

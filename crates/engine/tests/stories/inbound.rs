@@ -20,7 +20,7 @@ impl Desk {
         let (mut granted, mut given_up) = (Vec::new(), Vec::new());
         for output in self.outputs.drain(..) {
             match output {
-                Output::GrantSession(grant) => granted.push(grant.key),
+                Output::AdmitSession(grant) => granted.push(grant.key),
                 Output::CancelSession { key, .. } => given_up.push(key),
                 _ => {}
             }
@@ -76,7 +76,7 @@ fn both_dial_at_once() {
         let granted = desk
             .outputs
             .iter()
-            .any(|output| matches!(output, Output::GrantSession(_)));
+            .any(|output| matches!(output, Output::AdmitSession(_)));
         assert_eq!(granted, me == large);
     }
 }

@@ -267,7 +267,7 @@ impl Desk {
             summary: Summary::empty(),
             token: None,
         };
-        self.give(Input::SessionAsked {
+        self.give(Input::SessionRequested {
             ask: AskId(1),
             peer: node(from),
             binding,

@@ -10,7 +10,7 @@ use std::{
 
 use iroh::endpoint::{Incoming, IncomingAddr};
 use osier_core::NodeId;
-use osier_engine::{AskId, GrantSession};
+use osier_engine::{AdmitSession, AskId};
 use osier_proto::{Hello, Refuse};
 use parking_lot::Mutex;
 use tokio::{
@@ -42,7 +42,7 @@ pub(crate) struct SessionRequest {
 #[derive(Debug)]
 pub(crate) enum Decision {
     Grant {
-        grant: Box<GrantSession>,
+        grant: Box<AdmitSession>,
         commands: mpsc::Receiver<SessionCommand>,
     },
     Refuse(Refuse),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use iroh::endpoint::{Connection, RecvStream, SendStream};
-use osier_engine::{GrantSession, OpenSession, SessionDriver};
+use osier_engine::{AdmitSession, OpenSession, SessionDriver};
 use osier_proto::{CloseCode, Hello, Message};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -156,7 +156,7 @@ fn without_hello(net: &NetContext, wire: Wire, code: CloseCode) {
 async fn serve(
     net: &Arc<NetContext>,
     (client, binding): (osier_core::NodeId, [u8; 32]),
-    (grant, hello): (GrantSession, Hello),
+    (grant, hello): (AdmitSession, Hello),
     commands: mpsc::Receiver<SessionCommand>,
     mut wire: Wire,
     reporter: &SessionReporter,

@@ -186,7 +186,7 @@ impl Crowd {
                 self.handle_session(endpoint.node, key, SessionInput::Message(message));
             }
             (None, Message::Hello(hello)) => {
-                let request = Input::SessionAsked {
+                let request = Input::SessionRequested {
                     ask: AskId(stream),
                     peer: self.id(other.node),
                     binding: BINDING,

@@ -51,7 +51,7 @@ impl World {
         match output {
             Output::Commit(commit) => self.commit(index, commit),
             Output::OpenSession(open) => self.open_session(index, Box::new(open)),
-            Output::GrantSession(grant) => self.grant_session(index, grant),
+            Output::AdmitSession(grant) => self.grant_session(index, grant),
             Output::RefuseSession { ask, refuse } => {
                 trace!(self, index, "-> refuse {:?}", refuse.reason);
                 self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
@@ -110,7 +110,7 @@ impl fmt::Display for Brief<'_> {
             Input::Gossip { topic, bytes } => {
                 write!(f, "gossip {topic:?} {:016x}", packet_id(bytes))
             }
-            Input::SessionAsked {
+            Input::SessionRequested {
                 ask, peer, hello, ..
             } => {
                 write!(f, "asked {ask:?} by {peer:?} {:?}", hello.request)

@@ -79,7 +79,7 @@ impl World {
                 Ok(Some(Message::Hello(hello))) => {
                     stream.ends[end].reader = Reader::AwaitingGrant(std::mem::take(decoder));
                     let (node, peer) = (stream.ends[end].node, stream.ends[CLIENT].node);
-                    let request = Input::SessionAsked {
+                    let request = Input::SessionRequested {
                         ask: AskId(id),
                         peer: self.node_id(peer),
                         binding: self.network.connections[&pair(node, peer)].binding,

@@ -2,7 +2,7 @@
 
 use osier_core::{Completeness, RequestId, TopicId};
 use osier_engine::{
-    Capacity, GrantSession, Input, OpenSession, SessionAction, SessionCommand, SessionDriver,
+    AdmitSession, Capacity, Input, OpenSession, SessionAction, SessionCommand, SessionDriver,
     SessionEvent, SessionInput, SessionKey,
 };
 use osier_proto::{FrameDecoder, StoreId};
@@ -27,7 +27,7 @@ impl World {
         }
     }
 
-    pub(super) fn grant_session(&mut self, index: NodeIndex, mut grant: GrantSession) {
+    pub(super) fn grant_session(&mut self, index: NodeIndex, mut grant: AdmitSession) {
         let (key, topic, session, stream) = (grant.key, grant.topic, grant.session, grant.ask.0);
         trace!(self, index, "-> grant {key:?} {session:?}");
         if self.knobs.canary == 2 {
