@@ -1,4 +1,4 @@
-//! The write path. [`insert`] lists the steps.
+//! The write path. `Store::commit` calls [`run`], and [`insert`] lists the steps.
 //!
 //! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
 

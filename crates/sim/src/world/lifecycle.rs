@@ -70,9 +70,8 @@ impl World {
         let edited = storage.trust.iter().filter(|((of, _), _)| *of == id);
         let trust = own_trust.chain(edited.map(|((_, peer), entry)| (*peer, *entry)));
         let tokens = storage.store.tokens(id).expect("memory can be read");
-        let access = storage.store.control(id).expect("memory can be read");
-        let access = access.iter().map(ControlRow::parts);
-        let mut access = AccessList::read(access);
+        let rows = storage.store.control(id).expect("memory can be read");
+        let mut access = AccessList::read(rows.iter().map(ControlRow::parts));
         if spec.outsider {
             // An outsider forges its own grant, newer than any record of the owner.
             let last = Seq::new(u64::MAX).expect("not zero");
