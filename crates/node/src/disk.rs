@@ -1,5 +1,6 @@
 //! The disk thread merges queued commits into store transactions. Long maintenance jobs run in
-//! steps, one after each transaction and continuously while idle.
+//! steps, one after each transaction and continuously while idle. The writes themselves are in
+//! `store_writer`.
 //!
 //! The driver never blocks on this thread. The queue's limit is soft: while it is exceeded, the
 //! driver stops reading from peers.

@@ -278,7 +278,7 @@ mod tests {
         let record = TopicRecord {
             ticket: ticket.to_string().into_bytes(),
             role: Role::Archive,
-            retention: osier_store::Retention::All,
+            retention: Retention::All,
             policy: Vec::new(),
         };
         store.set_topic(topic(), &record).unwrap();
