@@ -118,7 +118,10 @@ fn write(txn: &ReadTransaction, projections: &[Arc<dyn Projection>], file: File)
         }
         // The backup may be put in place by hand, bypassing `restore` (`STO-22`).
         note::clear_all_completeness(target)?;
-        format::set_wal_position(target, None)?;
+        if format::wal_position(txn)?.is_some() {
+            format::set_wal_position(target, None)?;
+            rows -= 1;
+        }
         Ok(rows)
     })
 }
