@@ -100,7 +100,8 @@ fn deleted_events_leave_every_disk() {
     }
 }
 
-/// NOS-27, NOS-32: a node with only the routed topic learns of removals and newer versions.
+/// NOS-27, NOS-32: a node with only the routed topic learns of removals, but never of content
+/// that was routed elsewhere.
 #[test]
 fn removals_reach_routed_topics() {
     let route = r##"[{ topic = "tagged", filter = '{"#t":["x"]}' }]"##;
@@ -120,14 +121,11 @@ fn removals_reach_routed_topics() {
     assert_eq!(served(&one).ids, ids([&articles[2]]));
 
     client.publish_all([&untagged]);
-    let folder = one.kill();
     let both = purged(both, &settings);
     // The first is still its address's newest version.
-    let reasons = json!([null, "vanished", "replaced", null, null, null]);
+    let reasons = json!([null, "vanished", null, null, null]);
     until_gone(&both, "tagged", reasons.as_array().unwrap());
-    let one = Node::start_in(folder);
-    one.until_status("tagged", |it| it["entries"] == 6);
-    assert_eq!(served(&one).ids, ids([&untagged]));
+    assert_eq!(served(&both).ids, ids([&untagged]));
 }
 
 /// NOS-27: without routes, a deletion follows its target, but new content stays in its topic.

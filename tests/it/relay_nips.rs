@@ -42,6 +42,8 @@ fn removals_skip_work_and_key_quotas_but_must_name_this_relay() {
     assert!(!supports(&node, 62));
     let delete = |at| testing::event(1, at, 5, &[&["e", &note.id().to_string()]], "");
     client.publish_all([&delete(2), &delete(3), &vanish("ALL_RELAYS")]);
+    let padded = testing::event(2, 1, 5, &[], &"spam".repeat(512));
+    assert!(client.publish(&padded).1.starts_with("pow: "));
 }
 
 /// NOS-40: Damus asks before it authenticates, and never asks again.

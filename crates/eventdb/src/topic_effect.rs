@@ -82,17 +82,18 @@ impl Slot {
         Ok(row.map(|row| row::decode_version(row.value())))
     }
 
-    /// The event that hides `event` through this slot in another topic, if none does in `topic`.
+    /// The request that hides `event` through this slot in another topic, if none does in `topic`.
     pub(crate) fn missing_cause(
         self,
         tables: &Tables<'_>,
         topic: TopicNo,
         event: &Event,
     ) -> Result<Option<EventId>, StorageError> {
-        let hides = |effect: &Version| match self.0 {
-            Action::Replace => effect.beats(&Version::of(event)),
-            _ => effect.created_at >= event.created_at(),
-        };
+        // A newer version is never copied: its content may be private to its topic.
+        if self.0 == Action::Replace {
+            return Ok(None);
+        }
+        let hides = |effect: &Version| effect.created_at >= event.created_at();
         if self.get(tables, topic)?.as_ref().is_some_and(hides) {
             return Ok(None);
         }

@@ -11,6 +11,10 @@ pub const MESSAGE_BYTES_MAX: usize = 512 * 1024;
 /// Over it: `invalid:`; an item that is longer is not an event.
 pub const EVENT_JSON_BYTES_MAX: usize = 256 * 1024;
 
+/// Bytes of a deletion or vanish request that skips proof of work and the key quota: about 20
+/// targets. Such requests are permanent, so a larger exemption would be free storage for spam.
+pub const EXEMPT_REMOVAL_BYTES_MAX: usize = 2 * 1024;
+
 /// Characters of content: what fits beside the other fields of a note without tags.
 /// Over it: `invalid:`.
 pub const CONTENT_CHARS_MAX: usize = EVENT_JSON_BYTES_MAX - 342;

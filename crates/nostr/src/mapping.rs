@@ -11,6 +11,7 @@ use crate::{
     filter::Filter,
     kind::EventKind,
     limit,
+    nip::nip09,
 };
 
 /// The kind of entries that hold events.
@@ -114,7 +115,11 @@ impl Routes {
     pub fn topic_of(&self, event: &Event) -> Option<TopicId> {
         let route = self.routes.iter().find(|(filter, _)| filter.matches(event));
         // A relay that takes any events must also take requests to remove them.
-        let fallback = || self.topics().next().filter(|_| event.kind().is_removal());
+        let fallback = || {
+            self.topics()
+                .next()
+                .filter(|_| nip09::is_exempt_removal(event))
+        };
         route
             .map(|(_, topic)| *topic)
             .or(self.default)

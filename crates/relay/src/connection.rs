@@ -14,7 +14,7 @@ use std::{
 
 use osier_nostr::{
     Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
-    Purpose, Reason, ScanEnd, Settings, UnverifiedEvent,
+    Purpose, Reason, ScanEnd, Settings, UnverifiedEvent, nip::nip09,
 };
 use tokio::time::{Sleep, sleep};
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -383,7 +383,7 @@ impl Connection {
 
     fn publish(&mut self, event: Event) {
         let now = self.relay.clock.now().instant;
-        if !event.kind().is_removal()
+        if !nip09::is_exempt_removal(&event)
             && let Some(reason) = self.relay.quota.charge_key(event.pubkey(), now)
         {
             return self.refuse(event.id(), reason);

@@ -1,7 +1,7 @@
-//! Copies events into the topics where they hide something (`NOS-27`), so that nodes with only
-//! those topics hide it too.
+//! Copies deletion and vanish requests into the topics of their targets (`NOS-27`), so that nodes
+//! with only those topics honour them too.
 
-use osier::{Fault, Kind, Osier, Topic, TopicId};
+use osier::{Fault, Kind, Osier, Topic};
 use osier_eventdb::EventIndex;
 use osier_nostr::{Event, bodies};
 use tokio::task::block_in_place;
@@ -19,46 +19,35 @@ pub(crate) async fn to_routes(target: &Target, events: &[Event]) -> osier::Resul
 }
 
 /// Empties the index's outbox. This covers events that were synced or imported, and late targets.
-pub(crate) async fn drain_outbox(
-    osier: &Osier,
-    index: &EventIndex,
-    target: &Target,
-) -> Result<(), RelayError> {
-    while let Some(batch) = block_in_place(|| index.outbox())? {
-        match batch.topic.map(|id| osier.topic(id)) {
-            Some(Ok(topic)) => {
-                let events = batch
-                    .events
-                    .iter()
-                    .filter(|(event, from)| may_copy(target, event, from, topic.id()));
-                copy(&topic, events.map(|(event, _)| event).collect()).await?;
-            }
+pub(crate) async fn drain_outbox(osier: &Osier, index: &EventIndex) -> Result<(), RelayError> {
+    let mut skipped = None;
+    while let Some(batch) = block_in_place(|| index.outbox(skipped.as_ref()))? {
+        let is_settled = match batch.topic.map(|id| osier.topic(id)) {
+            Some(Ok(topic)) => copy(&topic, batch.events.iter().collect()).await?,
             Some(Err(error)) if error.fault() != Fault::Unknown => return Err(error.into()),
             // The topic has been left.
-            _ => {}
+            _ => true,
+        };
+        if is_settled {
+            block_in_place(|| index.acknowledge(&batch))?;
+        } else {
+            // It stays queued, because this node may yet get a grant.
+            skipped = Some(batch);
         }
-        block_in_place(|| index.acknowledge(&batch))?;
     }
     Ok(())
 }
 
-/// A newer version has content that may be private to its topic. It only crosses between topics
-/// that the operator has connected by routes.
-fn may_copy(target: &Target, event: &Event, from: &[TopicId], to: TopicId) -> bool {
-    event.kind().is_removal() || target.routes_to(to) && from.iter().any(|it| target.routes_to(*it))
-}
-
-/// Fails only if a retry can help: one read-only topic must not hold up the others.
-async fn copy(topic: &Topic, events: Vec<&Event>) -> osier::Result<()> {
+/// Returns false if the topic refuses the write: a read-only one must not hold up the others.
+async fn copy(topic: &Topic, events: Vec<&Event>) -> osier::Result<bool> {
     if events.is_empty() {
-        return Ok(());
+        return Ok(true);
     }
     match topic.publish_entries(Kind::NOSTR, bodies(events)).await {
         Err(error) if matches!(error.fault(), Fault::Caller | Fault::Unknown) => {
-            let topic = topic.name();
-            tracing::warn!(%error, topic, "cannot pass on a removal; the topic keeps its target");
-            Ok(())
+            tracing::debug!(%error, topic = topic.name(), "cannot copy a removal yet");
+            Ok(false)
         }
-        written => written.map(drop),
+        written => written.map(|_| true),
     }
 }

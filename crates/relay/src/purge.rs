@@ -2,28 +2,18 @@
 
 use osier::Osier;
 use osier_eventdb::EventIndex;
-use tokio::{
-    sync::watch,
-    time::{MissedTickBehavior, interval},
-};
+use tokio::time::{MissedTickBehavior, interval};
 
-use crate::{clock::Clock, limit, propagate, target::Target};
+use crate::{clock::Clock, limit, propagate};
 
 /// Purges the index periodically and, with `drop_hidden`, the bodies in the log.
-pub(crate) async fn run(
-    osier: Osier,
-    target: watch::Receiver<Target>,
-    index: EventIndex,
-    clock: Clock,
-    drop_hidden: bool,
-) {
+pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidden: bool) {
     let mut ticks = interval(limit::PURGE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         // First, because a body can only leave a topic that holds what hides it.
-        let target = target.borrow().clone();
-        if let Err(error) = propagate::drain_outbox(&osier, &index, &target).await {
+        if let Err(error) = propagate::drain_outbox(&osier, &index).await {
             tracing::error!(%error, "cannot pass removals on to other topics; will retry");
         }
         let (index, now) = (index.clone(), clock.now().wall);

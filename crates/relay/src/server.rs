@@ -210,13 +210,7 @@ impl Attached {
         let relay = Relay::start(clock, nostr, hub, index.clone(), watcher.completion());
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         let (retarget, target) = watch::channel(target.into());
-        let purging = purge::run(
-            osier,
-            target.clone(),
-            index.clone(),
-            clock,
-            settings.drop_hidden,
-        );
+        let purging = purge::run(osier, index.clone(), clock, settings.drop_hidden);
         let forwarder = EphemeralForwarder {
             waiting: Arc::clone(&relay.ingest.to_forward),
             target: target.clone(),

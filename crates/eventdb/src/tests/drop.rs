@@ -132,21 +132,24 @@ fn a_text_stays_where_nothing_hides_it() {
         assert_eq!(gone(&fixture), [None, None], "hiding first: {hiding_first}");
         assert_eq!(shown(&fixture)[0].len(), 2);
 
-        // The outbox has what the topic lacks, also after a rebuild.
-        assert_eq!(fixture.index.outbox().unwrap().unwrap().events.len(), 2);
+        // The outbox has the deletion that the topic lacks, also after a rebuild.
+        assert_eq!(
+            fixture.index.outbox(None).unwrap().unwrap().events,
+            hiding[1..]
+        );
         for event in &all {
             fixture.index.db().mark_verified(event);
         }
         fixture.index.rebuild(&mut |_, _| {}).unwrap();
-        let batch = fixture.index.outbox().unwrap().unwrap();
+        let batch = fixture.index.outbox(None).unwrap().unwrap();
         assert_eq!(batch.topic, Some(topic()));
-        let copies = batch.events.iter().map(|(event, _)| event.to_bytes());
+        assert!(fixture.index.outbox(Some(&batch)).unwrap().is_none());
+        let copies = batch.events.iter().map(Event::to_bytes);
         take(&fixture, &[writer.entry(topic(), copies.collect())], &all);
         fixture.index.acknowledge(&batch).unwrap();
-        assert!(fixture.index.outbox().unwrap().is_none());
+        assert!(fixture.index.outbox(None).unwrap().is_none());
         drop_all(&fixture, 9);
-        let dropped = [DropReason::Replaced, DropReason::Deleted].map(Some);
-        assert_eq!(gone(&fixture), [dropped, [None; 2]].concat());
+        assert_eq!(gone(&fixture), [None, Some(DropReason::Deleted), None]);
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{
     kind::EventKind,
     limit,
     message::RelayMessage,
-    nip::{nip13, nip40, nip42, nip62, nip70},
+    nip::{nip09, nip13, nip40, nip42, nip62, nip70},
     reason::{Prefix, Reason},
 };
 
@@ -124,7 +124,7 @@ impl Connection {
         if event.content().len() > max && event.content().chars().count() > max {
             return invalid("the content is too long");
         }
-        if !event.kind().is_removal() {
+        if !nip09::is_exempt_removal(event) {
             nip13::check(event, settings.min_pow)?;
         }
         nip62::check(event, &settings.vanish_urls)?;

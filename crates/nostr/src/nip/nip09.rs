@@ -39,6 +39,11 @@ pub fn may_delete(by: &PublicKey, target: &Event) -> bool {
     !target.kind().is_removal() && owners(target).any(|owner| owner == *by)
 }
 
+/// Whether this is a deletion or vanish request that the rules for publishing do not apply to.
+pub fn is_exempt_removal(event: &Event) -> bool {
+    event.kind().is_removal() && event.json().len() <= crate::limit::EXEMPT_REMOVAL_BYTES_MAX
+}
+
 /// The keys whose requests apply to an event: its signer and a gift wrap's recipients.
 pub fn owners(event: &Event) -> impl Iterator<Item = PublicKey> + '_ {
     std::iter::once(event.pubkey()).chain(recipients(event))
