@@ -25,10 +25,14 @@ fn what_the_released_version_stored_is_there() {
     let events = answers(&owner);
     assert_eq!(events["stored"].as_array().map(Vec::len), Some(EVENTS - 2));
     let folders = [owner, replay].map(Node::kill);
-    let before = folders.each_ref().map(|it| account(&released, &it.path()));
+    // The release wrongly exports the deleted note and the replaced profile until it purges them.
+    let hidden = [r#""note 0""#, r#"\"old\""#];
+    let before = folders
+        .each_ref()
+        .map(|it| account(&released, &it.path(), &hidden));
 
     for (folder, before) in folders.iter().zip(&before) {
-        let now = account(&Program::present(), &folder.path());
+        let now = account(&Program::present(), &folder.path(), &[]);
         assert_eq!(lost(before, &now), [] as [String; 0]);
         let report = ok(&folder.path(), &["check"]);
         assert!(report.contains("every table agrees"), "{report}");
@@ -85,14 +89,16 @@ fn answers(node: &Node) -> Value {
     json!({ "stored": stored.ids, "hints": stored.hints, "tagged": tagged.ids })
 }
 
-/// Command output for the data directory of a stopped node.
-fn account(program: &Program, data: &Path) -> Value {
+/// Command output for the data directory of a stopped node, without exported lines that contain any
+/// of `except`.
+fn account(program: &Program, data: &Path, except: &[&str]) -> Value {
     let topics = program.json(data, &["topic", "ls"])["topics"].clone();
     let ids = topics.as_array().expect("a list").iter();
     let ids = ids.map(|topic| topic["id"].as_str().expect("an id").to_owned());
     let of = |id: String| {
         let exported = program.ok(data, &["export", &id]);
         let mut exported: Vec<&str> = exported.lines().collect();
+        exported.retain(|line| !except.iter().any(|text| line.contains(text)));
         exported.sort_unstable();
         let trust = program.json(data, &["trust", "ls", &id]);
         (id, json!({ "lines": exported.join("\n"), "trust": trust }))
