@@ -70,5 +70,7 @@ fn changelog(binary: &Utf8Path) -> Result<String> {
     let version = version.context("`osier --version` printed no version")?;
     let format = "--format=  * Built from commit %h.%n%n -- %cn <%ce>  %cD";
     let entry = git("log -1")?.args([format]).output()?;
-    Ok(format!("osier ({version}) stable; urgency=medium\n\n{entry}"))
+    Ok(format!(
+        "osier ({version}) stable; urgency=medium\n\n{entry}"
+    ))
 }

@@ -63,7 +63,10 @@ fn ids(text: &str) -> impl Iterator<Item = &str> {
 /// Returns `ABC` for `ABC-1`, and `None` for a word that is not an id.
 pub(crate) fn prefix(word: &str) -> Option<&str> {
     let (prefix, number) = word.split_once('-')?;
-    let capitals = prefix.starts_with(char::is_uppercase) && prefix.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit());
+    let capitals = prefix.starts_with(char::is_uppercase)
+        && prefix
+            .bytes()
+            .all(|c| c.is_ascii_uppercase() || c.is_ascii_digit());
     (capitals && number.parse::<u32>().is_ok()).then_some(prefix)
 }
 

@@ -10,7 +10,12 @@ use crate::{
 };
 
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
-    report::all([typos(workspace), links(workspace), scripts(), dependencies(workspace)])
+    report::all([
+        typos(workspace),
+        links(workspace),
+        scripts(),
+        dependencies(workspace),
+    ])
 }
 
 fn typos(workspace: &Workspace) -> Result<()> {
