@@ -1,16 +1,22 @@
 //! End-to-end tests with real `osier` processes and loopback sockets.
 
+mod access;
 mod bad_input;
+mod bucket;
 mod chat;
 mod command_line;
 mod compat;
 mod complete;
+mod compression;
 mod demo;
+mod groups;
 mod guidance;
 mod import;
 mod kill;
 mod local_network;
 mod members;
+mod moderation;
+mod providers;
 mod publish;
 mod relay;
 mod relay_case;
@@ -27,7 +33,9 @@ mod relay_swarm;
 mod relay_tester;
 mod relay_transfer;
 mod replay;
+mod search;
 mod shared_history;
 mod space;
 mod support;
 mod ticket;
+mod tier;
