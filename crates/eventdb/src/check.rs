@@ -4,15 +4,17 @@
 
 mod aggregate;
 mod effect;
+mod purge;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::TopicId;
-use osier_nostr::{Event, Ledger, hidden_from_all, read_item};
+use osier_nostr::{Effect, Event, EventKind, Ledger, effects, hidden_from_all, read_item};
 use osier_store::{ItemLocation, Lsn, RangeSet, RangeSets, TopicNo};
 use redb::ReadableTableMetadata;
 
-use crate::{
+use self::purge::PurgeChecker;
+use crate::{request, verify::LoggedEvent,
     build::{Entries, read_entries},
     db::{indexed_through, items},
     error::{Context, EventDbError},
@@ -94,6 +96,7 @@ struct Checker<'a> {
     /// Items that are not valid events, or are postdated.
     invalid: BTreeSet<ItemLocation>,
     effects: Ledger,
+    purge: PurgeChecker<'a>,
     /// Whether entries or bodies have left the log.
     pruned: bool,
     sets: BTreeMap<u32, RangeSet>,
@@ -138,6 +141,7 @@ impl<'a> Checker<'a> {
             done: 0,
             invalid: BTreeSet::new(),
             effects: Ledger::default(),
+purge: PurgeChecker::new(snapshot),
             pruned,
             sets,
             expected: Totals::default(),
@@ -145,15 +149,13 @@ impl<'a> Checker<'a> {
     }
 
     fn run(&mut self) -> Result<(), redb::Error> {
-        self.each_page(|checker, topic, entries| {
-            checker.learn(topic, entries);
-            Ok(())
-        })?;
+        self.each_page(Self::learn)?;
         let ledger = std::mem::take(&mut self.effects);
         effect::compare(ledger, &self.snapshot.tables, self.pruned, &mut self.report)?;
         self.report.entries = self.done;
         self.each_page(Self::compare)?;
         self.check_totals()?;
+self.purge.finish(self.pruned, &mut self.report)?;
         aggregate::check_sets(&self.sets, &self.expected.sets, &mut self.report);
         aggregate::check_sketches(self.snapshot, &mut self.report)?;
         self.check_progress()
@@ -182,28 +184,38 @@ impl<'a> Checker<'a> {
     }
 
     /// First pass: finds the valid events and their effects.
-    fn learn(&mut self, topic: TopicNo, entries: &Entries) {
+    fn learn(&mut self, topic: TopicNo, entries: &Entries) -> Result<(), redb::Error> {
         let db = &self.snapshot.db;
+        let held = items(topic, entries);
+        self.invalid.extend(held.iter().map(|(position, _)| *position));
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
-        let mut batch = db.verifier.events(None, items(topic, entries));
-        for event in db.take_postdated(&mut batch, entries) {
-            for effect in postdated::effects(db.settings(), &event) {
+        for logged @ LoggedEvent { event, position } in &db.verifier.events(None, held) {
+            let effects = if postdated::is_postdated_in(db.settings(), logged, entries) {
+                self.purge.check_postdated(event, position, &mut self.report)?;
+                postdated::effects(db.settings(), event)
+            } else {
+                self.invalid.remove(position);
+                self.effects_of(event)?
+            };
+            self.purge.learn(event, position, &effects, &mut self.report)?;
+            for effect in effects {
                 self.effects.record(effect);
-            }
-        }
-        let mut valid = batch.iter().map(|logged| logged.position).peekable();
-        for (position, _) in items(topic, entries) {
-            if valid.next_if_eq(&position).is_none() {
-                self.invalid.insert(position);
             }
         }
         // The effects of a dropped body cannot be recomputed.
         let mut items = entries.iter().flat_map(|(_, entry)| entry.items());
         self.pruned |= items.any(|item| item.bytes().is_none());
-        for logged in &batch {
-            self.effects
-                .record_event(&logged.event, &db.settings().urls);
+        Ok(())
+    }
+
+    fn effects_of(&self, event: &Event) -> Result<Vec<Effect>, redb::Error> {
+        if event.kind() == EventKind::VANISH
+            && let Some(honoured) = schema::open_if_exists(&self.snapshot.txn, request::HONOURED)?
+            && honoured.get(event.id().as_bytes())?.is_some()
+        {
+            return Ok(vec![request::vanish_effect(event)]);
         }
+        Ok(effects(event, &self.snapshot.db.settings().urls))
     }
 
     /// Second pass: checks each event's rows.
@@ -221,7 +233,9 @@ impl<'a> Checker<'a> {
             let hidden = hidden_from_all(&event, &self.snapshot.tables, purged)?;
             let row = self.snapshot.row(&event.id())?;
             match (hidden, row) {
-                (Some(_), None) => {}
+                (Some(_), None) => self.purge.check_hidden(&event, &position, &mut self.report)?,
+// Its removal was cleared before the text was erased.
+(None, None) if self.purge.is_erasing(&position)? => {}
                 (Some(hidden), Some(_)) => {
                     let what = format!("{:?} is there and should not be: {hidden:?}", event.id());
                     self.report.find("nostr_event", what);

@@ -1,13 +1,13 @@
 //! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-101`).
 
-use osier_nostr::{Address, Effect, Effects, EventId, PublicKey, Seconds, nip::nip01::Version};
+use osier_nostr::{Address, Effect, Effects, Event, EventId, PublicKey, Seconds, moderation::{Verb, subjects_of}, nip::nip01::Version};
 use redb::{
     ReadTransaction, ReadableTable, ReadableTableMetadata, StorageError, TableDefinition,
-    TableError, WriteTransaction,
+    WriteTransaction,
 };
 
 use crate::{
-    key, row,
+    key, moderation, request, row,
     schema::{self, TableSet, Tables, Transaction},
 };
 
@@ -35,6 +35,17 @@ impl<T: Transaction> Effects for TableSet<T> {
     fn vanished_until(&self, pubkey: &PublicKey) -> Result<Option<Seconds>, StorageError> {
         let row = self.vanished.get(pubkey.as_bytes())?;
         Ok(row.map(|row| row::decode_until(*row.value())))
+    }
+
+    fn removes(&self, event: &Event) -> Result<bool, StorageError> {
+        if !self.history.is_empty()? {
+            for subject in subjects_of(event) {
+                if self.rule(subject)? == Some(Verb::Remove) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -88,12 +99,13 @@ pub(crate) fn remove_after(tables: &mut Tables<'_>, last: Seconds) -> Result<(),
     tables.vanished.retain(|_, row| keep_cutoff(row))
 }
 
-/// Copies all effects to another database and returns the number of rows.
+/// Copies all effects and moderation records to another database and returns the number of rows.
 pub(crate) fn copy(from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {
     Ok(copy_table(from, to, schema::newest)?
         + copy_table(from, to, schema::deleted)?
         + copy_table(from, to, schema::deleted_address)?
-        + copy_table(from, to, schema::vanished)?)
+        + copy_table(from, to, schema::vanished)?
+ + copy_table(from, to, request::HONOURED)? + copy_table(from, to, schema::history)? + copy_table(from, to, moderation::table::LOG)?)
 }
 
 fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
@@ -101,10 +113,7 @@ fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
     to: &WriteTransaction,
     table: TableDefinition<'static, K, V>,
 ) -> Result<u64, redb::Error> {
-    let source = match from.open_table(table) {
-        Err(TableError::TableDoesNotExist(_)) => return Ok(0),
-        source => source?,
-    };
+    let Some(source) = schema::open_if_exists(from, table)? else { return Ok(0); };
     let mut target = to.open_table(table)?;
     for row in source.iter()? {
         let (key, value) = row?;

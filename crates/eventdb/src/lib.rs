@@ -31,7 +31,9 @@
 //! | `effect` | stored replacements, deletions and vanish requests |
 //! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
-//! | `apply`, `purge` | the write path, dropping hidden bodies |
+//! | `apply`, `purge`, `deferred` | the write path, dropping hidden bodies |
+//! | `topic_effect`, `request`, `outbox` | getting deletions into the topics of their targets |
+//! | `moderation` | removals, bans, reports and their log |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
 //! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
@@ -50,6 +52,7 @@ mod count;
 mod covered;
 mod cursor;
 mod db;
+mod deferred;
 mod effect;
 mod error;
 mod expired;
@@ -59,6 +62,7 @@ mod key;
 pub mod limit;
 mod merge;
 mod meta;
+mod moderation;
 mod outbox;
 mod overlay;
 mod plan;
@@ -66,6 +70,7 @@ mod postdated;
 mod purge;
 mod query_context;
 mod records;
+mod request;
 mod row;
 mod scan;
 mod schema;
@@ -88,6 +93,7 @@ pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
+pub use moderation::{Decision, LogCursor, Moderated, Reported, Reports};
 pub use outbox::OutboxBatch;
 pub use records::Records;
 pub use scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome};

@@ -81,3 +81,16 @@ pub(crate) const POSTDATED_AFTER_S_MIN: u64 = 86_400;
 /// Seconds added to a larger publishing limit, in case the clock steps back between accepting an
 /// event and writing its entry.
 pub(crate) const CLOCK_STEP_S: u64 = 3_600;
+
+/// Seconds that an entry gets to reach the topic's nodes before a hidden event with a lasting effect
+/// is dropped from it. Over it: a node that receives the entry does not learn that effect.
+pub(crate) const SPREAD_S: u64 = 3_600;
+
+/// The newest reports that are read for the queue. Over it: the queue says that it is truncated.
+pub(crate) const REPORTS_READ_MAX: usize = 20_000;
+
+/// Subjects in the queue of reports. Over it: the least reported wait until others are settled.
+pub(crate) const REPORTED_MAX: usize = 200;
+
+/// Nodes listed as having shared records. Node ids are free to create. Over it: not listed.
+pub(crate) const UNFOLLOWED_NODES_MAX: usize = 100;

@@ -3,13 +3,14 @@
 //! Peers that have only that topic keep serving the hidden event until the relay copies the cause.
 
 use osier_core::TopicId;
-use osier_nostr::{Event, EventId};
+use osier_nostr::{Effects, Event, EventId};
+use osier_store::TopicNo;
 
 use crate::{
     error::{Cause, Context, EventDbError},
     index::EventIndex,
-    key, limit, schema,
-    view::EventView,
+    key, limit, purge::held_event, request, schema,
+    view::{EventView, Snapshot},
 };
 
 /// The head of the outbox, for one topic.
@@ -59,16 +60,30 @@ impl EventIndex {
         let topic = topics.iter().find(|it| it.1 == number).map(|it| it.0);
         let mut events = Vec::new();
         for (_, id) in keys.iter().map(key::decode_outbox) {
-            let positions = snapshot.tables.positions(&id)?;
-            if !positions.is_empty() && positions.iter().all(|it| it.topic != number) {
-                events.push(snapshot.load(&id)?);
-            }
+events.extend(snapshot.request_to_copy(&id, number)?);
         }
         Ok(Some(OutboxBatch {
             topic,
             events,
             keys,
         }))
+    }
+
+    /// Queues stored requests for copying to a topic.
+    pub fn enqueue(&self, topic: TopicId, requests: &[&Event]) -> Result<(), EventDbError> {
+        let doing = "update the outbox of";
+        let txn = self.store.begin_read().context(doing)?;
+        let Some(number) = self.store.topic_number(&txn, &topic).context(doing)? else {
+            return Ok(());
+        };
+        let queued = self.store.project(doing, |txn, _| {
+            let mut outbox = txn.open_table(schema::outbox)?;
+            for request in requests {
+                outbox.insert(&key::outbox(number, &request.id()), ())?;
+            }
+            Ok(())
+        });
+        queued.context(doing)
     }
 
     pub fn acknowledge(&self, batch: &OutboxBatch) -> Result<(), EventDbError> {
@@ -81,5 +96,20 @@ impl EventIndex {
             Ok(())
         });
         removed.context(doing)
+    }
+}
+
+impl Snapshot {
+    /// The request with this id, if the topic lacks it and another one holds it.
+    pub(crate) fn request_to_copy(&self, id: &EventId, topic: TopicNo) -> Result<Option<Event>, redb::Error> {
+        let positions = request::positions(&self.txn, id)?;
+        if positions.iter().all(|it| it.topic != topic)
+            && let Some(position) = positions.first()
+            && let Some(request) = held_event(&self.items, *position)?
+            && !self.tables.removes(&request)?
+        {
+            return Ok(Some(request));
+        }
+        Ok(None)
     }
 }

@@ -4,9 +4,9 @@
 //! later. Refusing it from clients is not enough, because peers may already have it in their logs.
 //! It is measured against the signed time of its entry, which is the same on every node.
 
-use std::time::SystemTime;
+use std::{borrow::Borrow, time::SystemTime};
 
-use osier_core::Entry;
+use osier_core::{Entry, Verified};
 use osier_nostr::{Class, Effect, Event, EventKind, Seconds, read_item};
 use osier_store::{LogItems, Lsn, TopicNo};
 
@@ -17,6 +17,7 @@ use crate::{
     limit::{CATCH_UP_BYTES, CATCH_UP_ENTRIES},
     schema::Tables,
     settings::Settings,
+    verify::LoggedEvent,
 };
 
 /// Whether the copy of an event in `entry` is postdated, and so must not be indexed.
@@ -29,6 +30,17 @@ pub(crate) fn is_postdated(
     let hides_by_time = matches!(kind, EventKind::DELETION | EventKind::VANISH)
         || matches!(kind.class(), Class::Replaceable | Class::Addressable);
     hides_by_time && created_at > time_of(entry).after(settings.postdated_after_s())
+}
+
+/// Like [`is_postdated`], for a copy that was read from `entries`, which are in log order.
+pub(crate) fn is_postdated_in(
+    settings: &Settings,
+    LoggedEvent { event, position }: &LoggedEvent,
+    entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
+) -> bool {
+    let at = entries.partition_point(|(lsn, _)| *lsn < position.lsn);
+    let entry: &Verified<Entry> = entries[at].1.borrow();
+    is_postdated(settings, entry, event.kind(), event.created_at())
 }
 
 /// The effects that a postdated event still has: deletions by id, which ignore time.
@@ -79,6 +91,6 @@ pub(crate) fn undo_effects(
     )?)
 }
 
-fn time_of(entry: &Entry) -> Seconds {
+pub(crate) fn time_of(entry: &Entry) -> Seconds {
     Seconds::ZERO.after(entry.header().time().as_millis() / 1_000)
 }

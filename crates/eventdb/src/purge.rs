@@ -22,7 +22,7 @@ use crate::{
     index::EventIndex,
     key, limit, meta,
     row::{self, damaged},
-    schema,
+    request::POSTDATED,
     topic_effect::{Action, Slot, TopicEffects},
 };
 
@@ -59,6 +59,21 @@ fn vanish_implies(request: &Event, effects: &TopicEffects<'_, '_>) -> Result<boo
         }
     }
     Ok(until >= Some(request.created_at()))
+}
+
+/// The event at a position, unless its text has left the log. It was verified on arrival.
+pub(crate) fn held_event(
+    items: &impl ItemSource,
+    position: ItemLocation,
+) -> Result<Option<Event>, redb::Error> {
+    let item = items.item(position)?;
+    Ok(item.and_then(|item| Some(read_item(&item).ok()?.trust_stored())))
+}
+
+/// Whether the text may go in the end although its effects are not implied. An expired request must
+/// stay, or its targets could return.
+fn is_deferrable(event: &Event, reason: DropReason) -> bool {
+    !event.kind().is_removal() || reason == DropReason::Vanished
 }
 
 impl Writer<'_> {
@@ -112,6 +127,9 @@ impl Writer<'_> {
         hidden: Hidden,
         positions: &[ItemLocation],
     ) -> Result<(), redb::Error> {
+        if hidden == Hidden::Removed {
+ return self.queue_erasure(positions);
+}
         for owner in nip09::owners(event) {
             if self.tables.deletes_event(&event.id(), &owner)? {
                 let deletion = key::deletion(&event.id(), &owner);
@@ -134,6 +152,10 @@ impl Writer<'_> {
                         .drop_queue
                         .insert(&key::position(position), &[reason.to_byte()])?;
                 }
+Some(reason) if is_deferrable(event, reason) => {
+self.retain(event, position)?;
+self.defer(position, reason)?;
+}
                 _ => self.retain(event, position)?,
             }
         }
@@ -159,8 +181,10 @@ impl Writer<'_> {
         event: &Event,
         position: &ItemLocation,
     ) -> Result<(), redb::Error> {
-        for slot in Slot::affecting(event) {
-            let key = key::retained(&slot.1, event.created_at(), key::position(position));
+        if self.tables.retained.is_empty()? { return Ok(()); }
+        let subjects = Slot::affecting(event).into_iter().map(|slot| slot.1);
+        for subject in subjects.chain([POSTDATED]) {
+            let key = key::retained(&subject, event.created_at(), key::position(position));
             self.tables.retained.remove(&key)?;
         }
         Ok(())
@@ -177,10 +201,7 @@ impl Writer<'_> {
             }
         }
         for position in positions {
-            let Some(Ok(event)) = self.items.item(position)?.map(|item| read_item(&item)) else {
-                continue;
-            };
-            let event = event.trust_stored();
+let Some(event) = held_event(self.items, position)? else { continue; };
             if let Some(hidden) = self.hidden(&event)? {
                 self.forget_retained(&event, &position)?;
                 self.purge_copies(&event, hidden, &[position])?;
@@ -213,13 +234,13 @@ impl EventIndex {
                 return Ok(dropped);
             }
             drop(view);
-            let step = self.store.drop_items(doing, |txn, _| {
+            let step = self.store.drop_items(doing, |txn, items| {
                 if !meta::is_current(txn, &self.db.state)? {
                     return Ok(Vec::new());
                 }
-                let mut table = txn.open_table(schema::drop_queue)?;
+                let mut writer = Writer::new(&self.db, txn, items, None)?;
                 let mut chosen = Vec::new();
-                for row in table.iter()?.take(limit::DROP_STEP_ITEMS) {
+                for row in writer.tables.drop_queue.iter()?.take(limit::DROP_STEP_ITEMS) {
                     let (position, why) = row?;
                     let [why] = *why.value();
                     let why = DropReason::from_byte(why);
@@ -227,7 +248,8 @@ impl EventIndex {
                     chosen.push((key::decode_position(position.value()), why));
                 }
                 for (position, _) in &chosen {
-                    table.remove(&key::position(position))?;
+                    writer.tables.drop_queue.remove(&key::position(position))?;
+if let Some(event) = held_event(items, *position)? { writer.forget_copy(&event, position, false)?; }
                 }
                 Ok(chosen)
             });

@@ -96,6 +96,20 @@ tables! {
     drop_queue = "nostr_doomed": Fixed<13> => Fixed<1>;
     /// Query and facet to the cached count and sketch.
     sketch = "nostr_sketch": Fixed<17> => Fixed<SKETCH_BYTES>;
+    /// Subject, time and node of each moderation record that counts, to its verb.
+    history = "moderation_history": Fixed<73> => u8;
+}
+
+/// Opens a table that is created on first write. Rarely used tables stay out of [`TableSet`], which
+/// every commit and query opens.
+pub(crate) fn open_if_exists<K: Key + 'static, V: Value + 'static>(
+    txn: &ReadTransaction,
+    table: TableDefinition<'static, K, V>,
+) -> Result<Option<ReadOnlyTable<K, V>>, TableError> {
+    match txn.open_table(table) {
+        Err(TableError::TableDoesNotExist(_)) => Ok(None),
+        table => table.map(Some),
+    }
 }
 
 impl<T: Transaction> TableSet<T> {
@@ -129,6 +143,7 @@ impl<T: Transaction> TableSet<T> {
     }
 }
 
+/// A rebuild deletes only tables with this prefix.
 pub(crate) const PREFIX: &str = "nostr_";
 
 /// The items of the NIP-77 sets. Set 0 has every ungated event.

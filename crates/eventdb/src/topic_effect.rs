@@ -13,7 +13,7 @@ use redb::{ReadableTable, StorageError};
 use crate::{
     key::{self, Facet},
     row,
-    schema::Tables,
+    schema::{TableSet, Tables, Transaction},
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,7 @@ impl Slot {
 
     pub(crate) fn get(
         self,
-        tables: &Tables<'_>,
+        tables: &TableSet<impl Transaction>,
         topic: TopicNo,
     ) -> Result<Option<Version>, StorageError> {
         let row = tables.topic_effect.get(&self.key(topic))?;
@@ -85,7 +85,7 @@ impl Slot {
     /// The request that hides `event` through this slot in another topic, if none does in `topic`.
     pub(crate) fn missing_cause(
         self,
-        tables: &Tables<'_>,
+        tables: &TableSet<impl Transaction>,
         topic: TopicNo,
         event: &Event,
     ) -> Result<Option<EventId>, StorageError> {

@@ -69,6 +69,11 @@ pub trait Effects {
 
     /// The inclusive vanish cutoff of a key.
     fn vanished_until(&self, pubkey: &PublicKey) -> Result<Option<Seconds>, Self::Error>;
+
+    /// Whether a moderator has removed the event (`MOD-3`). No event has this effect.
+    fn removes(&self, _event: &Event) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
 }
 
 /// In-memory [`Effects`], for batches and for checking the index. The caller bounds its size.

@@ -36,10 +36,14 @@ impl EventKind {
     pub const GIFT_WRAP: Self = Self(1059);
     /// A comment (NIP-22).
     pub const COMMENT: Self = Self(1111);
+    /// A report (NIP-56).
+    pub const REPORT: Self = Self(1984);
     /// An ephemeral gift wrap (NIP-59).
     pub const EPHEMERAL_GIFT_WRAP: Self = Self(21059);
     /// An authentication event (NIP-42): never stored, never shown.
     pub const AUTH: Self = Self(22242);
+    /// An HTTP authorization (NIP-98).
+    pub const HTTP_AUTH: Self = Self(27235);
 
     pub const fn new(kind: u16) -> Self {
         Self(kind)

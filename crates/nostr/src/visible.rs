@@ -14,6 +14,8 @@ use crate::{
 /// Why an event is not shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Hidden {
+    /// A moderator removed it.
+    Removed,
     /// Its signer, or a gift wrap's recipient, asked to vanish.
     Vanished,
     Deleted,
@@ -34,7 +36,7 @@ impl Hidden {
     pub const fn drop_reason(self) -> Option<DropReason> {
         match self {
             Self::Vanished => Some(DropReason::Vanished),
-            Self::Deleted => Some(DropReason::Deleted),
+            Self::Deleted | Self::Removed => Some(DropReason::Deleted),
             Self::Replaced => Some(DropReason::Replaced),
             Self::Expired => Some(DropReason::Expired),
             Self::Gated => None,
@@ -44,6 +46,7 @@ impl Hidden {
     /// The refusal for a client that publishes the event (`NOS-32`).
     pub fn reason(self) -> Reason {
         let (prefix, sentence) = match self {
+            Self::Removed => (Prefix::Blocked, "a moderator removed this event or its author"),
             Self::Vanished => (
                 Prefix::Blocked,
                 "it is dated before its author or recipient asked to vanish",
@@ -63,6 +66,9 @@ pub fn hidden_from_all<E: Effects>(
     effects: &E,
     now: Seconds,
 ) -> Result<Option<Hidden>, E::Error> {
+    if effects.removes(event)? {
+        return Ok(Some(Hidden::Removed));
+    }
     if vanished(event, effects)? {
         return Ok(Some(Hidden::Vanished));
     }

@@ -291,7 +291,9 @@ fn changed_settings_rebuild_the_index() {
     fixture.check();
     drop(fixture);
     let fixture = Fixture::on(&disk, Settings::default());
-    assert_eq!(fixture.ids("{}", &viewer(&[]), 99).len(), 3);
+    let found = fixture.ids("{}", &viewer(&[]), 99);
+    assert_eq!(found.len(), 2, "the gate and the other topic are back");
+    assert!(!found.contains(&theirs.id()), "a vanish is never undone");
     fixture.check();
 }
 

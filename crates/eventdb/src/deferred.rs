@@ -1,0 +1,69 @@
+//! Drops hidden events that still have an effect, once they have had time to spread (`NOS-27`).
+//!
+//! These are an address's newest version, and the deletion requests of a vanished key. Their authors
+//! asked for the text to go, but no proof of the effect is shorter than the text itself.
+
+use osier_core::DropReason;
+use osier_nostr::Seconds;
+use osier_store::{ItemLocation, Lsn};
+use redb::{ReadableTable, TableDefinition};
+
+use crate::{
+    apply::Writer,
+    build::read_entries,
+    error::{Cause, Context, EventDbError},
+    index::EventIndex,
+    key, limit, meta,
+    postdated::time_of,
+    schema::{self, open_if_exists},
+};
+
+/// The second from which a copy may be dropped and its position, to the reason.
+const DEFERRED: TableDefinition<'static, &[u8; 21], &[u8; 1]> =
+    TableDefinition::new("nostr_deferred");
+
+const DOING: &str = "release hidden events of";
+
+impl Writer<'_> {
+    pub(crate) fn defer(&self, position: &ItemLocation, why: DropReason) -> Result<(), redb::Error> {
+        let before = Lsn::new(position.lsn.get() - 1);
+        for (_, entry) in read_entries(&self.items.entries(position.topic, before, 1, 1)?)? {
+            let key = row_key(time_of(&entry).after(limit::SPREAD_S), key::position(position));
+            self.txn.open_table(DEFERRED)?.insert(&key, &[why.to_byte()])?;
+        }
+        Ok(())
+    }
+}
+
+impl EventIndex {
+    /// Queues the deferred copies that are due for [`Self::drop_hidden`].
+    pub fn release_deferred(&self, now: Seconds) -> Result<(), EventDbError> {
+        let last = row_key(now, [0xff; 13]);
+        while self.has_deferred(&last).context(DOING)? {
+            let step = self.store.project(DOING, |txn, _| {
+                let mut deferred = txn.open_table(DEFERRED)?;
+                let mut queue = txn.open_table(schema::drop_queue)?;
+                let due = deferred.extract_from_if::<&[u8; 21], _>(..=&last, |_, _| true)?;
+                for row in due.take(limit::PURGE_STEP_EVENTS) {
+                    let (key, why) = row?;
+                    queue.insert(&key::part::<13>(key.value(), 8), why.value())?;
+                }
+                // No rebuild could recompute their effects.
+                meta::set_pruned(&mut txn.open_table(schema::meta)?)
+            });
+            step.context(DOING)?;
+        }
+        Ok(())
+    }
+
+    fn has_deferred(&self, last: &[u8; 21]) -> Result<bool, Cause> {
+        let Some(deferred) = open_if_exists(&self.store.begin_read()?, DEFERRED)? else {
+            return Ok(false);
+        };
+        Ok(deferred.first()?.is_some_and(|(key, _)| key.value() <= last))
+    }
+}
+
+fn row_key(due: Seconds, position: [u8; 13]) -> [u8; 21] {
+    key::concat(&[&due.get().to_be_bytes(), &position])
+}

@@ -1,0 +1,91 @@
+//! The queue of reported events and keys (`MOD-7`).
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use osier_nostr::{
+    Event, EventKind, PublicKey, Seconds,
+    moderation::{Subject, Verb},
+    nip::nip56,
+};
+
+use crate::{
+    cursor::Window,
+    error::{Context, EventDbError},
+    key, limit,
+    row::damaged,
+    view::{EventView, Snapshot},
+};
+
+#[derive(Debug, Clone, Default)]
+pub struct Reports {
+    /// Those with the most reporters first.
+    pub open: Vec<Reported>,
+    /// Whether a limit left reports out.
+    pub is_truncated: bool,
+}
+
+/// A subject's open reports.
+#[derive(Debug, Clone)]
+pub struct Reported {
+    pub subject: Subject,
+    /// The reported event; `None` for a key.
+    pub event: Option<Event>,
+    pub reporters: BTreeSet<PublicKey>,
+    pub types: BTreeSet<String>,
+    pub newest: Event,
+}
+
+impl EventView {
+    pub fn reports(&self) -> Result<Reports, EventDbError> {
+        read(self.snapshot()).context("read the reports in")
+    }
+}
+
+fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
+    let keys = Window::ALL.keys(&key::kind(EventKind::REPORT));
+    let mut rows = snapshot.tables.facet_rows(keys)?;
+    // Only ids are kept until the list is cut, since each report may have 256 KiB.
+    let mut tallies = BTreeMap::new();
+    for row in rows.by_ref().take(limit::REPORTS_READ_MAX) {
+        let (time, id) = key::decode_facet(&row?.0).ok_or_else(|| damaged("a facet row"))?;
+        let report = snapshot.load(&id)?;
+        if let Some((subject, report_type)) = nip56::reported(&report)
+            && is_open(snapshot, subject, time)?
+        {
+            let first = (time, id, BTreeSet::new(), BTreeSet::new());
+            let (.., reporters, types) = tallies.entry(subject).or_insert(first);
+            reporters.insert(report.pubkey());
+            types.insert(report_type.to_owned());
+        }
+    }
+    let is_truncated = rows.next().is_some() || tallies.len() > limit::REPORTED_MAX;
+    let mut tallies = Vec::from_iter(tallies);
+    tallies.sort_by_key(|(_, (time, _, reporters, _))| Reverse((reporters.len(), *time)));
+    let mut open = Vec::new();
+    for (subject, (_, newest, reporters, types)) in tallies.into_iter().take(limit::REPORTED_MAX) {
+        open.push(Reported {
+            subject,
+            event: match subject {
+                Subject::Event(id) => Some(snapshot.load(&id)?),
+                _ => None,
+            },
+            reporters,
+            types,
+            newest: snapshot.load(&newest)?,
+        });
+    }
+    Ok(Reports { open, is_truncated })
+}
+
+fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool, redb::Error> {
+    let is_settled = match subject {
+        Subject::Event(id) => snapshot.row(&id)?.is_none(),
+        _ => matches!(snapshot.tables.rule(subject)?, Some(Verb::Ban | Verb::Remove)),
+    };
+    let history = snapshot.tables.history_of(subject)?;
+    let dismissal = history.iter().rfind(|step| step.verb == Verb::Dismiss);
+    Ok(!is_settled && dismissal.is_none_or(|it| it.time_ms() / 1_000 < time.get()))
+}
