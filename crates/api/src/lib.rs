@@ -11,6 +11,7 @@ mod event;
 mod import;
 mod link;
 mod mirror;
+mod moderation;
 mod node;
 mod provider;
 mod query;
@@ -30,8 +31,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
-    space::*, status::*, topic::*, trust::*, wording::time,
+    entry::*, event::*, import::*, link::*, mirror::*, moderation::*, node::*, provider::*,
+    query::*, relay::*, space::*, status::*, topic::*, trust::*, wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

@@ -1,5 +1,6 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod moderate;
 mod nostr;
 mod space;
 mod topic;
@@ -10,6 +11,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -138,6 +140,9 @@ pub(crate) enum Command {
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
+    /// Remove events from the relay, ban keys, kinds and addresses, and review reports
+    #[command(subcommand)]
+    Moderate(ModerateCommand),
     /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
     /// Revoke a grant on every member

@@ -9,6 +9,7 @@ pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;
+pub(crate) mod moderate;
 pub(crate) mod nostr;
 pub(crate) mod print_config;
 pub(crate) mod publish;

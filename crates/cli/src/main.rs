@@ -97,6 +97,7 @@ fn run(out: Output, cli: Cli) -> Result {
         }
         Command::Space(space) => command::space::run(&context, space),
         Command::Nostr(nostr) => command::nostr::run(&context, nostr),
+        Command::Moderate(moderate) => command::moderate::run(&context, moderate),
         Command::Check => command::store::check(&context),
         Command::Dashboard => command::dashboard::run(&context),
         Command::Doctor => command::doctor::run(&context),

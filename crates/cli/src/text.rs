@@ -41,6 +41,10 @@ pub(crate) fn is_control(entry: &Entry) -> bool {
     entry.kind == u64::from(Kind::CONTROL.get())
 }
 
+pub(crate) fn is_moderation(entry: &Entry) -> bool {
+    entry.kind == u64::from(osier_relay::moderation::ENTRY_KIND.get())
+}
+
 fn preview(item: &Item) -> String {
     match item {
         Item::Text(text) => match text.trim_end().char_indices().nth(PREVIEW_CHARS_MAX) {

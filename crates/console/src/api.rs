@@ -5,6 +5,7 @@ mod event;
 mod extract;
 mod health;
 mod link;
+pub(crate) mod moderation;
 mod nostr;
 mod page;
 mod provider;
@@ -50,6 +51,9 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))
         .routes(routes!(nostr::mirror))
+        .routes(routes!(moderation::rules, moderation::act))
+        .routes(routes!(moderation::log))
+        .routes(routes!(moderation::reports))
         .routes(routes!(trust::list))
         .routes(routes!(trust::add, trust::show, trust::remove))
         .routes(routes!(trust::grant, trust::revoke))

@@ -13,5 +13,6 @@ mod metric;
 mod openapi;
 mod server;
 
+pub use api::moderation::{Moderation, ModerationError};
 pub use in_process::InProcess;
 pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};

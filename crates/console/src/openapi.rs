@@ -34,6 +34,7 @@ const TOKEN: &str = "token";
         (name = "trust", description = "Trust lists and grants"),
         (name = "spaces", description = "Several topics as one"),
         (name = "providers", description = "Providers and their sessions"),
+        (name = "moderation", description = "Removals, bans and reports of the Nostr relay"),
         (name = "node", description = "The node itself"),
         (name = "health", description = "Monitoring"),
         (name = "dashboard", description = "The page, and links to it")

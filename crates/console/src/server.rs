@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tower_http::cors::CorsLayer;
 
 use crate::{
-    api,
+    api::{self, moderation::Moderation},
     auth::{self, Guard, Origins},
     limit,
     login_link::LoginLinks,
@@ -83,6 +83,8 @@ pub trait Nostr: Send + Sync {
 
     /// Exchanges events with another relay.
     fn mirror(&self, topic: Topic, request: Value) -> BoxFuture<'static, Result<Value, String>>;
+
+    fn moderation(&self) -> &(dyn Moderation + 'static);
 }
 
 impl std::fmt::Debug for Settings {

@@ -131,7 +131,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Stores an event's effects and collects the events they may hide.
-    fn record(
+    pub(crate) fn record(
         &mut self,
         id: EventId,
         effects: Vec<Effect>,
@@ -191,7 +191,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Collects a facet's events within a window, optionally of one kind.
-    fn collect_ids(
+    pub(crate) fn collect_ids(
         &self,
         facet: &Facet,
         window: Window,
@@ -209,7 +209,10 @@ impl<'a> Writer<'a> {
     }
 
     /// Removes the given events if they are now permanently hidden.
-    fn remove_hidden(&mut self, affected: &BTreeSet<EventId>) -> Result<(), redb::Error> {
+    pub(crate) fn remove_hidden(
+        &mut self,
+        affected: &BTreeSet<EventId>,
+    ) -> Result<(), redb::Error> {
         let mut stale = Vec::new();
         for id in affected {
             let Some(event) = self.load(id)? else {
@@ -269,7 +272,7 @@ impl<'a> Writer<'a> {
     ) -> Result<(), redb::Error> {
         let id = event.id();
         let Some(mut row) = self.tables.event_row(&id)? else {
-            return self.forget_retained(event, position);
+            return Ok(());
         };
         if row.position != *position {
             self.tables.copy.remove(&key::copy(&id, position))?;

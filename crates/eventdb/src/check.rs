@@ -14,15 +14,16 @@ use osier_store::{ItemLocation, Lsn, RangeSet, RangeSets, TopicNo};
 use redb::ReadableTableMetadata;
 
 use self::purge::PurgeChecker;
-use crate::{request, verify::LoggedEvent,
+use crate::{
     build::{Entries, read_entries},
     db::{indexed_through, items},
     error::{Context, EventDbError},
     facet,
     index::EventIndex,
-    key, limit, meta, postdated,
+    key, limit, meta, postdated, request,
     row::{EventRow, FacetRow},
     schema, sets,
+    verify::LoggedEvent,
     view::{EventView, Snapshot},
 };
 
@@ -141,7 +142,7 @@ impl<'a> Checker<'a> {
             done: 0,
             invalid: BTreeSet::new(),
             effects: Ledger::default(),
-purge: PurgeChecker::new(snapshot),
+            purge: PurgeChecker::new(snapshot),
             pruned,
             sets,
             expected: Totals::default(),
@@ -155,7 +156,7 @@ purge: PurgeChecker::new(snapshot),
         self.report.entries = self.done;
         self.each_page(Self::compare)?;
         self.check_totals()?;
-self.purge.finish(self.pruned, &mut self.report)?;
+        self.purge.finish(self.pruned, &mut self.report)?;
         aggregate::check_sets(&self.sets, &self.expected.sets, &mut self.report);
         aggregate::check_sketches(self.snapshot, &mut self.report)?;
         self.check_progress()
@@ -187,17 +188,20 @@ self.purge.finish(self.pruned, &mut self.report)?;
     fn learn(&mut self, topic: TopicNo, entries: &Entries) -> Result<(), redb::Error> {
         let db = &self.snapshot.db;
         let held = items(topic, entries);
-        self.invalid.extend(held.iter().map(|(position, _)| *position));
+        self.invalid
+            .extend(held.iter().map(|(position, _)| *position));
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
         for logged @ LoggedEvent { event, position } in &db.verifier.events(None, held) {
             let effects = if postdated::is_postdated_in(db.settings(), logged, entries) {
-                self.purge.check_postdated(event, position, &mut self.report)?;
+                self.purge
+                    .check_postdated(event, position, &mut self.report)?;
                 postdated::effects(db.settings(), event)
             } else {
                 self.invalid.remove(position);
                 self.effects_of(event)?
             };
-            self.purge.learn(event, position, &effects, &mut self.report)?;
+            self.purge
+                .learn(event, position, &effects, &mut self.report)?;
             for effect in effects {
                 self.effects.record(effect);
             }
@@ -233,9 +237,11 @@ self.purge.finish(self.pruned, &mut self.report)?;
             let hidden = hidden_from_all(&event, &self.snapshot.tables, purged)?;
             let row = self.snapshot.row(&event.id())?;
             match (hidden, row) {
-                (Some(_), None) => self.purge.check_hidden(&event, &position, &mut self.report)?,
-// Its removal was cleared before the text was erased.
-(None, None) if self.purge.is_erasing(&position)? => {}
+                (Some(_), None) => self
+                    .purge
+                    .check_hidden(&event, &position, &mut self.report)?,
+                // Its removal was cleared before the text was erased.
+                (None, None) if self.purge.is_erasing(&position)? => {}
                 (Some(hidden), Some(_)) => {
                     let what = format!("{:?} is there and should not be: {hidden:?}", event.id());
                     self.report.find("nostr_event", what);

@@ -23,8 +23,8 @@ use crate::{
     effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
-    key, limit, meta,
-    postdated::is_postdated,
+    key, limit, meta, moderation,
+    postdated::is_postdated_in,
     row::EntryRow,
     schema,
     settings::Settings,
@@ -38,6 +38,7 @@ pub struct EventDb {
     settings: Settings,
     /// The expected state row: format and settings digest.
     pub(crate) state: Vec<u8>,
+    pub(crate) moderation: moderation::Shared,
     pub(crate) sets: RangeSets,
     pub(crate) cache: EventCache,
     pub(crate) verifier: Verifier,
@@ -55,6 +56,7 @@ impl EventDb {
         settings.compared = settings.compared.into_iter().map(unlimited).collect();
         Arc::new(Self {
             state: meta::state(&settings),
+            moderation: moderation::Shared::default(),
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
             cache: EventCache::new(settings.cache_bytes),
             verifier: Verifier::new(),
@@ -117,11 +119,7 @@ impl EventDb {
         batch: &mut Vec<LoggedEvent>,
         entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Vec<Event> {
-        let postdated = batch.extract_if(.., |LoggedEvent { event, position }| {
-            let at = entries.partition_point(|(lsn, _)| *lsn < position.lsn);
-            let entry = entries[at].1.borrow();
-            is_postdated(&self.settings, entry, event.kind(), event.created_at())
-        });
+        let postdated = batch.extract_if(.., |it| is_postdated_in(&self.settings, it, entries));
         postdated.map(|logged| logged.event).collect()
     }
 
@@ -133,12 +131,14 @@ impl EventDb {
         topic: (TopicId, TopicNo),
         entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Result<(), redb::Error> {
+        moderation::stored(self, txn, items, entries)?;
         let mut batch = self.verified_events(topic.1, entries);
         if batch.is_empty() {
             return Ok(());
         }
         let mut writer = Writer::new(self, txn, items, Some(topic.1))?;
         let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
+        writer.record_copies(&batch, entries)?;
         let postdated = self.take_postdated(&mut batch, entries);
         let visible = writer.insert_batch(batch, &postdated)?;
         let commit = meta::next_commit(&mut writer.tables.meta)?;
@@ -192,6 +192,7 @@ impl Projection for EventDb {
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);
         }
+        self.moderation.ended(committed);
     }
 
     fn stored(
@@ -225,10 +226,14 @@ impl Projection for EventDb {
             let key = key::entry(change.number(), *lsn);
             writer.tables.entry.remove(&key)?;
         }
-        for (position, item) in items(change.number(), &read_entries(entries)?) {
+        let entries = read_entries(entries)?;
+        moderation::dropped(change.txn(), &entries)?;
+        for (position, item) in items(change.number(), &entries) {
             // No need to verify: no row points at the position of a forged event.
             if let Ok(event) = osier_nostr::read_item(&item) {
-                writer.dropped(&event.trust_stored(), &position)?;
+                let event = event.trust_stored();
+                writer.forget_copy(&event, &position, change.is_revocation())?;
+                writer.dropped(&event, &position)?;
             }
         }
         Ok(())

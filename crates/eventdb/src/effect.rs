@@ -1,6 +1,10 @@
 //! The on-disk implementation of [`Effects`] (`NOS-27`, `NOS-101`).
 
-use osier_nostr::{Address, Effect, Effects, Event, EventId, PublicKey, Seconds, moderation::{Verb, subjects_of}, nip::nip01::Version};
+use osier_nostr::{
+    Address, Effect, Effects, Event, EventId, PublicKey, Seconds,
+    moderation::{Verb, subjects_of},
+    nip::nip01::Version,
+};
 use redb::{
     ReadTransaction, ReadableTable, ReadableTableMetadata, StorageError, TableDefinition,
     WriteTransaction,
@@ -105,7 +109,9 @@ pub(crate) fn copy(from: &ReadTransaction, to: &WriteTransaction) -> Result<u64,
         + copy_table(from, to, schema::deleted)?
         + copy_table(from, to, schema::deleted_address)?
         + copy_table(from, to, schema::vanished)?
- + copy_table(from, to, request::HONOURED)? + copy_table(from, to, schema::history)? + copy_table(from, to, moderation::table::LOG)?)
+        + copy_table(from, to, request::HONOURED)?
+        + copy_table(from, to, schema::history)?
+        + copy_table(from, to, moderation::table::LOG)?)
 }
 
 fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
@@ -113,7 +119,9 @@ fn copy_table<K: redb::Key + 'static, V: redb::Value + 'static>(
     to: &WriteTransaction,
     table: TableDefinition<'static, K, V>,
 ) -> Result<u64, redb::Error> {
-    let Some(source) = schema::open_if_exists(from, table)? else { return Ok(0); };
+    let Some(source) = schema::open_if_exists(from, table)? else {
+        return Ok(0);
+    };
     let mut target = to.open_table(table)?;
     for row in source.iter()? {
         let (key, value) = row?;

@@ -31,7 +31,7 @@
 //! | `effect` | stored replacements, deletions and vanish requests |
 //! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
-//! | `apply`, `purge`, `deferred` | the write path, dropping hidden bodies |
+//! | `apply`, `purge`, `grace` | the write path, dropping hidden bodies |
 //! | `topic_effect`, `request`, `outbox` | getting deletions into the topics of their targets |
 //! | `moderation` | removals, bans, reports and their log |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
@@ -52,11 +52,11 @@ mod count;
 mod covered;
 mod cursor;
 mod db;
-mod deferred;
 mod effect;
 mod error;
 mod expired;
 mod facet;
+mod grace;
 mod index;
 mod key;
 pub mod limit;

@@ -13,7 +13,10 @@ use std::{
     borrow::Borrow,
     collections::BTreeMap,
     fmt,
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use osier_core::{Entry, NodeId, Verified};
@@ -50,22 +53,31 @@ type Listener = Box<dyn Fn() + Send + Sync>;
 pub(crate) struct Shared {
     node: OnceLock<NodeId>,
     lists: RwLock<Arc<Lists>>,
-    /// The lists as of the open transaction, if it has changed a rule or removed an event.
-    pending: Mutex<Option<Arc<Lists>>>,
+    has_removals: AtomicBool,
+    staged: Mutex<Option<Staged>>,
     listeners: Mutex<Vec<Listener>>,
 }
 
+/// What takes effect if the open transaction commits.
+struct Staged {
+    lists: Arc<Lists>,
+    has_removals: bool,
+}
+
 impl Shared {
-    /// Stages a change that takes effect, and wakes the listeners, if the transaction commits.
-    fn stage(&self, change: impl FnOnce(&mut Arc<Lists>)) {
-        let current = || Arc::clone(&self.lists.read());
-        change(self.pending.lock().get_or_insert_with(current));
+    fn stage(&self, change: impl FnOnce(&mut Staged)) {
+        change(self.staged.lock().get_or_insert_with(|| Staged {
+            lists: Arc::clone(&self.lists.read()),
+            has_removals: false,
+        }));
     }
 
     pub(crate) fn ended(&self, committed: bool) {
-        let pending = self.pending.lock().take();
-        if let Some(lists) = pending.filter(|_| committed) {
-            *self.lists.write() = lists;
+        let staged = self.staged.lock().take();
+        if let Some(staged) = staged.filter(|_| committed) {
+            *self.lists.write() = staged.lists;
+            self.has_removals
+                .fetch_or(staged.has_removals, Ordering::SeqCst);
             self.listeners.lock().iter().for_each(|listener| listener());
         }
     }
@@ -101,7 +113,8 @@ pub(crate) fn dropped(
     entries: &[(Lsn, Verified<Entry>)],
 ) -> Result<(), redb::Error> {
     for decision in decisions_in(entries) {
-        txn.open_table(table::OFFERED)?.remove(&decision.offered_key())?;
+        txn.open_table(table::OFFERED)?
+            .remove(&decision.offered_key())?;
     }
     Ok(())
 }
@@ -112,8 +125,15 @@ fn decisions_in(entries: &[(Lsn, impl Borrow<Verified<Entry>>)]) -> Vec<Decision
         let entry = entry.borrow();
         if entry.header().kind() == ENTRY_KIND {
             let node = entry.header().author();
-            let records = entry.items().iter().filter_map(|it| Record::parse(it.bytes()?));
-            decisions.extend(records.filter(Record::is_shareable).map(|record| Decision { node, record }));
+            let records = entry
+                .items()
+                .iter()
+                .filter_map(|it| Record::parse(it.bytes()?));
+            decisions.extend(
+                records
+                    .filter(Record::is_shareable)
+                    .map(|record| Decision { node, record }),
+            );
         }
     }
     decisions
@@ -131,6 +151,10 @@ impl EventIndex {
             let mut update = Update::begin(&self.db, txn, items)?;
             update.adopt_offered(node)?;
             update.load_lists()?;
+            // A crash may have interrupted an erasure.
+            self.db
+                .moderation
+                .stage(|staged| staged.has_removals = true);
             update.enforce().map(drop)
         });
         loaded.context(WRITING)
@@ -145,6 +169,14 @@ impl EventIndex {
     /// the writing thread, so it must only wake another.
     pub fn on_moderation(&self, listener: impl Fn() + Send + Sync + 'static) {
         self.db.moderation.listeners.lock().push(Box::new(listener));
+    }
+
+    /// Whether [`Self::erase_removed`] may have got work since the last call.
+    pub fn take_removal_flag(&self) -> bool {
+        self.db
+            .moderation
+            .has_removals
+            .swap(false, Ordering::SeqCst)
     }
 
     /// Logs and enforces this node's own actions, in one durable transaction.
@@ -216,7 +248,9 @@ impl EventView {
     /// The nodes that have shared records but are not followed, with the number of records.
     pub fn unfollowed(&self) -> Result<BTreeMap<NodeId, u64>, EventDbError> {
         let mut counts = BTreeMap::new();
-        if let Some(offered) = open_if_exists(&self.snapshot().txn, table::OFFERED).context(READING)? {
+        if let Some(offered) =
+            open_if_exists(&self.snapshot().txn, table::OFFERED).context(READING)?
+        {
             for row in offered.iter().context(READING)? {
                 let node = key::part(row.context(READING)?.0.value(), 0);
                 *counts.entry(NodeId::from_bytes(node)).or_default() += 1;

@@ -9,7 +9,9 @@ use osier_store::TopicNo;
 use crate::{
     error::{Cause, Context, EventDbError},
     index::EventIndex,
-    key, limit, purge::held_event, request, schema,
+    key, limit,
+    purge::held_event,
+    request, schema,
     view::{EventView, Snapshot},
 };
 
@@ -60,7 +62,7 @@ impl EventIndex {
         let topic = topics.iter().find(|it| it.1 == number).map(|it| it.0);
         let mut events = Vec::new();
         for (_, id) in keys.iter().map(key::decode_outbox) {
-events.extend(snapshot.request_to_copy(&id, number)?);
+            events.extend(snapshot.request_to_copy(&id, number)?);
         }
         Ok(Some(OutboxBatch {
             topic,
@@ -101,7 +103,11 @@ events.extend(snapshot.request_to_copy(&id, number)?);
 
 impl Snapshot {
     /// The request with this id, if the topic lacks it and another one holds it.
-    pub(crate) fn request_to_copy(&self, id: &EventId, topic: TopicNo) -> Result<Option<Event>, redb::Error> {
+    pub(crate) fn request_to_copy(
+        &self,
+        id: &EventId,
+        topic: TopicNo,
+    ) -> Result<Option<Event>, redb::Error> {
         let positions = request::positions(&self.txn, id)?;
         if positions.iter().all(|it| it.topic != topic)
             && let Some(position) = positions.first()

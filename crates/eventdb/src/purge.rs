@@ -21,8 +21,8 @@ use crate::{
     error::{Context, EventDbError},
     index::EventIndex,
     key, limit, meta,
-    row::{self, damaged},
     request::POSTDATED,
+    row::{self, damaged},
     topic_effect::{Action, Slot, TopicEffects},
 };
 
@@ -72,7 +72,7 @@ pub(crate) fn held_event(
 
 /// Whether the text may go in the end although its effects are not implied. An expired request must
 /// stay, or its targets could return.
-fn is_deferrable(event: &Event, reason: DropReason) -> bool {
+fn may_go_later(event: &Event, reason: DropReason) -> bool {
     !event.kind().is_removal() || reason == DropReason::Vanished
 }
 
@@ -128,8 +128,8 @@ impl Writer<'_> {
         positions: &[ItemLocation],
     ) -> Result<(), redb::Error> {
         if hidden == Hidden::Removed {
- return self.queue_erasure(positions);
-}
+            return self.queue_erasure(positions);
+        }
         for owner in nip09::owners(event) {
             if self.tables.deletes_event(&event.id(), &owner)? {
                 let deletion = key::deletion(&event.id(), &owner);
@@ -152,10 +152,10 @@ impl Writer<'_> {
                         .drop_queue
                         .insert(&key::position(position), &[reason.to_byte()])?;
                 }
-Some(reason) if is_deferrable(event, reason) => {
-self.retain(event, position)?;
-self.defer(position, reason)?;
-}
+                Some(reason) if may_go_later(event, reason) => {
+                    self.retain(event, position)?;
+                    self.start_grace(position, reason)?;
+                }
                 _ => self.retain(event, position)?,
             }
         }
@@ -181,7 +181,9 @@ self.defer(position, reason)?;
         event: &Event,
         position: &ItemLocation,
     ) -> Result<(), redb::Error> {
-        if self.tables.retained.is_empty()? { return Ok(()); }
+        if self.tables.retained.is_empty()? {
+            return Ok(());
+        }
         let subjects = Slot::affecting(event).into_iter().map(|slot| slot.1);
         for subject in subjects.chain([POSTDATED]) {
             let key = key::retained(&subject, event.created_at(), key::position(position));
@@ -201,7 +203,9 @@ self.defer(position, reason)?;
             }
         }
         for position in positions {
-let Some(event) = held_event(self.items, position)? else { continue; };
+            let Some(event) = held_event(self.items, position)? else {
+                continue;
+            };
             if let Some(hidden) = self.hidden(&event)? {
                 self.forget_retained(&event, &position)?;
                 self.purge_copies(&event, hidden, &[position])?;
@@ -240,7 +244,12 @@ impl EventIndex {
                 }
                 let mut writer = Writer::new(&self.db, txn, items, None)?;
                 let mut chosen = Vec::new();
-                for row in writer.tables.drop_queue.iter()?.take(limit::DROP_STEP_ITEMS) {
+                for row in writer
+                    .tables
+                    .drop_queue
+                    .iter()?
+                    .take(limit::DROP_STEP_ITEMS)
+                {
                     let (position, why) = row?;
                     let [why] = *why.value();
                     let why = DropReason::from_byte(why);
@@ -249,7 +258,9 @@ impl EventIndex {
                 }
                 for (position, _) in &chosen {
                     writer.tables.drop_queue.remove(&key::position(position))?;
-if let Some(event) = held_event(items, *position)? { writer.forget_copy(&event, position, false)?; }
+                    if let Some(event) = held_event(items, *position)? {
+                        writer.forget_copy(&event, position, false)?;
+                    }
                 }
                 Ok(chosen)
             });

@@ -78,7 +78,9 @@ impl Writer<'_> {
         if event.kind().is_removal() {
             let (id, mut requests) = (event.id(), self.txn.open_table(REQUESTS)?);
             if requests.remove(&key::copy(&id, position))?.is_some() && is_revoked {
-                self.tables.outbox.insert(&key::outbox(position.topic, &id), ())?;
+                self.tables
+                    .outbox
+                    .insert(&key::outbox(position.topic, &id), ())?;
             }
         }
         Ok(())

@@ -46,7 +46,10 @@ impl Hidden {
     /// The refusal for a client that publishes the event (`NOS-32`).
     pub fn reason(self) -> Reason {
         let (prefix, sentence) = match self {
-            Self::Removed => (Prefix::Blocked, "a moderator removed this event or its author"),
+            Self::Removed => (
+                Prefix::Blocked,
+                "a moderator removed this event or its author",
+            ),
             Self::Vanished => (
                 Prefix::Blocked,
                 "it is dated before its author or recipient asked to vanish",

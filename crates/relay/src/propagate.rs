@@ -8,14 +8,21 @@ use tokio::task::block_in_place;
 
 use crate::{error::RelayError, target::Target};
 
-/// Copies the deletion and vanish requests among new events to every other route's topic, which may
-/// hold targets that this node has pruned or not yet received.
-pub(crate) async fn to_routes(target: &Target, events: &[Event]) -> osier::Result<()> {
+/// Copies the deletion and vanish requests among newly stored events to every other route's topic,
+/// which may hold targets that this node has pruned or not yet received.
+///
+/// A failed copy goes to the outbox. The sender could not repeat it, since the request is now a
+/// duplicate.
+pub(crate) async fn to_routes(index: &EventIndex, target: &Target, events: &[Event]) {
     for topic in target.topics().filter(|it| target.routes_to(it.id())) {
         let is_needed = |it: &&Event| it.kind().is_removal() && target.of(it) != Some(topic.id());
-        copy(topic, events.iter().filter(is_needed).collect()).await?;
+        let requests: Vec<&Event> = events.iter().filter(is_needed).collect();
+        if !matches!(copy(topic, requests.clone()).await, Ok(true))
+            && let Err(error) = block_in_place(|| index.enqueue(topic.id(), &requests))
+        {
+            tracing::error!(%error, topic = topic.name(), "cannot copy or queue a removal");
+        }
     }
-    Ok(())
 }
 
 /// Empties the index's outbox. This covers events that were synced or imported, and late targets.

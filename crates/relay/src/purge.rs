@@ -19,7 +19,12 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
         let (index, now) = (index.clone(), clock.now().wall);
         let work = move || {
             let purged = index.purge(now)?;
-            let dropped = if drop_hidden { index.drop_hidden()? } else { 0 };
+            let dropped = if drop_hidden {
+                index.end_grace(now)?;
+                index.drop_hidden()?
+            } else {
+                0
+            };
             Ok::<_, osier_eventdb::EventDbError>((purged, dropped))
         };
         match tokio::task::spawn_blocking(work).await {

@@ -66,6 +66,10 @@ impl Target {
         self.routes.topic_of(event)
     }
 
+    pub(crate) fn route_ids(&self) -> impl Iterator<Item = TopicId> + '_ {
+        self.routes.topics()
+    }
+
     /// Whether the topic is the default or that of a current route.
     pub(crate) fn routes_to(&self, id: TopicId) -> bool {
         self.routes.topics().any(|topic| topic == id)

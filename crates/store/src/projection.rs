@@ -61,6 +61,7 @@ pub struct LogChange<'a> {
     pub(crate) items: LogItems<'a>,
     pub(crate) topic: TopicId,
     pub(crate) number: TopicNo,
+    pub(crate) is_revocation: bool,
 }
 
 impl<'a> LogChange<'a> {
@@ -77,6 +78,11 @@ impl<'a> LogChange<'a> {
     /// The topic that changed.
     pub fn topic(&self) -> TopicId {
         self.topic
+    }
+
+    /// Whether entries leave because their author was revoked, which removes them on every node.
+    pub fn is_revocation(&self) -> bool {
+        self.is_revocation
     }
 
     /// The topic's number in this store.

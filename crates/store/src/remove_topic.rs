@@ -112,6 +112,7 @@ fn drop_entries(txn: &mut WriteTxn<'_>, topic: TopicId, no: TopicNo, bytes: usiz
         items: LogItems::of(&txn.tables),
         topic,
         number: no,
+        is_revocation: false,
     };
     for projection in txn.store.projections() {
         projection.dropped(&change, &page)?;

@@ -90,6 +90,14 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
 
     /// Removes entries with all their rows. The caller is responsible for tips.
     pub(crate) fn remove_entries(&mut self, lsns: &[Lsn]) -> Result<()> {
+        self.remove(lsns, false)
+    }
+
+    pub(crate) fn remove_revoked(&mut self, lsns: &[Lsn]) -> Result<()> {
+        self.remove(lsns, true)
+    }
+
+    fn remove(&mut self, lsns: &[Lsn], is_revocation: bool) -> Result<()> {
         if lsns.is_empty() {
             return Ok(());
         }
@@ -119,7 +127,11 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             items.push(range_item(&OrderKey { time, hash }));
         }
         for projection in self.store.projections() {
-            projection.dropped(&self.log_change(), &dropped)?;
+            let change = LogChange {
+                is_revocation,
+                ..self.log_change()
+            };
+            projection.dropped(&change, &dropped)?;
         }
         items.sort_unstable();
         self.edit_order(&[], &items)
@@ -131,6 +143,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
             items: LogItems::of(self.tables),
             topic: self.id,
             number: self.no,
+            is_revocation: false,
         }
     }
 

@@ -20,7 +20,7 @@ pub(crate) fn run(context: &Context, topic: &str) -> Result {
             bar.inc(1);
             if out.json {
                 out.json_line(&entry)?;
-            } else if !text::is_control(&entry) {
+            } else if !text::is_control(&entry) && !text::is_moderation(&entry) {
                 for item in entry.items.iter().map(Item::bytes) {
                     let Some(mut line) = item else {
                         hidden += 1;

@@ -52,7 +52,7 @@ pub(crate) async fn mirror(
     })
 }
 
-fn bridge(shared: &Shared) -> ApiResult<&Arc<dyn Nostr>> {
+pub(super) fn bridge(shared: &Shared) -> ApiResult<&Arc<dyn Nostr>> {
     shared.nostr.as_ref().ok_or_else(|| {
         let error = "this node keeps no index of Nostr events";
         let hint = "ask a node of the `osier` command";

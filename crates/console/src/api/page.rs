@@ -17,7 +17,8 @@ macro_rules! embed {
 /// Names and contents.
 const FILES: &[(&str, &str)] = embed! {
     "access.js" "app.js" "chart.js" "content.js" "dom.js" "form.js" "format.js" "graph.js"
-    "icon.svg" "invite.js" "messages.js" "node.js" "sidebar.js" "status.js" "style.css"
+    "icon.svg" "invite.js" "messages.js" "moderation.js" "node.js" "sidebar.js" "status.js"
+    "style.css"
 };
 
 /// Forbids foreign content, inline code, framing and HTML sinks. The QR code is a `data:` image.

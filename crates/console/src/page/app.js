@@ -11,6 +11,7 @@ import { short } from "./format.js";
 import * as graph from "./graph.js";
 import * as invite from "./invite.js";
 import * as messages from "./messages.js";
+import * as moderation from "./moderation.js";
 import * as node from "./node.js";
 import * as sidebar from "./sidebar.js";
 import * as status from "./status.js";
@@ -113,6 +114,7 @@ async function refresh() {
     sidebar.spaces(spaces);
     sidebar.relay(relay);
     if (selected && tab === "access") await access.load();
+    if (isModerating()) await moderation.load();
     showHealth("poll", "");
   } catch (error) {
     if (!(error instanceof node.ApiError)) reportError(error);
@@ -126,13 +128,19 @@ async function refresh() {
 }
 
 const requestedId = () => /^#topic=([0-9a-f]{64})$/.exec(location.hash)?.[1];
+const isModerating = () => location.hash === "#moderation";
+const mainView = () => at(isModerating() ? "moderation" : "detail");
 
 function render() {
   const previous = selected?.id;
   const requested = topics.find((it) => it.id === requestedId());
   selected = requested ?? topics.find((it) => it.id === previous) ?? topics[0];
+  // Returning to a topic then reads it afresh, without what was removed meanwhile.
+  if (isModerating()) selected = undefined;
+  at("moderation").hidden = !isModerating();
+  set(at("moderation-open"), { "aria-current": isModerating() ? "page" : undefined });
   // A narrow screen shows either the list or one topic.
-  set(at("board"), { "data-view": requested ? "topic" : "list" });
+  set(at("board"), { "data-view": requested || isModerating() ? "topic" : "list" });
   at("detail").hidden = !selected;
   sidebar.topics(topics, selected?.id);
   if (selected?.id !== previous) {
@@ -207,8 +215,8 @@ function navigate() {
     poll();
     scrollTo(0, 0);
     // On a narrow screen the link that had the focus has just been hidden.
-    if (!at("topics").offsetParent) at("detail").focus({ preventScroll: true });
-    if (!at("detail").offsetParent) at("topics").querySelector("a")?.focus();
+    if (!at("topics").offsetParent) mainView().focus({ preventScroll: true });
+    if (!mainView().offsetParent) at("topics").querySelector("a")?.focus();
   }
 }
 
@@ -224,6 +232,7 @@ form.init();
 sidebar.init(refresh);
 messages.init();
 access.init();
+moderation.init();
 graph.init();
 TABS.forEach((name, index) => {
   at(`${name}-tab`).addEventListener("click", () => openTab(name));
@@ -242,7 +251,7 @@ form.onSubmit("login-form", LOGIN_WAIT, () => {
 at("skip").addEventListener("click", (event) => {
   // Following the link would replace the topic in the address.
   event.preventDefault();
-  at("detail").focus();
+  mainView().focus();
 });
 at("theme").addEventListener("click", toggleTheme);
 addEventListener("hashchange", navigate);

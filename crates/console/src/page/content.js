@@ -2,7 +2,7 @@
 
 import { plural, short } from "./format.js";
 
-export const KIND = { nostr: 1, control: 2 };
+export const KIND = { nostr: 1, control: 2, moderation: 86 };
 const PREVIEW_BYTES = 16;
 
 /** @type {Record<number, string>} */
@@ -15,6 +15,7 @@ const NOSTR_KINDS = {
   7: "reaction",
   9: "chat message",
   1111: "comment",
+  1984: "report",
   10002: "relay list",
   30023: "article",
 };
@@ -31,6 +32,7 @@ const NOSTR_ENCRYPTED = [4, 13, 1059];
 /** @param {Entry} entry @param {Item} item @returns {Content} */
 export function describe(entry, item) {
   if (entry.kind === KIND.control) return { label: "Change of settings", body: "" };
+  if (entry.kind === KIND.moderation) return { label: "Moderation record", body: "" };
   if (item.base64 !== undefined) return binary(atob(item.base64));
   if (item.text === undefined) {
     return { label: `No longer stored${item.gone ? `: ${item.gone.why}` : ""}`, body: "" };
@@ -77,4 +79,4 @@ function parse(json) {
 }
 
 /** Makes control characters visible. @param {string} text */
-const printable = (text) => text.replace(/(?![\t\n\r])\p{Cc}/gu, "\ufffd");
+export const printable = (text) => text.replace(/(?![\t\n\r])\p{Cc}/gu, "\ufffd");

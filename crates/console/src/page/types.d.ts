@@ -109,3 +109,26 @@ interface StreamEvent {
   entry?: Entry;
   phase?: string;
 }
+
+interface Action {
+  action: string;
+  type: string;
+  subject: string;
+  reason: string;
+}
+
+interface ModerationRecord extends Action {
+  time_ms: number;
+  node: string;
+  by: string | null;
+}
+
+interface Reported {
+  type: string;
+  subject: string;
+  author: string;
+  content: string;
+  reporters: number;
+  labels: string[];
+  comment: string;
+}

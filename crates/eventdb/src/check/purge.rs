@@ -49,7 +49,10 @@ impl<'a> PurgeChecker<'a> {
         let id = event.id();
         for (slot, created_at) in effects.iter().map(Slot::of) {
             let new = Version { created_at, id };
-            let best = self.topic_effects.entry(slot.key(position.topic)).or_insert(new);
+            let best = self
+                .topic_effects
+                .entry(slot.key(position.topic))
+                .or_insert(new);
             *best = new.min(*best);
         }
         if event.kind().is_removal() {
@@ -82,8 +85,11 @@ impl<'a> PurgeChecker<'a> {
     ) -> Result<(), redb::Error> {
         let (tables, id) = (&self.snapshot.tables, event.id());
         let slots = Slot::affecting(event);
-        let is_retained = self.is_retained(slots.iter().map(|it| it.1).collect(), event, position)?;
-        if tables.drop_queue.get(&key::position(position))?.is_some() || self.is_erasing(position)? {
+        let is_retained =
+            self.is_retained(slots.iter().map(|it| it.1).collect(), event, position)?;
+        if tables.drop_queue.get(&key::position(position))?.is_some()
+            || self.is_erasing(position)?
+        {
             return Ok(());
         }
         if !is_retained {
@@ -92,7 +98,9 @@ impl<'a> PurgeChecker<'a> {
         for owner in nip09::owners(event).filter(|owner| nip09::may_delete(owner, event)) {
             let row = tables.deleted_time.get(&key::deletion(&id, &owner))?;
             let found = row.map(|row| row::decode_until(*row.value()));
-            let expected = tables.deletes_event(&id, &owner)?.then_some(event.created_at());
+            let expected = tables
+                .deletes_event(&id, &owner)?
+                .then_some(event.created_at());
             report.expect("nostr_deleted_time", &format!("{id:?}"), &found, &expected);
         }
         for slot in slots {
@@ -136,7 +144,11 @@ impl<'a> PurgeChecker<'a> {
             _ => [*id; 2],
         }
         .map(|id| key::outbox(topic, &id));
-        let mut queued = self.snapshot.tables.outbox.range::<&[u8; 36]>(&from..=&to)?;
+        let mut queued = self
+            .snapshot
+            .tables
+            .outbox
+            .range::<&[u8; 36]>(&from..=&to)?;
         Ok(queued.next().is_some() || self.snapshot.request_to_copy(id, topic)?.is_none())
     }
 
@@ -144,7 +156,10 @@ impl<'a> PurgeChecker<'a> {
     pub(super) fn finish(&self, pruned: bool, report: &mut CheckReport) -> Result<(), redb::Error> {
         let Snapshot { tables, txn, .. } = self.snapshot;
         for (key, expected) in &self.topic_effects {
-            let found = tables.topic_effect.get(key)?.map(|row| row::decode_version(row.value()));
+            let found = tables
+                .topic_effect
+                .get(key)?
+                .map(|row| row::decode_version(row.value()));
             if !(pruned && found.is_some_and(|found| found.beats(expected))) {
                 report.expect("nostr_topic_effect", "an effect", &found, &Some(*expected));
             }
@@ -156,12 +171,22 @@ impl<'a> PurgeChecker<'a> {
         let requests = open_if_exists(txn, REQUESTS)?.map_or(Ok(0), |table| table.len())?;
         let rows = "number of rows";
         report.expect("nostr_request", rows, &requests, &self.requests);
-        report.expect("nostr_retained", rows, &tables.retained.len()?, &self.retained);
+        report.expect(
+            "nostr_retained",
+            rows,
+            &tables.retained.len()?,
+            &self.retained,
+        );
         if pruned {
             return Ok(());
         }
         let effects = self.topic_effects.len() as u64;
-        report.expect("nostr_topic_effect", rows, &tables.topic_effect.len()?, &effects);
+        report.expect(
+            "nostr_topic_effect",
+            rows,
+            &tables.topic_effect.len()?,
+            &effects,
+        );
         for row in tables.outbox.iter()? {
             let (_, id) = key::decode_outbox(row?.0.value());
             if request::positions(txn, &id)?.is_empty() {

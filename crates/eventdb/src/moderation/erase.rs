@@ -28,7 +28,9 @@ impl Writer<'_> {
         for position in positions {
             queue.insert(&key::position(position), ())?;
         }
-        self.db.moderation.stage(|_| {});
+        self.db
+            .moderation
+            .stage(|staged| staged.has_removals = true);
         Ok(())
     }
 }
@@ -99,7 +101,10 @@ impl EventIndex {
                         meta::set_pruned(&mut writer.tables.meta)?;
                     }
                 }
-                Ok(positions.iter().map(|it| (*it, DropReason::Deleted)).collect())
+                Ok(positions
+                    .iter()
+                    .map(|it| (*it, DropReason::Deleted))
+                    .collect())
             })
         };
         let steps = positions.chunks(limit::DROP_STEP_ITEMS).map(step);

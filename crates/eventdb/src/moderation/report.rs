@@ -83,7 +83,10 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
 fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool, redb::Error> {
     let is_settled = match subject {
         Subject::Event(id) => snapshot.row(&id)?.is_none(),
-        _ => matches!(snapshot.tables.rule(subject)?, Some(Verb::Ban | Verb::Remove)),
+        _ => matches!(
+            snapshot.tables.rule(subject)?,
+            Some(Verb::Ban | Verb::Remove)
+        ),
     };
     let history = snapshot.tables.history_of(subject)?;
     let dismissal = history.iter().rfind(|step| step.verb == Verb::Dismiss);

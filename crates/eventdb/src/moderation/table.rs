@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use data_encoding::{BASE64URL_NOPAD};
+use data_encoding::BASE64URL_NOPAD;
 use osier_core::NodeId;
 use osier_nostr::moderation::{Category, Record, Subject, Verb};
 use redb::{ReadTransaction, ReadableTable, StorageError, TableDefinition};
@@ -176,6 +176,9 @@ impl FromStr for LogCursor {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let bytes = BASE64URL_NOPAD.decode(text.as_bytes()).unwrap_or_default();
-        bytes.try_into().map(Self).map_err(|_| "this is no position in the moderation log")
+        bytes
+            .try_into()
+            .map(Self)
+            .map_err(|_| "this is no position in the moderation log")
     }
 }

@@ -51,7 +51,8 @@ impl<'a> Update<'a> {
             return self.adopt(decision);
         }
         let record = decision.record.to_json();
-        self.offered.insert(&decision.offered_key(), record.as_bytes())?;
+        self.offered
+            .insert(&decision.offered_key(), record.as_bytes())?;
         Ok(())
     }
 
@@ -89,7 +90,8 @@ impl<'a> Update<'a> {
         if history.get(&key)?.is_none() {
             let Decision { record, .. } = decision;
             history.insert(&key, record.action.verb() as u8)?;
-            self.log.insert(&decision.log_key(), record.to_json().as_bytes())?;
+            self.log
+                .insert(&decision.log_key(), record.to_json().as_bytes())?;
             self.changed.insert(record.action.subject());
         }
         Ok(())
@@ -139,10 +141,11 @@ impl<'a> Update<'a> {
     }
 
     fn stage(&self, subject: Subject, rule: Option<Verb>) {
-        self.writer.db.moderation.stage(|lists| {
+        self.writer.db.moderation.stage(|staged| {
+            staged.has_removals |= rule == Some(Verb::Remove);
             // Events are not listed, so the commonest action need not copy the lists.
             if subject.category() != Category::Event {
-                Arc::make_mut(lists).set(subject, rule);
+                Arc::make_mut(&mut staged.lists).set(subject, rule);
             }
         });
     }
@@ -192,7 +195,8 @@ impl<'a> Update<'a> {
         };
         let mentions = key::tag(letter, &subject.to_string());
         for kind in [EventKind::REPOST, EventKind::GENERIC_REPOST] {
-            self.writer.collect_ids(&mentions, Window::ALL, Some(kind), found)?;
+            self.writer
+                .collect_ids(&mentions, Window::ALL, Some(kind), found)?;
         }
         Ok(())
     }

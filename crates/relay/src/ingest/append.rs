@@ -146,17 +146,17 @@ impl Appender {
         fresh
     }
 
-    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) -> osier::Result<()> {
+    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) {
         let events = events.iter().map(|(first, _)| &first.event);
         let removals: Vec<Event> = events
             .filter(|it| it.kind().is_removal())
             .cloned()
             .collect();
         if removals.is_empty() {
-            return Ok(());
+            return;
         }
         let target = self.target.borrow().clone();
-        propagate::to_routes(&target, &removals).await
+        propagate::to_routes(&self.index, &target, &removals).await;
     }
 
     async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
@@ -169,12 +169,11 @@ impl Appender {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
             None => Err(osier::Error::UnknownTopic(topic)),
         };
-        let written = match written {
-            Ok(_) => self.copy_removals(&events).await,
-            Err(error) => Err(error),
-        };
+        if written.is_ok() {
+            self.copy_removals(&events).await;
+        }
         let outcome = match &written {
-            Ok(()) => Published::Stored,
+            Ok(_) => Published::Stored,
             Err(error) => Published::Refused(refusal(error)),
         };
         for (first, duplicates) in events {

@@ -43,8 +43,8 @@ pub(super) fn remove(
         }
     }
     let lsns: Vec<Lsn> = revoked.values().flatten().copied().collect();
-    topic.remove_entries(&lsns)?;
-    // Reload the authors: `remove_entries` marked these seqs as pruned, but a grant can bring them
+    topic.remove_revoked(&lsns)?;
+    // Reload the authors: `remove_revoked` marked these seqs as pruned, but a grant can bring them
     // back.
     topic.authors.clear();
     let mut all_remain = true;

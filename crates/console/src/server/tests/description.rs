@@ -131,6 +131,10 @@ const APART: &[(&str, &str)] = &[
     ("get", "/v1/spaces/{s}/events"),
     ("post", "/v1/topics/{t}/nostr"),
     ("post", "/v1/topics/{t}/nostr/mirror"),
+    ("get", "/v1/moderation"),
+    ("post", "/v1/moderation"),
+    ("get", "/v1/moderation/log"),
+    ("get", "/v1/moderation/reports"),
     ("post", "/v1/links/use"),
     ("post", "/v1/backup"),
 ];

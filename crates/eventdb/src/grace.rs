@@ -19,31 +19,37 @@ use crate::{
 };
 
 /// The second from which a copy may be dropped and its position, to the reason.
-const DEFERRED: TableDefinition<'static, &[u8; 21], &[u8; 1]> =
-    TableDefinition::new("nostr_deferred");
+const GRACE: TableDefinition<'static, &[u8; 21], &[u8; 1]> = TableDefinition::new("nostr_grace");
 
 const DOING: &str = "release hidden events of";
 
 impl Writer<'_> {
-    pub(crate) fn defer(&self, position: &ItemLocation, why: DropReason) -> Result<(), redb::Error> {
+    pub(crate) fn start_grace(
+        &self,
+        position: &ItemLocation,
+        why: DropReason,
+    ) -> Result<(), redb::Error> {
         let before = Lsn::new(position.lsn.get() - 1);
         for (_, entry) in read_entries(&self.items.entries(position.topic, before, 1, 1)?)? {
-            let key = row_key(time_of(&entry).after(limit::SPREAD_S), key::position(position));
-            self.txn.open_table(DEFERRED)?.insert(&key, &[why.to_byte()])?;
+            let key = row_key(
+                time_of(&entry).after(limit::SPREAD_S),
+                key::position(position),
+            );
+            self.txn.open_table(GRACE)?.insert(&key, &[why.to_byte()])?;
         }
         Ok(())
     }
 }
 
 impl EventIndex {
-    /// Queues the deferred copies that are due for [`Self::drop_hidden`].
-    pub fn release_deferred(&self, now: Seconds) -> Result<(), EventDbError> {
+    /// Queues the copies whose grace period is over for [`Self::drop_hidden`].
+    pub fn end_grace(&self, now: Seconds) -> Result<(), EventDbError> {
         let last = row_key(now, [0xff; 13]);
-        while self.has_deferred(&last).context(DOING)? {
+        while self.has_due(&last).context(DOING)? {
             let step = self.store.project(DOING, |txn, _| {
-                let mut deferred = txn.open_table(DEFERRED)?;
+                let mut grace = txn.open_table(GRACE)?;
                 let mut queue = txn.open_table(schema::drop_queue)?;
-                let due = deferred.extract_from_if::<&[u8; 21], _>(..=&last, |_, _| true)?;
+                let due = grace.extract_from_if::<&[u8; 21], _>(..=&last, |_, _| true)?;
                 for row in due.take(limit::PURGE_STEP_EVENTS) {
                     let (key, why) = row?;
                     queue.insert(&key::part::<13>(key.value(), 8), why.value())?;
@@ -56,11 +62,11 @@ impl EventIndex {
         Ok(())
     }
 
-    fn has_deferred(&self, last: &[u8; 21]) -> Result<bool, Cause> {
-        let Some(deferred) = open_if_exists(&self.store.begin_read()?, DEFERRED)? else {
+    fn has_due(&self, last: &[u8; 21]) -> Result<bool, Cause> {
+        let Some(grace) = open_if_exists(&self.store.begin_read()?, GRACE)? else {
             return Ok(false);
         };
-        Ok(deferred.first()?.is_some_and(|(key, _)| key.value() <= last))
+        Ok(grace.first()?.is_some_and(|(key, _)| key.value() <= last))
     }
 }
 

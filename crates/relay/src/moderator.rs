@@ -1,0 +1,146 @@
+//! Takes moderation actions, shares their records, and erases what they remove (`MOD-3`).
+
+use std::{
+    collections::BTreeSet,
+    panic::resume_unwind,
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
+
+use bytes::Bytes;
+use osier::{Osier, TopicId};
+use osier_eventdb::{Decision, EventIndex, EventView, Moderated};
+use osier_nostr::{
+    PublicKey,
+    moderation::{Action, ENTRY_KIND, Verb},
+};
+use tokio::{
+    sync::Notify,
+    task::block_in_place,
+    time::{Instant, sleep, sleep_until},
+};
+
+use crate::{error::RelayError, target::Target};
+
+/// Records per entry: at most 512 KiB, half of an entry's limit. The rest go in further entries.
+const ENTRY_RECORDS_MAX: usize = 64;
+
+/// The pause after erasing, so that a run of removals shares one pass over the free pages.
+const ERASE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Seconds between repeated scrubs. A reader pins the old pages, and a query may last ten minutes.
+const RESCRUB_AFTER_S: [u64; 3] = [2, 60, 600];
+
+#[derive(Debug, Clone)]
+pub struct Moderator {
+    pub(crate) osier: Osier,
+    pub(crate) index: EventIndex,
+}
+
+/// Actions that are in force on this node.
+#[derive(Debug, Clone)]
+pub struct Acted {
+    pub decisions: Vec<Decision>,
+    /// How many visible events they removed here.
+    pub removed: u64,
+    /// The topics that should get the records, each with the error if it did not.
+    pub topics: Vec<(TopicId, Option<String>)>,
+}
+
+impl Moderator {
+    /// A snapshot of rules, log and reports. Blocks on the disk.
+    pub fn view(&self) -> Result<EventView, RelayError> {
+        Ok(self.index.view()?)
+    }
+
+    /// Enforces actions here. With a `target`, also shares them in its topics and in those that held
+    /// a removed event. Runs to its end even if the caller is cancelled.
+    pub async fn act(
+        &self,
+        actions: Vec<Action>,
+        by: Option<PublicKey>,
+        target: Option<Target>,
+    ) -> Result<Acted, RelayError> {
+        let this = self.clone();
+        let task = tokio::spawn(async move {
+            let moderated = block_in_place(|| this.index.moderate(&actions, by, now_ms()))?;
+            let topics = match target {
+                Some(target) => this.share(&moderated, &target).await?,
+                None => Vec::new(),
+            };
+            // An offline command has no background task to leave this to.
+            if actions.iter().any(|it| matches!(it.verb(), Verb::Remove | Verb::Follow)) {
+                this.erase()?;
+            }
+            Ok(Acted {
+                decisions: moderated.decisions,
+                removed: moderated.removed,
+                topics,
+            })
+        });
+        match task.await.map_err(tokio::task::JoinError::try_into_panic) {
+            Ok(acted) => acted,
+            Err(Ok(panic)) => resume_unwind(panic),
+            // The runtime is shutting down, and drops the caller too.
+            Err(Err(_)) => std::future::pending().await,
+        }
+    }
+
+    async fn share(
+        &self,
+        moderated: &Moderated,
+        target: &Target,
+    ) -> Result<Vec<(TopicId, Option<String>)>, RelayError> {
+        let records = moderated.decisions.iter().filter(|it| it.record.is_shareable());
+        let items: Vec<Bytes> = records.map(|it| it.record.to_json().into()).collect();
+        let mut outcomes = Vec::new();
+        if items.is_empty() {
+            return Ok(outcomes);
+        }
+        let mut topics: BTreeSet<TopicId> = target.route_ids().collect();
+        topics.extend(block_in_place(|| self.index.topics_of(moderated))?);
+        for id in topics {
+            let entries = items.chunks(ENTRY_RECORDS_MAX).map(<[_]>::to_vec).collect();
+            let published = async { self.osier.topic(id)?.publish_entries(ENTRY_KIND, entries).await };
+            outcomes.push((id, published.await.err().map(|error| error.to_string())));
+        }
+        Ok(outcomes)
+    }
+
+    /// Erases what other nodes' records remove, and removed events that arrive late. Has no timer
+    /// while nothing is removed.
+    pub async fn run(self) {
+        let changed = Arc::new(Notify::new());
+        let waker = Arc::clone(&changed);
+        self.index.on_moderation(move || waker.notify_one());
+        let (mut delays, mut next) = (RESCRUB_AFTER_S.iter(), None);
+        loop {
+            let has_removals = self.index.take_removal_flag();
+            if has_removals {
+                delays = RESCRUB_AFTER_S.iter();
+            }
+            if has_removals || next.is_some_and(|next| next <= Instant::now()) {
+                if let Err(error) = self.erase() {
+                    tracing::error!(%error, "removed events are hidden but still on disk; will retry");
+                    delays = RESCRUB_AFTER_S[1..].iter();
+                }
+                next = delays.next().map(|s| Instant::now() + Duration::from_secs(*s));
+                sleep(ERASE_PAUSE).await;
+            }
+            tokio::select! {
+                () = changed.notified() => {}
+                () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
+            }
+        }
+    }
+
+    fn erase(&self) -> Result<(), RelayError> {
+        block_in_place(|| self.index.erase_removed())?;
+        Ok(())
+    }
+}
+
+fn now_ms() -> u64 {
+    let elapsed = UNIX_EPOCH.elapsed().unwrap_or_default();
+    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
+}
