@@ -27,14 +27,14 @@ fn log_of(fixture: &Fixture) -> Vec<Verified<Entry>> {
 }
 
 /// Why each item has gone, in order; none for those that are held.
-fn gone(fixture: &Fixture) -> Vec<Option<DropReason>> {
+pub(super) fn gone(fixture: &Fixture) -> Vec<Option<DropReason>> {
     let log = log_of(fixture);
     let items = log.iter().flat_map(|entry| entry.items());
     items.map(Item::reason).collect()
 }
 
 /// Takes entries in, as from a session; unsigned events are verified by nothing but a vouching.
-fn take(fixture: &Fixture, entries: &[Verified<Entry>], events: &[Event]) {
+pub(super) fn take(fixture: &Fixture, entries: &[Verified<Entry>], events: &[Event]) {
     for entry in entries {
         for event in events {
             fixture.index.db().mark_verified(event);
@@ -91,7 +91,7 @@ fn permanently_hidden_bodies_leave_the_log() {
     fixture.check();
     assert_eq!(fixture.index.drop_hidden().unwrap(), 0);
 
-    // The newest version is hidden and stays: it keeps older ones away.
+    // The newest version is hidden and stays for its grace period: it keeps older ones away.
     let delete = event(1, 9, 5, &[&["e", &new.id().to_string()]], "");
     fixture.commit_one(&delete);
     drop_all(&fixture, 9);
