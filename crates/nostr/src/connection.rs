@@ -11,6 +11,7 @@
 //! Each request gets a [`Generation`] that its results carry, so late results of a closed or
 //! replaced request can be dropped (`NOS-40`).
 
+mod access;
 mod count;
 mod input;
 mod negentropy;
@@ -31,6 +32,7 @@ use self::{
     query::{Deferred, Subscription},
 };
 use crate::{
+    audience::Audience,
     filter::Filter,
     key::EventId,
     limit,
@@ -46,6 +48,10 @@ pub struct Connection {
     settings: Arc<Settings>,
     challenge: Box<str>,
     viewer: Viewer,
+    audience: Audience,
+    may_read: bool,
+    // `REQ`s that the read policy refuses unless an `AUTH` arrives within the grace period.
+    held: BTreeMap<SubscriptionId, Vec<Filter>>,
     last_generation: Generation,
     // Open `REQ`s, by generation and by the client's id.
     subscriptions: BTreeMap<Generation, Subscription>,
@@ -86,6 +92,9 @@ impl Connection {
         let connection = Self {
             id,
             viewer: Viewer::new(settings.gate.clone()),
+            audience: Audience::Everyone,
+            may_read: settings.read == Audience::Everyone,
+            held: BTreeMap::new(),
             settings,
             challenge: challenge.clone(),
             last_generation: Generation(0),
@@ -102,9 +111,13 @@ impl Connection {
         connection
     }
 
-    /// Overrides the relay's settings for this client. Call it before the first message.
+    /// Replaces all settings but the gate. [`Input::Audience`] applies them to open requests.
     pub fn override_settings(&mut self, settings: Arc<Settings>) {
         self.settings = settings;
+    }
+
+    pub fn settings(&self) -> &Settings {
+        &self.settings
     }
 
     pub fn id(&self) -> ConnectionId {
@@ -131,7 +144,7 @@ impl Connection {
 
     /// How many subscriptions, counts and sessions are open.
     pub fn open_requests(&self) -> usize {
-        self.open_subscriptions() + self.counts.len() + self.sessions.len()
+        self.open_subscriptions() + self.held.len() + self.counts.len() + self.sessions.len()
     }
 
     pub fn handle(&mut self, now: Now, input: Input<'_>, out: &mut Vec<Output>) {
@@ -169,7 +182,11 @@ impl Connection {
                 generation,
                 outcome,
             } => self.neg_answered(now, generation, outcome, out),
-            Input::AuthGraceEnded => self.end_auth_grace(now, out),
+            Input::AuthGraceEnded => {
+                self.end_auth_grace(now, out);
+                self.release_held(now, out);
+            }
+            Input::Audience(audience) => self.set_audience(now, audience, out),
             Input::Tick => {
                 self.expire_scans(now, out);
                 self.expire_counts(now, out);
@@ -185,16 +202,26 @@ impl Connection {
         message: ClientMessage,
         out: &mut Vec<Output>,
     ) -> Result<(), Refusal> {
-        if let Some(target) = message.read_request()
-            && !self.take_request_token(now)
-        {
-            let sentence = "too many requests in a minute; see NIP-11";
-            return Err(Refusal::new(target, Prefix::RateLimited, sentence));
+        if let Some(target) = message.read_request() {
+            if !self.take_request_token(now) {
+                let sentence = "too many requests in a minute; see NIP-11";
+                return Err(Refusal::new(target, Prefix::RateLimited, sentence));
+            }
+            let max = self.settings.subscription_id_chars_max;
+            if let Target::Request(id) | Target::Negentropy(id) = &target
+                && id.as_str().chars().count() > max
+            {
+                let sentence = format!("a subscription id has 1 to {max} characters");
+                return Err(Refusal::new(target, Prefix::Invalid, &sentence));
+            }
+            if !matches!(message, ClientMessage::Req { .. }) {
+                self.check_read().map_err(|reason| target.refuse(reason))?;
+            }
         }
         match message {
             ClientMessage::Event(event) => self.verify(Purpose::Publish, event, out),
             ClientMessage::Auth(event) => self.verify(Purpose::Authenticate, event, out),
-            ClientMessage::Req { id, filters } => self.req(now, id, filters, out)?,
+            ClientMessage::Req { id, filters } => self.req_if_allowed(now, id, filters, out)?,
             ClientMessage::Close { id } => self.end_all(&id, out),
             ClientMessage::Count { id, filters } => self.count(now, id, filters, out)?,
             ClientMessage::NegOpen { id, filter, frame } => {
@@ -219,6 +246,7 @@ impl Connection {
 
     /// Ends the subscription and the counts under an id.
     fn end_all(&mut self, id: &SubscriptionId, out: &mut Vec<Output>) {
+        self.held.remove(id);
         self.close(id, out);
         self.stop_counts(id, out);
     }
@@ -230,17 +258,23 @@ impl Connection {
             let sentence = format!("more than {} filters", self.settings.filters_max);
             return Err(Reason::new(Prefix::Invalid, &sentence));
         }
+        let max = self.settings.filter_values_max;
+        if filters.iter().any(|filter| value_count(filter) > max) {
+            let sentence = format!("a filter has more than {max} values");
+            return Err(Reason::new(Prefix::Invalid, &sentence));
+        }
         let deferred = self.deferred.iter().flatten().map(|(_, it)| it.weight);
         let subscriptions = self.subscriptions.values().map(|it| it.weight);
         let counts = self.counts.values().map(|it| it.weight);
         let sessions = self.sessions.values().map(|it| it.weight);
         let open: usize = subscriptions
             .chain(deferred)
+            .chain(self.held.values().flatten().map(Filter::weight))
             .chain(counts)
             .chain(sessions)
             .sum();
         let weight = filters.iter().map(Filter::weight).sum();
-        if open + weight > limit::OPEN_VALUES_MAX {
+        if open + weight > self.settings.open_values_max {
             let sentence = "the filters of your open requests have too many values; close some";
             return Err(Reason::new(Prefix::RateLimited, sentence));
         }
@@ -265,8 +299,16 @@ impl Connection {
             .chain(take(&mut self.sessions).into_keys());
         out.extend(open.map(|generation| Output::Stop { generation }));
         self.by_id.clear();
+        self.held.clear();
         self.deferred = None;
     }
+}
+
+fn value_count(filter: &Filter) -> usize {
+    let tags: usize = filter.tags().iter().map(|tag| tag.values().len()).sum();
+    tags + filter.ids().unwrap_or_default().len()
+        + filter.authors().unwrap_or_default().len()
+        + filter.kinds().unwrap_or_default().len()
 }
 
 fn send(message: &RelayMessage, out: &mut Vec<Output>) {

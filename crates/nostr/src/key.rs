@@ -65,6 +65,16 @@ bytes!(
     64
 );
 
+impl PublicKey {
+    /// Reads a key as people write it: hex or `npub` (NIP-19).
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::from_hex(text).or_else(|| {
+            let (prefix, bytes) = bech32::decode(text).ok()?;
+            (prefix.as_str() == "npub").then_some(Self(bytes.try_into().ok()?))
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

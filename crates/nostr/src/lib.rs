@@ -15,6 +15,7 @@
 //! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
 //! | [`nip`] | one file per NIP |
 //! | `effect`, `visible` | replacement, deletion and vanishing; the visibility rule |
+//! | `audience` | who may read and write |
 //! | `sketch` | `HyperLogLog` sketches for counts |
 //! | `fanout` | the index of live subscriptions |
 //! | `connection` | the state machine of a client connection |
@@ -28,6 +29,7 @@
 //!
 //! Rules are numbered in `specs/07-nostr.md`, choices are explained in `docs/reference/nips.md`.
 
+mod audience;
 mod connection;
 mod coverage;
 mod effect;
@@ -52,6 +54,7 @@ pub mod testing;
 mod time;
 mod visible;
 
+pub use audience::Audience;
 pub use connection::{
     Commit, Connection, Forwarding, Frame, Input, Now, Output, Page, Published, Purpose, Quotas,
     ScanEnd, Settings, Verdict,

@@ -86,6 +86,10 @@ pub const AUTH_WINDOW_S: u64 = 600;
 /// Short, since other clients authenticate only once refused. Reached: `CLOSED auth-required:`.
 pub const AUTH_GRACE_MS: u64 = 1_000;
 
+/// Members named in the published list (NIP-43): what fits into one event. Further ones have access
+/// all the same.
+pub const MEMBER_LIST_MAX: usize = 3_000;
+
 /// Characters of our `AUTH` challenge. Longer ones are truncated.
 pub const CHALLENGE_CHARS_MAX: usize = 128;
 

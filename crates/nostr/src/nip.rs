@@ -9,6 +9,7 @@ pub mod nip13;
 pub mod nip17;
 pub mod nip40;
 pub mod nip42;
+pub mod nip43;
 pub mod nip45;
 pub mod nip62;
 pub mod nip67;

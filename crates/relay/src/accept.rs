@@ -50,7 +50,7 @@ fn spawn_handshake(
     from: IpAddr,
 ) -> Result<(), LimitReached> {
     // A trusted proxy carries many clients, so it has no per-address limit.
-    let is_shared = frontend.proxies.contains(from);
+    let is_shared = frontend.relay.settings().server.proxies.contains(from);
     let address = if is_shared {
         ClientAddr::LOOPBACK
     } else {

@@ -2,9 +2,12 @@
 //!
 //! Backpressure: while a client does not read, we neither read from it nor scan for it.
 
+mod subscribe;
+
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     future::poll_fn,
+    net::IpAddr,
     ops::{Bound, ControlFlow},
     pin::Pin,
     sync::Arc,
@@ -14,14 +17,16 @@ use std::{
 
 use osier_nostr::{
     Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
-    Purpose, Reason, ScanEnd, Settings, UnverifiedEvent, nip::nip09,
+    Purpose, Reason, ScanEnd, UnverifiedEvent,
 };
 use tokio::time::{Sleep, sleep};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
+use self::subscribe::Shortfall;
 use crate::{
     limit,
     peer::{ConnectionEvent, Peer},
+    plugin::{PluginQueue, Request, Source},
     quota::ClientAddr,
     relay::Relay,
     scan::{Cursor, Read, Reply, RequestGuard, Session, Work},
@@ -30,7 +35,9 @@ use crate::{
 
 pub(crate) struct Connection {
     relay: Arc<Relay>,
-    address: ClientAddr,
+    ip: IpAddr,
+    /// Whether the client uses a `/plain` URL.
+    is_plain: bool,
     peer: Arc<Peer>,
     machine: Machine,
     socket: Socket,
@@ -44,6 +51,8 @@ pub(crate) struct Connection {
     guards: BTreeMap<Generation, RequestGuard>,
     /// Subscriptions registered for live events.
     live: BTreeSet<Generation>,
+    shortfalls: BTreeMap<Generation, Shortfall>,
+    plugin: Option<PluginQueue>,
     outputs: VecDeque<Output>,
     /// Number of events at the verifiers.
     verifying: usize,
@@ -63,21 +72,22 @@ impl Connection {
     /// Registers an upgraded connection and queues its `AUTH` challenge.
     pub(crate) fn open(
         relay: Arc<Relay>,
-        address: ClientAddr,
-        settings: Arc<Settings>,
+        ip: IpAddr,
+        is_plain: bool,
         challenge: &str,
         socket: Socket,
     ) -> Box<Self> {
         let mut out = Vec::new();
         let id = relay.next_connection();
-        let mut machine = Machine::open(id, Arc::clone(&relay.settings), challenge, &mut out);
-        machine.override_settings(settings);
+        let settings = Arc::clone(relay.settings().protocol(is_plain));
+        let machine = Machine::open(id, settings, challenge, &mut out);
         let peer = Peer::new(id, machine.viewer().clone(), relay.clock.millis());
         let peer = Arc::new(peer);
         relay.hub.register(&peer);
         Box::new(Self {
             relay,
-            address,
+            ip,
+            is_plain,
             peer,
             machine,
             socket,
@@ -86,6 +96,8 @@ impl Connection {
             sessions: BTreeMap::new(),
             guards: BTreeMap::new(),
             live: BTreeSet::new(),
+            shortfalls: BTreeMap::new(),
+            plugin: None,
             outputs: out.into(),
             verifying: 0,
             auth_grace: None,
@@ -105,6 +117,8 @@ impl Connection {
 
     /// Returns why we close the connection, or `None` if the client left.
     async fn serve(&mut self) -> Option<CloseReason> {
+        // A reload during the handshake has missed this connection.
+        self.refresh();
         loop {
             self.execute_outputs();
             match self.wake().await {
@@ -163,6 +177,7 @@ impl Connection {
             let reads = waiting < limit::OUT_BYTES_HIGH
                 && self.machine.wants_input()
                 && self.peer.can_queue_read()
+                && self.plugin.as_ref().is_none_or(PluginQueue::has_room)
                 && self.relay.ingest.has_room(&self.peer);
             self.peer.set_reading(reads, || self.relay.clock.millis());
             if !reads {
@@ -186,11 +201,25 @@ impl Connection {
     fn message(&mut self, message: &Message) {
         self.peer.record_input(self.relay.clock.millis());
         match message {
-            Message::Text(text) => self.handle(Input::Text(text)),
+            Message::Text(text) => {
+                if !self.machine.settings().is_open() {
+                    self.refresh();
+                }
+                self.handle(Input::Text(text));
+            }
             Message::Binary(_) => self.handle(Input::Binary),
             // tungstenite answers pings and close frames.
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) | Message::Close(_) => {}
         }
+    }
+
+    /// Applies the current settings and lists of keys.
+    fn refresh(&mut self) {
+        let settings = Arc::clone(self.relay.settings().protocol(self.is_plain));
+        self.machine.override_settings(settings);
+        let keys = self.machine.viewer().keys().iter();
+        let audience = keys.map(|key| self.relay.audience(key)).max();
+        self.handle(Input::Audience(audience.unwrap_or_default()));
     }
 
     /// Drains the inbox, even past a `Close`: verified events may be queued behind it.
@@ -206,6 +235,7 @@ impl Connection {
                 }
                 ConnectionEvent::Read(generation, reply) => self.on_reply(generation, *reply),
                 ConnectionEvent::Lost => self.lost(),
+                ConnectionEvent::Refresh => self.refresh(),
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),
                 ConnectionEvent::Close(reason) => end = end.or(Some(reason)),
@@ -238,6 +268,7 @@ impl Connection {
         });
         if purpose == Purpose::Authenticate {
             self.peer.set_viewer(self.machine.viewer());
+            self.refresh();
         }
     }
 
@@ -261,7 +292,13 @@ impl Connection {
                     ControlFlow::Continue(cursor) => {
                         self.scans.insert(generation, Some(cursor));
                     }
-                    ControlFlow::Break(end) => {
+                    ControlFlow::Break(mut end) => {
+                        if let Some(shortfall) = self.shortfalls.get(&generation)
+                            && let ScanEnd::Done { drained, more, .. } = &mut end
+                        {
+                            *drained = false;
+                            *more |= *shortfall == Shortfall::More;
+                        }
                         self.finish_request(generation);
                         self.handle(Input::ScanEnded { generation, end });
                     }
@@ -317,11 +354,7 @@ impl Connection {
                 Output::Subscribe {
                     generation,
                     filters,
-                } => {
-                    self.live.insert(generation);
-                    let key = self.machine.key(generation);
-                    self.relay.hub.subscribe(key, &filters);
-                }
+                } => self.subscribe(generation, &filters),
                 Output::Scan {
                     generation,
                     pages,
@@ -331,7 +364,7 @@ impl Connection {
                     self.read(generation, Work::StartScan(pages, viewer));
                 }
                 Output::StartAuthGrace => {
-                    let grace = Duration::from_millis(osier_nostr::limit::AUTH_GRACE_MS);
+                    let grace = Duration::from_millis(self.machine.settings().auth_grace_ms);
                     self.auth_grace
                         .get_or_insert_with(|| Box::pin(sleep(grace)));
                 }
@@ -369,10 +402,11 @@ impl Connection {
 
     fn verify(&mut self, purpose: Purpose, event: UnverifiedEvent) {
         let now = self.relay.clock.now().instant;
+        let address = ClientAddr::of(self.ip);
         let refusal = if event.claimed_kind().is_removal() {
-            self.relay.quota.charge_removal(self.address, now)
+            self.relay.quota.read().charge_removal(address, now)
         } else {
-            self.relay.quota.charge_address(self.address, now)
+            self.relay.quota.read().charge_address(address, now)
         };
         if let Some(reason) = refusal.or_else(|| self.relay.ingest.refusal()) {
             return self.refuse(event.claimed_id(), reason);
@@ -382,13 +416,30 @@ impl Connection {
     }
 
     fn publish(&mut self, event: Event) {
-        let now = self.relay.clock.now().instant;
-        if !nip09::is_exempt_removal(&event)
-            && let Some(reason) = self.relay.quota.charge_key(event.pubkey(), now)
-        {
-            return self.refuse(event.id(), reason);
+        let id = event.id();
+        if let Err(reason) = self.submit(event) {
+            self.refuse(id, reason);
         }
-        self.relay.ingest.publish(&self.peer, event);
+    }
+
+    fn submit(&mut self, event: Event) -> Result<(), Reason> {
+        self.relay.admit(&event, &self.machine)?;
+        if !self.machine.settings().has_plugin {
+            self.relay.accept(&self.peer, event);
+            return Ok(());
+        }
+        // The plugin's protocol has room for one key.
+        let keys = self.machine.viewer().keys();
+        let request = Request {
+            authed: keys.get(&event.pubkey()).or(keys.first()).copied(),
+            received_at: self.relay.clock.now().wall,
+            source: Source::Client(self.ip),
+            event,
+        };
+        let start = || PluginQueue::start(&self.relay, &self.peer);
+        self.plugin
+            .get_or_insert_with(start)
+            .push(&self.relay, request)
     }
 
     fn refuse(&mut self, id: EventId, reason: Reason) {
@@ -405,6 +456,7 @@ impl Connection {
     }
 
     fn finish_request(&mut self, generation: Generation) {
+        self.shortfalls.remove(&generation);
         self.scans.remove(&generation);
         self.sessions.remove(&generation);
         self.guards.remove(&generation);

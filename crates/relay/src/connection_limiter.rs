@@ -8,13 +8,13 @@ use crate::quota::ClientAddr;
 
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {
-    connections_max: usize,
-    per_ip_max: usize,
     counts: Mutex<Counts>,
 }
 
 #[derive(Debug, Default)]
 struct Counts {
+    connections_max: usize,
+    per_ip_max: usize,
     all: usize,
     by_address: BTreeMap<ClientAddr, usize>,
 }
@@ -22,7 +22,7 @@ struct Counts {
 #[derive(Debug)]
 pub(crate) struct ConnectionPermit {
     limiter: Arc<ConnectionLimiter>,
-    pub(crate) address: ClientAddr,
+    address: ClientAddr,
 }
 
 /// The limit that was reached.
@@ -34,11 +34,17 @@ pub(crate) enum LimitReached {
 
 impl ConnectionLimiter {
     pub(crate) fn new(connections_max: usize, per_ip_max: usize) -> Arc<Self> {
-        Arc::new(Self {
-            connections_max,
-            per_ip_max,
+        let limiter = Self {
             counts: Mutex::default(),
-        })
+        };
+        limiter.resize(connections_max, per_ip_max);
+        Arc::new(limiter)
+    }
+
+    /// Connections beyond the new limits stay open.
+    pub(crate) fn resize(&self, connections_max: usize, per_ip_max: usize) {
+        let mut counts = self.counts.lock();
+        (counts.connections_max, counts.per_ip_max) = (connections_max, per_ip_max);
     }
 
     pub(crate) fn acquire(
@@ -46,11 +52,11 @@ impl ConnectionLimiter {
         address: ClientAddr,
     ) -> Result<ConnectionPermit, LimitReached> {
         let mut counts = self.counts.lock();
-        if counts.all >= self.connections_max {
+        if counts.all >= counts.connections_max {
             return Err(LimitReached::All);
         }
         let own = counts.by_address.get(&address).copied().unwrap_or_default();
-        if own >= self.per_ip_max && !address.is_loopback() {
+        if own >= counts.per_ip_max && !address.is_loopback() {
             return Err(LimitReached::Ip);
         }
         counts.by_address.insert(address, own + 1);

@@ -1,15 +1,20 @@
-//! Delivers ephemeral events to current subscribers without storing them (`NOS-32`).
+//! Delivers ephemeral events and keeps them in memory for a while (`NOS-32`).
 //!
 //! Events from other nodes get the same checks as a client's: signature, rate and visibility.
+
+mod kept;
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
-use osier_nostr::{Event, EventId, Prefix, PublicKey, Published, Reason, read_ephemeral_item};
+use osier_nostr::{
+    Event, EventId, Filter, Prefix, PublicKey, Published, Reason, RequestKey, read_ephemeral_item,
+};
 use parking_lot::Mutex;
 use secp256k1::{Secp256k1, VerifyOnly};
 
+use self::kept::Kept;
 use crate::{clock::Clock, hub::Hub, limit, rate_limiter::RateLimiter, scan::index_failure};
 
 #[derive(Debug)]
@@ -19,6 +24,8 @@ pub(crate) struct Ephemeral {
     clock: Clock,
     secp: Secp256k1<VerifyOnly>,
     state: Mutex<State>,
+    /// Locked during delivery, so that a subscription gets an event either kept or live.
+    kept: Mutex<Kept>,
 }
 
 #[derive(Debug)]
@@ -35,6 +42,7 @@ impl Ephemeral {
             hub,
             clock,
             secp: Secp256k1::verification_only(),
+            kept: Mutex::default(),
             state: Mutex::new(State {
                 seen: Seen::default(),
                 signers,
@@ -42,10 +50,21 @@ impl Ephemeral {
         }
     }
 
+    pub(crate) fn keep_for(&self, seconds: u64) {
+        self.kept.lock().lifetime_s = seconds;
+    }
+
+    /// Subscribes, and returns the kept events that came before the subscription.
+    pub(crate) fn subscribe(&self, key: RequestKey, filters: &[Filter]) -> Vec<Arc<Event>> {
+        let mut kept = self.kept.lock();
+        self.hub.subscribe(key, filters);
+        kept.events(self.clock.now().wall)
+    }
+
     /// Handles an item from another node. Invalid items are dropped, as there is no client to
     /// answer. Blocks on the index.
     pub(crate) fn receive_remote(&self, kind: Kind, item: &[u8]) {
-        if kind != Kind::NOSTR || self.hub.is_idle() {
+        if kind != Kind::NOSTR || (self.hub.is_idle() && self.kept.lock().lifetime_s == 0) {
             return;
         }
         let Ok(event) = read_ephemeral_item(item) else {
@@ -88,9 +107,14 @@ impl Ephemeral {
     }
 
     /// Returns the number of subscriptions reached, or `None` if another copy got there first.
+    /// Keeping the event counts as one, since it may still reach somebody.
     pub(crate) fn deliver(&self, event: Event) -> Option<usize> {
         let is_new = self.state.lock().seen.insert(event.id());
-        is_new.then(|| self.hub.publish(event, None))
+        is_new.then(|| {
+            let mut kept = self.kept.lock();
+            let is_kept = kept.insert(&event, self.clock.now().wall);
+            self.hub.publish(event, None) + usize::from(is_kept)
+        })
     }
 
     /// Allows a retry of an event that reached nobody.

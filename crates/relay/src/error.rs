@@ -13,6 +13,8 @@ pub enum RelayError {
     },
     #[error("cannot start the relay's threads: {0}; check the limit of processes (ulimit -u)")]
     Thread(#[source] io::Error),
+    #[error("relay.plugin failed: {0}")]
+    Plugin(#[from] crate::PluginError),
     #[error(transparent)]
     Index(#[from] osier_eventdb::EventDbError),
     #[error(transparent)]

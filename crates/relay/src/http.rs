@@ -23,32 +23,33 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use crate::{
     connection::Connection,
     connection_limiter::{ConnectionPermit, LimitReached},
-    limit,
+    keepalive, limit,
     quota::ClientAddr,
     server::Frontend,
     socket::Socket,
 };
 
-type HttpResponse = Response<Full<Bytes>>;
+pub(crate) type HttpResponse = Response<Full<Bytes>>;
 
 /// Serves one TCP connection until it is upgraded.
 pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAddr) {
     // Nagle's algorithm would delay small frames.
-    if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "cannot set TCP_NODELAY");
+    if let Err(error) = stream.set_nodelay(true).and(keepalive::enable_tcp(&stream)) {
+        tracing::debug!(%error, "cannot set socket options");
     }
     let answer = |request| {
         let frontend = Arc::clone(&frontend);
         async move { Ok::<_, Infallible>(answer(&frontend, request, from)) }
     };
+    let patience = frontend.relay.settings().server.handshake_timeout;
     let served = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(frontend.handshake_timeout)
+        .header_read_timeout(patience)
         .max_buf_size(limit::REQUEST_HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service_fn(answer))
         .with_upgrades();
     // Request bodies are never read, so the same timeout can cover the response.
-    match tokio::time::timeout(frontend.handshake_timeout, served).await {
+    match tokio::time::timeout(patience, served).await {
         Ok(Ok(())) | Err(_) => {}
         Ok(Err(error)) => tracing::debug!(%error, %from, "a request failed"),
     }
@@ -60,7 +61,12 @@ fn answer(frontend: &Arc<Frontend>, request: Request<Incoming>, from: IpAddr) ->
     } else if let Some(refusal) = refuse_upgrade(frontend, &request) {
         refusal
     } else {
-        let ip = frontend.proxies.client(from, request.headers());
+        let ip = frontend
+            .relay
+            .settings()
+            .server
+            .proxies
+            .client(from, request.headers());
         return upgrade(frontend, request, ip);
     };
     // No keep-alive: an idle connection would hold a handshake permit.
@@ -103,10 +109,14 @@ fn asks_for_document(request: &Request<Incoming>) -> bool {
 }
 
 fn document(frontend: &Frontend, path: &str) -> HttpResponse {
-    let mut answer = Response::new(Full::from(frontend.document(path)));
+    let mut answer = Response::new(Full::from(frontend.document(is_plain(path))));
     let media = HeaderValue::from_static(nip11::MEDIA_TYPE);
     answer.headers_mut().insert(CONTENT_TYPE, media);
     with_cors(answer)
+}
+
+fn is_plain(path: &str) -> bool {
+    path.trim_end_matches('/').rsplit('/').next() == Some(Settings::PLAIN)
 }
 
 fn with_cors(mut answer: HttpResponse) -> HttpResponse {
@@ -118,7 +128,7 @@ fn with_cors(mut answer: HttpResponse) -> HttpResponse {
     answer
 }
 
-fn plain(status: StatusCode, text: &'static str) -> HttpResponse {
+pub(crate) fn plain(status: StatusCode, text: &'static str) -> HttpResponse {
     let mut answer = Response::new(Full::from(text));
     *answer.status_mut() = status;
     let media = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -127,7 +137,7 @@ fn plain(status: StatusCode, text: &'static str) -> HttpResponse {
 }
 
 fn refuse_upgrade(frontend: &Frontend, request: &Request<Incoming>) -> Option<HttpResponse> {
-    if !frontend.is_endpoint(request.uri().path()) {
+    if !frontend.relay.settings().is_endpoint(request.uri().path()) {
         let text = "no relay at this path; its operator can set relay.urls or relay.any_path\n";
         return Some(plain(StatusCode::NOT_FOUND, text));
     }
@@ -159,7 +169,7 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
             );
         }
     };
-    let settings = Arc::clone(frontend.settings(request.uri().path()));
+    let is_plain = is_plain(request.uri().path());
     let upgraded = hyper::upgrade::on(&mut request);
     let head = request.map(|_| ());
     let switched = match create_response(&head) {
@@ -175,7 +185,7 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
     let opened = Arc::clone(frontend);
     frontend.tasks.spawn(async move {
         match upgraded.await {
-            Ok(upgraded) => open(&opened, settings, upgraded, permit).await,
+            Ok(upgraded) => open(&opened, ip, is_plain, upgraded, permit).await,
             Err(error) => tracing::debug!(%error, %ip, "an upgrade failed"),
         }
     });
@@ -185,7 +195,8 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
 /// Spawns a separate task for the connection, to keep the long-lived future small.
 async fn open(
     frontend: &Frontend,
-    settings: Arc<Settings>,
+    ip: IpAddr,
+    is_plain: bool,
     upgraded: Upgraded,
     permit: ConnectionPermit,
 ) {
@@ -200,7 +211,7 @@ async fn open(
     let challenge = data_encoding::HEXLOWER.encode(&challenge);
     let socket = Socket::new(parts.io.into_inner(), parts.read_buf.to_vec()).await;
     let relay = Arc::clone(&frontend.relay);
-    let connection = Connection::open(relay, permit.address, settings, &challenge, socket);
+    let connection = Connection::open(relay, ip, is_plain, &challenge, socket);
     frontend.tasks.spawn(async move {
         connection.run().await;
         drop(permit);

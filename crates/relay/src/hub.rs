@@ -2,18 +2,14 @@
 //!
 //! It is sharded by connection, so a client that keeps resubscribing contends with one shard only.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use osier_nostr::{Commit, ConnectionId, Event, Fanout, FanoutUpdate, Filter, RequestKey};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::time::{Instant, sleep_until};
 
 use crate::{
     limit,
+    observers::Observers,
     peer::{ConnectionEvent, Live, Peer},
     socket::CloseReason,
 };
@@ -21,6 +17,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Hub {
     shards: Box<[Mutex<Shard>]>,
+    observers: Observers,
 }
 
 #[derive(Debug, Default)]
@@ -34,6 +31,7 @@ impl Hub {
     pub(crate) fn new(shards: usize) -> Self {
         Self {
             shards: (0..shards.max(1)).map(|_| Mutex::default()).collect(),
+            observers: Observers::default(),
         }
     }
 
@@ -68,25 +66,19 @@ impl Hub {
         self.all().map(|shard| shard.index.len()).sum()
     }
 
-    /// Checks every connection once, in groups spread over `interval`, and returns when it is over.
-    pub(crate) async fn sweep(&self, interval: Duration, mut check: impl FnMut(&Peer)) {
-        let start = Instant::now();
-        // Weak, so that a connection that closes meanwhile frees its queues.
-        let peers: Vec<_> = self.peers().iter().map(Arc::downgrade).collect();
-        let size = peers.len().div_ceil(limit::TIMEOUT_CHECK_GROUPS as usize);
-        for (group, step) in peers
-            .chunks(size.max(limit::TIMEOUT_CHECK_GROUP_MIN))
-            .zip(0..)
-        {
-            sleep_until(start + interval / limit::TIMEOUT_CHECK_GROUPS * step).await;
-            for peer in group.iter().filter_map(Weak::upgrade) {
-                check(&peer);
-            }
-        }
-        sleep_until(start + interval).await;
+    /// Calls `observer` with every new event, before any client gets it. It must not block.
+    pub(crate) fn observe(&self, observer: impl Fn(&Event) + Send + Sync + 'static) {
+        self.observers.add(observer);
     }
 
-    fn peers(&self) -> Vec<Arc<Peer>> {
+    /// Makes every connection apply the current settings and lists of keys.
+    pub(crate) fn refresh_clients(&self) {
+        for peer in self.peers() {
+            peer.refresh();
+        }
+    }
+
+    pub(crate) fn peers(&self) -> Vec<Arc<Peer>> {
         let mut peers = Vec::new();
         for shard in self.all() {
             peers.extend(shard.peers.values().cloned());
@@ -114,6 +106,7 @@ impl Hub {
 
     /// Delivers to all matching subscriptions that may see the event, and returns their number.
     pub(crate) fn publish(&self, event: Event, commit: Option<Commit>) -> usize {
+        self.observers.notify(&event);
         let live = Arc::new(Live { event, commit });
         let mut listeners = 0;
         for shard in self.all() {
@@ -128,9 +121,9 @@ impl Hub {
         listeners
     }
 
-    /// Whether there are no subscriptions.
+    /// Whether there are no subscriptions or observers.
     pub(crate) fn is_idle(&self) -> bool {
-        self.all().all(|shard| shard.index.is_empty())
+        self.observers.is_empty() && self.all().all(|shard| shard.index.is_empty())
     }
 
     /// Closes all subscriptions after live events were lost (`NOS-40`).
@@ -200,44 +193,6 @@ mod tests {
         assert_eq!(hub.subscriptions(), 6);
         hub.unregister(ConnectionId(4));
         assert_eq!(hub.publish(event, None), 2);
-    }
-
-    /// Every connection is still checked once per interval, so the timeouts hold.
-    #[tokio::test(start_paused = true)]
-    async fn pings_are_spread_over_time() {
-        let hub = Hub::new(3);
-        let peers: Vec<Arc<Peer>> = (0..1_000)
-            .map(|n| Arc::new(Peer::new(ConnectionId(n), Viewer::default(), 0)))
-            .collect();
-        for peer in &peers {
-            hub.register(peer);
-        }
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap();
-        let (ping, gone) = (millis(limit::PING_AFTER), millis(limit::IDLE_TIMEOUT));
-        let every = millis(limit::TIMEOUT_CHECK_INTERVAL);
-        let (start, mut pings, mut ended) = (Instant::now(), BTreeMap::<u64, usize>::new(), 0);
-        while millis(start.elapsed()) < gone + every {
-            let check = |peer: &Peer| {
-                let now = millis(start.elapsed());
-                peer.check_timeouts(now, ping, gone);
-                for event in peer.take_events() {
-                    if matches!(event, ConnectionEvent::Ping) {
-                        *pings.entry(now).or_default() += 1;
-                    } else {
-                        assert!(now >= gone);
-                        ended += 1;
-                    }
-                }
-            };
-            hub.sweep(limit::TIMEOUT_CHECK_INTERVAL, check).await;
-        }
-        assert!(
-            pings.iter().all(|(&at, &count)| at >= ping && count <= 20),
-            "{pings:?}"
-        );
-        let asked: usize = pings.range(..=ping + every).map(|(_, count)| count).sum();
-        assert_eq!(asked, 1_000);
-        assert!(ended >= 1_000);
     }
 
     /// Otherwise a handshake that finishes during shutdown would block it.

@@ -1,6 +1,6 @@
 //! Verifies and stores events from files and other relays.
 
-use std::{collections::BTreeSet, panic::resume_unwind, thread};
+use std::{collections::BTreeSet, panic::resume_unwind, sync::Arc, thread};
 
 use bytes::Bytes;
 use osier::Kind;
@@ -11,8 +11,15 @@ use osier_nostr::{
 use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{
-    admission::BatchAdmission, clock::Clock, error::RelayError, ingest::no_topic, limit, propagate,
-    relay::cores, target::Target,
+    admission::BatchAdmission,
+    clock::Clock,
+    error::RelayError,
+    ingest::no_topic,
+    limit,
+    plugin::{Decision, Plugin, Request, Source},
+    propagate,
+    relay::cores,
+    target::Target,
 };
 
 #[derive(Debug, Clone)]
@@ -21,6 +28,7 @@ pub struct Importer {
     clock: Clock,
     /// How far ahead an event may be dated: the same limit as for clients.
     newest_s: u64,
+    plugin: Arc<Plugin>,
     secp: Secp256k1<VerifyOnly>,
 }
 
@@ -28,15 +36,19 @@ pub struct Importer {
 #[derive(Debug, Clone, Copy)]
 pub enum EventSource<'k> {
     Operator,
-    /// A relay to which this node authenticates with these keys.
-    Relay(&'k BTreeSet<PublicKey>),
+    Relay {
+        url: &'k str,
+        /// The keys with which this node authenticates there.
+        keys: &'k BTreeSet<PublicKey>,
+        is_live: bool,
+    },
 }
 
 impl EventSource<'_> {
     fn refusal(self, event: &Event) -> Option<Reason> {
         match self {
             Self::Operator => None,
-            Self::Relay(keys) => nip70::check(event, keys).err(),
+            Self::Relay { keys, .. } => nip70::check(event, keys).err(),
         }
     }
 }
@@ -63,12 +75,16 @@ pub fn is_authentic(json: &str) -> bool {
 /// A value with its zero-based line number.
 type Numbered<T> = (u64, T);
 
+/// An event, or the reason to refuse its line.
+type Checked = Numbered<Result<Event, String>>;
+
 impl Importer {
-    pub(crate) fn new(index: EventIndex, clock: Clock, newest_s: u64) -> Self {
+    pub(crate) fn new(index: EventIndex, clock: Clock, newest_s: u64, plugin: Arc<Plugin>) -> Self {
         Self {
             index,
             clock,
             newest_s,
+            plugin,
             secp: Secp256k1::verification_only(),
         }
     }
@@ -84,6 +100,8 @@ impl Importer {
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {
+            let mut batch = tokio::task::block_in_place(|| self.verify(batch));
+            self.ask_plugin(&mut batch, event_source).await?;
             let fresh = tokio::task::block_in_place(|| {
                 self.admit_batch(batch, (target, event_source), &mut imported)
             })?;
@@ -103,9 +121,38 @@ impl Importer {
         Ok(imported)
     }
 
+    /// A failure ends the transfer, so that the next one asks for the events again (`ACC-3`).
+    async fn ask_plugin(
+        &self,
+        batch: &mut [Checked],
+        event_source: EventSource<'_>,
+    ) -> Result<(), RelayError> {
+        let source = match event_source {
+            EventSource::Operator => return Ok(()),
+            EventSource::Relay { url, is_live, .. } if is_live => Source::Stream(url),
+            EventSource::Relay { url, .. } => Source::Sync(url),
+        };
+        let received_at = self.clock.now().wall;
+        for (_, outcome) in batch {
+            let Ok(event) = outcome.clone() else { continue };
+            let request = Request {
+                event,
+                received_at,
+                source,
+                authed: None,
+            };
+            match self.plugin.decide(&request).await? {
+                Decision::Accept => {}
+                Decision::Reject(reason) => *outcome = Err(reason.text().to_owned()),
+                Decision::ShadowReject => *outcome = Err("dropped by relay.plugin".to_owned()),
+            }
+        }
+        Ok(())
+    }
+
     fn admit_batch(
         &self,
-        batch: &[Numbered<&[u8]>],
+        batch: Vec<Checked>,
         (target, event_source): (&Target, EventSource<'_>),
         imported: &mut Imported,
     ) -> Result<Vec<Event>, RelayError> {
@@ -113,7 +160,7 @@ impl Importer {
         let filled = target.filled_view(&self.index)?;
         let mut seen = BTreeSet::new();
         let mut fresh = Vec::new();
-        for (at, outcome) in self.verify(batch) {
+        for (at, outcome) in batch {
             let event = match outcome {
                 Ok(event) => event,
                 Err(why) => {
@@ -145,7 +192,7 @@ impl Importer {
     }
 
     /// Verifies non-empty lines on all cores, preserving their order.
-    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Numbered<Result<Event, String>>> {
+    fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Checked> {
         let share = batch.len().div_ceil(cores()).max(1);
         let verify_part = |part: &[Numbered<&[u8]>]| -> Vec<_> {
             part.iter()

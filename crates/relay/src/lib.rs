@@ -12,10 +12,12 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `server`, `settings`, `relay`, `clock` | startup, shutdown and shared state |
+//! | `server`, `settings`, `handle`, `relay`, `clock` | startup, reload, shutdown and shared state |
 //! | `accept`, `http`, `connection_limiter`, `proxies` | everything before the upgrade |
 //! | `connection`, `socket`, `write_coalescer` | the per-client task and its WebSocket |
-//! | `peer`, `hub` | bounded inboxes and live fan-out |
+//! | `peer`, `hub`, `observers`, `keepalive` | bounded inboxes, live fan-out, pings |
+//! | `write_policy`, `plugin` | who may publish what |
+//! | `membership`, `signer`, `stored` | members, and the events that the relay signs |
 //! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
 //! | `quota`, `rate_limiter` | rate limits per key and address |
 //! | `scan`, `memory_budget` | scans, counts and negentropy, in bounded steps |
@@ -37,15 +39,20 @@ mod error;
 mod export;
 mod fair_queue;
 mod feed;
+mod handle;
 mod http;
 mod hub;
 mod import;
 mod ingest;
+mod keepalive;
 pub mod limit;
+mod membership;
 mod memory_budget;
 mod metric;
 mod mirror;
+mod observers;
 mod peer;
+mod plugin;
 mod propagate;
 mod proxies;
 mod purge;
@@ -55,23 +62,28 @@ mod relay;
 mod scan;
 mod server;
 mod settings;
+mod signer;
 mod socket;
+mod stored;
 mod target;
 #[cfg(test)]
 mod testing;
 mod topics;
 mod workers;
 mod write_coalescer;
+mod write_policy;
 
 pub use error::RelayError;
 pub use export::Exporter;
+pub use handle::Handle;
 pub use import::{EventSource, Imported, Importer, is_authentic};
 pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
 pub use osier_nostr::{
-    EventKey, Filter, PublicKey, Quotas, Settings as NostrSettings,
+    Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
+    limit as nostr_limit,
     nip::{
         nip11::Identity,
         nip17::Gate,
@@ -79,6 +91,7 @@ pub use osier_nostr::{
         nip45::HllRule,
     },
 };
+pub use plugin::{PluginError, PluginSettings};
 pub use proxies::{Network, NotANetwork, Proxies};
 pub use server::{Attached, Bridge, Server};
 pub use settings::Settings;

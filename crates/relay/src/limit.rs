@@ -102,11 +102,39 @@ pub const EPHEMERAL_SIGNERS_MAX: usize = 16_384;
 /// minute with several nodes at full rate.
 pub const EPHEMERAL_SEEN_MAX: usize = 65_536;
 
-/// Idle time before a ping.
-pub const PING_AFTER: Duration = Duration::from_secs(30);
+/// How long ephemeral events stay available, so that a remote signer (NIP-46) can wake up.
+pub const EPHEMERAL_LIFETIME_S: u64 = 300;
+
+/// Ephemeral events kept in memory. Beyond it, the oldest are dropped early.
+pub const EPHEMERAL_KEPT_MAX: usize = 8_192;
+
+/// The same in bytes of JSON.
+pub const EPHEMERAL_KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// Filters of one request that are matched against them: a few milliseconds on the connection's
+/// task. With more, `EOSE` does not say `finish`.
+pub const EPHEMERAL_FILTERS_MAX: usize = 16;
+
+/// Time for a plugin to answer before other clients' events go to another of its processes.
+pub const PLUGIN_STALL: Duration = Duration::from_millis(500);
+
+/// Bytes that a plugin may print for one event. Beyond it, the event is refused.
+pub const PLUGIN_OUTPUT_BYTES_MAX: u64 = 1024 * 1024;
+
+/// Lines other than the answer that it may print. They are logged.
+pub const PLUGIN_STRAY_LINES_MAX: usize = 100;
+
+/// Events waiting for the plugin, in bytes. Beyond it: `OK false rate-limited:`.
+pub const PLUGIN_BYTES_WAITING_MAX: usize = 64 * 1024 * 1024;
+
+/// The same per client. Beyond it, the client's input is paused.
+pub const PLUGIN_BYTES_PER_CLIENT_MAX: usize = 64 * 1024;
+
+/// Idle time before a ping. With the check interval it stays below nginx's timeout of a minute.
+pub const PING_AFTER: Duration = Duration::from_secs(50);
 
 /// Idle time before disconnecting: two unanswered pings.
-pub const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+pub const IDLE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Time without write progress before disconnecting.
 pub const STALL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -114,11 +142,14 @@ pub const STALL_TIMEOUT: Duration = Duration::from_mins(1);
 /// How often the three timeouts above are checked.
 pub const TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Connections are checked in up to this many groups: pinging all at once delays live events.
-pub const TIMEOUT_CHECK_GROUPS: u32 = 50;
+/// Pings sent without a pause. More would delay live events by over a millisecond.
+pub const PINGS_AT_ONCE: usize = 100;
 
-/// The smallest such group, so that a relay with few clients wakes once per interval.
-pub const TIMEOUT_CHECK_GROUP_MIN: usize = 20;
+/// That pause.
+pub const PING_PAUSE: Duration = Duration::from_millis(10);
+
+/// Silence before the kernel probes a connection.
+pub const TCP_KEEPALIVE_AFTER: Duration = Duration::from_mins(2);
 
 /// How often expired events leave the index. Until then they are hidden, but slow down counts.
 pub const PURGE_EVERY: Duration = Duration::from_secs(10);

@@ -138,6 +138,8 @@ struct Transfer<'a> {
     target: &'a Target,
     options: &'a TransferOptions,
     link: Link,
+    /// Whether this connection follows live events.
+    is_live: bool,
     /// Hides private messages that do not belong to our key.
     viewer: Viewer,
     report: TransferReport,
@@ -165,6 +167,7 @@ impl<'a> Transfer<'a> {
             target,
             options,
             link,
+            is_live: false,
             viewer,
             report: TransferReport::default(),
         })

@@ -29,6 +29,8 @@ pub(crate) enum ConnectionEvent {
     Read(Generation, Box<Reply>),
     /// Live events were lost.
     Lost,
+    /// Settings or lists of keys have changed.
+    Refresh,
     Tick,
     Ping,
     Close(CloseReason),
@@ -60,6 +62,8 @@ pub(crate) struct Peer {
     reads: AtomicUsize,
     /// This client's share of the ingest budget.
     pub(crate) ingest_bytes: AtomicUsize,
+    /// Bytes of its events that wait for the plugin.
+    pub(crate) plugin_bytes: AtomicUsize,
     /// This client's share of the negentropy memory budget.
     pub(crate) neg_records: Arc<AtomicU64>,
 }
@@ -86,6 +90,7 @@ impl Peer {
             reading: AtomicBool::new(true),
             reads: AtomicUsize::new(0),
             ingest_bytes: AtomicUsize::new(0),
+            plugin_bytes: AtomicUsize::new(0),
             neg_records: Arc::default(),
         }
     }
@@ -94,6 +99,17 @@ impl Peer {
     pub(crate) fn post(&self, event: ConnectionEvent) {
         self.inbox.lock().events.push_back(event);
         self.waker.wake();
+    }
+
+    /// Coalesces, because a sync can bring any number of changes.
+    pub(crate) fn refresh(&self) {
+        let is_queued = matches!(
+            self.inbox.lock().events.back(),
+            Some(ConnectionEvent::Refresh)
+        );
+        if !is_queued {
+            self.post(ConnectionEvent::Refresh);
+        }
     }
 
     /// Queues a live event, or closes the connection if too many are queued.
@@ -209,7 +225,16 @@ impl Peer {
         self.wants_ticks.store(wants, Ordering::Relaxed);
     }
 
-    pub(crate) fn check_timeouts(&self, now_ms: u64, ping_after_ms: u64, idle_timeout_ms: u64) {
+    /// Returns whether the client gets a ping.
+    pub(crate) fn check_timeouts(
+        &self,
+        now_ms: u64,
+        ping_after_ms: u64,
+        idle_timeout_ms: u64,
+    ) -> bool {
+        if self.wants_ticks.load(Ordering::Relaxed) {
+            self.post(ConnectionEvent::Tick);
+        }
         let idle_ms = now_ms.saturating_sub(self.last_input_ms.load(Ordering::Relaxed));
         let since_ping_ms = now_ms.saturating_sub(self.last_ping_ms.load(Ordering::Relaxed));
         let waiting_since = self.waiting_since_ms.load(Ordering::Relaxed);
@@ -218,15 +243,15 @@ impl Peer {
             self.post(ConnectionEvent::Close(CloseReason::Stalled));
         } else if !self.reading.load(Ordering::Relaxed) {
             // We have paused reading, so the client's silence means nothing.
-        } else if idle_ms >= idle_timeout_ms {
+        } else if idle_ms >= idle_timeout_ms && since_ping_ms < idle_ms {
+            // Only after a ping: a reload may just have turned them on.
             self.post(ConnectionEvent::Close(CloseReason::Idle));
         } else if idle_ms >= ping_after_ms && since_ping_ms >= ping_after_ms {
             self.last_ping_ms.store(now_ms, Ordering::Relaxed);
             self.post(ConnectionEvent::Ping);
+            return true;
         }
-        if self.wants_ticks.load(Ordering::Relaxed) {
-            self.post(ConnectionEvent::Tick);
-        }
+        false
     }
 }
 

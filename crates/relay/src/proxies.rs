@@ -12,7 +12,11 @@ use ipnet::{IpNet, Ipv6Net};
 const FORWARDED_FOR: &str = "x-forwarded-for";
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Proxies(Vec<Network>);
+pub struct Proxies {
+    networks: Vec<Network>,
+    /// Replaces [`FORWARDED_FOR`].
+    header: Option<String>,
+}
 
 /// An address such as `127.0.0.1`, or a network such as `10.0.0.0/8`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,13 +24,23 @@ pub struct Network(Ipv6Net);
 
 impl FromIterator<Network> for Proxies {
     fn from_iter<I: IntoIterator<Item = Network>>(networks: I) -> Self {
-        Self(networks.into_iter().collect())
+        Self {
+            networks: networks.into_iter().collect(),
+            header: None,
+        }
     }
 }
 
 impl Proxies {
+    /// Names the header that carries the client's address.
+    #[must_use]
+    pub fn with_header(mut self, name: &str) -> Self {
+        self.header = Some(name.to_owned());
+        self
+    }
+
     pub(crate) fn contains(&self, ip: IpAddr) -> bool {
-        self.0.iter().any(|network| network.contains(ip))
+        self.networks.iter().any(|network| network.contains(ip))
     }
 
     /// The last forwarded address that is not a trusted proxy. Earlier ones can be forged.
@@ -34,7 +48,8 @@ impl Proxies {
         if !self.contains(from) {
             return from;
         }
-        let lines = headers.get_all(FORWARDED_FOR).into_iter().rev();
+        let header = self.header.as_deref().unwrap_or(FORWARDED_FOR);
+        let lines = headers.get_all(header).into_iter().rev();
         let hops = lines.flat_map(|line: &HeaderValue| line.to_str().unwrap_or("").rsplit(','));
         // Stop at a malformed hop: nothing before it can be trusted.
         let mut hops = hops.map_while(|hop| address(hop.trim()));

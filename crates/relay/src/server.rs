@@ -1,12 +1,12 @@
 //! Starts and stops the relay.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
-use osier_nostr::nip::nip11::{self, Identity, Retention};
+use osier_nostr::nip::nip11::{self, Retention};
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tokio_util::task::TaskTracker;
 
 use crate::{
     accept,
@@ -16,14 +16,14 @@ use crate::{
     error::RelayError,
     export::Exporter,
     feed::{Feeder, LogRange},
+    handle::Handle,
     hub::Hub,
     import::Importer,
     ingest::{Appender, EphemeralForwarder},
-    limit,
+    keepalive, limit, membership,
     metric::Metrics,
     mirror::Mirror,
-    peer::Peer,
-    proxies::Proxies,
+    plugin::Plugin,
     purge,
     relay::{Relay, cores},
     settings::Settings,
@@ -42,10 +42,12 @@ pub struct Bridge {
 /// An open node whose event index is up to date.
 #[derive(Debug, Clone)]
 pub struct Attached {
-    settings: Settings,
-    osier: Osier,
+    pub(crate) settings: Settings,
+    pub(crate) osier: Osier,
     pub(crate) index: EventIndex,
-    clock: Clock,
+    pub(crate) clock: Clock,
+    /// Shared by clients and mirrors.
+    pub(crate) plugin: Arc<Plugin>,
 }
 
 /// A running relay. Dropping it closes all connections without waiting for them.
@@ -54,7 +56,6 @@ pub struct Server {
     target: watch::Sender<Target>,
     address: SocketAddr,
     frontend: Arc<Frontend>,
-    stop: CancellationToken,
     tasks: JoinSet<()>,
 }
 
@@ -65,40 +66,14 @@ pub(crate) struct Frontend {
     pub(crate) limiter: Arc<ConnectionLimiter>,
     /// Connections not yet upgraded.
     pub(crate) handshakes: Arc<ConnectionLimiter>,
-    pub(crate) proxies: Proxies,
     /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
-    pub(crate) handshake_timeout: Duration,
-    /// Settings for clients of the `/plain` URL.
-    plain: Arc<osier_nostr::Settings>,
-    any_path: bool,
-    identity: Identity,
     completion: Arc<Completion>,
 }
 
 impl Frontend {
-    /// Whether upgrades are accepted at a path (`NOS-40`). The local URLs supply the root, for
-    /// proxies that strip a prefix.
-    pub(crate) fn is_endpoint(&self, path: &str) -> bool {
-        let mut urls = self
-            .relay
-            .settings
-            .urls
-            .iter()
-            .chain(self.plain.urls.iter());
-        self.any_path || urls.any(|url| url.path() == path.trim_end_matches('/'))
-    }
-
-    /// The settings for a URL path (`NOS-60`).
-    pub(crate) fn settings(&self, path: &str) -> &Arc<osier_nostr::Settings> {
-        let last = path.trim_end_matches('/').rsplit('/').next();
-        match last {
-            Some(osier_nostr::Settings::PLAIN) => &self.plain,
-            _ => &self.relay.settings,
-        }
-    }
-
-    pub(crate) fn document(&self, path: &str) -> String {
+    pub(crate) fn document(&self, is_plain: bool) -> String {
+        let settings = self.relay.settings();
         let forever = Retention {
             kinds: Vec::new(),
             time_s: None,
@@ -108,8 +83,8 @@ impl Frontend {
         // A replay node keeps a number of entries, which is neither a time nor an event count.
         let retention = self.completion.keeps_everything().then_some(forever);
         nip11::document(
-            &self.identity,
-            self.settings(path),
+            &settings.server.identity,
+            settings.protocol(is_plain),
             retention.as_slice(),
             &topics,
         )
@@ -141,6 +116,7 @@ impl Bridge {
         let checked = index.clone();
         osier.check_also(move || check(&checked));
         Ok(Attached {
+            plugin: Arc::new(Plugin::new(settings.plugin.clone())),
             settings,
             osier: osier.clone(),
             index,
@@ -171,8 +147,20 @@ impl Attached {
         self
     }
 
+    /// Replaces the settings. Those of the event index must be the same as before.
+    pub fn configure(&mut self, mut settings: Settings) {
+        settings.nostr.gate = self.settings.nostr.gate.clone();
+        self.plugin.configure(settings.plugin.clone());
+        self.settings = settings;
+    }
+
     pub fn importer(&self) -> Importer {
-        Importer::new(self.index.clone(), self.clock, self.settings.nostr.newest_s)
+        Importer::new(
+            self.index.clone(),
+            self.clock,
+            self.settings.nostr.newest_s,
+            Arc::clone(&self.plugin),
+        )
     }
 
     pub fn exporter(&self) -> Exporter {
@@ -188,43 +176,44 @@ impl Attached {
 
     /// Starts the server. Clients publish to `target` and read from all served topics. Needs a
     /// multi-threaded runtime.
-    pub async fn serve(self, target: impl Into<Target>) -> Result<Server, RelayError> {
-        let Self {
-            settings,
-            osier,
-            index,
-            clock,
-        } = self;
-        let listen = settings.listen;
+    pub async fn serve(mut self, target: impl Into<Target>) -> Result<Server, RelayError> {
+        let listen = self.settings.listen;
         let bind = |cause| RelayError::Bind { listen, cause };
         let listener = TcpListener::bind(listen).await.map_err(bind)?;
         let address = listener.local_addr().map_err(bind)?;
+        self.settings.listen = address;
+        let (settings, index, clock) = (self.settings.clone(), self.index.clone(), self.clock);
 
         let hub = Arc::new(Hub::new(cores()));
         let feed = start_feed(&index, &hub, clock)?;
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let served = settings.topics.clone();
         let watcher =
-            TopicWatcher::start(osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
-        let nostr = settings.enforced(address);
-        let relay = Relay::start(clock, nostr, hub, index.clone(), watcher.completion());
-        let relay = Arc::new(relay.map_err(RelayError::Thread)?);
+            TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let (retarget, target) = watch::channel(target.into());
-        let purging = purge::run(osier, index.clone(), clock, settings.drop_hidden);
+        let completion = watcher.completion();
+        let relay = Relay::start(self, target, hub, Arc::clone(&ephemeral), completion);
+        let relay = Arc::new(relay.map_err(RelayError::Thread)?);
+        tokio::task::block_in_place(|| relay.load_members(&settings))?;
+        let purging = purge::run(
+            relay.osier.clone(),
+            index.clone(),
+            clock,
+            settings.drop_hidden,
+        );
         let forwarder = EphemeralForwarder {
             waiting: Arc::clone(&relay.ingest.to_forward),
-            target: target.clone(),
+            target: relay.target.clone(),
             ephemeral,
         };
         let appender = Appender {
             waiting: Arc::clone(&relay.ingest.to_append),
             index,
-            target,
+            target: relay.target.clone(),
             clock,
         };
         let frontend = Arc::new(Frontend {
-            plain: Arc::new(osier_nostr::Settings::clone(&relay.settings).plain()),
-            relay,
+            relay: Arc::clone(&relay),
             limiter: ConnectionLimiter::new(
                 settings.connections_max,
                 settings.connections_per_ip_max,
@@ -233,26 +222,25 @@ impl Attached {
                 settings.handshakes_max,
                 settings.handshakes_per_ip_max,
             ),
-            proxies: settings.proxies.clone(),
             tasks: TaskTracker::new(),
-            handshake_timeout: settings.handshake_timeout,
-            any_path: settings.any_path,
-            identity: settings.identity.clone(),
             completion: watcher.completion(),
         });
-        let stop = CancellationToken::new();
         let mut tasks = JoinSet::new();
-        tasks.spawn(accept::run(listener, Arc::clone(&frontend), stop.clone()));
+        tasks.spawn(accept::run(
+            listener,
+            Arc::clone(&frontend),
+            relay.stop.clone(),
+        ));
         tasks.spawn(watcher.run());
         tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
-        tasks.spawn(check_timeouts(Arc::clone(&frontend), settings));
+        tasks.spawn(membership::publish_lists(Arc::clone(&relay)));
+        tasks.spawn(keepalive::run(relay));
         Ok(Server {
             target: retarget,
             address,
             frontend,
-            stop,
             tasks,
         })
     }
@@ -270,9 +258,11 @@ fn start_feed(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, 
 }
 
 impl Server {
-    /// Changes where published events go.
-    pub fn retarget(&self, target: Target) {
-        self.target.send_modify(|old| old.reroute(target));
+    pub fn handle(&self) -> Handle {
+        Handle {
+            frontend: Arc::clone(&self.frontend),
+            target: self.target.clone(),
+        }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -293,7 +283,7 @@ impl Server {
     }
 
     fn end(&self) {
-        self.stop.cancel();
+        self.frontend.relay.stop.cancel();
         self.frontend.relay.hub.close();
     }
 }
@@ -301,18 +291,5 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.end();
-    }
-}
-
-async fn check_timeouts(frontend: Arc<Frontend>, settings: Settings) {
-    let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let (ping, gone) = (millis(settings.ping_after), millis(settings.idle_timeout));
-    let relay = &frontend.relay;
-    let check = |peer: &Peer| peer.check_timeouts(relay.clock.millis(), ping, gone);
-    loop {
-        relay
-            .hub
-            .sweep(settings.timeout_check_interval, check)
-            .await;
     }
 }

@@ -1,17 +1,17 @@
 //! Server settings. [`limit`] explains the limits and timeouts.
 
-use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 
 use osier::TopicId;
 use osier_nostr::{
-    Quotas,
+    EventKey, PublicKey, Quotas,
     nip::{
         nip11::Identity,
         nip42::{RelayUrl, RelayUrls},
     },
 };
 
-use crate::{limit, proxies::Proxies};
+use crate::{limit, plugin::PluginSettings, proxies::Proxies};
 
 #[derive(Debug, Clone)]
 pub struct Settings {
@@ -27,6 +27,16 @@ pub struct Settings {
     pub nostr: osier_nostr::Settings,
     /// The operator's details for NIP-11.
     pub identity: Identity,
+    /// The secret of [`Identity::relay_key`], if this node has it.
+    pub key: Option<EventKey>,
+    /// Keys that may manage the relay (NIP-86). They count as listed.
+    pub admins: BTreeSet<PublicKey>,
+    /// Keys that every policy admits.
+    pub listed_keys: BTreeSet<PublicKey>,
+    pub invite_lifetime_s: u64,
+    pub invite_uses_max: usize,
+    pub plugin: Option<PluginSettings>,
+    pub ephemeral_lifetime_s: u64,
     /// Whether bodies of permanently hidden events are removed from the log (`NOS-27`).
     pub drop_hidden: bool,
     pub connections_max: usize,
@@ -39,6 +49,38 @@ pub struct Settings {
     pub ping_after: Duration,
     pub idle_timeout: Duration,
     pub timeout_check_interval: Duration,
+}
+
+/// The settings of a running relay. A reload replaces them as a whole.
+#[derive(Debug)]
+pub(crate) struct Effective {
+    pub(crate) server: Settings,
+    pub(crate) nostr: Arc<osier_nostr::Settings>,
+    /// For clients of the `/plain` URLs (`NOS-60`).
+    pub(crate) plain: Arc<osier_nostr::Settings>,
+}
+
+impl Effective {
+    /// `server.listen` must be the bound address.
+    pub(crate) fn new(server: Settings) -> Arc<Self> {
+        let nostr = server.enforced(server.listen);
+        Arc::new(Self {
+            server,
+            plain: Arc::new(nostr.clone().plain()),
+            nostr: Arc::new(nostr),
+        })
+    }
+
+    pub(crate) fn protocol(&self, is_plain: bool) -> &Arc<osier_nostr::Settings> {
+        if is_plain { &self.plain } else { &self.nostr }
+    }
+
+    /// Whether upgrades are accepted at a path (`NOS-40`). The local URLs supply the root, for
+    /// proxies that strip a prefix.
+    pub(crate) fn is_endpoint(&self, path: &str) -> bool {
+        let mut urls = self.nostr.urls.iter().chain(self.plain.urls.iter());
+        self.server.any_path || urls.any(|url| url.path() == path.trim_end_matches('/'))
+    }
 }
 
 impl Settings {
@@ -62,6 +104,13 @@ impl Settings {
                     .to_owned(),
                 ..Identity::default()
             },
+            key: None,
+            admins: BTreeSet::new(),
+            listed_keys: BTreeSet::new(),
+            invite_lifetime_s: 7 * 24 * 3_600,
+            invite_uses_max: 1,
+            plugin: None,
+            ephemeral_lifetime_s: limit::EPHEMERAL_LIFETIME_S,
             drop_hidden: true,
             connections_max: limit::CONNECTIONS_MAX,
             connections_per_ip_max: limit::CONNECTIONS_PER_IP_MAX,
@@ -75,6 +124,19 @@ impl Settings {
         }
     }
 
+    /// Sets the longest silence before a ping, and the timeouts that follow. Zero turns pings off.
+    pub fn ping_every(&mut self, interval: Duration) {
+        if interval.is_zero() {
+            (self.ping_after, self.idle_timeout) = (Duration::MAX, Duration::MAX);
+            return;
+        }
+        self.timeout_check_interval = limit::TIMEOUT_CHECK_INTERVAL.min(interval / 4);
+        self.ping_after = interval.saturating_sub(self.timeout_check_interval);
+        self.idle_timeout = interval
+            .saturating_add(limit::TIMEOUT_CHECK_INTERVAL)
+            .saturating_mul(2);
+    }
+
     /// The effective protocol settings, as advertised by NIP-11.
     pub(crate) fn enforced(&self, listen: SocketAddr) -> osier_nostr::Settings {
         let shown = |count: usize| u32::try_from(count).ok();
@@ -83,6 +145,8 @@ impl Settings {
         nostr.vanish_urls = self.index().urls;
         nostr.quotas.connections = shown(self.connections_max);
         nostr.quotas.connections_per_address = shown(self.connections_per_ip_max);
+        nostr.has_plugin = self.plugin.is_some();
+        nostr.has_admins = !self.admins.is_empty();
         nostr.bounded()
     }
 

@@ -12,8 +12,8 @@ use tokio::{
 };
 
 use crate::{
-    Bridge, EventSource, Settings, Target, clock::Clock, connection::Connection, hub::Hub,
-    quota::ClientAddr, relay::Relay, socket::Socket, topics::Completion,
+    Bridge, EventSource, Settings, Target, clock::Clock, connection::Connection,
+    ephemeral::Ephemeral, hub::Hub, relay::Relay, socket::Socket, topics::Completion,
 };
 
 pub(crate) struct Fixture {
@@ -49,13 +49,9 @@ impl Fixture {
         let index = attached.index.clone();
         let completion = Arc::new(Completion::new(watch::channel(0).1, 0));
         let hub = Arc::new(Hub::new(1));
-        let relay = Relay::start(
-            clock,
-            osier_nostr::Settings::default(),
-            hub,
-            index.clone(),
-            completion,
-        );
+        let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
+        let target = watch::channel(Target::default()).1;
+        let relay = Relay::start(attached, target, hub, ephemeral, completion);
         Self {
             relay: Arc::new(relay.expect("threads")),
             index,
@@ -77,11 +73,10 @@ impl Fixture {
         let (client, server) = tokio::join!(client, listener.accept());
         let (server, _) = server.expect("a client");
         let socket = Socket::new(server, Vec::new()).await;
-        let settings = Arc::clone(&self.relay.settings);
         let connection = Connection::open(
             Arc::clone(&self.relay),
-            ClientAddr::LOOPBACK,
-            settings,
+            [127, 0, 0, 1].into(),
+            false,
             "c",
             socket,
         );

@@ -3,6 +3,7 @@
 use osier_core::Instant;
 
 use crate::{
+    audience::Audience,
     event::{Event, EventForged},
     key::EventId,
     message::CountAnswer,
@@ -68,6 +69,9 @@ pub enum Input<'a> {
     },
     /// The answer to [`super::Output::StartAuthGrace`].
     AuthGraceEnded,
+    /// The narrowest audience of the client's keys. Due after each `AUTH`, and when settings or
+    /// lists of keys change.
+    Audience(Audience),
     /// Due at least every ten seconds while a scan, count or session is open.
     Tick,
     /// The client disconnected.
@@ -93,6 +97,8 @@ pub enum Published {
         listeners: usize,
         reach: Forwarding,
     },
+    /// Acknowledged with this message, and neither stored nor delivered.
+    Accepted(Reason),
     Refused(Reason),
 }
 

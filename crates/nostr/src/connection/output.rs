@@ -43,7 +43,7 @@ pub enum Output {
     Mark {
         generation: Generation,
     },
-    /// Answer with [`super::Input::AuthGraceEnded`] once [`crate::limit::AUTH_GRACE_MS`] have
+    /// Answer with [`super::Input::AuthGraceEnded`] once [`super::Settings::auth_grace_ms`] have
     /// passed and no frame is left to read.
     StartAuthGrace,
     /// Count; answer with [`super::Input::Counted`].

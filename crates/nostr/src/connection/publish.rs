@@ -85,6 +85,7 @@ impl Connection {
             }
             Published::Broadcast { listeners, reach } => broadcast(listeners, reach),
             Published::Stored => Ok(Reason::none()),
+            Published::Accepted(reason) => Ok(reason),
             Published::Refused(reason) => Err(reason),
         };
         self.answer(id, result, out);
@@ -119,6 +120,12 @@ impl Connection {
         }
         if nip40::is_expired(event, now.wall) {
             return invalid("the event has expired");
+        }
+        if event.json().len() > settings.event_bytes_max {
+            return invalid(&format!("longer than {} bytes", settings.event_bytes_max));
+        }
+        if event.tags().len() > settings.event_tags_max {
+            return invalid(&format!("more than {} tags", settings.event_tags_max));
         }
         let max = settings.content_chars_max;
         if event.content().len() > max && event.content().chars().count() > max {

@@ -3,6 +3,7 @@
 use osier_core::{Duration, Rate};
 
 use crate::{
+    audience::Audience,
     limit,
     nip::{nip17::Gate, nip42::RelayUrls, nip45::HllRule},
 };
@@ -20,6 +21,17 @@ pub struct Settings {
     /// The URLs that vanish requests may name.
     pub vanish_urls: RelayUrls,
     pub gate: Gate,
+    pub read: Audience,
+    /// Enforced by the driver, which knows the lists of keys.
+    pub write: Audience,
+    /// Who may ask for invites (NIP-43).
+    pub invite: Audience,
+    /// See [`limit::AUTH_GRACE_MS`].
+    pub auth_grace_ms: u64,
+    /// Whether a plugin decides on events.
+    pub has_plugin: bool,
+    /// Whether anybody may manage the relay (NIP-86).
+    pub has_admins: bool,
     /// Whether `COUNT` is answered.
     pub counts: bool,
     pub hll_rule: HllRule,
@@ -31,6 +43,16 @@ pub struct Settings {
     pub finish_needs_sync: bool,
     /// Required leading zero bits of an event id.
     pub min_pow: u32,
+    /// Enforced by the driver's socket.
+    pub message_bytes_max: usize,
+    pub event_bytes_max: usize,
+    pub event_tags_max: usize,
+    pub subscription_id_chars_max: usize,
+    pub filter_values_max: usize,
+    /// See [`limit::OPEN_VALUES_MAX`].
+    pub open_values_max: usize,
+    /// Stored events per filter when a page is extended to the end of its last second.
+    pub extended_page_events_max: u64,
     /// Maximum length of an event's content.
     pub content_chars_max: usize,
     /// Maximum age of a published event, in seconds.
@@ -73,8 +95,29 @@ impl Settings {
         self.page_events_max = self.page_events_max.clamp(1, limit::PAGE_EVENTS_HARD_MAX);
         self.filters_max = self.filters_max.min(limit::FILTERS_HARD_MAX);
         // Each subscription weighs at least one value.
-        self.subscriptions_max = self.subscriptions_max.min(limit::OPEN_VALUES_MAX);
+        self.subscriptions_max = self.subscriptions_max.min(self.open_values_max);
+        self.extended_page_events_max = self
+            .extended_page_events_max
+            .clamp(self.page_events_max, limit::PAGE_EVENTS_HARD_MAX);
+        // Advertise only sizes that fit into the enclosing limit.
+        let event = self.message_bytes_max.saturating_sub(r#"["EVENT",]"#.len());
+        self.event_bytes_max = self.event_bytes_max.min(event);
+        let other_fields = limit::EVENT_JSON_BYTES_MAX - limit::CONTENT_CHARS_MAX;
+        let content = self.event_bytes_max.saturating_sub(other_fields);
+        self.content_chars_max = self.content_chars_max.min(content);
+        let values = self.open_values_max.saturating_sub(1);
+        self.filter_values_max = self.filter_values_max.min(values);
         self
+    }
+
+    /// Whether NIP-43 is on.
+    pub fn has_members(&self) -> bool {
+        self.read == Audience::Members || self.write == Audience::Members
+    }
+
+    /// Whether everyone may read and write.
+    pub fn is_open(&self) -> bool {
+        self.read.max(self.write) == Audience::Everyone
     }
 
     /// The settings for the `/plain` URLs, whose clients cannot parse `EOSE` hints (`NOS-60`).
@@ -102,12 +145,25 @@ impl Default for Settings {
             urls: RelayUrls::default(),
             vanish_urls: RelayUrls::default(),
             gate: Gate::default(),
+            read: Audience::Everyone,
+            write: Audience::Everyone,
+            invite: Audience::Listed,
+            auth_grace_ms: limit::AUTH_GRACE_MS,
+            has_plugin: false,
+            has_admins: false,
             counts: true,
             hll_rule: HllRule::default(),
             negentropy: true,
             hints: true,
             finish_needs_sync: true,
             min_pow: 0,
+            message_bytes_max: limit::MESSAGE_BYTES_MAX,
+            event_bytes_max: limit::EVENT_JSON_BYTES_MAX,
+            event_tags_max: limit::EVENT_TAGS_MAX,
+            subscription_id_chars_max: limit::SUBSCRIPTION_ID_CHARS_MAX,
+            filter_values_max: limit::FILTER_VALUES_MAX,
+            open_values_max: limit::OPEN_VALUES_MAX,
+            extended_page_events_max: limit::PAGE_EVENTS_HARD_MAX,
             content_chars_max: limit::CONTENT_CHARS_MAX,
             oldest_s: None,
             // Phone clocks are minutes off. An event dated later would top every result until then.

@@ -1,4 +1,4 @@
-//! Signing events, for a mirror's `AUTH` and for tests.
+//! Signing events, as the relay and for a mirror's `AUTH`.
 
 use std::fmt;
 
@@ -28,6 +28,12 @@ impl EventKey {
 
     pub fn pubkey(&self) -> PublicKey {
         PublicKey::from_bytes(self.0.x_only_public_key().0.serialize())
+    }
+
+    /// A message authentication code under a key derived for `context`.
+    pub(crate) fn mac(&self, context: &str, message: &[u8]) -> [u8; 32] {
+        let key = blake3::derive_key(context, &self.0.secret_bytes());
+        blake3::keyed_hash(&key, message).into()
     }
 }
 

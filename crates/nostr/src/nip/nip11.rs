@@ -5,16 +5,16 @@
 
 use serde_json::{Value, json};
 
-use crate::{connection::Settings, key::PublicKey, limit};
+use crate::{audience::Audience, connection::Settings, key::PublicKey};
 
 /// The media type with which a client requests the document.
 pub const MEDIA_TYPE: &str = "application/nostr+json";
 
-/// Headers for `GET` and `OPTIONS` that allow cross-origin reads.
+/// Headers that allow cross-origin requests. The wildcard does not cover `Authorization`.
 pub const CORS: [(&str, &str); 3] = [
     ("access-control-allow-origin", "*"),
-    ("access-control-allow-headers", "*"),
-    ("access-control-allow-methods", "GET, OPTIONS"),
+    ("access-control-allow-headers", "*, Authorization"),
+    ("access-control-allow-methods", "GET, POST, OPTIONS"),
 ];
 
 /// Whether an `Accept` header asks for the document.
@@ -37,9 +37,11 @@ pub struct Identity {
     /// Another way to reach the operator.
     pub contact: Option<String>,
     pub terms_of_service: Option<String>,
+    pub privacy_policy: Option<String>,
     pub software: Option<String>,
     /// The relay's own key, published as `self`.
     pub relay_key: Option<PublicKey>,
+    pub payment_required: bool,
     pub payments_url: Option<String>,
     /// Lists of fees by type. The relay does not collect them.
     pub fees: Option<Value>,
@@ -70,6 +72,8 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     add(settings.min_pow > 0, &[13]);
     add(settings.gate.kinds().next().is_some(), &[4, 17, 59]);
     add(settings.vanish_urls.iter().next().is_some(), &[62]);
+    add(settings.has_members(), &[43]);
+    add(settings.has_admins, &[86]);
     add(settings.hints, &[67]);
     add(settings.counts, &[45]);
     add(settings.negentropy, &[77]);
@@ -95,32 +99,35 @@ pub fn document(
         "pubkey": identity.pubkey.map(|key| key.to_string()),
         "contact": identity.contact,
         "terms_of_service": identity.terms_of_service,
+        "privacy_policy": identity.privacy_policy,
         "software": identity.software,
         "self": identity.relay_key.map(|key| key.to_string()),
         "payments_url": identity.payments_url,
         "fees": identity.fees,
         "version": env!("CARGO_PKG_VERSION"),
         "supported_nips": supported_nips(settings),
-        "limitation": limitation(settings),
+        "limitation": limitation(identity, settings),
         "retention": retention.iter().map(retention_json).collect::<Value>(),
         "topics": topics.collect::<Value>(),
     });
     without_nulls(document).to_string()
 }
 
-fn limitation(settings: &Settings) -> Value {
+fn limitation(identity: &Identity, settings: &Settings) -> Value {
+    let restricted_writes =
+        settings.min_pow > 0 || settings.has_plugin || settings.write != Audience::Everyone;
     without_nulls(json!({
-        "max_message_length": limit::MESSAGE_BYTES_MAX,
+        "max_message_length": settings.message_bytes_max,
         "max_subscriptions": settings.subscriptions_max,
         "max_filters": settings.filters_max,
-        "max_filter_values": limit::FILTER_VALUES_MAX,
-        "max_open_values": limit::OPEN_VALUES_MAX,
+        "max_filter_values": settings.filter_values_max,
+        "max_open_values": settings.open_values_max,
         "max_limit": settings.page_events_max,
         "default_limit": settings.page_events_max,
-        "max_page": limit::PAGE_EVENTS_HARD_MAX,
-        "max_subid_length": limit::SUBSCRIPTION_ID_CHARS_MAX,
-        "max_event_length": limit::EVENT_JSON_BYTES_MAX,
-        "max_event_tags": limit::EVENT_TAGS_MAX,
+        "max_page": settings.extended_page_events_max,
+        "max_subid_length": settings.subscription_id_chars_max,
+        "max_event_length": settings.event_bytes_max,
+        "max_event_tags": settings.event_tags_max,
         "max_content_length": settings.content_chars_max,
         "min_pow_difficulty": settings.min_pow,
         "created_at_lower_limit": settings.oldest_s,
@@ -130,9 +137,9 @@ fn limitation(settings: &Settings) -> Value {
         "max_requests_per_minute": settings.quotas.requests,
         "max_connections": settings.quotas.connections,
         "max_connections_per_ip": settings.quotas.connections_per_address,
-        "auth_required": false,
-        "payment_required": false,
-        "restricted_writes": settings.min_pow > 0,
+        "auth_required": settings.read != Audience::Everyone,
+        "payment_required": identity.payment_required,
+        "restricted_writes": restricted_writes,
     }))
 }
 

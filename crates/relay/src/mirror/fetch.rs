@@ -69,7 +69,7 @@ impl Transfer<'_> {
         let imported = self
             .mirror
             .importer
-            .import(self.target, &lines, self.link.event_source())
+            .import(self.target, &lines, self.link.event_source(self.is_live))
             .await?;
         self.report.stored += imported.stored;
         self.report.held += imported.held;

@@ -18,6 +18,7 @@ impl Mirror {
     /// fails. The caller reconnects.
     pub async fn follow(&self, target: &Target, options: &TransferOptions) -> Result<Infallible> {
         let mut transfer = Transfer::connect(self, target, options).await?;
+        transfer.is_live = true;
         // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
         // one stored event and discard it.
         let filter = options.filter.clone().with_limit(Some(1));

@@ -94,8 +94,12 @@ impl Link {
         Ok(link)
     }
 
-    pub(super) fn event_source(&self) -> EventSource<'_> {
-        EventSource::Relay(&self.own)
+    pub(super) fn event_source(&self, is_live: bool) -> EventSource<'_> {
+        EventSource::Relay {
+            url: &self.url,
+            keys: &self.own,
+            is_live,
+        }
     }
 
     /// Authenticates up front if possible. Otherwise the relay may silently omit private events.

@@ -1,0 +1,53 @@
+//! The operator's control of a running relay.
+
+use std::sync::Arc;
+
+use osier_nostr::{PublicKey, Reason, nip::nip43};
+use tokio::sync::watch;
+
+use crate::{error::RelayError, server::Frontend, settings::Settings, target::Target};
+
+/// Keeps the store open until dropped.
+#[derive(Debug, Clone)]
+pub struct Handle {
+    pub(crate) frontend: Arc<Frontend>,
+    pub(crate) target: watch::Sender<Target>,
+}
+
+impl Handle {
+    /// Changes where published events go.
+    pub fn retarget(&self, target: Target) {
+        self.target.send_modify(|old| old.reroute(target));
+    }
+
+    /// Applies settings without closing a connection. The plugin, which mirrors use too, is set by
+    /// [`crate::Attached::configure`]. Blocks on the disk.
+    pub fn reconfigure(&self, settings: &Settings) -> Result<(), RelayError> {
+        let Frontend { relay, limiter, .. } = &*self.frontend;
+        relay.reconfigure(settings.clone())?;
+        limiter.resize(settings.connections_max, settings.connections_per_ip_max);
+        Ok(())
+    }
+
+    /// The members by NIP-43, or `None` if no policy refers to them.
+    pub fn members(&self) -> Option<Vec<PublicKey>> {
+        let relay = &self.frontend.relay;
+        relay
+            .settings()
+            .nostr
+            .has_members()
+            .then(|| relay.membership.members())
+    }
+
+    /// Durably adds or removes a member. Returns whether that changed anything.
+    pub async fn set_member(&self, key: PublicKey, is_member: bool) -> Result<bool, Reason> {
+        let kind = if is_member { nip43::ADD } else { nip43::REMOVE };
+        self.frontend.relay.change_member(kind, key, None).await
+    }
+
+    /// A new invite code.
+    pub fn invite(&self) -> Result<String, Reason> {
+        let relay = &self.frontend.relay;
+        Ok(relay.new_invite()?.code(relay.signer.key()?))
+    }
+}

@@ -1,0 +1,87 @@
+//! Decides whether a client may publish a verified event (`ACC-1`). The plugin runs between
+//! [`Relay::admit`] and [`Relay::accept`].
+
+use std::sync::Arc;
+
+use osier_eventdb::EventDbError;
+use osier_nostr::{
+    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, PublicKey, Published, Reason,
+    nip::{nip09, nip43},
+};
+use tokio::task::block_in_place;
+
+use crate::{
+    peer::{ConnectionEvent, Peer},
+    relay::Relay,
+    scan::index_failure,
+};
+
+impl Relay {
+    pub(crate) fn admit(&self, event: &Event, client: &Connection) -> Result<(), Reason> {
+        self.check_writer(event, client)?;
+        if nip09::is_exempt_removal(event) {
+            return Ok(());
+        }
+        let refusal = self
+            .quota
+            .read()
+            .charge_key(event.pubkey(), self.clock.now().instant);
+        refusal.map_or(Ok(()), Err)
+    }
+
+    /// Stores, forwards or carries out an event. Its `OK` arrives in the client's inbox.
+    pub(crate) fn accept(self: &Arc<Self>, peer: &Arc<Peer>, event: Event) {
+        if !matches!(event.kind(), nip43::JOIN | nip43::LEAVE)
+            || !self.settings().nostr.has_members()
+        {
+            return self.ingest.publish(peer, event);
+        }
+        let (relay, peer) = (Arc::clone(self), Arc::clone(peer));
+        tokio::spawn(async move {
+            let done = relay.join_or_leave(&event).await;
+            let outcome = done.map_or_else(Published::Refused, Published::Accepted);
+            peer.post(ConnectionEvent::Published {
+                id: event.id(),
+                outcome,
+            });
+        });
+    }
+
+    fn check_writer(&self, event: &Event, client: &Connection) -> Result<(), Reason> {
+        let settings = client.settings();
+        match event.kind() {
+            nip43::JOIN | nip43::LEAVE if settings.has_members() => return Ok(()),
+            nip43::INVITE if settings.has_members() => {
+                return Err(Reason::new(
+                    Prefix::Blocked,
+                    "only the relay issues invites",
+                ));
+            }
+            _ => {}
+        }
+        let Err(refusal) = client.check(settings.write, "publish") else {
+            return Ok(());
+        };
+        // The signature proves enough, so clients without `AUTH` work too.
+        if self.audience(&event.pubkey()) >= settings.write.max(Audience::Members) {
+            return Ok(());
+        }
+        // Former users may remove their events (NIP-62), but strangers get no storage this way.
+        if nip09::is_exempt_removal(event)
+            && block_in_place(|| self.has_events_of(event.pubkey()))
+                .map_err(|error| index_failure(&error))?
+        {
+            return Ok(());
+        }
+        Err(refusal)
+    }
+
+    fn has_events_of(&self, key: PublicKey) -> Result<bool, EventDbError> {
+        let signed = Filter::default().with_authors([key]);
+        let received = Filter::default()
+            .with_kinds([EventKind::GIFT_WRAP])
+            .with_tag(Letter::P, [key.to_string()]);
+        Ok(self.newest_stored(key, signed)?.is_some()
+            || self.newest_stored(key, received)?.is_some())
+    }
+}
