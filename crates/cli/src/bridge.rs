@@ -1,6 +1,7 @@
 //! Sets up the node's Nostr relay from the settings.
 
 pub(crate) mod mirror;
+mod settings;
 
 use std::{
     net::SocketAddr,
@@ -14,12 +15,12 @@ use osier::{Osier, Topic};
 use osier_api::{Entry, Imported, Item, RefusedLine};
 use osier_console::Nostr;
 use osier_relay::{
-    Attached, Bridge, EventSource, Exporter, Gate, Identity, Importer, Mirror, RelayError, Server,
-    Settings, Target,
+    Attached, Bridge, EventSource, Exporter, Importer, Mirror, RelayError, Server, Target,
 };
+use parking_lot::RwLock;
 use serde_json::{Value, json};
 
-pub(crate) use self::mirror::mirrors;
+pub(crate) use self::{mirror::mirrors, settings::settings};
 use crate::{
     config::{Config, RelayConfig},
     destination::{self, FIRST_TOPIC},
@@ -31,9 +32,7 @@ use crate::{
 
 /// Creates the event index, which must exist before the node opens its store.
 pub(crate) fn prepare(config: &Config) -> Bridge {
-    // The index is maintained even without a relay, for imports and for later use.
-    let nowhere = ([127, 0, 0, 1], 0).into();
-    Bridge::new(settings(config, config.listen_relay.unwrap_or(nowhere)))
+    Bridge::new(settings(config))
 }
 
 /// Interval between progress lines when there is no terminal.
@@ -57,56 +56,6 @@ pub(crate) fn attach(out: Output, bridge: Bridge, osier: &Osier) -> Result<Attac
     attached.map_err(|error| {
         Failure::new(Exit::Store, "the index of Nostr events cannot be used").because(error)
     })
-}
-
-fn settings(config: &Config, listen: SocketAddr) -> Settings {
-    let relay = &config.relay;
-    let mut settings = Settings::new(listen);
-    settings.urls.clone_from(&relay.urls);
-    settings.any_path = relay.any_path;
-    if !relay.topics.is_empty() {
-        settings.topics = Some(relay.topics.iter().copied().collect());
-    }
-    let some = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
-    settings.identity = Identity {
-        name: relay.name.clone(),
-        description: some(&relay.description).unwrap_or(settings.identity.description),
-        pubkey: relay.pubkey,
-        contact: some(&relay.contact),
-        icon: some(&relay.icon),
-        banner: some(&relay.banner),
-        terms_of_service: some(&relay.terms_of_service),
-        relay_key: relay.relay_key,
-        payments_url: some(&relay.payments_url),
-        fees: relay.fees_json(),
-        ..Identity::default()
-    };
-    let nostr = &mut settings.nostr;
-    nostr.hints = relay.eose_hints;
-    nostr.finish_needs_sync = relay.finish_needs_sync;
-    if !relay.gate_messages {
-        nostr.gate = Gate::open();
-    }
-    nostr.counts = relay.count;
-    nostr.hll_rule = relay.hll_rule;
-    nostr.negentropy = relay.negentropy;
-    nostr.min_pow = relay.min_pow;
-    nostr.newest_s = relay.newest_s;
-    nostr.page_events_max = relay.page_events_max.get();
-    nostr.subscriptions_max = relay.subscriptions_max.get();
-    nostr.filters_max = relay.filters_max.get();
-    let quota = |per_minute| (per_minute > 0).then_some(per_minute);
-    nostr.quotas = osier_relay::Quotas {
-        events_per_key: quota(relay.events_per_minute_per_key),
-        events_per_address: quota(relay.events_per_minute_per_ip),
-        requests: quota(relay.requests_per_minute),
-        ..Default::default()
-    };
-    settings.drop_hidden = relay.drop_hidden;
-    settings.connections_max = relay.connections_max.get();
-    settings.connections_per_ip_max = relay.connections_per_ip_max.get();
-    settings.proxies = relay.proxies.clone();
-    settings
 }
 
 /// Starts the relay. Falls back to a free port if the default one is busy.
@@ -178,7 +127,7 @@ pub(crate) fn target(out: Output, osier: &Osier, config: &Config) -> Result<Targ
     match &topic {
         None => out.note(
             "no topic is chosen for Nostr events, so only routed ones are accepted: set \
-             relay.topic to a name or id (`osier topic ls`), and start again",
+             relay.topic to a name or id (`osier topic ls`), and run `osier reload`",
         ),
         Some(topic) if relay.topic == FIRST_TOPIC && topic.name() != FIRST_TOPIC => {
             let name = topic.name();
@@ -231,7 +180,7 @@ pub(crate) struct Intake {
     exporter: Exporter,
     mirror: Mirror,
     osier: Osier,
-    relay: RelayConfig,
+    relay: RwLock<RelayConfig>,
 }
 
 impl Intake {
@@ -241,8 +190,12 @@ impl Intake {
             exporter: attached.exporter(),
             mirror: attached.mirror(),
             osier: osier.clone(),
-            relay: config.relay.clone(),
+            relay: RwLock::new(config.relay.clone()),
         })
+    }
+
+    pub(crate) fn configure(&self, config: &Config) {
+        self.relay.write().clone_from(&config.relay);
     }
 
     /// A routed transfer uses `topic` only as the default.
@@ -250,7 +203,7 @@ impl Intake {
         if !is_routed {
             return Ok(Target::fill(topic));
         }
-        routed(&self.osier, &self.relay, Some(topic)).map_err(|failure| failure.to_string())
+        routed(&self.osier, &self.relay.read(), Some(topic)).map_err(|failure| failure.to_string())
     }
 }
 

@@ -3,6 +3,8 @@
 mod layer;
 mod log;
 mod relay;
+mod relay_key;
+mod reload;
 
 use std::{
     net::SocketAddr,
@@ -11,16 +13,36 @@ use std::{
 };
 
 use osier::Role;
+use osier_relay::nostr_limit as limit;
 use serde::{Deserialize, Deserializer, de::Error};
 
 pub(crate) use self::{
     layer::{Flags, Layers},
     log::filter as log_filter,
-    relay::RelayConfig,
+    relay::{NOT_A_KEY, RelayConfig},
 };
 use crate::failure::Result;
 
 const REQUEST_BYTES_MIN: usize = 64 * 1024;
+
+/// Settings that can only be lowered: all nodes must agree on what an event is, and buffers are sized
+/// for these values.
+const MAXIMA: [(&str, u64); 8] = [
+    ("relay.message_bytes_max", limit::MESSAGE_BYTES_MAX as u64),
+    ("relay.event_bytes_max", limit::EVENT_JSON_BYTES_MAX as u64),
+    ("relay.content_chars_max", limit::CONTENT_CHARS_MAX as u64),
+    ("relay.event_tags_max", limit::EVENT_TAGS_MAX as u64),
+    (
+        "relay.subscription_id_chars_max",
+        limit::SUBSCRIPTION_ID_CHARS_MAX as u64,
+    ),
+    ("relay.filter_values_max", limit::FILTER_VALUES_MAX as u64),
+    (
+        "relay.extended_page_events_max",
+        limit::PAGE_EVENTS_HARD_MAX,
+    ),
+    ("relay.negentropy_events_max", limit::NEG_ITEMS_MAX),
+];
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -72,12 +94,13 @@ pub(crate) struct Limits {
 
 impl Config {
     pub(crate) fn from_layers(layers: &Layers) -> Result<Self> {
-        let config = Self {
+        let mut config = Self {
             listen_api_is_default: layers.is_default("listen_api"),
             listen_relay_is_default: layers.is_default("listen_relay"),
             ..layers.extract()?
         };
         config.validate(layers)?;
+        config.read_relay_key(layers)?;
         Ok(config)
     }
 
@@ -98,6 +121,24 @@ impl Config {
         }
         if self.relay.min_pow > 256 {
             return Err(layers.invalid("relay.min_pow", "an id has 256 bits"));
+        }
+        for (key, max) in MAXIMA {
+            if layers
+                .get(key)
+                .value
+                .as_integer()
+                .is_some_and(|it| it.unsigned_abs() > max)
+            {
+                return Err(layers.invalid(key, &format!("expected at most {max}")));
+            }
+        }
+        if self
+            .relay
+            .proxy_header
+            .parse::<ureq::http::HeaderName>()
+            .is_err()
+        {
+            return Err(layers.invalid("relay.proxy_header", "expected the name of an HTTP header"));
         }
         Ok(())
     }

@@ -29,14 +29,13 @@ impl Handle {
         Ok(())
     }
 
-    /// The members by NIP-43, or `None` if no policy refers to them.
-    pub fn members(&self) -> Option<Vec<PublicKey>> {
-        let relay = &self.frontend.relay;
-        relay
-            .settings()
-            .nostr
-            .has_members()
-            .then(|| relay.membership.members())
+    /// Whether a policy refers to members (NIP-43). The methods below require it.
+    pub fn has_members(&self) -> bool {
+        self.frontend.relay.settings().nostr.has_members()
+    }
+
+    pub fn members(&self) -> Vec<PublicKey> {
+        self.frontend.relay.membership.members()
     }
 
     /// Durably adds or removes a member. Returns whether that changed anything.

@@ -37,6 +37,12 @@ pub struct Settings {
     pub invite_uses_max: usize,
     pub plugin: Option<PluginSettings>,
     pub ephemeral_lifetime_s: u64,
+    /// Whether permessage-deflate is accepted.
+    pub compression: bool,
+    /// Empty lets everyone who may write create groups.
+    pub group_creators: BTreeSet<PublicKey>,
+    /// Maximum age of an event sent to a group.
+    pub group_late_s: u64,
     /// Whether bodies of permanently hidden events are removed from the log (`NOS-27`).
     pub drop_hidden: bool,
     pub connections_max: usize,
@@ -111,6 +117,9 @@ impl Settings {
             invite_uses_max: 1,
             plugin: None,
             ephemeral_lifetime_s: limit::EPHEMERAL_LIFETIME_S,
+            compression: true,
+            group_creators: BTreeSet::new(),
+            group_late_s: 3_600,
             drop_hidden: true,
             connections_max: limit::CONNECTIONS_MAX,
             connections_per_ip_max: limit::CONNECTIONS_PER_IP_MAX,

@@ -2,6 +2,7 @@
 
 mod banner;
 mod report;
+mod running;
 
 use std::{
     fs,
@@ -16,10 +17,11 @@ use osier_api::{Refused, RelayNumbers};
 use osier_console::{Console, ConsoleError, RelayFigures, Settings};
 use osier_relay::{Bridge, Refusals, Server};
 
+use self::running::Running;
 use super::Context;
 use crate::{
-    bridge::{self, Intake},
-    config::{Config, Mdns},
+    bridge,
+    config::{Config, Layers, Mdns},
     destination::FIRST_TOPIC,
     exit::Exit,
     failure::{Failure, Result},
@@ -28,26 +30,30 @@ use crate::{
 /// Stores the peer port, so that tickets stay valid across restarts.
 const PORT_FILE: &str = "p2p.port";
 
-pub(crate) fn run(context: &Context) -> Result {
+pub(crate) fn run(context: &Context, layers: Layers) -> Result {
+    let context = &Context {
+        out: context.out,
+        config: Config::for_node(context.out, &layers)?,
+    };
     super::doctor::warn_of_low_disk(context);
     let runtime = super::runtime()?;
-    let ended = runtime.block_on(serve(context));
+    let ended = runtime.block_on(serve(context, layers));
     // Do not wait for a long check or backup whose caller is gone.
     runtime.shutdown_background();
     ended
 }
 
-async fn serve(context: &Context) -> Result {
+async fn serve(context: &Context, layers: Layers) -> Result {
     let config = &context.config;
     let bridge = bridge::prepare(config);
     let osier = open(config, &bridge).await?;
-    let ended = serve_opened(context, &osier, bridge).await;
+    let ended = serve_opened(context, layers, &osier, bridge).await;
     osier.shutdown().await;
     osier.home().remove_run();
     ended
 }
 
-async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Result {
+async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: Bridge) -> Result {
     let config = &context.config;
     if osier.topics()?.is_empty() {
         osier.create_topic(FIRST_TOPIC).await?;
@@ -56,19 +62,20 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
         space.follow().await?;
     }
     let attached = bridge::attach(context.out, bridge, osier)?;
-    let intake = Intake::of(&attached, osier, config);
     let mut topic_changes = osier.topic_changes();
-    let mut target = bridge::target(context.out, osier, config)?;
-    let mut mirrors = bridge::mirrors(config, &attached, &target);
+    let target = bridge::target(context.out, osier, config)?;
     let relay = match config.listen_relay {
         Some(_) => {
             Some(bridge::serve(context.out, config, attached.clone(), target.clone()).await?)
         }
         None => None,
     };
+    let handle = relay.as_ref().map(Server::handle);
+    let running = Running::start(context.out, osier, layers, attached, target, handle)?;
+    let hangups = reload_on_hangup(&running);
     let token = osier.new_token()?;
     let figures = relay.as_ref().map(figures);
-    let console = start_console(context, osier, token, intake, figures).await?;
+    let console = start_console(context, osier, token, &running, figures).await?;
     let p2p = osier.listens_on();
     remember_port(&config.data_dir, p2p);
     let run = RunFile {
@@ -86,21 +93,12 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
     let reports = tokio::spawn(report::follow_all(context.out, osier.clone()));
     let follow_names = async {
         while topic_changes.changed().await.is_ok() {
-            if let Some(new) = bridge::changed_target(osier, config, &target) {
-                if let Some(relay) = &relay {
-                    relay.retarget(new.clone());
-                }
-                mirrors = bridge::mirrors(config, &attached, &new);
-                let ids: Vec<String> = new.topics().map(|it| it.id().short()).collect();
-                context
-                    .out
-                    .note(format!("published events go to {} now", ids.join(", ")));
-                target = new;
-            }
+            running.follow_names();
         }
     };
     let ended = tokio::select! {
         () = interrupted() => Ok(()),
+        () = hangups => Ok(()),
         () = follow_names => Ok(()),
         error = osier.failed() => Err(error.into()),
     };
@@ -110,7 +108,7 @@ async fn serve_opened(context: &Context, osier: &Osier, bridge: Bridge) -> Resul
         process::exit(Exit::Failure as i32);
     });
     reports.abort();
-    mirrors.shutdown().await;
+    running.stop_mirrors().await;
     if let Some(relay) = relay {
         relay.shutdown().await;
     }
@@ -188,7 +186,7 @@ async fn start_console(
     context: &Context,
     osier: &Osier,
     token: String,
-    intake: Arc<Intake>,
+    running: &Arc<Running>,
     relay: Option<RelayFigures>,
 ) -> Result<Console> {
     let config = &context.config;
@@ -196,7 +194,8 @@ async fn start_console(
     settings.request_bytes_max = config.limits.request_bytes_max;
     settings.streams_max = config.limits.streams_max.get();
     settings.origins.clone_from(&config.api_origins);
-    settings.nostr = Some(intake);
+    settings.nostr = Some(Arc::clone(&running.intake) as _);
+    settings.control = Some(Arc::clone(running) as _);
     settings.relay = relay;
     let mut started = Console::start(osier.clone(), settings.clone()).await;
     if let Err(ConsoleError::Bind { listen, cause }) = &started
@@ -208,6 +207,32 @@ async fn start_console(
         started = Console::start(osier.clone(), settings).await;
     }
     started.map_err(|error| Failure::other("the local API cannot be served").because(error))
+}
+
+/// Handles SIGHUP from now on. Ends if the signal came from a terminal that was closed.
+#[cfg(unix)]
+fn reload_on_hangup(running: &Running) -> impl Future<Output = ()> {
+    use std::io::{IsTerminal, stderr};
+
+    use osier_console::Control;
+    use tokio::signal::unix::{SignalKind, signal};
+
+    let had_terminal = stderr().is_terminal();
+    let hangups = signal(SignalKind::hangup());
+    async move {
+        let Ok(mut hangups) = hangups else {
+            return std::future::pending().await;
+        };
+        while hangups.recv().await.is_some() && had_terminal == stderr().is_terminal() {
+            // The outcome is printed.
+            let _ = running.reload();
+        }
+    }
+}
+
+#[cfg(not(unix))]
+fn reload_on_hangup(_: &Running) -> impl Future<Output = ()> {
+    std::future::pending()
 }
 
 /// Waits for Ctrl-C or SIGTERM.

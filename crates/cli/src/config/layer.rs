@@ -22,7 +22,7 @@ const DEFAULT_FILE: &str = "osier.toml";
 const OTHER_VARIABLES: [&str; 2] = ["OSIER_CONFIG", "OSIER_NOSTR_KEY"];
 
 /// Settings from the command line.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Flags {
     pub(crate) file: Option<PathBuf>,
     pub(crate) values: Vec<(&'static str, String)>,
@@ -32,6 +32,8 @@ pub(crate) struct Flags {
 #[derive(Debug)]
 pub(crate) struct Layers {
     pub(crate) settings: Vec<Setting>,
+    /// Names the file that was read, so that a reload fails if it is gone.
+    pub(super) flags: Flags,
 }
 
 #[derive(Debug)]
@@ -90,8 +92,12 @@ impl Layers {
                 default,
             });
         }
-        let mut layers = Self { settings };
+        let mut layers = Self {
+            settings,
+            flags: flags.clone(),
+        };
         if let Some((text, path)) = file {
+            layers.flags.file.get_or_insert_with(|| path.into());
             layers.add_file(text, path)?;
         }
         for setting in &mut layers.settings {

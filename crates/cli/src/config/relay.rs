@@ -1,12 +1,13 @@
 //! The `[relay]` section of the settings.
 
 use std::{
-    collections::BTreeMap,
-    num::{NonZeroU64, NonZeroUsize},
+    collections::{BTreeMap, BTreeSet},
+    num::{NonZeroU8, NonZeroU64, NonZeroUsize},
+    path::PathBuf,
 };
 
 use osier::TopicId;
-use osier_relay::{Filter, HllRule, Network, Proxies, PublicKey, RelayUrl};
+use osier_relay::{Audience, EventKey, Filter, HllRule, Network, Proxies, PublicKey, RelayUrl};
 use serde::{Deserialize, Deserializer, Serialize, de::Error};
 
 #[derive(Debug, Clone, Deserialize)]
@@ -54,6 +55,47 @@ pub(crate) struct RelayConfig {
     pub(crate) connections_per_ip_max: NonZeroUsize,
     #[serde(deserialize_with = "proxies")]
     pub(crate) proxies: Proxies,
+    pub(crate) proxy_header: String,
+    pub(crate) ping_s: u64,
+    pub(crate) message_bytes_max: NonZeroUsize,
+    pub(crate) event_bytes_max: NonZeroUsize,
+    pub(crate) content_chars_max: NonZeroUsize,
+    pub(crate) event_tags_max: NonZeroUsize,
+    pub(crate) subscription_id_chars_max: NonZeroUsize,
+    pub(crate) filter_values_max: NonZeroUsize,
+    pub(crate) open_values_max: NonZeroUsize,
+    pub(crate) extended_page_events_max: NonZeroU64,
+    pub(crate) negentropy_events_max: NonZeroU64,
+    pub(crate) oldest_s: u64,
+    pub(crate) ephemeral_s: u64,
+    #[serde(with = "AudienceName")]
+    pub(crate) read: Audience,
+    #[serde(with = "AudienceName")]
+    pub(crate) write: Audience,
+    #[serde(deserialize_with = "pubkeys")]
+    pub(crate) listed_keys: BTreeSet<PublicKey>,
+    #[serde(deserialize_with = "pubkeys")]
+    pub(crate) admins: BTreeSet<PublicKey>,
+    #[serde(with = "AudienceName")]
+    pub(crate) invite: Audience,
+    pub(crate) invite_s: u64,
+    pub(crate) invite_uses_max: NonZeroUsize,
+    pub(crate) auth_grace_ms: u64,
+    pub(crate) key_file: PathBuf,
+    pub(crate) plugin: String,
+    pub(crate) plugin_timeout_s: NonZeroU64,
+    pub(crate) plugin_processes_max: NonZeroU8,
+    pub(crate) compression: bool,
+    pub(crate) search: bool,
+    pub(crate) groups: bool,
+    #[serde(deserialize_with = "pubkeys")]
+    pub(crate) group_creators: BTreeSet<PublicKey>,
+    pub(crate) group_late_s: u64,
+    pub(crate) privacy_policy: String,
+    pub(crate) payment_required: bool,
+    /// Read from the key file.
+    #[serde(skip)]
+    pub(crate) key: Option<EventKey>,
 }
 
 /// Sends matching events to another topic than the default. The first match wins.
@@ -108,15 +150,33 @@ enum HllRuleName {
     Draft,
 }
 
+#[derive(Deserialize)]
+#[serde(remote = "Audience", rename_all = "lowercase")]
+enum AudienceName {
+    Everyone,
+    Authenticated,
+    Members,
+    Listed,
+}
+
+pub(crate) const NOT_A_KEY: &str = "expected 64 hex digits in lower case, or an npub";
+
+fn pubkeys<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeSet<PublicKey>, D::Error> {
+    Vec::<String>::deserialize(input)?
+        .iter()
+        .map(|text| PublicKey::parse(text).ok_or_else(|| Error::custom(NOT_A_KEY)))
+        .collect()
+}
+
 fn filter<'de, D: Deserializer<'de>>(input: D) -> Result<Filter, D::Error> {
     Filter::parse(&String::deserialize(input)?).map_err(Error::custom)
 }
 
 fn pubkey<'de, D: Deserializer<'de>>(input: D) -> Result<Option<PublicKey>, D::Error> {
-    let invalid = || Error::custom("expected 64 hex digits in lower case");
+    let invalid = || Error::custom(NOT_A_KEY);
     match String::deserialize(input)?.as_str() {
         "" => Ok(None),
-        hex => PublicKey::from_hex(hex).map(Some).ok_or_else(invalid),
+        text => PublicKey::parse(text).map(Some).ok_or_else(invalid),
     }
 }
 

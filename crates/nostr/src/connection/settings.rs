@@ -32,6 +32,10 @@ pub struct Settings {
     pub has_plugin: bool,
     /// Whether anybody may manage the relay (NIP-86).
     pub has_admins: bool,
+    /// Whether `search` filters are answered (NIP-50).
+    pub search: bool,
+    /// Whether groups are hosted (NIP-29).
+    pub groups: bool,
     /// Whether `COUNT` is answered.
     pub counts: bool,
     pub hll_rule: HllRule,
@@ -151,6 +155,8 @@ impl Default for Settings {
             auth_grace_ms: limit::AUTH_GRACE_MS,
             has_plugin: false,
             has_admins: false,
+            search: false,
+            groups: false,
             counts: true,
             hll_rule: HllRule::default(),
             negentropy: true,

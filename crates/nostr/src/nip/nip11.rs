@@ -74,6 +74,8 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
     add(settings.vanish_urls.iter().next().is_some(), &[62]);
     add(settings.has_members(), &[43]);
     add(settings.has_admins, &[86]);
+    add(settings.search, &[50]);
+    add(settings.groups, &[29]);
     add(settings.hints, &[67]);
     add(settings.counts, &[45]);
     add(settings.negentropy, &[77]);

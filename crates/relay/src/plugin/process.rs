@@ -73,19 +73,14 @@ impl Process {
 #[cfg(unix)]
 impl Drop for Process {
     fn drop(&mut self) {
-        use nix::{
-            sys::signal::{Signal, killpg},
-            unistd::Pid,
-        };
-
+        let Some(group) = self.child.id() else { return };
         // A healthy plugin gets the chance to save its state.
-        let signal = if self.owes_answer {
-            Signal::SIGKILL
-        } else {
-            Signal::SIGTERM
-        };
-        if let Some(id) = self.child.id().and_then(|id| id.try_into().ok()) {
-            let _ = killpg(Pid::from_raw(id), signal);
+        let signal = if self.owes_answer { "KILL" } else { "TERM" };
+        // The standard library cannot signal a process group.
+        let mut shell = std::process::Command::new("sh");
+        shell.args(["-c", &format!("kill -s {signal} -- -{group} 2>/dev/null")]);
+        if shell.status().is_err() {
+            let _ = self.child.start_kill();
         }
     }
 }
