@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::Message;
 use crate::support::{
     client::{Client, ids, now},
     compare,
-    node::Node,
+    node::{Folder, Node},
 };
 
 /// A node without peers sends `finish` from the start.
@@ -195,7 +195,7 @@ fn case_nr_26_messages_are_for_those_involved() {
 /// expired ones are refused (case NR-12).
 #[test]
 fn what_may_be_published() {
-    let node = Node::start();
+    let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_EPHEMERAL_S", "0")]);
     let mut writer = Client::connect(&node);
     let mut reader = Client::connect(&node);
     let protected = testing::event(1, 5, 1, &[&["-"]], "mine");

@@ -15,12 +15,12 @@ use crate::{
     },
 };
 
-fn document(node: &Node) -> Value {
+pub(crate) fn document(node: &Node) -> Value {
     let get = "GET / HTTP/1.1\r\nHost: x\r\nAccept: application/nostr+json\r\n\r\n";
     serde_json::from_str(&http(node, get).2).expect("JSON")
 }
 
-fn supports(node: &Node, nip: u16) -> bool {
+pub(crate) fn supports(node: &Node, nip: u16) -> bool {
     let nips = &document(node)["supported_nips"];
     nips.as_array().expect("a list").contains(&json!(nip))
 }

@@ -6,6 +6,7 @@
 
 #![expect(clippy::struct_field_names, reason = "the JSON fixes the names")]
 
+mod control;
 mod entry;
 mod event;
 mod import;
@@ -30,8 +31,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
-    space::*, status::*, topic::*, trust::*, wording::time,
+    control::*, entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*,
+    relay::*, space::*, status::*, topic::*, trust::*, wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

@@ -1,5 +1,6 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod member;
 mod nostr;
 mod space;
 mod topic;
@@ -10,6 +11,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    member::MemberCommand,
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -175,6 +177,11 @@ pub(crate) enum Command {
     },
     /// Give free pages of the store back to the file system; the node must not be running
     Compact,
+    /// Apply changed settings to the running node, and name those that need a restart
+    Reload,
+    /// List, add, remove and invite members of the relay (NIP-43)
+    #[command(subcommand)]
+    Member(MemberCommand),
 }
 
 #[derive(Debug, Args)]

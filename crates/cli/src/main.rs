@@ -81,7 +81,9 @@ fn run(out: Output, cli: Cli) -> Result {
     let context = Context { out, config };
     match command {
         Command::Run(args) if args.print_config => command::print_config::run(&context, &layers),
-        Command::Run(_) => command::run::run(&context),
+        Command::Run(_) => command::run::run(&context, layers),
+        Command::Reload => command::reload::run(&context),
+        Command::Member(member) => command::member::run(&context, member),
         Command::Demo => command::demo::run(&context),
         Command::Topic(topic) => command::topic::run(&context, topic),
         Command::Publish(args) => command::publish::run(&context, &args),

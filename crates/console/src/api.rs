@@ -1,5 +1,6 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
+pub(crate) mod control;
 mod entry;
 mod event;
 mod extract;
@@ -40,6 +41,10 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(health::check))
         .routes(routes!(health::backup))
         .routes(routes!(health::relay))
+        .routes(routes!(control::reload))
+        .routes(routes!(control::members))
+        .routes(routes!(control::add, control::remove))
+        .routes(routes!(control::invite))
         .routes(routes!(topic::list, topic::add))
         .routes(routes!(topic::show, topic::leave))
         .routes(routes!(topic::ticket))

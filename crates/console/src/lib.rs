@@ -13,5 +13,6 @@ mod metric;
 mod openapi;
 mod server;
 
+pub use api::control::Control;
 pub use in_process::InProcess;
 pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};

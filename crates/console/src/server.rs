@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tower_http::cors::CorsLayer;
 
 use crate::{
-    api,
+    Control, api,
     auth::{self, Guard, Origins},
     limit,
     login_link::LoginLinks,
@@ -47,6 +47,8 @@ pub struct Settings {
     pub relay: Option<RelayFigures>,
     /// Without a bridge, the Nostr routes return 501.
     pub nostr: Option<Arc<dyn Nostr>>,
+    /// Without it, the routes for reloading and members return 501.
+    pub control: Option<Arc<dyn Control>>,
 }
 
 /// Reads the relay's counters. Called on each request, so it must not block.
@@ -103,6 +105,7 @@ impl Settings {
             origins: Vec::new(),
             relay: None,
             nostr: None,
+            control: None,
         }
     }
 }
@@ -136,6 +139,7 @@ pub(crate) struct Shared {
     /// Shared by ordinary writes, and exclusive for those that check `own_seq`.
     pub(crate) writes: Arc<RwLock<()>>,
     pub(crate) nostr: Option<Arc<dyn Nostr>>,
+    pub(crate) control: Option<Arc<dyn Control>>,
     /// Cancelled when the server ends, so that streams end too.
     pub(crate) shutdown: CancellationToken,
 }
@@ -152,6 +156,7 @@ impl Shared {
             description: Arc::default(),
             writes: Arc::default(),
             nostr: settings.nostr.clone(),
+            control: settings.control.clone(),
             shutdown: CancellationToken::new(),
         }
     }

@@ -4,7 +4,10 @@ use osier_nostr::testing;
 use serde_json::json;
 
 use super::{author, find, relay};
-use crate::support::client::{Client, ids, now};
+use crate::support::{
+    client::{Client, ids, now},
+    node::{Folder, Node},
+};
 
 #[test]
 fn supports_eose() {
@@ -48,10 +51,11 @@ fn ephemeral_subscriptions_work() {
     assert_eq!(client.expect("EVENT", "s")[2]["id"], event.id().to_string());
 }
 
-/// Optional in relay-tester. Without a subscriber the event is refused.
+/// Optional in relay-tester. Unless it is kept in memory, an event without a subscriber is refused.
 #[test]
 fn ephemeral_events_are_not_persisted() {
-    let (_node, mut client) = relay();
+    let node = Node::start_with(Folder::new(), &[("OSIER_RELAY_EPHEMERAL_S", "0")]);
+    let mut client = Client::connect(&node);
     let event = testing::event(1, now(), 25_001, &[&["test"]], "");
     let (taken, reason) = client.publish(&event);
     assert!(!taken && reason.starts_with("mute: "), "{reason}");

@@ -69,6 +69,8 @@ impl Config {
 
 /// Writes a file that only its owner can read, completely or not at all.
 fn create(dir: &Path, path: &Path, secret: &str) -> io::Result<()> {
+    #[cfg(unix)]
+    let is_new = !dir.exists();
     let mut builder = fs::DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
@@ -78,6 +80,11 @@ fn create(dir: &Path, path: &Path, secret: &str) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist_noclobber(path)?;
     #[cfg(unix)]
-    fs::File::open(dir)?.sync_all()?;
+    for dir in fs::canonicalize(dir)?
+        .ancestors()
+        .take(if is_new { 2 } else { 1 })
+    {
+        fs::File::open(dir)?.sync_all()?;
+    }
     Ok(())
 }

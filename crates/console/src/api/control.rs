@@ -1,16 +1,27 @@
 //! Reloading settings, and the relay's members.
 
-use axum::{Json, extract::{Path, State}, http::StatusCode};
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+};
 use futures_util::future::BoxFuture;
 use osier_api::{RelayInvite, RelayMembers, RelayMembership, Reloaded};
 
-use crate::{error::{ApiError, ApiResult}, server::Shared};
+use crate::{
+    error::{ApiError, ApiResult},
+    server::Shared,
+};
 
 /// Operations on a running node, supplied by the binary. Errors are shown to the user.
 pub trait Control: Send + Sync {
     fn reload(&self) -> Result<Reloaded, String>;
     fn members(&self) -> Result<RelayMembers, String>;
-    fn set_member(&self, key: String, member: bool) -> BoxFuture<'_, Result<RelayMembership, String>>;
+    fn set_member(
+        &self,
+        key: String,
+        member: bool,
+    ) -> BoxFuture<'_, Result<RelayMembership, String>>;
     fn invite(&self) -> Result<RelayInvite, String>;
 }
 
@@ -32,7 +43,10 @@ pub(crate) async fn members(State(shared): State<Shared>) -> ApiResult<Json<Rela
 #[utoipa::path(put, path = "/v1/relay/members/{key}", tag = "node",
     params(("key" = String, Path, description = "A Nostr public key, in hex or as npub.")),
     responses((status = 200, body = RelayMembership)))]
-pub(crate) async fn add(State(shared): State<Shared>, Path(key): Path<String>) -> ApiResult<Json<RelayMembership>> {
+pub(crate) async fn add(
+    State(shared): State<Shared>,
+    Path(key): Path<String>,
+) -> ApiResult<Json<RelayMembership>> {
     answer(control(&shared)?.set_member(key, true).await)
 }
 
@@ -40,7 +54,10 @@ pub(crate) async fn add(State(shared): State<Shared>, Path(key): Path<String>) -
 #[utoipa::path(delete, path = "/v1/relay/members/{key}", tag = "node",
     params(("key" = String, Path, description = "A Nostr public key, in hex or as npub.")),
     responses((status = 200, body = RelayMembership)))]
-pub(crate) async fn remove(State(shared): State<Shared>, Path(key): Path<String>) -> ApiResult<Json<RelayMembership>> {
+pub(crate) async fn remove(
+    State(shared): State<Shared>,
+    Path(key): Path<String>,
+) -> ApiResult<Json<RelayMembership>> {
     answer(control(&shared)?.set_member(key, false).await)
 }
 
@@ -58,6 +75,10 @@ fn answer<T>(result: Result<T, String>) -> ApiResult<Json<T>> {
 fn control(shared: &Shared) -> ApiResult<&dyn Control> {
     shared.control.as_deref().ok_or_else(|| {
         let error = "this node has no settings file and no relay";
-        ApiError::new(StatusCode::NOT_IMPLEMENTED, error, "ask a node started by `osier run`")
+        ApiError::new(
+            StatusCode::NOT_IMPLEMENTED,
+            error,
+            "ask a node started by `osier run`",
+        )
     })
 }

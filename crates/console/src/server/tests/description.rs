@@ -127,6 +127,11 @@ const SAMPLES: &[(&str, &str, &str, Option<&str>)] = &[
 
 /// Operations that need more than a fixed request; a test of its own sends it.
 const APART: &[(&str, &str)] = &[
+    ("post", "/v1/reload"),
+    ("get", "/v1/relay/members"),
+    ("put", "/v1/relay/members/{key}"),
+    ("delete", "/v1/relay/members/{key}"),
+    ("post", "/v1/relay/invites"),
     ("get", "/v1/topics/{t}/events"),
     ("get", "/v1/spaces/{s}/events"),
     ("post", "/v1/topics/{t}/nostr"),
