@@ -59,15 +59,24 @@ fn found(node: &Node, filter: Value) -> Vec<String> {
 
 fn assert_has_only(node: &Node, kept: &Event) {
     until("the text leaves the disk", || !is_on_disk(&node.data()));
-    let (mut client, frames) = (Client::connect(node), FrameLimit::new(4_096).expect("a limit"));
+    let (mut client, frames) = (
+        Client::connect(node),
+        FrameLimit::new(4_096).expect("a limit"),
+    );
     assert_eq!(found(node, json!({})), ids([kept]));
     assert_eq!(found(node, json!({ "search": ILLEGAL })), ids([]));
     assert_eq!(client.count(&[json!({})])["count"], 1);
-    assert_eq!(compare(&mut client, &json!({}), &[], frames).need, ids([kept]));
+    assert_eq!(
+        compare(&mut client, &json!({}), &[], frames).need,
+        ids([kept])
+    );
 }
 
 fn is_blocked(node: &Node, event: &Event) -> bool {
-    Client::connect(node).publish(event).1.starts_with("blocked: ")
+    Client::connect(node)
+        .publish(event)
+        .1
+        .starts_with("blocked: ")
 }
 
 /// MOD-2, MOD-3, MOD-5.
@@ -80,17 +89,30 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
     Client::connect(&second).publish_all([&post, &kept]);
     for node in [&first, &second, &third] {
         node.until_status("lobby", |it| it["entries"] == 2);
-        until("it is found", || found(node, json!({ "search": ILLEGAL })) == ids([&post]));
+        until("it is found", || {
+            found(node, json!({ "search": ILLEGAL })) == ids([&post])
+        });
         assert!(is_on_disk(&node.data()));
     }
-    let [before, after, lines] = ["before", "after", "jsonl"].map(|it| third.data().with_extension(it));
+    let [before, after, lines] =
+        ["before", "after", "jsonl"].map(|it| third.data().with_extension(it));
     third.ok(&["backup", &arg(&before)]);
 
-    first.ok(&["moderate", "remove", "event", &id, "--reason", "court order"]);
+    first.ok(&[
+        "moderate",
+        "remove",
+        "event",
+        &id,
+        "--reason",
+        "court order",
+    ]);
     for node in [&first, &second, &third] {
         assert_has_only(node, &kept);
         assert!(is_blocked(node, &post));
-        assert!(node.ok(&["moderate", "log"]).contains(&format!("remove event {id}  court order")));
+        assert!(
+            node.ok(&["moderate", "log"])
+                .contains(&format!("remove event {id}  court order"))
+        );
     }
     assert_eq!(first.ok(&["export", "lobby"]).trim(), kept.json());
 
@@ -98,10 +120,15 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
     let released = Node::joined(&Program::released(), &first.ticket("lobby"), "peer");
     released.until_status("lobby", is_complete);
     Client::connect(&released).publish_all([&post]);
-    run(&second.data(), &["nostr", "pull", &format!("ws://{}", released.relay())]);
+    run(
+        &second.data(),
+        &["nostr", "pull", &format!("ws://{}", released.relay())],
+    );
     fs::write(&lines, post.json()).unwrap();
     let import = run(&third.data(), &["import", "lobby", &arg(&lines)]);
-    assert!(String::from_utf8_lossy(&[import.stdout, import.stderr].concat()).contains("moderator"));
+    assert!(
+        String::from_utf8_lossy(&[import.stdout, import.stderr].concat()).contains("moderator")
+    );
     for node in [&first, &second, &third] {
         node.until_status("lobby", |it| it["entries"] == 4);
         assert_has_only(node, &kept);
@@ -130,11 +157,15 @@ fn bans_reach_only_followers_and_addresses_nobody() {
     let mut open = Client::connect(&first);
     first.ok(&["moderate", "ban", "address", "127.0.0.0/8"]);
     open.closed();
-    let upgrade = "GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n";
+    let upgrade =
+        "GET / HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n";
     assert_eq!(http(&first, upgrade).0, 403);
     first.ok(&["moderate", "allow", "address", "127.0.0.1"]);
     first.ok(&["moderate", "ban", "kind", "7", "--local"]);
-    assert_eq!(fails(&first.data(), &["moderate", "ban", "key", &key, "typo"]).0, 2);
+    assert_eq!(
+        fails(&first.data(), &["moderate", "ban", "key", &key, "typo"]).0,
+        2
+    );
     assert_eq!(first.status("lobby")["entries"], 0);
     assert!(is_blocked(&first, &testing::event(2, 1, 7, &[], "")));
 
@@ -146,18 +177,27 @@ fn bans_reach_only_followers_and_addresses_nobody() {
     second.ok(&["moderate", "follow", &first.id()]);
     let second = Node::start_in(second.kill());
     for kind in [1, 20_001] {
-        assert!(is_blocked(&second, &testing::event(1, now(), kind, &[], "")));
+        assert!(is_blocked(
+            &second,
+            &testing::event(1, now(), kind, &[], "")
+        ));
     }
 
     let stopped = second.stop();
-    assert_eq!(json_of(&stopped.path(), &["moderate", "remove", "key", &key])["removed"], 1);
+    assert_eq!(
+        json_of(&stopped.path(), &["moderate", "remove", "key", &key])["removed"],
+        1
+    );
     assert!(!is_on_disk(&stopped.path()));
 }
 
 /// A NIP-86 request signed by test user `n`.
 fn rpc(node: &Node, n: u8, method: &str, params: &Value) -> String {
     let body = json!({ "method": method, "params": params }).to_string();
-    let (url, hash) = (format!("http://{}/", node.relay()), HEXLOWER.encode(&Sha256::digest(&body)));
+    let (url, hash) = (
+        format!("http://{}/", node.relay()),
+        HEXLOWER.encode(&Sha256::digest(&body)),
+    );
     let tags: &[&[&str]] = &[&["u", &url], &["method", "POST"], &["payload", &hash]];
     let token = BASE64.encode(testing::event(n, now(), 27_235, tags, "").json().as_bytes());
     format!(
@@ -183,25 +223,66 @@ fn an_admin_moderates_by_nip_86() {
     let report = testing::event(2, 2, 1984, &[&["e", &id, "spam"], &["p", &key]], "");
     Client::connect(&node).publish_all([&post, &report]);
     assert!(node.ok(&["moderate", "reports"]).contains("buy now"));
-    assert_eq!(list("listeventsneedingmoderation"), json!([{ "id": id, "reason": "spam" }]));
+    assert_eq!(
+        list("listeventsneedingmoderation"),
+        json!([{ "id": id, "reason": "spam" }])
+    );
 
     let ban = |n| rpc(&node, n, "banevent", &json!([id, "spam"]));
     let valid = ban(9);
-    let requests = [ban(8), valid.replace("Authorization", "X"), valid.replace("\"spam\"", "\"eggs\""), valid.clone(), valid];
-    assert_eq!(requests.map(|it| http(&node, &it).0), [401, 401, 401, 200, 401]);
+    let requests = [
+        ban(8),
+        valid.replace("Authorization", "X"),
+        valid.replace("\"spam\"", "\"eggs\""),
+        valid.clone(),
+        valid,
+    ];
+    assert_eq!(
+        requests.map(|it| http(&node, &it).0),
+        [401, 401, 401, 200, 401]
+    );
     assert_eq!(found(&node, json!({})), ids([&report]));
     assert_eq!(list("listeventsneedingmoderation"), json!([]));
     assert_eq!(json_of(&node.data(), &["moderate", "log"])["by"], admin);
 
     for ([set, listed, unset], subject, item) in [
-        (["banevent", "listbannedevents", "allowevent"], json!(id), json!({ "id": id, "reason": "r" })),
-        (["banpubkey", "listbannedpubkeys", "unbanpubkey"], json!(key), json!({ "pubkey": key, "reason": "r" })),
-        (["allowpubkey", "listallowedpubkeys", "unallowpubkey"], json!(key), json!({ "pubkey": key, "reason": "r" })),
-        (["blockip", "listblockedips", "unblockip"], json!("192.0.2.1"), json!({ "ip": "192.0.2.1", "reason": "r" })),
-        (["allowkind", "listallowedkinds", "disallowkind"], json!(6), json!(6)),
-        (["disallowkind", "listdisallowedkinds", "allowkind"], json!(6), json!(6)),
+        (
+            ["banevent", "listbannedevents", "allowevent"],
+            json!(id),
+            json!({ "id": id, "reason": "r" }),
+        ),
+        (
+            ["banpubkey", "listbannedpubkeys", "unbanpubkey"],
+            json!(key),
+            json!({ "pubkey": key, "reason": "r" }),
+        ),
+        (
+            ["allowpubkey", "listallowedpubkeys", "unallowpubkey"],
+            json!(key),
+            json!({ "pubkey": key, "reason": "r" }),
+        ),
+        (
+            ["blockip", "listblockedips", "unblockip"],
+            json!("192.0.2.1"),
+            json!({ "ip": "192.0.2.1", "reason": "r" }),
+        ),
+        (
+            ["allowkind", "listallowedkinds", "disallowkind"],
+            json!(6),
+            json!(6),
+        ),
+        (
+            ["disallowkind", "listdisallowedkinds", "allowkind"],
+            json!(6),
+            json!(6),
+        ),
     ] {
-        assert!(list("supportedmethods").as_array().unwrap().contains(&json!(set)));
+        assert!(
+            list("supportedmethods")
+                .as_array()
+                .unwrap()
+                .contains(&json!(set))
+        );
         assert_eq!(call(set, json!([subject, "r"]))["result"], true);
         assert_eq!(list(listed), json!([item]));
         assert_eq!(call(unset, json!([subject]))["result"], true);
@@ -223,7 +304,10 @@ fn a_deletion_reaches_a_granted_topic_and_stays_there() {
     for topic in ["lobby", "articles"] {
         ok(&folder.path(), &["topic", "join", &owner.ticket(topic)]);
     }
-    let route = [("OSIER_RELAY_ROUTE", r#"[{ topic = "articles", filter = '{"kinds":[30023]}' }]"#)];
+    let route = [(
+        "OSIER_RELAY_ROUTE",
+        r#"[{ topic = "articles", filter = '{"kinds":[30023]}' }]"#,
+    )];
     let copier = Node::start_with(folder, &route);
     let deletion = testing::event(1, 1, 5, &[&["e", &"ab".repeat(32)]], "");
     Client::connect(&copier).publish_all([&deletion]);

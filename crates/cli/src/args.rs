@@ -1,5 +1,6 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod member;
 mod moderate;
 mod nostr;
 mod space;
@@ -11,6 +12,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    member::MemberCommand,
     moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
@@ -180,6 +182,11 @@ pub(crate) enum Command {
     },
     /// Give free pages of the store back to the file system; the node must not be running
     Compact,
+    /// Apply changed settings to the running node, and name those that need a restart
+    Reload,
+    /// List, add, remove and invite members of the relay (NIP-43)
+    #[command(subcommand)]
+    Member(MemberCommand),
 }
 
 #[derive(Debug, Args)]

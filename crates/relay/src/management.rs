@@ -78,11 +78,19 @@ async fn serve(frontend: &Frontend, request: Request<Incoming>) -> Result<Outcom
         Method::List(category, verbs) => block_in_place(|| {
             let mut rules = relay.index.view()?.rules(category)?;
             rules.retain(|it| verbs.contains(&it.record.action.verb()));
-            Ok(rules.iter().map(|it| nip86::list_item(&it.record.action)).collect())
+            Ok(rules
+                .iter()
+                .map(|it| nip86::list_item(&it.record.action))
+                .collect())
         }),
         Method::Change(category, change) => {
-            if !frontend.replays.is_first_use(&token, relay.clock.now().wall) {
-                return Err(unauthorized("this authorization has been used; sign a new one"));
+            if !frontend
+                .replays
+                .is_first_use(&token, relay.clock.now().wall)
+            {
+                return Err(unauthorized(
+                    "this authorization has been used; sign a new one",
+                ));
             }
             apply(relay, token.pubkey(), &call, category, change).await
         }
@@ -92,8 +100,13 @@ async fn serve(frontend: &Frontend, request: Request<Incoming>) -> Result<Outcom
 async fn authorize(relay: &Relay, request: Request<Incoming>) -> Result<(Event, Bytes), Refusal> {
     let authorization = header(&request, &AUTHORIZATION).to_owned();
     // Read first: closing with an unread body can reset the connection and lose the answer.
-    let body = Limited::new(request.into_body(), BODY_BYTES_MAX).collect().await;
-    let too_large = (StatusCode::PAYLOAD_TOO_LARGE, "the body is over 16 KiB or cut off");
+    let body = Limited::new(request.into_body(), BODY_BYTES_MAX)
+        .collect()
+        .await;
+    let too_large = (
+        StatusCode::PAYLOAD_TOO_LARGE,
+        "the body is over 16 KiB or cut off",
+    );
     let body = body.map_err(|_| too_large)?.to_bytes();
     let (settings, now) = (relay.settings(), relay.clock.now().wall);
     let token = nip98::verify(&authorization, &settings.nostr.urls, now).map_err(unauthorized)?;
@@ -101,16 +114,18 @@ async fn authorize(relay: &Relay, request: Request<Incoming>) -> Result<(Event, 
         return Err(unauthorized("this key is not in relay.admins"));
     }
     if !nip98::covers(&token, &body) {
-        return Err(unauthorized("the authorization's `payload` is not the body's SHA-256"));
+        return Err(unauthorized(
+            "the authorization's `payload` is not the body's SHA-256",
+        ));
     }
     Ok((token, body))
 }
 
 fn reports(relay: &Relay) -> Outcome {
     let open = relay.index.view()?.reports()?.open.into_iter();
-    let events = open.filter(|it| it.event.is_some()).map(|it| {
-        json!({ "id": it.subject.to_string(), "reason": Vec::from_iter(it.types).join(", ") })
-    });
+    let events = open.filter(|it| it.event.is_some()).map(
+        |it| json!({ "id": it.subject.to_string(), "reason": Vec::from_iter(it.types).join(", ") }),
+    );
     Ok(events.collect())
 }
 
@@ -125,12 +140,15 @@ async fn apply(
     let rule = block_in_place(|| relay.index.view()?.rule(subject))?;
     if let Some(verb) = change.verb(category, rule, &relay.index.lists()) {
         let action = Action::new(verb, subject, &call.reason)?;
-        let (osier, index) = (relay.osier.clone(), relay.index.clone());
         let target = relay.target.borrow().clone();
-        let moderator = Moderator { osier, index };
-        let acted = moderator.act(vec![action], Some(admin), Some(target)).await?;
+        let moderator = Moderator::new(&relay.osier, &relay.index, &relay.settings().server);
+        let acted = moderator
+            .act(vec![action], Some(admin), Some(target))
+            .await?;
         if let Some(error) = acted.topics.into_iter().find_map(|(_, error)| error) {
-            return Err(format!("done on this node, but not shared with all others: {error}").into());
+            return Err(
+                format!("done on this node, but not shared with all others: {error}").into(),
+            );
         }
     }
     Ok(true.into())

@@ -12,7 +12,7 @@ use osier::{Osier, TopicId};
 use osier_eventdb::{Decision, EventIndex, EventView, Moderated};
 use osier_nostr::{
     PublicKey,
-    moderation::{Action, ENTRY_KIND, Verb},
+    moderation::{Action, ENTRY_KIND, Subject, Verb},
 };
 use tokio::{
     sync::Notify,
@@ -20,7 +20,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::{error::RelayError, target::Target};
+use crate::{error::RelayError, relay::Relay, settings::Settings, target::Target};
 
 /// Records per entry: at most 512 KiB, half of an entry's limit. The rest go in further entries.
 const ENTRY_RECORDS_MAX: usize = 64;
@@ -33,8 +33,9 @@ const RESCRUB_AFTER_S: [u64; 3] = [2, 60, 600];
 
 #[derive(Debug, Clone)]
 pub struct Moderator {
-    pub(crate) osier: Osier,
-    pub(crate) index: EventIndex,
+    osier: Osier,
+    index: EventIndex,
+    relay_key: Option<PublicKey>,
 }
 
 /// Actions that are in force on this node.
@@ -48,6 +49,14 @@ pub struct Acted {
 }
 
 impl Moderator {
+    pub(crate) fn new(osier: &Osier, index: &EventIndex, settings: &Settings) -> Self {
+        Self {
+            osier: osier.clone(),
+            index: index.clone(),
+            relay_key: settings.identity.relay_key,
+        }
+    }
+
     /// A snapshot of rules, log and reports. Blocks on the disk.
     pub fn view(&self) -> Result<EventView, RelayError> {
         Ok(self.index.view()?)
@@ -61,6 +70,13 @@ impl Moderator {
         by: Option<PublicKey>,
         target: Option<Target>,
     ) -> Result<Acted, RelayError> {
+        let hits_relay = |it: &Action| {
+            matches!(it.verb(), Verb::Ban | Verb::Remove)
+                && Some(it.subject()) == self.relay_key.map(Subject::Key)
+        };
+        if actions.iter().any(hits_relay) {
+            return Err(RelayError::OwnKey);
+        }
         let this = self.clone();
         let task = tokio::spawn(async move {
             let moderated = block_in_place(|| this.index.moderate(&actions, by, now_ms()))?;
@@ -69,7 +85,10 @@ impl Moderator {
                 None => Vec::new(),
             };
             // An offline command has no background task to leave this to.
-            if actions.iter().any(|it| matches!(it.verb(), Verb::Remove | Verb::Follow)) {
+            if actions
+                .iter()
+                .any(|it| matches!(it.verb(), Verb::Remove | Verb::Follow))
+            {
                 this.erase()?;
             }
             Ok(Acted {
@@ -91,7 +110,10 @@ impl Moderator {
         moderated: &Moderated,
         target: &Target,
     ) -> Result<Vec<(TopicId, Option<String>)>, RelayError> {
-        let records = moderated.decisions.iter().filter(|it| it.record.is_shareable());
+        let records = moderated
+            .decisions
+            .iter()
+            .filter(|it| it.record.is_shareable());
         let items: Vec<Bytes> = records.map(|it| it.record.to_json().into()).collect();
         let mut outcomes = Vec::new();
         if items.is_empty() {
@@ -101,7 +123,12 @@ impl Moderator {
         topics.extend(block_in_place(|| self.index.topics_of(moderated))?);
         for id in topics {
             let entries = items.chunks(ENTRY_RECORDS_MAX).map(<[_]>::to_vec).collect();
-            let published = async { self.osier.topic(id)?.publish_entries(ENTRY_KIND, entries).await };
+            let published = async {
+                self.osier
+                    .topic(id)?
+                    .publish_entries(ENTRY_KIND, entries)
+                    .await
+            };
             outcomes.push((id, published.await.err().map(|error| error.to_string())));
         }
         Ok(outcomes)
@@ -110,9 +137,7 @@ impl Moderator {
     /// Erases what other nodes' records remove, and removed events that arrive late. Has no timer
     /// while nothing is removed.
     pub async fn run(self) {
-        let changed = Arc::new(Notify::new());
-        let waker = Arc::clone(&changed);
-        self.index.on_moderation(move || waker.notify_one());
+        let changed = changes(&self.index);
         let (mut delays, mut next) = (RESCRUB_AFTER_S.iter(), None);
         loop {
             let has_removals = self.index.take_removal_flag();
@@ -124,7 +149,9 @@ impl Moderator {
                     tracing::error!(%error, "removed events are hidden but still on disk; will retry");
                     delays = RESCRUB_AFTER_S[1..].iter();
                 }
-                next = delays.next().map(|s| Instant::now() + Duration::from_secs(*s));
+                next = delays
+                    .next()
+                    .map(|s| Instant::now() + Duration::from_secs(*s));
                 sleep(ERASE_PAUSE).await;
             }
             tokio::select! {
@@ -138,6 +165,27 @@ impl Moderator {
         block_in_place(|| self.index.erase_removed())?;
         Ok(())
     }
+}
+
+/// Has open connections check their address and keys again whenever the lists change.
+pub(crate) async fn refresh_clients(relay: Arc<Relay>) {
+    let changed = changes(&relay.index);
+    let mut applied = Arc::default();
+    loop {
+        let lists = relay.index.lists();
+        if !Arc::ptr_eq(&lists, &applied) {
+            applied = lists;
+            relay.hub.refresh_clients();
+        }
+        changed.notified().await;
+    }
+}
+
+fn changes(index: &EventIndex) -> Arc<Notify> {
+    let changed = Arc::new(Notify::new());
+    let waker = Arc::clone(&changed);
+    index.on_moderation(move || waker.notify_one());
+    changed
 }
 
 fn now_ms() -> u64 {

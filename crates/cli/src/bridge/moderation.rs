@@ -9,7 +9,7 @@ use osier_api::{
 };
 use osier_console::{Moderation, ModerationError};
 use osier_relay::{
-    Decision, Target,
+    Decision, RelayError, Target,
     moderation::{Action, Category, Subject},
 };
 
@@ -28,8 +28,14 @@ impl Moderation for Intake {
             let actions = parse(&request)?;
             let target = (request.local != Some(true)).then(|| self.relay_target());
             let acted = self.moderator.act(actions, None, target.transpose()?).await;
-            let acted = acted.map_err(failed)?;
-            let topics = acted.topics.into_iter().map(|(topic, error)| SharedIn { topic: hex(topic), error });
+            let acted = acted.map_err(|error| match error {
+                RelayError::OwnKey => invalid(error),
+                _ => failed(error),
+            })?;
+            let topics = acted.topics.into_iter().map(|(topic, error)| SharedIn {
+                topic: hex(topic),
+                error,
+            });
             Ok(Moderated {
                 records: acted.decisions.iter().map(record).collect(),
                 removed: acted.removed,
@@ -41,23 +47,39 @@ impl Moderation for Intake {
 
     fn rules(&self) -> Result<ModerationRules> {
         let (view, mut rules) = (self.moderator.view().map_err(failed)?, Vec::new());
-        for category in [Category::Node, Category::Kind, Category::Address, Category::Key] {
+        for category in [
+            Category::Node,
+            Category::Kind,
+            Category::Address,
+            Category::Key,
+        ] {
             rules.extend(view.rules(category).map_err(failed)?.iter().map(record));
         }
         let unfollowed = view.unfollowed().map_err(failed)?.into_iter();
-        let unfollowed = unfollowed.map(|(node, records)| Unfollowed { node: hex(node), records });
-        Ok(ModerationRules { rules, unfollowed: unfollowed.collect() })
+        let unfollowed = unfollowed.map(|(node, records)| Unfollowed {
+            node: hex(node),
+            records,
+        });
+        Ok(ModerationRules {
+            rules,
+            unfollowed: unfollowed.collect(),
+        })
     }
 
     fn log(&self, after: Option<&str>) -> Result<ModerationLog> {
         let after = after.map(str::parse).transpose().map_err(invalid)?;
         let view = self.moderator.view().map_err(failed)?;
-        let mut page = view.moderation_log(after, LOG_PAGE_RECORDS + 1).map_err(failed)?;
+        let mut page = view
+            .moderation_log(after, LOG_PAGE_RECORDS + 1)
+            .map_err(failed)?;
         let has_more = page.len() > LOG_PAGE_RECORDS;
         page.truncate(LOG_PAGE_RECORDS);
         Ok(ModerationLog {
             records: page.iter().map(record).collect(),
-            next: page.last().filter(|_| has_more).map(|it| it.cursor().to_string()),
+            next: page
+                .last()
+                .filter(|_| has_more)
+                .map(|it| it.cursor().to_string()),
         })
     }
 
@@ -80,14 +102,18 @@ impl Moderation for Intake {
                 comment: preview(it.newest.content()),
             }
         });
-        Ok(Reports { reports: reports.collect(), truncated: found.is_truncated })
+        Ok(Reports {
+            reports: reports.collect(),
+            truncated: found.is_truncated,
+        })
     }
 }
 
 impl Intake {
     fn relay_target(&self) -> Result<Target> {
-        default_topic(&self.osier, &self.relay)
-            .and_then(|topic| routed(&self.osier, &self.relay, topic))
+        let relay = self.relay.read();
+        default_topic(&self.osier, &relay)
+            .and_then(|topic| routed(&self.osier, &relay, topic))
             .map_err(invalid)
     }
 }
@@ -102,7 +128,11 @@ fn parse(request: &ModerationRequest) -> Result<Vec<Action>> {
     }
     let reason = request.reason.as_deref().unwrap_or_default();
     let action = |text| Action::new(verb, Subject::parse(category, text)?, reason);
-    request.subjects.iter().map(|text| action(text).map_err(invalid)).collect()
+    request
+        .subjects
+        .iter()
+        .map(|text| action(text).map_err(invalid))
+        .collect()
 }
 
 fn record(Decision { node, record }: &Decision) -> ModerationRecord {

@@ -31,14 +31,24 @@ fn identified(fixture: Fixture) -> Fixture {
 /// Returns the number of events removed.
 fn act(fixture: &Fixture, verb: Verb, subject: Subject) -> u64 {
     let action = Action::new(verb, subject, "").unwrap();
-    fixture.index.moderate(&[action], None, 10_000).unwrap().removed
+    fixture
+        .index
+        .moderate(&[action], None, 10_000)
+        .unwrap()
+        .removed
 }
 
 /// The first entry of node `n`.
 fn records(n: u64, records: &[(u64, Verb, Subject)]) -> Verified<Entry> {
     let item = |&(time_ms, verb, subject): &(u64, Verb, Subject)| {
         let action = Action::new(verb, subject, "").unwrap();
-        Record { action, time_ms, by: None }.to_json().into()
+        Record {
+            action,
+            time_ms,
+            by: None,
+        }
+        .to_json()
+        .into()
     };
     let draft = EntryDraft {
         topic: topic(),
@@ -65,7 +75,11 @@ fn event_record_and_follow_may_come_in_any_order() {
         for step in order.chars() {
             match step {
                 'e' => fixture.commit_one(&note),
-                'r' => take(&fixture, &[records(2, &[(1, Verb::Remove, Subject::Event(note.id()))])], &[]),
+                'r' => take(
+                    &fixture,
+                    &[records(2, &[(1, Verb::Remove, Subject::Event(note.id()))])],
+                    &[],
+                ),
                 _ => {
                     assert!(!is_removed(&fixture, &note), "{order}");
                     act(&fixture, Verb::Follow, Subject::Node(node(2)));
@@ -162,9 +176,16 @@ fn reports_are_open_until_they_are_settled() {
     let report = |by, at, tags| testing::event(by, at, 1984, tags, "");
     let open = |fixture: &Fixture| {
         let open = fixture.view().reports().unwrap().open.into_iter();
-        open.map(|it| (it.subject, it.reporters.len())).collect::<Vec<_>>()
+        open.map(|it| (it.subject, it.reporters.len()))
+            .collect::<Vec<_>>()
     };
-    fixture.commit(&[note, report(2, 2, tags), report(2, 3, tags), report(3, 3, tags), report(2, 4, &tags[..1])]);
+    fixture.commit(&[
+        note,
+        report(2, 2, tags),
+        report(2, 3, tags),
+        report(3, 3, tags),
+        report(2, 4, &tags[..1]),
+    ]);
     assert_eq!(open(&fixture), [(event, 2), (key, 1)]);
     act(&fixture, Verb::Dismiss, event);
     act(&fixture, Verb::Ban, key);

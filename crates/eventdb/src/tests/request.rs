@@ -12,7 +12,10 @@ use crate::{limit, request::REQUESTS, schema::Tables};
 const OTHER: TopicId = TopicId::from_bytes([8; 32]);
 
 fn deletion(at: u64, target: &Event, expiration: &str) -> Event {
-    let tags: &[&[&str]] = &[&["e", &target.id().to_string()], &["expiration", expiration]];
+    let tags: &[&[&str]] = &[
+        &["e", &target.id().to_string()],
+        &["expiration", expiration],
+    ];
     testing::event(1, at, 5, tags, "")
 }
 
@@ -26,7 +29,10 @@ fn expired_and_postdated_deletions_are_copied() {
         fixture.index.purge(seconds(9)).unwrap();
         fixture.commit_one(&note);
         let batch = fixture.index.outbox(None).unwrap().unwrap();
-        assert_eq!((batch.topic, &batch.events), (Some(topic()), &vec![request]));
+        assert_eq!(
+            (batch.topic, &batch.events),
+            (Some(topic()), &vec![request])
+        );
         fixture.commit(&batch.events);
         fixture.index.end_grace(seconds(1 << 40)).unwrap();
         fixture.index.drop_hidden().unwrap();
@@ -57,7 +63,14 @@ fn hidden_events_with_effects_go_after_a_grace_period() {
         gone(&fixture).into_iter().flatten().collect::<Vec<_>>()
     };
     assert_eq!(gone_at(due - 1), []);
-    assert_eq!(gone_at(due), [DropReason::Deleted, DropReason::Expired, DropReason::Vanished]);
+    assert_eq!(
+        gone_at(due),
+        [
+            DropReason::Deleted,
+            DropReason::Expired,
+            DropReason::Vanished
+        ]
+    );
 
     fixture.index.rebuild(&mut |_, _| {}).unwrap();
     fixture.commit(&[unseen, testing::event(1, 4, 0, &[], "older")]);
@@ -68,7 +81,13 @@ fn hidden_events_with_effects_go_after_a_grace_period() {
 /// NOS-101.
 #[test]
 fn check_finds_lost_rows_of_the_purge_tables() {
-    for name in ["topic_effect", "deleted_time", "retained", "outbox", "request"] {
+    for name in [
+        "topic_effect",
+        "deleted_time",
+        "retained",
+        "outbox",
+        "request",
+    ] {
         let mut fixture = Fixture::new();
         let note = testing::note(1, 1, "");
         fixture.commit_one(&note);

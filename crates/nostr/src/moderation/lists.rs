@@ -92,7 +92,11 @@ mod tests {
     #[test]
     fn deletions_pass_every_list() {
         let accepted = |lists: &Lists| {
-            [1, 3, 7, 5].map(|kind| lists.refusal(&testing::event(1, 1, kind, &[], "")).is_none())
+            [1, 3, 7, 5].map(|kind| {
+                lists
+                    .refusal(&testing::event(1, 1, kind, &[], ""))
+                    .is_none()
+            })
         };
         let mut lists = Lists::default();
         lists.set(Subject::Kind(EventKind::REACTION), Some(Verb::Ban));

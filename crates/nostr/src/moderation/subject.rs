@@ -112,7 +112,9 @@ fn network(text: &str) -> Option<IpNet> {
     let host = text.parse::<IpAddr>().map(IpNet::from);
     let net = host.or_else(|_| text.parse()).ok()?.trunc();
     match (net, net.addr().to_canonical()) {
-        (IpNet::V6(_), v4 @ IpAddr::V4(_)) => IpNet::new(v4, net.prefix_len().checked_sub(96)?).ok(),
+        (IpNet::V6(_), v4 @ IpAddr::V4(_)) => {
+            IpNet::new(v4, net.prefix_len().checked_sub(96)?).ok()
+        }
         _ => Some(net),
     }
 }

@@ -36,7 +36,10 @@ const METHODS: [(&str, Method); 18] = [
     ("unbanpubkey", Method::Change(Key, Change::Unset(BANNED))),
     ("listbannedpubkeys", Method::List(Key, BANNED)),
     ("allowpubkey", Method::Change(Key, Change::Set(Allow))),
-    ("unallowpubkey", Method::Change(Key, Change::Unset(&[Allow]))),
+    (
+        "unallowpubkey",
+        Method::Change(Key, Change::Unset(&[Allow])),
+    ),
     ("listallowedpubkeys", Method::List(Key, &[Allow])),
     ("listeventsneedingmoderation", Method::Reports),
     ("allowevent", Method::Change(Event, Change::Set(Dismiss))),

@@ -27,7 +27,9 @@ pub fn verify(header: &str, urls: &RelayUrls, now: Seconds) -> Result<Event, &'s
         return Err("the authorization's `method` must be POST");
     }
     // NIP-98 asks for the request's URL and NIP-86 for the relay's, so both schemes count.
-    let as_websocket = tag("u").strip_prefix("http").map(|rest| format!("ws{rest}"));
+    let as_websocket = tag("u")
+        .strip_prefix("http")
+        .map(|rest| format!("ws{rest}"));
     if !urls.contains(as_websocket.as_deref().unwrap_or(tag("u"))) {
         return Err("the authorization's `u` is not this relay; its operator can set relay.urls");
     }
@@ -42,7 +44,9 @@ pub fn covers(token: &Event, body: &[u8]) -> bool {
 
 fn decode(header: &str) -> Option<UnverifiedEvent> {
     let (scheme, token) = header.split_once(' ')?;
-    let token = scheme.eq_ignore_ascii_case("nostr").then_some(token.trim())?;
+    let token = scheme
+        .eq_ignore_ascii_case("nostr")
+        .then_some(token.trim())?;
     let json = BASE64_NOPAD.decode(token.trim_end_matches('=').as_bytes());
     UnverifiedEvent::parse(std::str::from_utf8(&json.ok()?).ok()?).ok()
 }
