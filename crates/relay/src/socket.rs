@@ -43,6 +43,8 @@ pub(crate) enum CloseReason {
     Idle,
     #[strum(to_string = "write timeout: you are not reading the answers")]
     Stalled,
+    #[strum(to_string = "your address is banned from this relay")]
+    Banned,
     #[strum(to_string = "too many live events wait for you; connect and subscribe again")]
     Overflow,
     #[strum(to_string = "a message is longer than max_message_length of NIP-11")]
@@ -68,7 +70,7 @@ impl CloseReason {
     fn frame(self) -> CloseFrame {
         let code = match self {
             Self::Shutdown => CloseCode::Away,
-            Self::Idle | Self::Stalled => CloseCode::Policy,
+            Self::Idle | Self::Stalled | Self::Banned => CloseCode::Policy,
             Self::Overflow => CloseCode::Again,
             Self::TooLong => CloseCode::Size,
             Self::NotUtf8 => CloseCode::Invalid,
