@@ -150,11 +150,7 @@ impl EventIndex {
         let loaded = self.store.project(WRITING, |txn, items| {
             let mut update = Update::begin(&self.db, txn, items)?;
             update.adopt_offered(node)?;
-            update.load_lists()?;
-            // A crash may have interrupted an erasure.
-            self.db
-                .moderation
-                .stage(|staged| staged.has_removals = true);
+            update.resume()?;
             update.enforce().map(drop)
         });
         loaded.context(WRITING)
@@ -223,6 +219,13 @@ impl EventIndex {
 }
 
 impl EventView {
+    /// The signer of an indexed event, whoever may see it.
+    pub fn author_of(&self, id: &EventId) -> Result<Option<PublicKey>, EventDbError> {
+        let row = self.snapshot().row(id).context(READING)?;
+        let event = row.map(|_| self.snapshot().load(id)).transpose();
+        Ok(event.context(READING)?.map(|event| event.pubkey()))
+    }
+
     pub fn rule(&self, subject: Subject) -> Result<Option<Verb>, EventDbError> {
         self.snapshot().tables.rule(subject).context(READING)
     }

@@ -15,7 +15,7 @@ pub enum RelayError {
     Thread(#[source] io::Error),
     #[error("relay.plugin failed: {0}")]
     Plugin(#[from] crate::PluginError),
-    #[error("this is the relay's own key, whose events hold its members and groups")]
+    #[error("the relay's own key and events must stay: they hold its members and groups")]
     OwnKey,
     #[error(transparent)]
     Index(#[from] osier_eventdb::EventDbError),

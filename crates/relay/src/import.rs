@@ -6,7 +6,8 @@ use bytes::Bytes;
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::{
-    Event, EventKind, Hidden, PublicKey, Reason, UnverifiedEvent, bodies, nip::nip70,
+    Event, EventKind, Hidden, PublicKey, Reason, UnverifiedEvent, bodies, moderation::Lists,
+    nip::nip70,
 };
 use secp256k1::{Secp256k1, VerifyOnly};
 
@@ -36,6 +37,8 @@ pub struct Importer {
 #[derive(Debug, Clone, Copy)]
 pub enum EventSource<'k> {
     Operator,
+    /// Signed by the relay itself, which no ban applies to.
+    Own,
     Relay {
         url: &'k str,
         /// The keys with which this node authenticates there.
@@ -45,10 +48,13 @@ pub enum EventSource<'k> {
 }
 
 impl EventSource<'_> {
-    fn refusal(self, event: &Event) -> Option<Reason> {
+    fn refusal(self, event: &Event, lists: &Lists) -> Option<Reason> {
         match self {
-            Self::Operator => None,
-            Self::Relay { keys, .. } => nip70::check(event, keys).err(),
+            Self::Own => None,
+            Self::Operator => lists.refusal(event),
+            Self::Relay { keys, .. } => lists
+                .refusal(event)
+                .or_else(|| nip70::check(event, keys).err()),
         }
     }
 }
@@ -130,7 +136,7 @@ impl Importer {
         event_source: EventSource<'_>,
     ) -> Result<(), RelayError> {
         let source = match event_source {
-            EventSource::Operator => return Ok(()),
+            EventSource::Operator | EventSource::Own => return Ok(()),
             EventSource::Relay { url, is_live, .. } if is_live => Source::Stream(url),
             EventSource::Relay { url, .. } => Source::Sync(url),
         };
@@ -172,8 +178,7 @@ impl Importer {
                 }
             };
             let unrouted = target.of(&event).is_none().then(no_topic);
-            let refusal = unrouted.or_else(|| lists.refusal(&event));
-            if let Some(reason) = refusal.or_else(|| event_source.refusal(&event)) {
+            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists)) {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }

@@ -109,7 +109,9 @@ async fn authorize(relay: &Relay, request: Request<Incoming>) -> Result<(Event, 
     );
     let body = body.map_err(|_| too_large)?.to_bytes();
     let (settings, now) = (relay.settings(), relay.clock.now().wall);
-    let token = nip98::verify(&authorization, &settings.nostr.urls, now).map_err(unauthorized)?;
+    let urls = settings.nostr.urls.iter().chain(settings.plain.urls.iter());
+    let token =
+        nip98::verify(&authorization, &urls.cloned().collect(), now).map_err(unauthorized)?;
     if !settings.server.admins.contains(&token.pubkey()) {
         return Err(unauthorized("this key is not in relay.admins"));
     }

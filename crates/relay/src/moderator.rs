@@ -25,7 +25,7 @@ use crate::{error::RelayError, relay::Relay, settings::Settings, target::Target}
 /// Records per entry: at most 512 KiB, half of an entry's limit. The rest go in further entries.
 const ENTRY_RECORDS_MAX: usize = 64;
 
-/// The pause after erasing, so that a run of removals shares one pass over the free pages.
+/// The shortest pause after erasing, so that a run of removals shares one pass over the free pages.
 const ERASE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Seconds between repeated scrubs. A reader pins the old pages, and a query may last ten minutes.
@@ -35,7 +35,8 @@ const RESCRUB_AFTER_S: [u64; 3] = [2, 60, 600];
 pub struct Moderator {
     osier: Osier,
     index: EventIndex,
-    relay_key: Option<PublicKey>,
+    /// Neither it nor its events can be banned or removed.
+    pub relay_key: Option<PublicKey>,
 }
 
 /// Actions that are in force on this node.
@@ -70,13 +71,7 @@ impl Moderator {
         by: Option<PublicKey>,
         target: Option<Target>,
     ) -> Result<Acted, RelayError> {
-        let hits_relay = |it: &Action| {
-            matches!(it.verb(), Verb::Ban | Verb::Remove)
-                && Some(it.subject()) == self.relay_key.map(Subject::Key)
-        };
-        if actions.iter().any(hits_relay) {
-            return Err(RelayError::OwnKey);
-        }
+        block_in_place(|| self.protect_relay_key(&actions))?;
         let this = self.clone();
         let task = tokio::spawn(async move {
             let moderated = block_in_place(|| this.index.moderate(&actions, by, now_ms()))?;
@@ -84,13 +79,6 @@ impl Moderator {
                 Some(target) => this.share(&moderated, &target).await?,
                 None => Vec::new(),
             };
-            // An offline command has no background task to leave this to.
-            if actions
-                .iter()
-                .any(|it| matches!(it.verb(), Verb::Remove | Verb::Follow))
-            {
-                this.erase()?;
-            }
             Ok(Acted {
                 decisions: moderated.decisions,
                 removed: moderated.removed,
@@ -103,6 +91,21 @@ impl Moderator {
             // The runtime is shutting down, and drops the caller too.
             Err(Err(_)) => std::future::pending().await,
         }
+    }
+
+    fn protect_relay_key(&self, actions: &[Action]) -> Result<(), RelayError> {
+        let view = self.view()?;
+        for action in actions {
+            let key = match (action.verb(), action.subject()) {
+                (Verb::Ban | Verb::Remove, Subject::Key(key)) => Some(key),
+                (Verb::Remove, Subject::Event(id)) => view.author_of(&id)?,
+                _ => None,
+            };
+            if key.is_some() && key == self.relay_key {
+                return Err(RelayError::OwnKey);
+            }
+        }
+        Ok(())
     }
 
     async fn share(
@@ -134,8 +137,7 @@ impl Moderator {
         Ok(outcomes)
     }
 
-    /// Erases what other nodes' records remove, and removed events that arrive late. Has no timer
-    /// while nothing is removed.
+    /// Erases removed events in the background. Has no timer while nothing is removed.
     pub async fn run(self) {
         let changed = changes(&self.index);
         let (mut delays, mut next) = (RESCRUB_AFTER_S.iter(), None);
@@ -145,6 +147,7 @@ impl Moderator {
                 delays = RESCRUB_AFTER_S.iter();
             }
             if has_removals || next.is_some_and(|next| next <= Instant::now()) {
+                let started = Instant::now();
                 if let Err(error) = self.erase() {
                     tracing::error!(%error, "removed events are hidden but still on disk; will retry");
                     delays = RESCRUB_AFTER_S[1..].iter();
@@ -152,7 +155,7 @@ impl Moderator {
                 next = delays
                     .next()
                     .map(|s| Instant::now() + Duration::from_secs(*s));
-                sleep(ERASE_PAUSE).await;
+                sleep(ERASE_PAUSE.max(started.elapsed())).await;
             }
             tokio::select! {
                 () = changed.notified() => {}
@@ -161,7 +164,8 @@ impl Moderator {
         }
     }
 
-    fn erase(&self) -> Result<(), RelayError> {
+    /// Does now what [`Self::run`] would do shortly.
+    pub fn erase(&self) -> Result<(), RelayError> {
         block_in_place(|| self.index.erase_removed())?;
         Ok(())
     }

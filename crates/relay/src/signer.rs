@@ -46,11 +46,7 @@ impl Signer {
     pub(crate) async fn publish(&self, draft: &EventDraft) -> Result<Event, Reason> {
         let event = draft.sign(self.key()?);
         let (target, line) = (self.target.borrow().clone(), event.to_bytes());
-        match self
-            .importer
-            .import(&target, &line, EventSource::Operator)
-            .await
-        {
+        match self.importer.import(&target, &line, EventSource::Own).await {
             Ok(imported) => match imported.reasons.first() {
                 Some((_, why)) => Err(Reason::new(
                     Prefix::Error,

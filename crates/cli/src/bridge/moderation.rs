@@ -10,7 +10,7 @@ use osier_api::{
 use osier_console::{Moderation, ModerationError};
 use osier_relay::{
     Decision, RelayError, Target,
-    moderation::{Action, Category, Subject},
+    moderation::{Action, Category, Subject, Verb},
 };
 
 use super::{Intake, default_topic, routed};
@@ -27,11 +27,21 @@ impl Moderation for Intake {
         async move {
             let actions = parse(&request)?;
             let target = (request.local != Some(true)).then(|| self.relay_target());
-            let acted = self.moderator.act(actions, None, target.transpose()?).await;
+            let may_remove = actions
+                .iter()
+                .any(|it| it.verb() == Verb::Remove || it.subject().category() == Category::Node);
+            let mut moderator = self.moderator.clone();
+            // A reload may have created it.
+            moderator.relay_key = self.relay.read().relay_key;
+            let acted = moderator.act(actions, None, target.transpose()?).await;
             let acted = acted.map_err(|error| match error {
                 RelayError::OwnKey => invalid(error),
                 _ => failed(error),
             })?;
+            // An offline command has no background task to leave this to.
+            if may_remove {
+                moderator.erase().map_err(failed)?;
+            }
             let topics = acted.topics.into_iter().map(|(topic, error)| SharedIn {
                 topic: hex(topic),
                 error,

@@ -45,6 +45,7 @@ impl EventView {
 }
 
 fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
+    let lists = snapshot.db.moderation.lists.read().clone();
     let keys = Window::ALL.keys(&key::kind(EventKind::REPORT));
     let mut rows = snapshot.tables.facet_rows(keys)?;
     // Only ids are kept until the list is cut, since each report may have 256 KiB.
@@ -53,6 +54,7 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
         let (time, id) = key::decode_facet(&row?.0).ok_or_else(|| damaged("a facet row"))?;
         let report = snapshot.load(&id)?;
         if let Some((subject, report_type)) = nip56::reported(&report)
+            && !lists.bans_key(&report.pubkey())
             && is_open(snapshot, subject, time)?
         {
             let first = (time, id, BTreeSet::new(), BTreeSet::new());

@@ -131,7 +131,14 @@ impl<'a> Update<'a> {
         Ok(())
     }
 
-    pub(super) fn load_lists(&self) -> Result<(), redb::Error> {
+    /// Loads the lists, and asks for an erasure in case a crash interrupted one.
+    pub(super) fn resume(&self) -> Result<(), redb::Error> {
+        for row in self.writer.tables.history.iter()? {
+            if row?.1.value() == Verb::Remove as u8 {
+                self.writer.db.moderation.stage(|it| it.has_removals = true);
+                break;
+            }
+        }
         for category in [Category::Key, Category::Kind, Category::Address] {
             for Decision { record, .. } in self.writer.tables.rules(&self.log, category)? {
                 self.stage(record.action.subject(), Some(record.action.verb()));

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, iter::successors, net::IpAddr};
 use ipnet::IpNet;
 
 use super::{Subject, Verb};
-use crate::{Event, EventKind, Prefix, PublicKey, Reason, nip::nip09};
+use crate::{
+    Event, EventKind, Prefix, PublicKey, Reason,
+    nip::{nip09, nip43},
+};
 
 /// Each value is true if the subject is allowed, and false if it is banned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -60,7 +63,10 @@ impl Lists {
 
     fn accepts_kind(&self, kind: EventKind) -> bool {
         let listed = self.kinds.get(&kind).copied();
-        listed.unwrap_or_else(|| !self.restricts_kinds())
+        // Joining and leaving are requests to the relay, not content.
+        listed.unwrap_or_else(|| {
+            matches!(kind, nip43::JOIN | nip43::LEAVE) || !self.restricts_kinds()
+        })
     }
 
     /// The longest listed prefix decides.

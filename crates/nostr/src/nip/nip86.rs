@@ -93,7 +93,10 @@ impl Change {
             (Self::Set(Dismiss), Event, Some(Remove)) => Some(Clear),
             (Self::Set(Allow), Kind, Some(Ban)) if !lists.restricts_kinds() => Some(Clear),
             (Self::Set(verb), ..) => Some(verb),
-            (Self::Unset(verbs), ..) => verbs.contains(&rule?).then_some(Clear),
+            // Also without a rule, so that a call whose record was not shared can be repeated.
+            (Self::Unset(verbs), ..) => rule
+                .is_none_or(|rule| verbs.contains(&rule))
+                .then_some(Clear),
         }
     }
 }
