@@ -86,6 +86,9 @@ pub const AUTH_WINDOW_S: u64 = 600;
 /// Short, since other clients authenticate only once refused. Reached: `CLOSED auth-required:`.
 pub const AUTH_GRACE_MS: u64 = 1_000;
 
+/// Bytes of a request to join or leave, which anyone may send. Over it: `invalid:`.
+pub const MEMBER_REQUEST_BYTES_MAX: usize = 2 * 1024;
+
 /// Members named in the published list (NIP-43): what fits into one event. Further ones have access
 /// all the same.
 pub const MEMBER_LIST_MAX: usize = 3_000;

@@ -111,9 +111,19 @@ pub const EPHEMERAL_KEPT_MAX: usize = 8_192;
 /// The same in bytes of JSON.
 pub const EPHEMERAL_KEPT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The same per signer, so that one cannot displace the others. Its further events are not kept.
+pub const EPHEMERAL_KEPT_BYTES_PER_SIGNER_MAX: usize = 1024 * 1024;
+
 /// Filters of one request that are matched against them: a few milliseconds on the connection's
 /// task. With more, `EOSE` does not say `finish`.
 pub const EPHEMERAL_FILTERS_MAX: usize = 16;
+
+/// Removals in a row by a key that may no longer publish. Beyond it, only vanishing is accepted.
+pub const FORMER_USER_REMOVALS_MAX: u64 = 100;
+
+/// Seconds that a join may be dated ahead to outrank the key's last change. Leaving and joining in a
+/// loop would otherwise get too far ahead for a removal. Beyond it: `OK false rate-limited:`.
+pub const MEMBER_CHANGE_LEAD_S: u64 = 60;
 
 /// Time for a plugin to answer before other clients' events go to another of its processes.
 pub const PLUGIN_STALL: Duration = Duration::from_millis(500);

@@ -20,7 +20,7 @@ use tokio::{
     task::block_in_place,
 };
 
-use crate::{hub::Hub, relay::Relay, scan::index_failure, settings::Settings};
+use crate::{hub::Hub, limit, relay::Relay, scan::index_failure, settings::Settings};
 
 #[derive(Debug, Default)]
 pub(crate) struct Membership {
@@ -72,7 +72,7 @@ impl Relay {
             }
         });
         self.for_each_stored(own, changes, |event| {
-            self.membership.roster.write().record(event)
+            self.membership.roster.write().record(event);
         })?;
         self.membership.is_loaded.store(true, Ordering::SeqCst);
         self.membership.changed.notify_one();
@@ -93,7 +93,10 @@ impl Relay {
         nip43::check_request(request, self.clock.now().wall)?;
         let key = request.pubkey();
         if request.kind() == nip43::LEAVE {
-            self.change_member(nip43::REMOVE, key, None).await?;
+            // Strangers must not queue for the lock.
+            if self.membership.contains(&key) {
+                self.change_member(nip43::REMOVE, key, None).await?;
+            }
             return Ok(Reason::none());
         }
         let is_new = match self.audience(&key) {
@@ -143,6 +146,13 @@ impl Relay {
             }
             roster.change(kind, key, invite.as_ref(), self.clock.now().wall)
         };
+        let latest = self.clock.now().wall.after(limit::MEMBER_CHANGE_LEAD_S);
+        if kind == nip43::ADD && draft.created_at > latest {
+            return Err(Reason::new(
+                Prefix::RateLimited,
+                "this key has joined too often; wait a minute",
+            ));
+        }
         let event = self.signer.publish(&draft).await?;
         // The observer may see it only after our answer.
         self.membership.record(&event, &self.hub);

@@ -6,7 +6,7 @@ use osier_nostr::{Event, Filter, Page, PublicKey, nip::nip17::Viewer};
 use crate::relay::Relay;
 
 impl Relay {
-    /// Visits the matches that `key` may see, newest first. Blocks on the disk.
+    /// Visits the matches that `key` or the relay may see, newest first. Blocks on the disk.
     pub(crate) fn for_each_stored(
         &self,
         key: PublicKey,
@@ -15,6 +15,7 @@ impl Relay {
     ) -> Result<(), EventDbError> {
         let mut viewer = Viewer::new(self.settings().nostr.gate.clone());
         viewer.authenticate(key);
+        viewer.authenticate(self.settings().server.identity.relay_key.unwrap_or(key));
         let page = Page {
             events_max: filter.limit().unwrap_or(u64::MAX),
             filter,
@@ -40,7 +41,7 @@ impl Relay {
     ) -> Result<Option<Event>, EventDbError> {
         let mut newest = None;
         self.for_each_stored(key, filter.with_limit(Some(1)), |it| {
-            newest = Some(it.clone())
+            newest = Some(it.clone());
         })?;
         Ok(newest)
     }

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use osier_eventdb::EventDbError;
 use osier_nostr::{
-    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, PublicKey, Published, Reason,
+    Audience, Connection, Event, EventKind, Filter, Letter, Prefix, Published, Reason,
     nip::{nip09, nip43},
 };
 use tokio::task::block_in_place;
 
 use crate::{
+    limit,
     peer::{ConnectionEvent, Peer},
     relay::Relay,
     scan::index_failure,
@@ -68,7 +69,7 @@ impl Relay {
         }
         // Former users may remove their events (NIP-62), but strangers get no storage this way.
         if nip09::is_exempt_removal(event)
-            && block_in_place(|| self.has_events_of(event.pubkey()))
+            && block_in_place(|| self.has_something_to_remove(event))
                 .map_err(|error| index_failure(&error))?
         {
             return Ok(());
@@ -76,12 +77,18 @@ impl Relay {
         Err(refusal)
     }
 
-    fn has_events_of(&self, key: PublicKey) -> Result<bool, EventDbError> {
-        let signed = Filter::default().with_authors([key]);
+    /// Earlier requests do not count, or each would justify the next.
+    fn has_something_to_remove(&self, request: &Event) -> Result<bool, EventDbError> {
+        let (key, max) = (request.pubkey(), limit::FORMER_USER_REMOVALS_MAX);
+        let (mut seen, mut found) = (0, false);
+        let signed = Filter::default().with_authors([key]).with_limit(Some(max));
+        self.for_each_stored(key, signed, |it| {
+            seen += 1;
+            found |= it.kind() != request.kind() && it.kind() != EventKind::VANISH;
+        })?;
         let received = Filter::default()
             .with_kinds([EventKind::GIFT_WRAP])
             .with_tag(Letter::P, [key.to_string()]);
-        Ok(self.newest_stored(key, signed)?.is_some()
-            || self.newest_stored(key, received)?.is_some())
+        Ok(found || (seen < max && self.newest_stored(key, received)?.is_some()))
     }
 }

@@ -29,6 +29,7 @@ fn only_the_chosen_audience_may_write() {
 
     let vanish = |n| event(n, 9, 62, &[&["relay", "ALL_RELAYS"]], "");
     anonymous.publish_all([&vanish(2)]);
+    assert_refused(&mut former, &event(2, 10, 5, &[], "spam"), "restricted: ");
     assert_refused(&mut anonymous, &vanish(4), "auth-required: ");
     assert_eq!(
         anonymous.req("s", &[json!({ "kinds": [1] })]).ids,

@@ -59,10 +59,14 @@ impl Roster {
             .filter(|key| self.contains(key))
     }
 
-    /// Whether `key` may use an invite. A removed member cannot return with the same one.
+    /// Whether `key` may use an invite. A removed member cannot return with an earlier one.
     pub fn can_redeem(&self, invite: &Invite, key: &PublicKey, uses_max: usize) -> bool {
         let keys = self.redeemed.get(&invite.id());
         keys.is_none_or(|keys| keys.len() < uses_max && !keys.contains(key))
+            && self
+                .changes
+                .get(key)
+                .is_none_or(|(at, _)| *at <= invite.issued_at)
     }
 
     /// An [`ADD`] or [`REMOVE`] event that outranks all known changes of `key`.
@@ -135,10 +139,12 @@ pub fn asks_for_invite(filters: &[Filter]) -> bool {
         .all(|filter| filter.kinds() == Some(&[INVITE]))
 }
 
-/// Refuses a join or leave request that may be a replay.
+/// Refuses a join or leave request that is too large or may be a replay.
 pub fn check_request(event: &Event, now: Seconds) -> Result<(), Reason> {
     let sentence = if event.created_at().distance(now) > limit::AUTH_WINDOW_S {
         "the request must be dated now; check your clock"
+    } else if event.json().len() > limit::MEMBER_REQUEST_BYTES_MAX {
+        "the request is too large"
     } else if event.kind() == LEAVE && !super::nip70::is_protected(event) {
         "a request to leave needs the tag [\"-\"]"
     } else {

@@ -1,8 +1,11 @@
 //! The latest ephemeral events, bounded in age, number and size (`ACC-5`).
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque, btree_map::Entry},
+    sync::Arc,
+};
 
-use osier_nostr::{Event, Seconds, nip::nip43};
+use osier_nostr::{Event, PublicKey, Seconds, nip::nip43};
 
 use crate::limit;
 
@@ -12,6 +15,7 @@ pub(super) struct Kept {
     /// In order of arrival, with its time.
     events: VecDeque<(Seconds, Arc<Event>)>,
     bytes: usize,
+    bytes_by_signer: BTreeMap<PublicKey, usize>,
 }
 
 impl Kept {
@@ -22,6 +26,12 @@ impl Kept {
         if !is_fresh || event.kind() == nip43::JOIN {
             return false;
         }
+        self.evict(now);
+        let own = self.bytes_by_signer.entry(event.pubkey()).or_default();
+        if *own >= limit::EPHEMERAL_KEPT_BYTES_PER_SIGNER_MAX {
+            return false;
+        }
+        *own += event.json().len();
         self.bytes += event.json().len();
         self.events.push_back((now, Arc::new(event.clone())));
         self.evict(now);
@@ -43,6 +53,12 @@ impl Kept {
                 || self.bytes > limit::EPHEMERAL_KEPT_BYTES_MAX)
         {
             self.bytes -= event.json().len();
+            if let Entry::Occupied(mut own) = self.bytes_by_signer.entry(event.pubkey()) {
+                *own.get_mut() -= event.json().len();
+                if *own.get() == 0 {
+                    own.remove();
+                }
+            }
             self.events.pop_front();
         }
     }
@@ -62,16 +78,29 @@ mod tests {
             ..Kept::default()
         };
         let at = |seconds| Seconds::ZERO.after(seconds);
-        let small = testing::event(1, 0, 24_133, &[], "");
-        assert!(!kept.insert(&small, at(300)));
-        assert!((0..=limit::EPHEMERAL_KEPT_MAX).all(|_| kept.insert(&small, at(0))));
+        let signed = |content: &str| -> Vec<_> {
+            (1..=20)
+                .map(|n| testing::event(n, 0, 24_133, &[], content))
+                .collect()
+        };
+        let small = signed("");
+        assert!(!kept.insert(&small[0], at(300)));
+        assert!(
+            small
+                .iter()
+                .cycle()
+                .take(9_000)
+                .all(|it| kept.insert(it, at(0)))
+        );
         assert_eq!(kept.events(at(299)).len(), limit::EPHEMERAL_KEPT_MAX);
-        assert_eq!((kept.events(at(300)).len(), kept.bytes), (0, 0));
-        let large = testing::event(1, 300, 24_133, &[], &"x".repeat(100_000));
-        assert!((0..200).all(|_| kept.insert(&large, at(300))));
+        assert!(kept.events(at(300)).is_empty() && kept.bytes_by_signer.is_empty());
+        let large = signed(&"x".repeat(100_000));
+        for event in &large {
+            assert_eq!((0..20).filter(|_| kept.insert(event, at(0))).count(), 11);
+        }
         assert_eq!(
             kept.events.len(),
-            limit::EPHEMERAL_KEPT_BYTES_MAX / large.json().len()
+            limit::EPHEMERAL_KEPT_BYTES_MAX / large[0].json().len()
         );
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 /// Bounded by the permits. Queued events are still decided after it is dropped.
 #[derive(Debug)]
 pub(crate) struct PluginQueue {
-    sender: mpsc::UnboundedSender<Job>,
+    sender: mpsc::Sender<Job>,
     peer: Arc<Peer>,
 }
 
@@ -23,7 +23,8 @@ type Job = (Box<Request<'static>>, OwnedSemaphorePermit);
 
 impl PluginQueue {
     pub(crate) fn start(relay: &Arc<Relay>, peer: &Arc<Peer>) -> Self {
-        let (sender, jobs) = mpsc::unbounded_channel();
+        // A connection never has more events than this.
+        let (sender, jobs) = mpsc::channel(osier_nostr::limit::UNANSWERED_EVENTS_MAX);
         let task = run(Arc::clone(relay), Arc::clone(peer), jobs);
         tokio::spawn(relay.stop.clone().run_until_cancelled_owned(task));
         Self {
@@ -45,12 +46,12 @@ impl PluginQueue {
             .plugin_bytes
             .fetch_add(permit.num_permits(), Ordering::SeqCst);
         self.sender
-            .send((Box::new(request), permit))
+            .try_send((Box::new(request), permit))
             .map_err(|_| failed())
     }
 }
 
-async fn run(relay: Arc<Relay>, peer: Arc<Peer>, mut jobs: mpsc::UnboundedReceiver<Job>) {
+async fn run(relay: Arc<Relay>, peer: Arc<Peer>, mut jobs: mpsc::Receiver<Job>) {
     // After a timeout the backlog is refused too, or each event could wait that long in turn.
     let mut overdue = 0;
     while let Some((request, permit)) = jobs.recv().await {
