@@ -1,4 +1,4 @@
-//! Control records: the owner's grants, revocations and space manifests (`ENT-33`).
+//! Control records: the owner's grants, revocations, buckets and space manifests (`ENT-33`).
 
 mod wire;
 
@@ -10,7 +10,7 @@ use crate::{
     entry::{Entry, Kind, Seq},
     id::{EntryHash, NodeId, TopicId},
     limit,
-    ticket::{Ticket, TicketInvalid, TopicSecret},
+    ticket::{Ticket, TicketInvalid, TopicSecret, check_bucket_url},
     writing::{WriteAccess, Writing},
 };
 
@@ -32,6 +32,12 @@ pub enum Control {
     },
     /// Makes this topic the control topic of a space.
     Space(Manifest),
+    /// Says where a node keeps the history in object storage. This confers no trust.
+    Bucket {
+        writer: NodeId,
+        /// `None` withdraws the bucket, also if a ticket names it.
+        url: Option<String>,
+    },
 }
 
 /// The topics of a space. Each version replaces the whole list.
@@ -122,18 +128,20 @@ impl Control {
     /// Parses a control entry's item. An entry that fails stays in the history but has no effect.
     pub fn parse(bytes: &[u8]) -> Result<Self, Malformed> {
         let control: Self = decode_canonical("control entry", bytes, limit::CONTROL_BYTES_MAX)?;
-        if let Self::Space(manifest) = &control {
-            manifest.check()?;
+        match &control {
+            Self::Space(manifest) => manifest.check()?,
+            Self::Bucket { url: Some(url), .. } => check_bucket_url(url)?,
+            _ => {}
         }
         Ok(control)
     }
 
-    /// The affected node and its resulting write access (`ENT-40`). `None` for a manifest.
+    /// The affected node and its resulting write access (`ENT-40`), if it affects any.
     pub fn leave(&self) -> Option<(NodeId, WriteAccess)> {
         match self {
             Self::Grant { node, .. } => Some((*node, WriteAccess::All)),
             Self::Revoke { node, last } => Some((*node, WriteAccess::UpTo(*last))),
-            Self::Space(_) => None,
+            Self::Space(_) | Self::Bucket { .. } => None,
         }
     }
 

@@ -34,6 +34,14 @@ pub enum Domain {
     PublicTopic,
     /// Id of a granted topic from owner, secret and name.
     GrantedTopic,
+    /// A signed checkpoint: the marker in a bucket.
+    Checkpoint,
+    /// Keys and object names of a bucket, from the topic's secret.
+    BucketKey,
+    /// Key of a bucket's recovery record.
+    BucketRecovery,
+    /// The signed head of a bucket's manifest.
+    BucketHead,
 }
 
 impl Domain {
@@ -57,6 +65,10 @@ impl Domain {
             Self::TokenSeal => "osier 2026 token seal v1",
             Self::PublicTopic => "osier 2026 public topic v1",
             Self::GrantedTopic => "osier 2026 granted topic v1",
+            Self::Checkpoint => "osier checkpoint v1",
+            Self::BucketKey => "osier 2026 bucket key v1",
+            Self::BucketRecovery => "osier 2026 bucket recovery v1",
+            Self::BucketHead => "osier bucket head v1",
         }
     }
 

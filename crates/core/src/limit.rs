@@ -29,6 +29,12 @@ pub const TICKET_ADDRESSES_MAX: usize = 8;
 /// One bootstrap address as text.
 pub const TICKET_ADDRESS_BYTES_MAX: usize = 256;
 
+/// A bucket's URL, which with its label must fit in the place of an address.
+pub const BUCKET_URL_BYTES_MAX: usize = 224;
+
+/// Buckets per ticket, leaving room for addresses. The owner can name more in control records.
+pub const TICKET_BUCKETS_MAX: usize = 4;
+
 /// A ticket before text encoding.
 pub const TICKET_BYTES_MAX: usize = 4096;
 

@@ -49,4 +49,6 @@ pub struct KnownPeer {
     pub reached: Timestamp,
     /// For an unreachable archive: until when we are known to have had all its entries.
     pub in_sync_until: Option<Timestamp>,
+    /// The time of the newest checkpoint seen in its bucket. An older one is a rollback.
+    pub checkpoint: Option<Timestamp>,
 }

@@ -1,5 +1,6 @@
 //! Tickets: one pasteable string that joins a node to a topic (`ENT-22`, `ENT-40`).
 
+mod bucket;
 mod kind;
 mod wire;
 
@@ -9,7 +10,7 @@ use data_encoding::BASE32_NOPAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
-pub use self::kind::TicketKind;
+pub use self::{bucket::check_bucket_url, kind::TicketKind};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::{Domain, keyed_hash},
@@ -145,6 +146,12 @@ struct Bootstrap {
     address: String,
 }
 
+impl Bootstrap {
+    fn is_address(&self) -> bool {
+        !self.is_kind() && !self.is_bucket()
+    }
+}
+
 /// The error from parsing or building a [`Ticket`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TicketInvalid {
@@ -236,7 +243,7 @@ impl Ticket {
     pub fn bootstrap(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.bootstrap
             .iter()
-            .filter(|b| !b.is_label())
+            .filter(|b| b.is_address())
             .map(|b| (b.node, b.address.as_str()))
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use osier_core::{Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
+use osier_core::{Completeness, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
 use osier_proto::{FailureReason, RefuseReason};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
@@ -104,6 +104,12 @@ impl Engine {
     pub fn state(&self, topic: TopicId, now: Now) -> Option<TopicState> {
         let topic = self.topics.get(&topic)?;
         Some(topic.state(self.me, now.at))
+    }
+
+    /// The completeness to state in a checkpoint, whose snapshot must be taken afterwards.
+    pub fn completeness(&self, topic: TopicId, now: Now) -> Option<Completeness> {
+        let topic = self.topics.get(&topic)?;
+        Some(topic.completeness_for(NodeId::NOBODY, self.me, now.at))
     }
 
     /// The open topics.

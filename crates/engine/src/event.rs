@@ -159,6 +159,8 @@ pub struct Synced {
     pub dangling: u64,
     /// Archives that cannot be reached: what they wrote since is not known to anybody here.
     pub away: Vec<Away>,
+    /// Set if the provider vouches through its bucket: the history is complete as of this time.
+    pub as_of: Option<Timestamp>,
 }
 
 /// Whether this node's history and the providers' agree.
@@ -289,6 +291,47 @@ pub struct TopicState {
     pub declared: Option<Timestamp>,
     /// Authors who have forked.
     pub forks: Forks,
+    /// The buckets that the ticket or the owner names.
+    pub buckets: Vec<BucketState>,
+}
+
+/// One bucket at one moment, as a source of history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct BucketState {
+    /// The node that writes and signs it.
+    pub writer: NodeId,
+    /// Where it is.
+    pub url: String,
+    /// The state of the current or last read.
+    pub outcome: BucketOutcome,
+    /// The time of the last snapshot that is verified to be stored here.
+    pub as_of: Option<Timestamp>,
+    /// Entries received in the current or last read.
+    pub received: u64,
+    /// Entries expected in it, once known.
+    pub expected: Option<u64>,
+    /// Why the read failed, or why its snapshot cannot confirm the history.
+    pub problem: Option<String>,
+    /// Time in milliseconds until it is read again; 0 during that read.
+    pub retry_ms: Option<u64>,
+}
+
+/// The state or result of reading a bucket.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::IntoStaticStr,
+)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum BucketOutcome {
+    /// It is not needed, or not yet.
+    Unread,
+    /// Its manifest or its entries are being fetched.
+    Reading,
+    /// Its whole snapshot is stored here.
+    Verified,
+    /// It is unreachable, damaged or rolled back.
+    Failed,
 }
 
 /// Why a topic is behind.

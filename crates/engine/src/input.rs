@@ -7,7 +7,7 @@ use osier_core::{
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_proto::{
-    ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, StorePoint, Summary, Token,
+    ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, ReadEvent, StorePoint, Summary, Token,
 };
 
 /// Matches a command with its [`crate::Output::Reply`].
@@ -169,6 +169,21 @@ pub enum SessionEvent {
     ProviderEnded(ProviderEnd),
     /// No connection could be made, or it closed before the session was granted.
     Unreachable { cause: String },
+    /// The only event of a session that [`crate::Output::ReadBucket`] started.
+    Bucket(ReadEvent),
+}
+
+impl SessionEvent {
+    /// Whether it is the session's last.
+    pub const fn is_end(&self) -> bool {
+        matches!(
+            self,
+            Self::ClientEnded(_)
+                | Self::ProviderEnded(_)
+                | Self::Unreachable { .. }
+                | Self::Bucket(ReadEvent::Ended(_))
+        )
+    }
 }
 
 /// The effect of one commit, and the topic's state after it.

@@ -18,6 +18,7 @@
 //! | `topic::peer`, `topic::link`, `topic::known_peer` | each peer, its link and its addresses |
 //! | `topic::compare`, `topic::claim`, `topic::behind` | when to compare again, and why |
 //! | `topic::completion`, `topic::completeness`, `proof` | facts, verdict, what watchers are told |
+//! | `topic::bucket`, `topic::checkpoint` | when to read a bucket, and what it proves |
 //! | `topic::status`, `word` | a topic at one moment; reasons for people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
@@ -51,8 +52,8 @@ mod word;
 
 pub use engine::{Engine, EngineConfig, Now};
 pub use event::{
-    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, ProviderOutcome,
-    ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase,
+    ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, RingReport, SessionEvent, SessionKey, TopicReport,
@@ -62,7 +63,7 @@ pub use input::{
 pub use osier_policy::{AccessList, Rank, Rule, RuleTextInvalid};
 pub use output::{
     AdmitSession, CommandError, Commit, ControlRecord, NotGranted, NotGrantedBecause, OpenSession,
-    Output, PassedOn, Reply,
+    Output, PassedOn, ReadBucket, Reply,
 };
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
 pub use trickle::Trickle;

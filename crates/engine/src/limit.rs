@@ -125,6 +125,16 @@ pub const REDUNDANT_RETRY: Duration = Duration::from_secs(1);
 /// and hundreds of writers may be offline.
 pub const NO_SLOT_RETRY: Duration = Duration::from_secs(10);
 
+/// The providers' head start before an empty node reads a bucket: enough for a direct dial.
+pub const BUCKET_COLD_START: Duration = Duration::from_millis(250);
+
+/// How often a node that relies on a bucket looks for a newer checkpoint. Requests cost money.
+pub const BUCKET_POLL: Duration = Duration::from_secs(60);
+
+/// Time without progress after which a download is reported as stalled; after twice this it starts
+/// again. Storage services ask for pauses of many seconds.
+pub const BUCKET_STALLED: Duration = Duration::from_secs(30);
+
 /// Minimum gap between a session's progress events.
 pub const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 

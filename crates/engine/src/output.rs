@@ -5,11 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use osier_core::{
     Completeness, Control, Entry, EntryHash, Kind, NodeId, Note, RequestId, Role, Seq, SessionId,
-    TopicId, TopicKeys, Verified,
+    Ticket, TopicId, TopicKeys, Verified,
 };
 use osier_policy::Rank;
 use osier_proto::{
-    ClientConfig, FailureReason, Hello, Lsn, PeerAddress, Refuse, RefuseReason, Source, Token,
+    BucketReader, ClientConfig, FailureReason, Hello, LastCheckpoint, Lsn, PeerAddress, Refuse,
+    RefuseReason, Source, Token,
 };
 
 use crate::{
@@ -24,6 +25,7 @@ pub enum Output {
     Commit(Commit),
     OpenSession(OpenSession),
     AdmitSession(AdmitSession),
+    ReadBucket(ReadBucket),
     RefuseSession {
         ask: AskId,
         refuse: Refuse,
@@ -160,6 +162,23 @@ impl OpenSession {
             source,
             peers: self.peers,
         }
+    }
+}
+
+/// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.
+#[derive(Debug, Clone)]
+pub struct ReadBucket {
+    pub key: SessionKey,
+    pub ticket: Ticket,
+    pub writer: NodeId,
+    pub url: String,
+    pub last: Option<LastCheckpoint>,
+}
+
+impl ReadBucket {
+    /// Creates the machine that verifies what the driver fetches.
+    pub fn reader(&self, source: Arc<dyn Source>) -> BucketReader {
+        BucketReader::new(self.ticket.topic(), self.writer, self.last, source)
     }
 }
 

@@ -22,6 +22,8 @@ pub(crate) enum TopicTimer {
     Retry(NodeId),
     /// The deadline of the session with this provider.
     Silence(NodeId),
+    /// The next read of this writer's bucket, or the deadline of the current one.
+    Bucket(NodeId),
 }
 
 type Timer = (TopicId, TopicTimer);

@@ -5,6 +5,8 @@
 
 mod access;
 mod behind;
+mod bucket;
+mod checkpoint;
 mod claim;
 mod compare;
 mod completeness;
@@ -33,8 +35,8 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use self::{
-    compare::Comparisons, completion::Completion, inbound::InboundSession, ingest::Batch,
-    peer::Peer,
+    bucket::RemoteBucket, compare::Comparisons, completion::Completion, inbound::InboundSession,
+    ingest::Batch, peer::Peer,
 };
 use crate::{
     context::Context,
@@ -76,6 +78,10 @@ pub(crate) struct Topic {
     access: AccessList,
     tokens: BTreeMap<NodeId, Token>,
     peers: BTreeMap<NodeId, Peer>,
+    /// By writer.
+    buckets: BTreeMap<NodeId, RemoteBucket>,
+    /// The time of the newest checkpoint seen from each writer. An older one is a rollback.
+    checkpoints: BTreeMap<NodeId, Timestamp>,
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
     inbound: BTreeMap<SessionKey, InboundSession>,
@@ -126,6 +132,8 @@ impl Topic {
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
+            buckets: BTreeMap::new(),
+            checkpoints: BTreeMap::new(),
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
             batches: BTreeMap::new(),
@@ -170,6 +178,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
             TopicEvent::Timer(TopicTimer::Silence(peer)) => self.on_session_timeout(peer, cx),
+            TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
         }
         if std::mem::take(&mut self.facts_changed) && !self.stopping {
             self.evaluate_completion(cx);
@@ -226,6 +235,7 @@ impl Topic {
 
     fn start(&mut self, cx: &mut Context<'_>) {
         self.pace_restart(cx);
+        self.update_buckets(cx);
         cx.push(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
@@ -241,6 +251,7 @@ impl Topic {
         if std::mem::replace(&mut self.stopping, true) {
             return;
         }
+        self.cancel_reads(cx);
         // If gossip lost our last writes, peers must not conclude that they were in sync.
         self.broadcast_watermark(cx);
         self.save_notes(cx);

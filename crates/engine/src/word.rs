@@ -3,7 +3,7 @@
 use chrono::{DateTime, SecondsFormat};
 use osier_core::{Completeness, NodeId, Timestamp};
 use osier_policy::{CutReason, RefuseReason};
-use osier_proto::{CutReason as Cut, WIRE_VERSION_1};
+use osier_proto::{BucketFault, CutReason as Cut, WIRE_VERSION_1};
 
 use crate::{event::DegradedReason, proof::Drained};
 
@@ -83,6 +83,11 @@ pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
             format!("it was last complete at {until} and has not synced with {unseen} since")
         }
     })
+}
+
+pub(crate) fn bucket_fault(fault: &BucketFault) -> String {
+    // The text may quote a storage service's answer.
+    format!("its bucket {fault}").replace(char::is_control, " ")
 }
 
 /// A time for people, in UTC.

@@ -10,8 +10,8 @@ use std::{
 
 use osier_core::TopicId;
 use osier_engine::{
-    AdmitSession, AskId, CommandError, CommandId, Engine, Input, OpenSession, Output, Reply,
-    SessionEvent, SessionKey, TopicState,
+    AdmitSession, AskId, CommandError, CommandId, Engine, Input, OpenSession, Output, ReadBucket,
+    Reply, SessionEvent, SessionKey, TopicState,
 };
 use osier_proto::{FailureReason, ProviderEnd};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -26,8 +26,8 @@ use crate::{
     limit::{INLINE_PUBLISH_BYTES_MAX, SESSION_COMMANDS_MAX},
     metric::SharedCounters,
     net::{
-        Connections, Decision, SessionCommand, SessionRequest, blocking, is_local, open_session,
-        retain_dialable,
+        BucketSource, Connections, Decision, SessionCommand, SessionRequest, blocking, is_local,
+        open_session, read_bucket, retain_dialable,
     },
     watch::Watchers,
 };
@@ -51,6 +51,7 @@ pub(crate) struct Driver {
     pub(crate) disk: Disk,
     pub(crate) swarms: Swarms,
     pub(crate) connections: Arc<Connections>,
+    pub(crate) buckets: Option<Arc<dyn BucketSource>>,
     pub(crate) watchers: Watchers,
     pub(crate) listeners: Listeners,
     pub(crate) counters: SharedCounters,
@@ -133,6 +134,11 @@ impl Driver {
             Command::State(topic, reply) => {
                 let _ = reply.send(self.state(topic));
             }
+            Command::Completeness(topic, reply) => {
+                let now = self.clock.now();
+                let stated = self.engine.completeness(topic, now).zip(Some(now.wall));
+                let _ = reply.send(stated.ok_or(CommandError::UnknownTopic(topic).into()));
+            }
             Command::Topics(reply) => {
                 let _ = reply.send(Ok(self.engine.topics().collect()));
             }
@@ -200,13 +206,7 @@ impl Driver {
         if let SessionEvent::Peers(peers) = &mut event {
             retain_dialable(peers, is_local(&self.connections.endpoint().addr()));
         }
-        let ends = matches!(
-            event,
-            SessionEvent::ClientEnded(_)
-                | SessionEvent::ProviderEnded(_)
-                | SessionEvent::Unreachable { .. }
-        );
-        if ends {
+        if event.is_end() {
             self.sessions.remove(&key);
         }
         self.input(Input::Session { key, event });
@@ -217,6 +217,7 @@ impl Driver {
             Output::Commit(commit) => self.disk.push(commit),
             Output::OpenSession(open) => self.open(Box::new(open)),
             Output::AdmitSession(grant) => self.grant(Box::new(grant)),
+            Output::ReadBucket(request) => self.read(request),
             Output::RefuseSession { ask, refuse } => {
                 self.counters.sessions_refused.one();
                 if let Some(decide) = self.asks.remove(&ask) {
@@ -262,6 +263,14 @@ impl Driver {
         self.sessions.insert(open.key, commands);
         let task = open_session(Arc::clone(&self.connections), open, receiver);
         self.connections.net().sessions.spawn(task);
+    }
+
+    fn read(&mut self, request: ReadBucket) {
+        let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
+        self.sessions.insert(request.key, commands);
+        let net = self.connections.net();
+        let task = read_bucket(Arc::clone(net), self.buckets.clone(), request, receiver);
+        net.sessions.spawn(task);
     }
 
     fn grant(&mut self, grant: Box<AdmitSession>) {

@@ -1,6 +1,6 @@
 //! Messages to the driver.
 
-use osier_core::TopicId;
+use osier_core::{Completeness, Timestamp, TopicId};
 use osier_engine::{CommandId, Input, Reply, SessionEvent, SessionKey, TopicState};
 use tokio::sync::oneshot;
 
@@ -32,6 +32,7 @@ pub(crate) enum Command {
     /// Acknowledged once the topic's pending commits are durable.
     Close(TopicId, Responder<()>),
     State(TopicId, Responder<TopicState>),
+    Completeness(TopicId, Responder<(Completeness, Timestamp)>),
     Topics(Responder<Vec<TopicId>>),
     Watch(TopicId, Responder<EventStream>),
     Listen(TopicId, Responder<EphemeralStream>),

@@ -11,7 +11,8 @@ use std::{
 use bytes::Bytes;
 use osier_core::{EntryHash, Kind, NodeId, Role, TopicId};
 use osier_engine::{CommandId, Input, PassedOn, Rank, Reply, Rule, TopicState};
-use osier_store::{Store, TopicRecord};
+use osier_proto::Checkpoint;
+use osier_store::{Snapshot, Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
@@ -21,7 +22,7 @@ use crate::{
     ephemeral::EphemeralStream,
     error::NodeError,
     metric::{NodeMetrics, SharedCounters},
-    net::OwnAddresses,
+    net::{BucketSource, OwnAddresses},
     shutdown::StopReason,
     start, topic,
     watch::EventStream,
@@ -58,7 +59,24 @@ impl Node {
     /// Binds the socket and opens every topic in the store. Use a multi-threaded runtime, or
     /// signature checks and disk reads will block other tasks.
     pub async fn start(config: NodeConfig, store: Store) -> Result<Self, NodeError> {
-        let (inner, start_accepting) = start::start(config, store).await?;
+        Self::launch(config, store, None).await
+    }
+
+    /// Like [`Node::start`], for a node that can sync from buckets.
+    pub async fn start_with_buckets(
+        config: NodeConfig,
+        store: Store,
+        buckets: Arc<dyn BucketSource>,
+    ) -> Result<Self, NodeError> {
+        Self::launch(config, store, Some(buckets)).await
+    }
+
+    async fn launch(
+        config: NodeConfig,
+        store: Store,
+        buckets: Option<Arc<dyn BucketSource>>,
+    ) -> Result<Self, NodeError> {
+        let (inner, start_accepting) = start::start(config, store, buckets).await?;
         let node = Self {
             inner: Arc::new(inner),
         };
@@ -202,6 +220,15 @@ impl Node {
     /// Returns `None` if the topic is not open or the node has stopped.
     pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
         self.call(|reply| Command::State(topic, reply)).await.ok()
+    }
+
+    /// Takes a snapshot for a bucket, with the checkpoint to sign for it.
+    pub async fn checkpoint(&self, topic: TopicId) -> Result<(Checkpoint, Snapshot), NodeError> {
+        let (completeness, time) = self
+            .call(|reply| Command::Completeness(topic, reply))
+            .await?;
+        self.with_store(move |store, _| topic::checkpoint(store, topic, completeness, time))
+            .await
     }
 
     /// The open topics, sorted.

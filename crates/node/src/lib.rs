@@ -10,7 +10,7 @@
 //! | `topic` | stored topic records |
 //! | `driver`, `driver_event` | the event loop around the engine, and its messages |
 //! | `disk`, `store_writer` | the thread that batches commits into the store |
-//! | `net` | connections, streams, sessions |
+//! | `net` | connections, streams, sessions, reads of buckets |
 //! | `gossip` | one swarm per topic |
 //! | `watch`, `ephemeral` | delivery to local subscribers |
 //! | `clock`, `entropy` | time and randomness |
@@ -43,6 +43,7 @@ pub use error::NodeError;
 pub use handle::Node;
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
+pub use net::{BucketContents, BucketSource, EntryStream};
 pub use topic::{
     create_topic, is_space, keep_rule, mark_space, topic_record, topic_rule, topic_ticket,
     trust_entry,

@@ -2,6 +2,7 @@
 
 mod accept;
 mod address;
+mod bucket;
 mod connection;
 mod context;
 mod dial;
@@ -15,6 +16,8 @@ mod transport;
 
 pub(crate) use accept::{Acceptor, Decision, SessionRequest};
 pub(crate) use address::{AddressBook, is_local, retain_dialable};
+pub(crate) use bucket::read_bucket;
+pub use bucket::{BucketContents, BucketSource, EntryStream};
 pub(crate) use connection::Connections;
 pub(crate) use context::NetContext;
 pub(crate) use dial::open_session;

@@ -22,7 +22,7 @@ use crate::{
         NETWORK_EVENTS_WAITING_MAX,
     },
     metric::SharedCounters,
-    net::{Acceptor, Bound, Connections, NetContext, bind},
+    net::{Acceptor, Bound, BucketSource, Connections, NetContext, bind},
     shutdown,
     store_writer::StoreWriter,
     watch::Watchers,
@@ -33,6 +33,7 @@ use crate::{
 pub(crate) async fn start(
     config: NodeConfig,
     store: Store,
+    buckets: Option<Arc<dyn BucketSource>>,
 ) -> Result<(Inner, oneshot::Sender<()>), NodeError> {
     let clock = Clock::start();
     let counters = SharedCounters::default();
@@ -92,6 +93,7 @@ pub(crate) async fn start(
         disk,
         swarms,
         connections,
+        buckets,
         watchers,
         listeners: Listeners::new(Arc::clone(&counters)),
         counters: Arc::clone(&counters),

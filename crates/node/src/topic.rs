@@ -1,9 +1,9 @@
 //! Stored topic records, and loading a topic's initial state without scanning its log.
 
-use osier_core::{NodeId, Role, Ticket, TopicId};
+use osier_core::{Completeness, NodeId, Role, Ticket, Timestamp, TopicId};
 use osier_engine::{AccessList, Rank, Rule, TopicSetup};
-use osier_proto::{View, ViewError};
-use osier_store::{ControlRow, Retention, Store, StoreError, TopicRecord, TrustRow};
+use osier_proto::{Checkpoint, View, ViewError};
+use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
 
 use crate::{clock::Clock, error::NodeError};
 
@@ -142,6 +142,17 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
         forks: store.forks(topic).map_err(failed("reading forks"))?,
         ticket,
     })
+}
+
+pub(crate) fn checkpoint(
+    store: &Store,
+    topic: TopicId,
+    completeness: Completeness,
+    time: Timestamp,
+) -> Result<(Checkpoint, Snapshot), NodeError> {
+    let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
+    let checkpoint = Checkpoint::of(topic, &view, completeness, time).map_err(unreadable)?;
+    Ok((checkpoint, view))
 }
 
 /// Decodes a row of the local trust list. `None` means distrusted.

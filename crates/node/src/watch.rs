@@ -177,6 +177,7 @@ mod tests {
 
     fn state(entries: u64) -> TopicState {
         TopicState {
+            buckets: Vec::new(),
             phase: TopicPhase::Syncing,
             role: Role::Peer,
             rule: Rule::default(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{Control, EntryHash, Manifest, NodeId, Seq};
+use osier_core::{Control, EntryHash, Manifest, NodeId, Seq, Ticket};
 
 use crate::{
     limit,
@@ -12,11 +12,13 @@ use crate::{
 /// A record's position in the owner's chain. The later record wins.
 type Position = (Seq, EntryHash);
 
-/// Current grants and manifest (`ENT-33`). The caller must pass in only the owner's records.
+/// Current grants, buckets and manifest (`ENT-33`). Pass in only the owner's records.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccessList {
     /// The latest record for each node; `None` is a revocation.
     standings: BTreeMap<NodeId, (Position, Option<Standing>)>,
+    /// The latest record for each writer; `None` is a withdrawal.
+    buckets: BTreeMap<NodeId, (Position, Option<String>)>,
     manifest: Option<(Position, Manifest)>,
 }
 
@@ -38,28 +40,19 @@ impl AccessList {
         match control {
             Control::Grant { node, rank, role } => {
                 let rank = Rank::new(rank);
-                self.set_standing(node, position, Some(Standing { rank, role }))
+                keep_latest(
+                    &mut self.standings,
+                    node,
+                    position,
+                    Some(Standing { rank, role }),
+                )
             }
-            Control::Revoke { node, .. } => self.set_standing(node, position, None),
+            Control::Revoke { node, .. } => keep_latest(&mut self.standings, node, position, None),
+            Control::Bucket { writer, url } => {
+                keep_latest(&mut self.buckets, writer, position, url)
+            }
             Control::Space(manifest) => self.set_manifest(position, manifest),
         }
-    }
-
-    fn set_standing(
-        &mut self,
-        node: NodeId,
-        position: Position,
-        standing: Option<Standing>,
-    ) -> bool {
-        let before = self.standings.get(&node);
-        if before.is_some_and(|(earlier, _)| *earlier >= position) {
-            return false;
-        }
-        self.standings.insert(node, (position, standing));
-        if self.standings.len() > limit::ACCESS_LIST_MAX {
-            self.standings.pop_last();
-        }
-        true
     }
 
     fn set_manifest(&mut self, position: Position, manifest: Manifest) -> bool {
@@ -86,15 +79,49 @@ impl AccessList {
         Some(standing.is_some())
     }
 
+    /// The URL of each writer's bucket. The owner's records override the ticket.
+    pub fn buckets(&self, ticket: &Ticket) -> BTreeMap<NodeId, String> {
+        let in_ticket = ticket
+            .buckets()
+            .filter(|(writer, _)| !self.buckets.contains_key(writer));
+        let recorded = self
+            .buckets
+            .iter()
+            .filter_map(|(writer, (_, url))| Some((*writer, url.as_deref()?)));
+        in_ticket
+            .chain(recorded)
+            .filter(|(writer, _)| self.grant(*writer) != Some(false))
+            .take(limit::BUCKETS_MAX)
+            .map(|(writer, url)| (writer, url.to_owned()))
+            .collect()
+    }
+
     /// The manifest, if this is a space's control topic.
     pub fn manifest(&self) -> Option<&Manifest> {
         self.manifest.as_ref().map(|(_, manifest)| manifest)
     }
 }
 
+/// Stores `value` unless the node has a later record, and returns whether it did.
+fn keep_latest<T>(
+    records: &mut BTreeMap<NodeId, (Position, T)>,
+    node: NodeId,
+    position: Position,
+    value: T,
+) -> bool {
+    if records.get(&node).is_some_and(|(at, _)| *at >= position) {
+        return false;
+    }
+    records.insert(node, (position, value));
+    if records.len() > limit::ACCESS_LIST_MAX {
+        records.pop_last();
+    }
+    true
+}
+
 #[cfg(test)]
 mod tests {
-    use osier_core::{Role, Ticket, TopicSecret, testing::secret};
+    use osier_core::{Role, TopicSecret, testing::secret};
 
     use super::*;
 

@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `facts`, `outcome` | the input |
 //! | `trust`, `access_list` | which providers count |
-//! | `rule`, `self_check`, `candidate` | the completion rules |
+//! | `rule`, `self_check`, `candidate`, `fallback` | the completion rules |
 //! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
 //! | `plan`, `deadline`, `backoff` | whom to ask, and when |
 //!
@@ -19,6 +19,7 @@ mod backoff;
 mod candidate;
 mod deadline;
 mod facts;
+mod fallback;
 pub mod limit;
 mod outcome;
 mod plan;
@@ -40,6 +41,7 @@ pub use deadline::{
     UNTRUSTED_MARKER_TTL, hedge_at, no_provider_at, silent_at,
 };
 pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, Search};
+pub use fallback::{BucketFacts, Fallback, fallback};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};
 pub use reason::{Failure, Reason};

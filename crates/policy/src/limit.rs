@@ -11,6 +11,9 @@ pub const TRUST_GRANTS_MAX: usize = 4096;
 /// Granted or revoked nodes, about 100 bytes each. Every member drops the greatest ids first.
 pub const ACCESS_LIST_MAX: usize = 65_536;
 
+/// Buckets per topic, each of which a node may poll. Further ones are ignored.
+pub const BUCKETS_MAX: usize = 16;
+
 /// Short enough to reconnect to a restarted provider while the user still watches. Wild guess.
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(500);
 

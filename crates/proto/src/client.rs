@@ -18,7 +18,8 @@ use osier_core::{
 use receive::{Finding, Remote};
 use upload::Upload;
 pub use verify::Evidence;
-use verify::{Counted, ParkedMarker, Repair, Verification, Withheld};
+pub(crate) use verify::Withheld;
+use verify::{Counted, ParkedMarker, Repair, Verification};
 
 use crate::{
     channel::Channel,

@@ -29,6 +29,7 @@
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `checkpoint` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
 //! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
@@ -36,6 +37,7 @@
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
 mod channel;
+mod checkpoint;
 mod client;
 mod fault;
 mod frame;
@@ -62,6 +64,10 @@ mod view;
 mod watermark;
 mod window;
 
+pub use checkpoint::{
+    BucketFault, BucketReader, Checkpoint, CheckpointEvidence, LastCheckpoint, Part, ReadEnd,
+    ReadEvent,
+};
 pub use client::{ClientConfig, ClientSession, Evidence};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
 pub use frame::{FrameDecoder, FrameError, encode_frame};

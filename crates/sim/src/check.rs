@@ -3,6 +3,7 @@
 //! `liveness` and `agreement` apply once the faults have stopped, all others at every step.
 
 mod agreement;
+mod checkpoint;
 mod exemption;
 pub(crate) mod granted;
 mod history;
@@ -14,6 +15,7 @@ mod safety;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use checkpoint::Checkpoints;
 use granted::{EntryInfo, Grants};
 use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
@@ -70,6 +72,7 @@ pub(crate) struct Checks {
     lies: Vec<Option<Lie>>,
     outsiders: Vec<bool>,
     history: History,
+    checkpoints: Checkpoints,
     /// The owner of each granted topic.
     owners: BTreeMap<TopicId, NodeId>,
     grants: BTreeMap<(NodeIndex, TopicId), Grants>,
@@ -103,6 +106,8 @@ pub(crate) struct EventCheck {
     due: Option<Time>,
     /// Opening further sessions cannot extend `due` beyond this.
     due_max: Time,
+    /// The deadline of the last request to a bucket, which postpones `due`.
+    bucket_due: Time,
     forked: BTreeSet<NodeId>,
     resync: ResyncCheck,
 }

@@ -10,7 +10,7 @@ use osier_engine::{
     AdmitSession, AskId, Engine, EngineConfig, Input, Now, OpenSession, Output, SessionCommand,
     SessionDriver, SessionEvent, SessionInput, SessionKey,
 };
-use osier_proto::{ClientEnd, Hello, ProviderEnd, Source, TokenSeal};
+use osier_proto::{BucketReader, ClientEnd, Hello, ProviderEnd, Source, TokenSeal};
 
 /// Routes the engine's commands to its sessions, and ends the sessions that fail to start.
 ///
@@ -20,6 +20,7 @@ use osier_proto::{ClientEnd, Hello, ProviderEnd, Source, TokenSeal};
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
     pub(crate) sessions: BTreeMap<SessionKey, SessionDriver>,
+    pub(crate) readers: BTreeMap<SessionKey, BucketReader>,
     /// Sessions that wait for a connection.
     pub(crate) dials: BTreeSet<SessionKey>,
     /// The peer, channel binding and `Hello` of each undecided request.
@@ -47,6 +48,7 @@ impl Driver {
         Self {
             engine: Engine::new(config, now),
             sessions: BTreeMap::new(),
+            readers: BTreeMap::new(),
             dials: BTreeSet::new(),
             requests: BTreeMap::new(),
             effects: VecDeque::new(),
@@ -92,6 +94,10 @@ impl Driver {
                 ok,
                 withheld,
             } => {
+                if let Some(reader) = self.readers.get_mut(&key) {
+                    reader.durable(batch, ok, withheld);
+                    return self.effects.push_back(Effect::Runnable(key));
+                }
                 let command = SessionCommand::Durable {
                     batch,
                     ok,
@@ -103,6 +109,7 @@ impl Driver {
                 return self.abort(key, SessionEvent::ClientEnded(ClientEnd::Failed(reason)));
             }
             Output::CancelSession { key, reason } => {
+                self.readers.remove(&key);
                 let command = SessionCommand::Cancel(reason);
                 return self.handle_session(key, SessionInput::Command(command), now);
             }

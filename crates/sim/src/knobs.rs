@@ -63,6 +63,8 @@ knobs! {
     absent: 0,
     /// Restores from an earlier backup.
     restores: 0,
+    /// Nodes with a bucket that the first ticket names, starting with the owner.
+    buckets: 0,
     partitions: 0,
     /// Whether a cut works one way only.
     asymmetric: 0,
@@ -157,7 +159,14 @@ impl Knobs {
         draw_hostile(&mut knobs, &mut rng);
         draw_large(&mut knobs, &mut rng);
         draw_losses(&mut knobs, &mut rng);
+        if rng.chance(if knobs.absent > 0 { 40 } else { 10 }) {
+            knobs.buckets = rng.range(1, 2);
+        }
         knobs
+    }
+
+    pub(crate) fn bucket_writers(&self) -> usize {
+        usize::try_from(self.buckets.min(self.nodes)).expect("few nodes")
     }
 }
 

@@ -10,11 +10,12 @@
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
-//! world plays them over its `network`, `gossip`, `disk` and `clock` models, with byzantine
+//! world plays them over its `network`, `gossip`, `disk`, `bucket` and `clock` models, with byzantine
 //! providers (`liar`) and hostile authors (`author`). `check` verifies safety at every step, and
 //! convergence after the faults stop. [`shrink()`] minimises a failure.
 
 mod author;
+mod bucket;
 mod check;
 mod clock;
 pub mod crowd;
@@ -38,6 +39,7 @@ mod trace;
 mod workload;
 mod world;
 
+pub use bucket::Damage;
 pub use check::Violation;
 pub use clock::{MS, SEC, Time};
 pub use event::NodeIndex;

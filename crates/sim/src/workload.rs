@@ -1,6 +1,9 @@
 //! Schedules the writes and faults of a run.
 
+use strum::IntoEnumIterator;
+
 use crate::{
+    bucket::Damage,
     clock::{MS, SEC, Time},
     event::NodeIndex,
     knobs::Knobs,
@@ -85,6 +88,14 @@ pub enum Action {
         node: NodeIndex,
         by_ms: i64,
     },
+    Upload {
+        node: NodeIndex,
+    },
+    /// `None` repairs the node's bucket.
+    DamageBucket {
+        node: NodeIndex,
+        damage: Option<Damage>,
+    },
 }
 
 pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(Time, Action)> {
@@ -145,6 +156,21 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
         node,
         span,
     });
+    plan.extend(plan_buckets(knobs, rng));
+    plan
+}
+
+/// Uploads and damage. A bucket may stay damaged, which must not stop nodes from converging.
+fn plan_buckets(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let (end, damages) = (knobs.fault_s * SEC, Vec::from_iter(Damage::iter()));
+    let mut plan = Vec::new();
+    for node in 0..knobs.bucket_writers() {
+        for share in [16, 4, 2, 1] {
+            plan.push((rng.below(end / share), Action::Upload { node }));
+            let damage = rng.chance(50).then(|| *rng.pick(&damages));
+            plan.push((rng.below(end), Action::DamageBucket { node, damage }));
+        }
+    }
     plan
 }
 

@@ -8,6 +8,7 @@ macro_rules! trace {
     };
 }
 
+mod bucket;
 mod disk;
 mod dispatch;
 mod inject;
@@ -21,7 +22,7 @@ mod send;
 mod session;
 mod swarm;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use osier_core::{Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
@@ -29,6 +30,7 @@ use osier_engine::{Input, OpenSession, SessionKey};
 
 use crate::{
     author::Author,
+    bucket::{Bucket, Download},
     check::{Checks, Violation},
     clock::Time,
     disk::{DiskState, Outcomes},
@@ -64,6 +66,8 @@ enum NodeEvent {
     Wake,
     SessionWake(SessionKey),
     Dial { open: Box<OpenSession>, tries: u32 },
+    Manifest { key: SessionKey, writer: NodeIndex },
+    Part { key: SessionKey, rest: Download },
     DiskDone,
     DiskReport(Outcomes),
     Gossip { from: NodeIndex, packet: Packet },
@@ -105,6 +109,7 @@ pub struct World {
     pub(crate) network: Network,
     pub(crate) overlay: Overlay,
     pub(crate) disks: Vec<DiskState>,
+    buckets: BTreeMap<NodeIndex, Bucket>,
     pub(crate) rng: Rngs,
     pub(crate) trace: Trace,
     pub(crate) checks: Checks,
@@ -141,6 +146,7 @@ impl World {
             overlay: Overlay::default(),
             ephemerals: Vec::new(),
             disks: Vec::new(),
+            buckets: BTreeMap::new(),
             rng: Rngs {
                 node: rng(RngStream::Node),
                 disk: rng(RngStream::Disk),
@@ -185,6 +191,11 @@ impl World {
         for node in bootstrap {
             let address = format!("sim:{node}");
             ticket = ticket.with_address(self.nodes[*node].id, &address);
+        }
+        if index == 0 {
+            for writer in &self.nodes[..self.knobs.bucket_writers()] {
+                ticket = ticket.with_bucket(writer.id, "sim:").expect("few buckets");
+            }
         }
         if writing == Writing::Granted {
             self.checks.grants_in(ticket.topic(), owner);
@@ -283,6 +294,8 @@ impl World {
                 NodeEvent::Wake => self.wake(node),
                 NodeEvent::SessionWake(key) => self.session_wake(node, key),
                 NodeEvent::Dial { open, tries } => self.dialed(node, open, tries),
+                NodeEvent::Manifest { key, writer } => self.manifest_arrives(node, key, writer),
+                NodeEvent::Part { key, rest } => self.part_arrives(node, key, rest),
                 NodeEvent::DiskDone => self.disk_done(node),
                 NodeEvent::DiskReport(results) => self.reported(node, results),
                 NodeEvent::Gossip { from, packet } => self.hop(from, node, &packet),

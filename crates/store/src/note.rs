@@ -12,7 +12,7 @@ use redb::{ReadableTable, WriteTransaction};
 use crate::{
     codec,
     codec::{Field, fixed},
-    error::{Result, StoreError},
+    error::{Cause, Result, StoreError},
     key,
     key::TopicNo,
     schema::{ReadTables, Tables},
@@ -102,10 +102,13 @@ fn evict_peer(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     if peers.len() <= KNOWN_PEERS_MAX {
         return Ok(());
     }
-    // Peers that left while in sync go last, because completion depends on them.
-    let oldest = peers
-        .iter()
-        .min_by_key(|peer| (peer.in_sync_until.is_some(), peer.reached));
+    // Peers that left while in sync or write a bucket go last, because completion depends on them.
+    let oldest = peers.iter().min_by_key(|peer| {
+        (
+            peer.in_sync_until.or(peer.checkpoint).is_some(),
+            peer.reached,
+        )
+    });
     if let Some(oldest) = oldest {
         tables.known_peer.remove(&key::node(no, &oldest.node))?;
     }
@@ -133,15 +136,22 @@ pub(crate) fn encode_peer(peer: &KnownPeer) -> Vec<u8> {
     addresses.truncate(ADDRESSES_PER_PEER_MAX);
     let mut out = Vec::new();
     (peer.reached, peer.in_sync_until, addresses).write(&mut out);
+    if let Some(checkpoint) = peer.checkpoint {
+        checkpoint.write(&mut out);
+    }
     out
 }
 
-pub(crate) fn decode_peer(node: NodeId, bytes: &[u8]) -> Result<KnownPeer> {
-    let (reached, in_sync_until, addresses) = codec::decode("known_peer row", bytes)?;
+pub(crate) fn decode_peer(node: NodeId, mut bytes: &[u8]) -> Result<KnownPeer> {
+    const WHAT: &str = "known_peer row";
+    let (reached, in_sync_until, addresses) =
+        Field::read(&mut bytes).ok_or(Cause::Damaged(WHAT))?;
+    let checkpoint = (!bytes.is_empty()).then(|| codec::decode(WHAT, bytes));
     Ok(KnownPeer {
         node,
         addresses,
         reached,
         in_sync_until,
+        checkpoint: checkpoint.transpose()?,
     })
 }

@@ -31,6 +31,10 @@ pub(super) enum Record {
     },
     /// At least one topic is granted.
     SpaceOfAny(List<SpaceTopic>),
+    Bucket {
+        writer: NodeId,
+        url: Option<String>,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -59,6 +63,7 @@ impl From<Control> for Record {
                 after_seq: seq.get(),
                 head,
             },
+            Control::Bucket { writer, url } => Self::Bucket { writer, url },
             Control::Space(Manifest { version, topics }) => {
                 let all_open = topics.iter().all(|topic| topic.writing == Writing::Open);
                 if !all_open {
@@ -92,6 +97,7 @@ impl TryFrom<Record> for Control {
                 let last = Some((seq, head));
                 Self::Revoke { node, last }
             }
+            Record::Bucket { writer, url } => Self::Bucket { writer, url },
             Record::Space(List { version, topics }) => {
                 let any = |topic: OpenTopic| SpaceTopic {
                     owner: topic.owner,

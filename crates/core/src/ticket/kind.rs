@@ -37,7 +37,7 @@ impl Ticket {
         if owner == NodeId::NOBODY {
             return self;
         }
-        self.bootstrap.retain(|it| !it.is_label());
+        self.bootstrap.retain(|it| !it.is_kind());
         self.with_address(owner, &label)
     }
 
@@ -52,7 +52,7 @@ impl Ticket {
 }
 
 impl Bootstrap {
-    pub(super) fn is_label(&self) -> bool {
+    pub(super) fn is_kind(&self) -> bool {
         self.address.starts_with(LABEL_PREFIX)
     }
 }

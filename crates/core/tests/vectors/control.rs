@@ -43,6 +43,7 @@ fn shown(control: &Control) -> Value {
         } => json!({
             "revoke": node.to_string(), "after_seq": seq.get(), "head": head.to_string(),
         }),
+        Control::Bucket { writer, url } => json!({ "bucket": writer.to_string(), "url": url }),
         Control::Space(manifest) => json!({
             "version": manifest.version(),
             "topics": manifest
@@ -92,6 +93,14 @@ fn revoke_after() -> Fields {
 
 fn space_of_any() -> Fields {
     space().with("space", [4]).field("writing", [1])
+}
+
+fn bucket(url: &[u8]) -> Fields {
+    Fields::default()
+        .field("bucket", [5])
+        .field("writer", node(2).as_bytes())
+        .field("some", [1])
+        .field("url", sized(url))
 }
 
 /// Checks the encoding of the records above.
@@ -178,7 +187,9 @@ fn controls() -> Vec<Value> {
             &grant().with("rank", [0x80, 0x80, 0x04]),
         ),
         vector("a role that there is not", &grant().with("role", [3])),
-        vector("a word of a later version", &revoke().with("revoke", [5])),
+        vector("a word of a later version", &revoke().with("revoke", [6])),
+        vector("a bucket", &bucket(b"s3://history")),
+        vector("a bucket with a line break", &bucket(b"s3://a\n")),
         vector("a byte too many", &revoke().field("more", [0])),
         vector(
             "cut before the node",

@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 17] = [
+const DOMAINS: [Domain; 22] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -47,6 +47,11 @@ const DOMAINS: [Domain; 17] = [
     Domain::TokenSeal,
     Domain::PublicTopic,
     Domain::GrantedTopic,
+    Domain::MarkerV2,
+    Domain::Checkpoint,
+    Domain::BucketKey,
+    Domain::BucketRecovery,
+    Domain::BucketHead,
 ];
 
 /// ENV-2, ENV-3: contexts, canonical form and verification failures.

@@ -111,6 +111,7 @@ impl Topic {
         if changed {
             let before = self.trust.clone();
             self.trust.set_grants(self.access.grants());
+            self.update_buckets(cx);
             self.trust_changed(&before, cx);
         }
     }

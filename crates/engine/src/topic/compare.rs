@@ -139,7 +139,8 @@ impl Topic {
             _ if !peer.is_connected() || peer.session.is_some() => None,
             ResyncReason::Incomplete => {
                 let proof = peer.proof().filter(|it| !it.completeness.is_complete())?;
-                let voucher = self.completion.synced().map(|synced| synced.provider);
+                let live = self.completion.synced().filter(|it| it.as_of.is_none());
+                let voucher = live.map(|synced| synced.provider);
                 let is_needed = voucher.is_none_or(|it| it != me && !self.is_archive(it));
                 // Waiting for as long as it has been incomplete doubles the wait each time.
                 let last = known.probe.map_or(proof.began, |it| it.at.max(proof.began));

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use osier_core::{
-    Away, Completeness, CompletenessRecord, NodeId, Note, Role, Timestamp, limit::AWAY_LISTED_MAX,
+    Away, Completeness, CompletenessRecord, Instant, NodeId, Note, Role, Timestamp,
+    limit::AWAY_LISTED_MAX,
 };
 use osier_policy::Proof;
 use osier_proto::Summary;
@@ -29,11 +30,16 @@ impl Topic {
     }
 
     /// The completeness to state in a marker for `client`.
-    pub(super) fn completeness_for(&self, client: NodeId, cx: &Context<'_>) -> Completeness {
+    pub(crate) fn completeness_for(
+        &self,
+        client: NodeId,
+        me: NodeId,
+        now: Instant,
+    ) -> Completeness {
         if !self.has_everything() {
             return Completeness::Partial;
         }
-        let mut unseen = osier_policy::unseen(&self.facts(cx.me, cx.now));
+        let mut unseen = osier_policy::unseen(&self.facts(me, now));
         // The client cannot be missing its own entries.
         unseen.retain(|node| *node != client);
         if unseen.is_empty() {
@@ -125,6 +131,7 @@ impl Topic {
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
         (peer.comparison.summary, peer.comparison.stale) = (Some(theirs), None);
+        peer.entries = theirs.set.count();
         peer.comparison.in_sync &= !has_more;
         let is_news =
             has_more && peer.proof().is_none() && self.held.summary.coverage.is_complete();
@@ -147,6 +154,7 @@ impl Topic {
     /// Entries may be lost, so every earlier comparison is void.
     pub(super) fn lose_completeness(&mut self, cx: &mut Context<'_>) {
         self.completeness.has_everything = false;
+        self.reset_buckets(cx);
         self.save_notes(cx);
         for node in self.peers_where(|_, peer| peer.is_in_sync()) {
             self.set_in_sync(node, false, cx);

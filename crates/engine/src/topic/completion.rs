@@ -6,13 +6,14 @@
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    AgreementGroup, Contiguous, CutReason, Facts, LocalFacts, Proof, ProviderFacts, Reason, Search,
-    Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof, ProviderFacts,
+    Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
     Topic,
     behind::{Behind, ResyncBackoff},
+    bucket::RemoteBucket,
     contiguous,
     peer::Peer,
 };
@@ -71,8 +72,10 @@ impl Completion {
         self.synced().is_some()
     }
 
+    /// Whether the history is complete now, and not only as of a checkpoint.
     pub(super) fn is_complete(&self) -> bool {
-        self.synced().is_some_and(|it| it.coverage.is_complete())
+        self.synced()
+            .is_some_and(|it| it.coverage.is_complete() && it.as_of.is_none())
     }
 
     pub(super) fn is_failed(&self) -> bool {
@@ -179,9 +182,17 @@ impl Topic {
     pub(super) fn evaluate_completion(&mut self, cx: &mut Context<'_>) {
         self.update_search(cx.now);
         self.dial_lost(cx);
-        let verdict = verdict(self.rule, &self.facts(cx.me, cx.now));
+        self.time_out_writers(cx);
+        let facts = self.facts(cx.me, cx.now);
+        let verdict = verdict(self.rule, &facts);
+        if verdict.is_conclusive() {
+            self.reset_buckets(cx);
+        } else {
+            self.read_buckets(cx);
+        }
+        let fallback = self.fallback(&facts, &verdict, cx.me);
         let was_complete = self.completion.is_complete();
-        self.report_verdict(verdict, cx);
+        self.report_verdict(verdict, fallback, cx);
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself() {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
@@ -218,24 +229,41 @@ impl Topic {
     }
 
     /// Emits the events that lead from the last report to `verdict`.
-    fn report_verdict(&mut self, verdict: Verdict<Drained>, cx: &mut Context<'_>) {
-        let is_synced = matches!(verdict, Verdict::Synced { .. });
+    fn report_verdict(
+        &mut self,
+        verdict: Verdict<Drained>,
+        fallback: Option<Fallback>,
+        cx: &mut Context<'_>,
+    ) {
+        let is_synced = matches!(
+            (&fallback, &verdict),
+            (Some(Fallback::Confirmed(_)), _) | (None, Verdict::Synced { .. })
+        );
         let is_settled = is_synced || matches!(verdict, Verdict::Diverged { .. });
         let before = self.completion.reported.clone();
-        let (reported, events) = match verdict {
-            Verdict::Synced {
-                by,
-                coverage,
-                convergence,
-                still_pending,
-            } => {
+        let (reported, events) = match (fallback, verdict) {
+            (Some(Fallback::Confirmed(writer)), verdict) => {
+                let synced = self.synced_as_of(writer, verdict.still_pending(), cx.me);
+                report_synced(&self.completion, self.held.summary.coverage, synced)
+            }
+            (
+                None,
+                Verdict::Synced {
+                    by,
+                    coverage,
+                    convergence,
+                    still_pending,
+                },
+            ) => {
                 let synced = self.synced(by, coverage, &convergence, still_pending, cx);
                 self.accept_shared_holes(&synced);
                 report_synced(&self.completion, self.held.summary.coverage, synced)
             }
-            Verdict::Pending { waiting, .. } => (self.while_pending(&waiting), Vec::new()),
-            Verdict::Diverged { camps, .. } => report_diverged(&before, camps),
-            Verdict::Failed { reasons, .. } => self.report_failed(&reasons),
+            (Some(Fallback::Pending(waiting)), _) | (None, Verdict::Pending { waiting, .. }) => {
+                (self.while_pending(&waiting), Vec::new())
+            }
+            (None, Verdict::Diverged { camps, .. }) => report_diverged(&before, camps),
+            (None, Verdict::Failed { reasons, .. }) => self.report_failed(&reasons),
         };
         // Only fresh evidence resolves a suspected loss; a failure does not.
         let behind = self.completion.behind.take_if(|_| is_settled);
@@ -328,6 +356,7 @@ impl Topic {
             state_hash,
             dangling,
             away,
+            as_of: None,
         }
     }
 
@@ -350,10 +379,12 @@ impl Topic {
 
     /// Whether a trusted or awaited provider is answering, or has yet to be tried.
     fn has_active_provider(&self, waiting: &[NodeId]) -> bool {
-        self.peers.iter().any(|(node, peer)| {
-            let counts = self.trusts(*node) || waiting.contains(node);
-            counts && peer.is_connected() && peer.reported_outcome().is_open()
-        })
+        let has_open_bucket = |node| self.buckets.get(node).is_some_and(RemoteBucket::is_open);
+        waiting.iter().any(has_open_bucket)
+            || self.peers.iter().any(|(node, peer)| {
+                let counts = self.trusts(*node) || waiting.contains(node);
+                counts && peer.is_connected() && peer.reported_outcome().is_open()
+            })
     }
 
     /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
@@ -364,6 +395,9 @@ impl Topic {
             let missed = self.peers_where(|id, peer| is_missed(peer) && self.is_archive(id));
             return self.has_everything() && missed.is_empty();
         };
+        if synced.as_of.is_some() {
+            return self.valid_checkpoint(synced.provider).is_some();
+        }
         self.peers
             .get(&synced.provider)
             .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
@@ -378,6 +412,7 @@ impl Topic {
         let reasons = reasons
             .iter()
             .map(|(node, reason)| (*node, self.degraded_reason(*node, reason)))
+            .chain(self.bucket_failures())
             .collect();
         (
             Report::Failed,

@@ -30,7 +30,8 @@ impl Topic {
     /// Broadcasts durable local entries, or only announces those that are too large (`GOS-4`).
     pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
         for entry in entries {
-            if !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
+            let is_large = entry.size() > GOSSIP_PAYLOAD_BYTES_MAX;
+            if is_large || !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
                 let header = entry.header();
                 let announce = Gossip::Announce {
                     hash: entry.hash(),
@@ -104,7 +105,10 @@ impl Topic {
         match message.body {
             Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
             Gossip::Announce { .. } => self.record_claim(signer, Claim::entry(cx.now), cx),
-            Gossip::Watermark(watermark) => self.on_watermark(signer, &watermark, cx),
+            Gossip::Watermark(watermark) => {
+                peer.entries = watermark.summary.set.count();
+                self.on_watermark(signer, &watermark, cx);
+            }
             Gossip::Provider { role } => peer.claimed_role = role,
             Gossip::Ephemeral { kind, item } => {
                 // Excess items cost us only the signature check.

@@ -124,7 +124,7 @@ impl Topic {
             self.facts_changed = true;
         }
         let name = SessionId::from_bytes(cx.random_bytes());
-        let completeness = self.completeness_for(client, cx);
+        let completeness = self.completeness_for(client, cx.me, cx.now);
         let peers = self.peers_to_share(client, cx);
         cx.push(Output::AdmitSession(AdmitSession {
             ask,

@@ -4,7 +4,7 @@
 //! gossiped or shown to watchers before that.
 
 use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Seq, Verified};
-use osier_proto::{Summary, Token};
+use osier_proto::{CheckpointEvidence, Summary, Token, ViewError};
 
 use super::{Topic, access::TrustChange, near_future};
 use crate::{
@@ -23,6 +23,8 @@ pub(super) enum Origin {
     Session((NodeId, SessionKey), u64, Option<Token>),
     /// The final resume token of a drained session.
     Token(NodeId, Token),
+    /// The end of a read that verified a checkpoint.
+    Checkpoint(SessionKey, Box<CheckpointEvidence>),
     Trust(CommandId, TrustChange),
     /// An operator's declaration that history is complete.
     Declared(CommandId, CompletenessRecord),
@@ -40,6 +42,15 @@ pub(super) struct Batch {
     newest: Option<OrderKey>,
     /// Applied once the batch is durable.
     control: Vec<ControlRecord>,
+}
+
+impl Batch {
+    pub(super) fn is_of(&self, session: SessionKey) -> bool {
+        match self.origin {
+            Origin::Session((_, key), ..) | Origin::Checkpoint(key, _) => key == session,
+            _ => false,
+        }
+    }
 }
 
 impl Topic {
@@ -61,6 +72,7 @@ impl Topic {
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
             Origin::Declared(_, record) => notes.push(Note::Completeness(*record)),
+            Origin::Checkpoint(..) => {}
             Origin::Notes => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
@@ -147,6 +159,7 @@ impl Topic {
                 self.tokens.extend(token.map(|token| (session.0, token)));
                 self.session_stored(session, batch, Ok(withheld), cx);
             }
+            Origin::Checkpoint(key, evidence) => self.checkpoint_stored(key, Ok(*evidence), cx),
             Origin::Trust(command, change) => self.trust_stored(command, change, cx),
             Origin::Declared(command, record) => {
                 self.declared(record, cx);
@@ -233,6 +246,10 @@ impl Topic {
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
+            Origin::Checkpoint(key, _) => {
+                let (doing, cause) = ("recording a checkpoint", error.to_string());
+                self.checkpoint_stored(key, Err(ViewError { doing, cause }.into()), cx);
+            }
             // Losing a token or a note only slows down a later start.
             Origin::Token(..) | Origin::Notes => {}
         }

@@ -25,10 +25,13 @@ impl Topic {
     /// Fills the peer table from the store, the ticket and the trust list.
     pub(super) fn load_peers(&mut self, stored: Vec<KnownPeer>, me: NodeId, now: Instant) {
         for known in stored {
+            self.checkpoints
+                .extend(known.checkpoint.map(|time| (known.node, time)));
             let peer = self.peer_mut(known.node, now);
             peer.addresses = known.addresses;
             (peer.reached, peer.reached_saved) = (known.reached, known.reached);
             peer.in_sync_until = known.in_sync_until;
+
             peer.may_be_ahead = known.in_sync_until.is_some();
         }
         for node in self.recent_peers() {
@@ -163,13 +166,26 @@ impl Topic {
         cx.cancel(TopicTimer::SavePeers);
         let unsaved = std::mem::take(&mut self.unsaved).into_iter();
         let notes = unsaved.filter_map(|node| {
-            let peer = self.peers.get_mut(&node)?;
+            let checkpoint = self.checkpoints.get(&node).copied();
+            let Some(peer) = self.peers.get_mut(&node) else {
+                // A bucket's writer may be a stranger, or this node.
+                return checkpoint.map(|_| {
+                    Note::Peer(KnownPeer {
+                        node,
+                        addresses: Vec::new(),
+                        reached: Timestamp::default(),
+                        in_sync_until: None,
+                        checkpoint,
+                    })
+                });
+            };
             peer.reached_saved = peer.reached;
             Some(Note::Peer(KnownPeer {
                 node,
                 addresses: peer.addresses.clone(),
                 reached: peer.reached,
                 in_sync_until: peer.in_sync_until,
+                checkpoint,
             }))
         });
         notes.collect()

@@ -150,6 +150,7 @@ impl Topic {
                 let token = token.filter(|_| side == Side::Client);
                 self.commit(entries, Origin::Session((peer, key), batch, token), cx);
             }
+            SessionEvent::Bucket(event) => self.on_read_event((peer, key), event, cx),
             SessionEvent::Peers(peers) => self.on_shared_peers(peers, cx),
             SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
             SessionEvent::Started { mode, .. } if side == Side::Provider => {
@@ -313,6 +314,9 @@ impl Topic {
     fn cancel_slower_sessions(&mut self, sender: NodeId, cx: &mut Context<'_>) {
         if !self.is_transferring(sender, cx.now) {
             return;
+        }
+        if self.is_archive(sender) {
+            self.cancel_reads(cx);
         }
         let slower = self.peers_where(|node, peer| {
             let is_cancellable = |it: &OutboundSession| !it.verifies && !it.waits_for_disk();

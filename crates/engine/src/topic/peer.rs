@@ -59,6 +59,8 @@ pub(crate) struct Peer {
     pub(crate) reached_saved: Timestamp,
     /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
     pub(crate) in_sync_until: Option<Timestamp>,
+    /// How many entries it last said that it holds.
+    pub(crate) entries: u64,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub(crate) may_be_ahead: bool,
     /// Whether it is a gossip neighbour.
@@ -92,6 +94,7 @@ impl Peer {
             reached: Timestamp::default(),
             reached_saved: Timestamp::default(),
             in_sync_until: None,
+            entries: 0,
             may_be_ahead: false,
             neighbor: false,
             link: Link::Untried,

@@ -1,7 +1,7 @@
 //! Snapshots of a topic, for new watchers and `status`.
 
 use osier_core::{Instant, NodeId, StateHash};
-use osier_policy::{Convergence, Outcome, Verdict, no_provider_at, silent_at, verdict};
+use osier_policy::{Convergence, Fallback, Outcome, Verdict, no_provider_at, silent_at, verdict};
 
 use super::{Topic, completion::groups_as_pairs, peer::Peer};
 use crate::{
@@ -14,9 +14,11 @@ impl Topic {
     pub(crate) fn state(&self, me: NodeId, now: Instant) -> TopicState {
         let held = &self.held;
         let phase = self.completion.phase();
-        let verdict = verdict(self.rule, &self.facts(me, now));
+        let facts = self.facts(me, now);
+        let verdict = verdict(self.rule, &facts);
+        let fallback = self.fallback(&facts, &verdict, me);
         let camps = camps(self, &verdict);
-        let (waiting, search_ms) = waited_for(self, verdict, now);
+        let (waiting, search_ms) = waited_for(self, verdict, fallback, now);
         let synced = self.completion.synced();
         let behind = self.completion.behind_state(now);
         let peers = self.peers.iter().filter(|(node, _)| **node != me);
@@ -41,6 +43,7 @@ impl Topic {
             has_everything: self.has_everything(),
             declared: self.completeness.declared,
             forks: self.forks.clone(),
+            buckets: self.bucket_states(now),
         }
     }
 
@@ -70,10 +73,15 @@ fn camps(topic: &Topic, verdict: &Verdict<Drained>) -> Vec<(StateHash, Vec<NodeI
 fn waited_for(
     topic: &Topic,
     verdict: Verdict<Drained>,
+    fallback: Option<Fallback>,
     now: Instant,
 ) -> (Vec<NodeId>, Option<u64>) {
-    let waiting = match verdict {
-        Verdict::Pending { waiting, .. } if !topic.completion.is_failed() => waiting,
+    let waiting = match (fallback, verdict) {
+        (Some(Fallback::Pending(waiting)), _) | (None, Verdict::Pending { waiting, .. })
+            if !topic.completion.is_failed() =>
+        {
+            waiting
+        }
         _ => return (Vec::new(), None),
     };
     let ends = no_provider_at(topic.completion.search_since);

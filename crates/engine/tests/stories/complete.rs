@@ -179,6 +179,7 @@ fn an_archive_that_stopped_while_the_owner_was_there_may_lack_something() {
 #[test]
 fn an_owner_that_starts_compares_with_known_peers_first() {
     let known = KnownPeer {
+        checkpoint: None,
         node: node(7),
         addresses: vec!["127.0.0.1:7".to_owned()],
         reached: at(5),

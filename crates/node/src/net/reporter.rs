@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::FutureExt;
 use osier_engine::{SessionEvent, SessionKey};
-use osier_proto::{ClientEnd, FailureReason, Fault, ProviderEnd};
+use osier_proto::{BucketFault, ClientEnd, FailureReason, Fault, ProviderEnd, ReadEnd, ReadEvent};
 
 use crate::{driver_event::DriverEvent, net::NetContext};
 
@@ -20,6 +20,7 @@ use crate::{driver_event::DriverEvent, net::NetContext};
 pub(crate) enum Side {
     Client,
     Provider,
+    Bucket,
 }
 
 /// Ignores every end after the first.
@@ -41,7 +42,7 @@ impl SessionReporter {
         }
     }
 
-    async fn send(&self, event: SessionEvent) {
+    pub(super) async fn send(&self, event: SessionEvent) {
         self.send_next(&mut VecDeque::from([event])).await;
     }
 
@@ -55,7 +56,7 @@ impl SessionReporter {
         let Some(event) = events.pop_front() else {
             return;
         };
-        if is_end(&event) && self.ended.swap(true, Ordering::Relaxed) {
+        if event.is_end() && self.ended.swap(true, Ordering::Relaxed) {
             return;
         }
         permit.send(DriverEvent::Session {
@@ -79,6 +80,10 @@ impl SessionReporter {
                 cause: cause.to_owned(),
             },
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Lost),
+            Side::Bucket => {
+                let fault = BucketFault::Unreachable(cause.to_owned());
+                SessionEvent::Bucket(ReadEvent::Ended(ReadEnd::Failed(fault)))
+            }
         };
         self.send(end).await;
     }
@@ -88,6 +93,7 @@ impl SessionReporter {
         let end = match self.side {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Failed(reason)),
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Failed(reason)),
+            Side::Bucket => return self.fail("the read was cancelled").await,
         };
         self.send(end).await;
     }
@@ -96,6 +102,7 @@ impl SessionReporter {
         let end = match self.side {
             Side::Client => SessionEvent::ClientEnded(ClientEnd::Fault(fault)),
             Side::Provider => SessionEvent::ProviderEnded(ProviderEnd::Fault(fault)),
+            Side::Bucket => return self.fail(&fault.to_string()).await,
         };
         self.send(end).await;
     }
@@ -108,13 +115,4 @@ impl SessionReporter {
         }
         self.fail("the session ended unexpectedly").await;
     }
-}
-
-fn is_end(event: &SessionEvent) -> bool {
-    matches!(
-        event,
-        SessionEvent::ClientEnded(_)
-            | SessionEvent::ProviderEnded(_)
-            | SessionEvent::Unreachable { .. }
-    )
 }

@@ -14,7 +14,7 @@ pub(super) use evidence::Counted;
 pub use evidence::Evidence;
 use evidence::{Closed, Covered};
 use osier_core::{Coverage, EntryHash, Head, Instant, Role, Seq, SignedEntry};
-pub(super) use withheld::Withheld;
+pub(crate) use withheld::Withheld;
 
 use super::{ClientConfig, Granted};
 use crate::{

@@ -42,7 +42,8 @@ impl World {
         let Some(state) = self.state(node, topic) else {
             return Some(format!("n{node} does not run"));
         };
-        if state.phase == TopicPhase::Synced || !self.can_be_synced(node, topic) {
+        let is_current = state.synced.as_ref().is_none_or(|it| it.as_of.is_none());
+        if state.phase == TopicPhase::Synced && is_current || !self.can_be_synced(node, topic) {
             return None;
         }
         let providers = state.providers.iter().map(|provider| {
@@ -140,7 +141,8 @@ impl World {
                 watch.delivered, state.upto
             ));
         }
-        let clients = self.nodes[node].up.as_ref()?.client_sessions();
+        let up = self.nodes[node].up.as_ref()?;
+        let clients = up.client_sessions() + up.driver.readers.len();
         if watch.open_sessions() > clients {
             return Some(format!(
                 "n{node}: {} sessions have begun and not ended, {clients} are under way",

@@ -38,11 +38,18 @@ impl Checks {
         }
     }
 
+    /// Extends the deadline while a bucket is being read (`POL-40`).
+    pub(crate) fn awaits_bucket(&mut self, node: NodeIndex, topic: TopicId, until: Time) {
+        if let Some(watch) = self.watches.get_mut(&(node, topic)) {
+            watch.bucket_due = until + self.slack;
+        }
+    }
+
     pub(crate) fn overdue(&mut self, now: Time) {
         let late = self
             .watches
             .iter()
-            .find(|(_, watch)| watch.due.is_some_and(|due| now > due));
+            .find(|(_, watch)| watch.due.is_some_and(|due| now > due.max(watch.bucket_due)));
         if let Some(((node, topic), _)) = late {
             let what = format!("n{node}: {topic:?} emitted no event by its deadline");
             self.fail(now, what);
@@ -94,6 +101,17 @@ impl Checks {
         upto: Lsn,
         synced: &Synced,
     ) {
+        if let Some(time) = synced.as_of {
+            if let Some(what) =
+                self.refutes_checkpoint((synced.provider, time), (node, topic, upto))
+            {
+                self.fail(
+                    now,
+                    format!("n{node}: HistorySynced by a bucket, and {what}"),
+                );
+            }
+            return;
+        }
         if synced.coverage == Coverage::Complete
             && let Some(what) = self.lacks_history(now, node, topic, upto)
         {

@@ -44,7 +44,8 @@ impl ResyncCheck {
             }
             SyncEvent::CaughtUp { .. } => self.unvouched = true,
             SyncEvent::HistorySynced(synced) => {
-                let alone = synced.session.is_none();
+                // A checkpoint speaks of the past, which no later loss affects.
+                let alone = synced.session.is_none() || synced.as_of.is_some();
                 if self.behind && !self.asked && !alone {
                     return Some("HistorySynced without a new session after Behind");
                 }

@@ -52,6 +52,7 @@ impl World {
             Output::Commit(commit) => self.commit(index, commit),
             Output::OpenSession(open) => self.open_session(index, Box::new(open)),
             Output::AdmitSession(grant) => self.grant_session(index, grant),
+            Output::ReadBucket(request) => self.read_bucket(index, &request),
             Output::RefuseSession { ask, refuse } => {
                 trace!(self, index, "-> refuse {:?}", refuse.reason);
                 self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));

@@ -75,6 +75,10 @@ impl World {
             Action::DiskFull { node, span } if !self.calm => {
                 self.disks[node].full_until = self.now + span;
             }
+            Action::Upload { node } => self.upload(node),
+            Action::DamageBucket { node, damage } => {
+                self.buckets.entry(node).or_default().damage = damage
+            }
             Action::WallJump { node, by_ms } => self.nodes[node].clock.jump_wall(by_ms),
             _ => {}
         }
@@ -266,7 +270,7 @@ impl World {
             self.push_input(index, Input::GossipLagged { topic });
             self.settle();
             // A node that is synced without a session has no evidence to invalidate.
-            if synced.is_some_and(|synced| synced.session.is_some()) {
+            if synced.is_some_and(|synced| synced.session.is_some() && synced.as_of.is_none()) {
                 self.checks.lagged(self.now, index, topic);
             }
         }

@@ -96,7 +96,7 @@ impl World {
                 .remove(&key)
                 .zip(up.sessions.remove(&key))
         }) else {
-            return;
+            return self.drive_reader(index, key);
         };
         while let Some(action) = self.next_action(index, &mut session, &mut transport) {
             match action {

@@ -1,6 +1,7 @@
 //! Scripted simulator runs.
 
 mod audit;
+mod bucket;
 mod canary;
 mod case;
 mod complete;

@@ -31,6 +31,7 @@ fn peer(n: u64, reached: u64) -> KnownPeer {
     let mut id = [0; 32];
     id[..8].copy_from_slice(&n.to_be_bytes());
     KnownPeer {
+        checkpoint: None,
         node: NodeId::from_bytes(id),
         addresses: vec![format!("192.0.2.1:{n}")],
         reached: at(reached),
@@ -91,7 +92,8 @@ fn of_many_peers_those_that_were_reached_last_are_kept() {
         peer.in_sync_until = (n == 0).then_some(at(900));
         batch.keep_note(topic(), Note::Peer(peer));
     }
-    let again = peer(count - 1, 9_000);
+    let mut again = peer(count - 1, 9_000);
+    again.checkpoint = Some(at(8_000));
     batch.keep_note(topic(), Note::Peer(again.clone()));
     store.commit(&batch).unwrap();
 

@@ -123,6 +123,7 @@ fn completeness() -> CompletenessRecord {
 
 fn known_peer() -> KnownPeer {
     KnownPeer {
+        checkpoint: None,
         node: NodeId::from_bytes([0xcd; 32]),
         addresses: vec!["192.0.2.1:4919".to_owned(), "[2001:db8::1]:4919".to_owned()],
         reached: Timestamp::from_millis(7),

@@ -11,14 +11,14 @@ use crate::{
 };
 
 #[derive(Debug, Default)]
-pub(in crate::client) struct Withheld {
+pub(crate) struct Withheld {
     entries: BTreeSet<EntryHash>,
     /// Set when `entries` overflowed.
     more: bool,
 }
 
 impl Withheld {
-    pub(in crate::client) fn note(&mut self, entries: Vec<EntryHash>) {
+    pub(crate) fn note(&mut self, entries: Vec<EntryHash>) {
         for hash in entries {
             if self.entries.len() < WITHHELD_MAX {
                 self.entries.insert(hash);
@@ -34,7 +34,7 @@ impl Withheld {
     }
 
     /// Whether any withheld entry is still not stored.
-    pub(super) fn is_open(&self, view: &dyn View) -> Result<bool, ViewError> {
+    pub(crate) fn is_open(&self, view: &dyn View) -> Result<bool, ViewError> {
         if self.more {
             return Ok(true);
         }

@@ -1,0 +1,110 @@
+//! Runs one read of a bucket, and reports it to the driver like a session.
+
+use std::{fmt, sync::Arc};
+
+use futures_util::{
+    StreamExt,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use osier_core::{NodeId, Signed, Ticket, WireEntry};
+use osier_engine::{ReadBucket, SessionCommand, SessionEvent};
+use osier_proto::{BucketFault, Checkpoint, Part};
+use tokio::sync::mpsc;
+
+use super::{
+    NetContext, blocking,
+    reporter::{SessionReporter, Side},
+};
+
+/// Fetches and decrypts buckets. The node verifies the checkpoint and the entries.
+pub trait BucketSource: Send + Sync + fmt::Debug {
+    /// Fetches the manifest of `writer`. The URL comes from a ticket or the topic's owner, so the
+    /// source must decide whether it may be read, and with which credentials.
+    fn open(
+        &self,
+        ticket: &Ticket,
+        writer: NodeId,
+        url: &str,
+    ) -> BoxFuture<'static, Result<BucketContents, BucketFault>>;
+}
+
+/// A bucket's manifest, and a way to its entries.
+pub struct BucketContents {
+    pub checkpoint: Signed<Checkpoint>,
+    pub parts: Vec<Part>,
+    /// Fetches the parts with these ascending indexes.
+    pub read: Box<dyn FnOnce(Vec<usize>) -> EntryStream + Send>,
+}
+
+/// Batches of at most 4,096 entries, in the writer's log order. An empty one shows progress.
+pub type EntryStream = BoxStream<'static, Result<Vec<WireEntry>, BucketFault>>;
+
+impl fmt::Debug for BucketContents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "BucketContents({} parts)", self.parts.len())
+    }
+}
+
+pub(crate) async fn read_bucket(
+    net: Arc<NetContext>,
+    source: Option<Arc<dyn BucketSource>>,
+    request: ReadBucket,
+    commands: mpsc::Receiver<SessionCommand>,
+) {
+    let reporter = SessionReporter::new(request.key, Side::Bucket, net);
+    let Some(source) = source else {
+        return reporter.fail("this node reads no buckets").await;
+    };
+    let task = Box::pin(run(&*source, request, commands, &reporter));
+    reporter.clone().supervise(task).await;
+}
+
+async fn run(
+    source: &dyn BucketSource,
+    request: ReadBucket,
+    mut commands: mpsc::Receiver<SessionCommand>,
+    reporter: &SessionReporter,
+) {
+    let net = reporter.net();
+    let mut reader = request.reader(Arc::clone(&net.source));
+    let opened = tokio::select! {
+        opened = source.open(&request.ticket, request.writer, &request.url) => opened,
+        // Nothing is being stored yet, so this is a cancellation.
+        _ = commands.recv() => return,
+    };
+    let mut entries: EntryStream = stream::empty().boxed();
+    match opened {
+        Ok(BucketContents {
+            checkpoint,
+            parts,
+            read,
+        }) => {
+            let missing = blocking(|| reader.open(checkpoint, &parts));
+            if !missing.is_empty() {
+                entries = read(missing);
+            }
+        }
+        Err(fault) => reader.fail(fault),
+    }
+    loop {
+        while let Some(event) = reader.poll() {
+            reporter.send(SessionEvent::Bucket(event)).await;
+        }
+        if reader.is_over() {
+            return;
+        }
+        tokio::select! {
+            biased;
+            command = commands.recv() => match command {
+                Some(SessionCommand::Durable { batch, ok, withheld }) => {
+                    blocking(|| reader.durable(batch, ok, withheld));
+                }
+                _ => return,
+            },
+            batch = entries.next(), if reader.wants_input() => {
+                blocking(|| reader.handle(batch, net.clock.at()));
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Checkpoints: markers at rest, which a node signs for the snapshot in its bucket (`CMP-40`).
+
+mod reader;
+
+use osier_core::{Completeness, Domain, EntryHash, OrderKey, Payload, SetSum, Timestamp, TopicId};
+pub use reader::{BucketReader, CheckpointEvidence, LastCheckpoint, ReadEnd, ReadEvent};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    limit::MARKER_HEADS_MAX,
+    message::Summary,
+    view::{View, ViewError},
+};
+
+/// A node's statement about what it held at one time. Unlike a marker it answers no request, so it
+/// says nothing about the present.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Checkpoint {
+    pub topic: TopicId,
+    /// Must exceed that of the signer's previous checkpoint, even if its clock went back.
+    pub time: Timestamp,
+    pub summary: Summary,
+    /// The first 64 holes, in hash order.
+    pub holes: Vec<EntryHash>,
+    pub completeness: Completeness,
+}
+
+impl Checkpoint {
+    /// `completeness` and `time` must predate the snapshot, or they could vouch for entries that it
+    /// lacks.
+    pub fn of(
+        topic: TopicId,
+        view: &dyn View,
+        completeness: Completeness,
+        time: Timestamp,
+    ) -> Result<Self, ViewError> {
+        Ok(Self {
+            topic,
+            time,
+            summary: view.summary(),
+            holes: view.holes(None, MARKER_HEADS_MAX)?,
+            completeness,
+        })
+    }
+}
+
+impl Payload for Checkpoint {
+    const DOMAIN: Domain = Domain::Checkpoint;
+    const WHAT: &'static str = "checkpoint";
+}
+
+/// A piece of a checkpoint's snapshot that can be fetched alone. Its source must authenticate it as
+/// the signer's.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Part {
+    pub set: SetSum,
+    pub newest: OrderKey,
+    /// The entries that no entry of the part names as `prev`. Empty if there are too many to list.
+    pub tips: Vec<EntryHash>,
+}
+
+/// Why a bucket could not be read to its end.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum BucketFault {
+    #[error("cannot be reached: {0}")]
+    Unreachable(String),
+    #[error("may not be read: {0}")]
+    Denied(String),
+    #[error("lacks an object: {0}")]
+    Missing(String),
+    #[error("is corrupt: {0}")]
+    Corrupt(String),
+    #[error("does not answer in time")]
+    Stalled,
+    #[error("was rolled back: its manifest is older than one seen before")]
+    RolledBack,
+    #[error("has entries whose authors may not write here; it may predate a revocation")]
+    Withheld,
+    #[error("cannot be copied: {0}")]
+    Local(#[from] ViewError),
+}
