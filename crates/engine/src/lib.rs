@@ -15,6 +15,7 @@
 //! | `topic::access` | whom this node trusts, who may write |
 //! | `topic::gossip`, `sequence`, `trickle`, `unauthentic` | hints out and in |
 //! | `topic::outbound`, `topic::inbound`, `topic::session_result`, `pace` | sessions |
+//! | `topic::split` | a long download from several members |
 //! | `topic::peer`, `topic::link`, `topic::known_peer` | each peer, its link and its addresses |
 //! | `topic::compare`, `topic::claim`, `topic::behind` | when to compare again, and why |
 //! | `topic::completion`, `topic::completeness`, `proof` | facts, verdict, what watchers are told |

@@ -125,6 +125,21 @@ pub const REDUNDANT_RETRY: Duration = Duration::from_secs(1);
 /// and hundreds of writers may be offline.
 pub const NO_SLOT_RETRY: Duration = Duration::from_secs(10);
 
+/// A download is split if the rest would take longer than this, which dwarfs the extra round trips.
+pub const SPLIT_TIME_MIN: Duration = Duration::from_secs(5);
+
+/// And if more than this is left: 32 batches, of which about one is sent twice.
+pub const SPLIT_BYTES_MIN: u64 = 8 * 1024 * 1024;
+
+/// Members that send parts of a split download at once. Each can fill 8 MiB of buffers.
+pub const HELPERS_MAX: usize = 3;
+
+/// Members asked to help with one session. In a crowd of newcomers most have nothing to send.
+pub const HELPERS_ASKED_MAX: usize = 8;
+
+/// A helper's slices double until they take this long, since each idles for two round trips.
+pub const SLICE_DURATION: Duration = Duration::from_secs(1);
+
 /// The providers' head start before an empty node reads a bucket: enough for a direct dial.
 pub const BUCKET_COLD_START: Duration = Duration::from_millis(250);
 

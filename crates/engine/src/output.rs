@@ -9,8 +9,8 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_proto::{
-    BucketReader, ClientConfig, FailureReason, Hello, LastCheckpoint, Lsn, PeerAddress, Refuse,
-    RefuseReason, Source, Token,
+    BucketReader, FailureReason, Hello, LastCheckpoint, Lsn, PeerAddress, Refuse, RefuseReason,
+    Source, Span, Token,
 };
 
 use crate::{
@@ -140,29 +140,8 @@ pub struct OpenSession {
     pub token: Option<Token>,
     /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
-}
-
-impl OpenSession {
-    /// Builds the session's configuration once the connection, and so its `binding`, exists.
-    pub fn into_config(
-        self,
-        me: NodeId,
-        binding: [u8; 32],
-        source: Arc<dyn Source>,
-    ) -> ClientConfig {
-        ClientConfig {
-            me,
-            provider: self.provider,
-            topic: self.topic,
-            keys: self.keys,
-            binding,
-            request: self.request,
-            role: self.role,
-            token: self.token,
-            source,
-            peers: self.peers,
-        }
-    }
+    /// Fetch only these spans, without evidence.
+    pub slice: Option<Vec<Span>>,
 }
 
 /// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.

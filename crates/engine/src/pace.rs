@@ -1,8 +1,11 @@
 //! Detects transfers that make progress but are too slow to wait for (`POL-17`).
 
 use osier_core::Duration;
+use osier_policy::HEDGE_AFTER_START;
 
-use crate::limit::{CRAWLING_AFTER_MS, SESSION_RENEWED_AFTER, STREAM_MAX_MS};
+use crate::limit::{
+    CRAWLING_AFTER_MS, SESSION_RENEWED_AFTER, SPLIT_BYTES_MIN, SPLIT_TIME_MIN, STREAM_MAX_MS,
+};
 
 /// Whether the rest would take longer than [`STREAM_MAX_MS`] at the average rate so far. A transfer
 /// of unknown size gets half of a session's lifetime.
@@ -14,6 +17,21 @@ pub(crate) fn is_too_slow(age: Duration, received: u64, expected: Option<u64>) -
     let needed = u128::from(left) * u128::from(age.as_millis());
     age >= Duration::from_millis(CRAWLING_AFTER_MS)
         && needed > u128::from(STREAM_MAX_MS) * u128::from(received)
+}
+
+/// What a session has delivered.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Volume {
+    pub(crate) entries: u64,
+    pub(crate) bytes: u64,
+}
+
+/// Whether `left` more entries are enough work to share, at the averages so far (`POL-41`).
+pub(crate) fn is_worth_splitting(age: Duration, done: Volume, left: u64) -> bool {
+    let projected = |so_far: u64| so_far.saturating_mul(left) / done.entries.max(1);
+    age >= HEDGE_AFTER_START
+        && projected(age.as_millis()) > SPLIT_TIME_MIN.as_millis()
+        && projected(done.bytes) > SPLIT_BYTES_MIN
 }
 
 #[cfg(test)]

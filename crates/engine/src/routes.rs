@@ -18,6 +18,8 @@ pub(crate) struct Route {
 pub(crate) enum Side {
     Client,
     Provider,
+    /// It fetches part of a split download.
+    Slice,
     /// It reads the peer's bucket.
     Bucket,
 }

@@ -9,10 +9,14 @@ use std::{fmt, sync::Arc};
 use osier_core::{EntryHash, Instant, NodeId, NodeSecret};
 use osier_proto::{
     ClientConfig, ClientSession, FailureReason, Fault, FrameError, Hello, Message, Moved,
-    ProviderConfig, ProviderSession, Refuse, Session, SessionOutput, Source, TokenSeal,
+    ProviderConfig, ProviderSession, Refuse, Session, SessionOutput, SliceSession, Source,
+    TokenSeal,
 };
 
-use crate::{input::SessionEvent, output::AdmitSession};
+use crate::{
+    input::SessionEvent,
+    output::{AdmitSession, OpenSession},
+};
 
 /// A client or provider session that takes the engine's commands and produces its events.
 pub struct SessionDriver(Box<dyn Session + Send>);
@@ -154,6 +158,35 @@ impl Capacity {
         send: true,
         work: true,
     };
+}
+
+impl OpenSession {
+    /// Starts the session once the connection, and so its `binding`, exists.
+    pub fn start(
+        self,
+        me: NodeId,
+        binding: [u8; 32],
+        source: Arc<dyn Source>,
+        now: Instant,
+    ) -> Result<SessionDriver, Fault> {
+        let config = ClientConfig {
+            me,
+            provider: self.provider,
+            topic: self.topic,
+            keys: self.keys,
+            binding,
+            request: self.request,
+            role: self.role,
+            token: self.token,
+            source,
+            peers: self.peers,
+        };
+        let Some(spans) = self.slice else {
+            return SessionDriver::connect(config, now);
+        };
+        let machine = SliceSession::new(config, spans, now)?;
+        Ok(SessionDriver(Box::new(machine)))
+    }
 }
 
 impl AdmitSession {

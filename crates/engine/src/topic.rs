@@ -21,6 +21,7 @@ mod outbound;
 mod peer;
 mod replicated;
 mod session_result;
+mod split;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +37,7 @@ use rand_core::Rng;
 
 use self::{
     bucket::RemoteBucket, compare::Comparisons, completion::Completion, inbound::InboundSession,
-    ingest::Batch, peer::Peer,
+    ingest::Batch, peer::Peer, split::Split,
 };
 use crate::{
     context::Context,
@@ -85,6 +86,7 @@ pub(crate) struct Topic {
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
     inbound: BTreeMap<SessionKey, InboundSession>,
+    split: Option<Split>,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
     held: StoreState,
@@ -136,6 +138,7 @@ impl Topic {
             checkpoints: BTreeMap::new(),
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
+            split: None,
             batches: BTreeMap::new(),
             held: StoreState {
                 summary: setup.summary,

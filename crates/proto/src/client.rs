@@ -28,7 +28,7 @@ use crate::{
     liveness::Moved,
     marker::FailureReason,
     message::{Alive, Hello, HelloAck, Message, Mode, Phase, Received, Refuse, Summary, Verdict},
-    output::{ClientEnd, SessionOutput, Started},
+    output::{ClientEnd, SessionOutput},
     peer_address::PeerAddress,
     proof,
     session::Session,
@@ -55,6 +55,37 @@ pub struct ClientConfig {
     pub source: Arc<dyn Source>,
     /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
+}
+
+impl ClientConfig {
+    pub(crate) fn hello(&self, summary: Summary) -> Message {
+        Message::Hello(Hello {
+            versions: SUPPORTED.to_vec(),
+            request: self.request,
+            proof: self
+                .keys
+                .proof(self.me, self.provider, &self.binding, self.request),
+            role: self.role,
+            summary,
+            token: self.token.clone(),
+        })
+    }
+
+    /// Checks the provider's version and its proof of membership (`SES-2`).
+    pub(crate) fn check_ack(&self, ack: &HelloAck) -> Result<(), Fault> {
+        if !SUPPORTED.contains(&ack.version) {
+            return Err(Incompatible::WireVersion(ack.version).into());
+        }
+        let proven = proof::holds(
+            &self.keys,
+            self.provider,
+            self.me,
+            &self.binding,
+            self.request,
+            &ack.proof,
+        );
+        proven.then_some(()).ok_or(Rule::Proof.into())
+    }
 }
 
 impl std::fmt::Debug for ClientConfig {
@@ -141,24 +172,14 @@ impl ClientSession {
     /// Takes a snapshot and queues `Hello` (`SES-2`).
     pub fn new(config: ClientConfig, now: Instant) -> Result<Self, ViewError> {
         let view = config.source.view(config.topic)?;
-        let proof = config
-            .keys
-            .proof(config.me, config.provider, &config.binding, config.request);
-        let hello = Hello {
-            versions: SUPPORTED.to_vec(),
-            request: config.request,
-            proof,
-            role: config.role,
-            summary: view.summary(),
-            token: config.token.clone(),
-        };
+        let hello = config.hello(view.summary());
         let mut session = Self {
             config,
             view,
             state: State::Asked,
             channel: Channel::new(now),
         };
-        session.channel.send(Message::Hello(hello), now);
+        session.channel.send(hello, now);
         Ok(session)
     }
 
@@ -252,32 +273,12 @@ impl ClientSession {
     }
 
     fn on_ack(&mut self, ack: HelloAck, now: Instant) -> Result<(), Fault> {
-        if !SUPPORTED.contains(&ack.version) {
-            return Err(Incompatible::WireVersion(ack.version).into());
-        }
-        let config = &self.config;
-        let proven = proof::holds(
-            &config.keys,
-            config.provider,
-            config.me,
-            &config.binding,
-            config.request,
-            &ack.proof,
-        );
-        if !proven {
-            return Err(Rule::Proof.into());
-        }
+        self.config.check_ack(&ack)?;
         let ours = self.view.summary();
-        check_mode(&ours, &ack, config.token.is_some())?;
+        check_mode(&ours, &ack, self.config.token.is_some())?;
         let peers = std::mem::take(&mut self.config.peers);
         self.channel.send_peers(peers, ack.version, now);
-        self.channel.push(SessionOutput::Started(Started {
-            session: ack.session,
-            mode: ack.mode,
-            role: ack.role,
-            summary: ack.summary,
-            token_unserviceable: ack.token_unserviceable,
-        }));
+        self.channel.push(SessionOutput::Started((&ack).into()));
         let floor = ack.window.map(|window| window.floor);
         self.state = State::Granted(Box::new(Granted {
             mode: ack.mode,

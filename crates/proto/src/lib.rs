@@ -29,6 +29,7 @@
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `slice` | a client that fetches only part of the history |
 //! | `checkpoint` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
@@ -53,6 +54,7 @@ mod peer_address;
 mod proof;
 mod provider;
 mod session;
+mod slice;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -85,6 +87,7 @@ pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
+pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{WIRE_VERSION, WIRE_VERSION_1};
 pub use view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item};

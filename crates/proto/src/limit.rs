@@ -89,6 +89,9 @@ pub const INGEST_BATCHES_IN_FLIGHT_MAX: usize = 64;
 /// The same limit in bytes, large enough to keep a fast disk busy. One batch may overshoot.
 pub const INGEST_BYTES_IN_FLIGHT_MAX: usize = 16 * 1024 * 1024;
 
+/// Commits in flight at which a slice stops reading. A busy disk gains nothing from more sources.
+pub const SLICE_BATCHES_IN_FLIGHT_MAX: usize = 2;
+
 /// Buffer size that triggers authentication, which costs one signature per author. With 1,000
 /// interleaved authors, 4 MiB is five times cheaper than 256 KiB.
 pub const FLUSH_BYTES: usize = 4 * 1024 * 1024;

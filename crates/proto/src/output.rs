@@ -6,8 +6,9 @@ use crate::{
     client::Evidence,
     fault::{CloseCode, Fault},
     marker::FailureReason,
-    message::{Message, Mode, RefuseReason, Summary, Verdict},
+    message::{HelloAck, Message, Mode, RefuseReason, Summary, Verdict},
     peer_address::PeerAddress,
+    slice::Span,
     token::Token,
 };
 
@@ -46,6 +47,18 @@ pub struct Started {
     pub token_unserviceable: bool,
 }
 
+impl From<&HelloAck> for Started {
+    fn from(ack: &HelloAck) -> Self {
+        Self {
+            session: ack.session,
+            mode: ack.mode,
+            role: ack.role,
+            summary: ack.summary,
+            token_unserviceable: ack.token_unserviceable,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub struct Ingest {
     /// Ascending within the session.
@@ -64,6 +77,11 @@ pub enum ClientEnd {
     /// The marker failed verification because something is missing.
     Cut {
         reason: CutReason,
+    },
+    /// The normal end of a [`crate::SliceSession`].
+    Sliced {
+        /// The spans worth fetching, ascending, if the session wanted none.
+        missing: Vec<Span>,
     },
     /// Not granted.
     Refused {
@@ -108,7 +126,9 @@ impl ClientEnd {
     /// The code to close the stream with.
     pub fn close_code(&self) -> CloseCode {
         match self {
-            Self::Drained(_) | Self::Cut { .. } | Self::Refused { .. } => CloseCode::Done,
+            Self::Drained(_) | Self::Cut { .. } | Self::Sliced { .. } | Self::Refused { .. } => {
+                CloseCode::Done
+            }
             Self::Failed(_) | Self::Lost => CloseCode::Cancelled,
             Self::Fault(fault) => fault.close_code(),
             Self::Silent => CloseCode::Silent,

@@ -131,8 +131,7 @@ impl Driver {
         now: Instant,
     ) -> bool {
         let key = open.key;
-        let config = open.into_config(self.secret.node_id(), binding, source);
-        match SessionDriver::connect(config, now) {
+        match open.start(self.secret.node_id(), binding, source, now) {
             Ok(session) => self.start(key, session),
             Err(fault) => self.abort(key, SessionEvent::ClientEnded(ClientEnd::Fault(fault))),
         }

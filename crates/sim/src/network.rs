@@ -60,6 +60,15 @@ pub(crate) struct End {
     /// When earlier bytes finish transmitting. Tracked per stream, because QUIC interleaves
     /// streams.
     busy_until: Time,
+    /// When the first chunk has passed its node's downlink, once it is queued there.
+    admitted_at: Option<Time>,
+}
+
+/// The capacity that all streams towards one node share.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Downlink {
+    pub(crate) bytes_per_s: u64,
+    pub(crate) busy_until: Time,
 }
 
 #[derive(Debug)]
@@ -84,6 +93,9 @@ pub(crate) struct Network {
     delay: Time,
     jitter_ms: u64,
     bytes_per_s: u64,
+    /// Replaces `bytes_per_s` for what these nodes send.
+    pub(crate) uplinks: BTreeMap<NodeIndex, u64>,
+    pub(crate) downlinks: BTreeMap<NodeIndex, Downlink>,
     pub(crate) window_bytes: usize,
     split_pct: u64,
     pub(crate) idle: Time,
@@ -95,6 +107,8 @@ impl Network {
             links: BTreeMap::new(),
             connections: BTreeMap::new(),
             streams: BTreeMap::new(),
+            uplinks: BTreeMap::new(),
+            downlinks: BTreeMap::new(),
             next: 0,
             rng,
             delay: knobs.delay_ms * MS,
@@ -157,6 +171,7 @@ impl Network {
             unread_bytes: 0,
             last: 0,
             busy_until: 0,
+            admitted_at: None,
         };
         let ends = [
             end(mine, Reader::Session(key)),
@@ -180,7 +195,7 @@ impl Network {
         };
         let mut chunks = Vec::new();
         // A slow link delivers a frame in chunks of 100 ms.
-        let chunk_max = usize::try_from(self.bytes_per_s / 10).unwrap_or(usize::MAX);
+        let chunk_max = usize::try_from(self.rate(stream, to_end) / 10).unwrap_or(usize::MAX);
         while chunk_max > 0 && bytes.len() > chunk_max {
             chunks.push(bytes.split_to(chunk_max));
         }
@@ -195,7 +210,7 @@ impl Network {
     }
 
     fn write_chunk(&mut self, now: Time, id: u64, to_end: usize, chunk: Chunk) -> Option<Time> {
-        let delay = self.draw_delay();
+        let (delay, rate) = (self.draw_delay(), self.rate(id, to_end));
         let stream = self.streams.get_mut(&id)?;
         if matches!(stream.ends[to_end].reader, Reader::Gone) {
             return None;
@@ -206,9 +221,7 @@ impl Network {
             Chunk::Bytes(bytes) => bytes.len(),
             Chunk::Fin => 1,
         };
-        let busy = (bytes as u64 * SEC)
-            .checked_div(self.bytes_per_s)
-            .unwrap_or(0);
+        let busy = (bytes as u64 * SEC).checked_div(rate).unwrap_or(0);
         let end = &mut stream.ends[to_end];
         end.busy_until = end.busy_until.max(now) + busy;
         let at = (end.busy_until + delay).max(clogged_until).max(end.last);
@@ -218,6 +231,33 @@ impl Network {
         }
         end.chunks.push_back((at, chunk));
         Some(at)
+    }
+
+    fn rate(&self, stream: u64, to_end: usize) -> u64 {
+        let from = self.streams.get(&stream).map(|it| it.ends[1 - to_end].node);
+        *from
+            .and_then(|node| self.uplinks.get(&node))
+            .unwrap_or(&self.bytes_per_s)
+    }
+
+    /// Passes an end's first chunk through its node's downlink, where streams take turns. Returns
+    /// when it will be through, unless it is, and calls `wake` with that time once.
+    pub(crate) fn admit(
+        &mut self,
+        now: Time,
+        stream: u64,
+        end: usize,
+        wake: impl FnOnce(Time),
+    ) -> Option<Time> {
+        let end = &mut self.streams.get_mut(&stream)?.ends[end];
+        let link = self.downlinks.get_mut(&end.node)?;
+        if let (None, Some((_, Chunk::Bytes(bytes)))) = (end.admitted_at, end.chunks.front()) {
+            link.busy_until =
+                link.busy_until.max(now) + bytes.len() as u64 * SEC / link.bytes_per_s;
+            wake(*end.admitted_at.insert(link.busy_until));
+        }
+        end.admitted_at.take_if(|at| *at <= now);
+        end.admitted_at
     }
 
     /// Delays subsequent writes to `until` or later.

@@ -55,7 +55,7 @@ impl Topic {
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
             return Some((RefuseReason::Superseded, limit::SUPERSEDED_RETRY_MS));
         }
-        overloaded.filter(|_| self.would_duplicate_transfer(client, cx))
+        overloaded.filter(|_| self.is_helper(client) || self.would_duplicate_transfer(client, cx))
     }
 
     /// Whether another provider is already sending the entries that `client` would upload

@@ -141,9 +141,11 @@ impl Topic {
         let (mut opened_holes, mut missed) = (false, false);
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
+        let (sent, mut known) = (pending.authors.len() as u64, 0);
         if let Some(mut report) = report {
             (opened_holes, missed) = (report.holes_opened > 0, report.missed);
             withheld = std::mem::take(&mut report.withheld);
+            known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
             if matches!(pending.origin, Origin::Own) {
                 dropped = not_appended(&pending, &report, &withheld);
             }
@@ -158,6 +160,7 @@ impl Topic {
             Origin::Session(session, batch, token) => {
                 self.tokens.extend(token.map(|token| (session.0, token)));
                 self.session_stored(session, batch, Ok(withheld), cx);
+                self.update_split(session, sent, known, cx);
             }
             Origin::Checkpoint(key, evidence) => self.checkpoint_stored(key, Ok(*evidence), cx),
             Origin::Trust(command, change) => self.trust_stored(command, change, cx),

@@ -20,7 +20,7 @@ use crate::{
     input::{SessionEvent, SessionKey},
     limit,
     output::{OpenSession, Output},
-    pace,
+    pace::{self, Volume},
     routes::{Route, Side},
     schedule::TopicTimer,
 };
@@ -39,7 +39,8 @@ pub(crate) struct OutboundSession {
     was_silent: bool,
     reported: EventThrottle,
     /// Commits in flight. While there are any, a pause is not the provider's fault.
-    storing: u32,
+    pub(super) storing: u32,
+    pub(super) volume: Volume,
     /// The last local entry when the session started.
     pub(crate) own: Option<Seq>,
 }
@@ -108,6 +109,7 @@ impl Topic {
             was_silent: false,
             reported: EventThrottle::default(),
             storing: 0,
+            volume: Volume::default(),
             own,
         });
         let addresses = peer.addresses.clone();
@@ -123,6 +125,7 @@ impl Topic {
             role: self.role,
             token,
             peers,
+            slice: None,
         }));
     }
 
@@ -138,6 +141,7 @@ impl Topic {
             return;
         };
         match event {
+            _ if side == Side::Slice => self.on_slice_event((peer, key), event, cx),
             SessionEvent::Ingest {
                 batch,
                 entries,
@@ -145,6 +149,8 @@ impl Topic {
             } => {
                 if let Some(session) = self.outbound_mut(peer).filter(|it| it.key == key) {
                     session.storing += 1;
+                    session.volume.entries += entries.len() as u64;
+                    session.volume.bytes += entries.iter().map(|it| it.size() as u64).sum::<u64>();
                     self.extend_deadline(peer, cx);
                 }
                 let token = token.filter(|_| side == Side::Client);
@@ -175,7 +181,11 @@ impl Topic {
                 self.session_granted(peer, (session, mode, role, summary), cx);
             }
             SessionEvent::Progress { received, expected } => {
-                self.session_progress(peer, received, expected, cx);
+                // Helpers count, but what they duplicate must not push progress past the end.
+                let with_help = received
+                    .saturating_add(self.helped(peer))
+                    .min(expected.unwrap_or(0));
+                self.session_progress(peer, received.max(with_help), expected, cx);
             }
             SessionEvent::ClientEnded(end) => self.client_ended(peer, end, cx),
             SessionEvent::Unreachable { cause } => {
@@ -203,6 +213,10 @@ impl Topic {
         }
         let ok = stored.is_ok();
         let withheld = stored.unwrap_or_default();
+        if !withheld.is_empty() {
+            // A helper's entries are of no use before the main session has brought their grants.
+            self.end_slice((peer, key), cx);
+        }
         cx.push(Output::SessionDurable {
             key,
             batch,

@@ -41,6 +41,7 @@ impl Topic {
         result: SessionResult,
         cx: &mut Context<'_>,
     ) {
+        self.end_split(provider, cx);
         let peer = self.peer_mut(provider, cx.now);
         let session = peer.session.take().expect("only an open session ends");
         cx.routes.forget_session(session.key);
@@ -218,6 +219,7 @@ impl From<ClientEnd> for SessionResult {
                 Self::Cut(CutReason::Fault, DegradedReason::Misbehaved { rule })
             }
             ClientEnd::Lost => Self::Lost("the connection closed before a marker came".to_owned()),
+            ClientEnd::Sliced { .. } => Self::Redundant,
             ClientEnd::Silent => Self::Silent,
         }
     }

@@ -51,9 +51,9 @@ async fn run_client(
     };
     let net = connections.net();
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
-    let config = open.into_config(net.me.node_id(), binding, Arc::clone(&net.source));
+    let source = Arc::clone(&net.source);
     let now = net.clock.at();
-    match blocking(|| SessionDriver::connect(config, now)) {
+    match blocking(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
             Runner::new(machine, wire, commands, reporter).run().await;

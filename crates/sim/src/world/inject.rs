@@ -12,6 +12,7 @@ use crate::{
     clock::Time,
     event::NodeIndex,
     gossip::{Packet, sign},
+    network::Downlink,
     workload::Action,
 };
 
@@ -274,6 +275,20 @@ impl World {
                 self.checks.lagged(self.now, index, topic);
             }
         }
+    }
+
+    /// Limits each stream from a node to `kib` per second.
+    pub fn limit_uplink(&mut self, index: NodeIndex, kib: u64) {
+        self.network.uplinks.insert(index, kib * 1024);
+    }
+
+    /// Limits all streams to a node together to `kib` per second.
+    pub fn limit_downlink(&mut self, index: NodeIndex, kib: u64) {
+        let link = Downlink {
+            bytes_per_s: kib * 1024,
+            busy_until: 0,
+        };
+        self.network.downlinks.insert(index, link);
     }
 
     /// Sets whether gossip to a node is dropped.

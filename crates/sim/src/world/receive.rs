@@ -45,6 +45,10 @@ impl World {
             self.queue.push(link.clogged_until, retry);
             return None;
         }
+        let wake = |at| self.queue.push(at, Event::Arrive { stream: id, end });
+        if self.network.admit(self.now, id, end, wake).is_some() {
+            return None;
+        }
         let window = self.network.window_bytes;
         let delay = self.network.draw_delay();
         let stream = self.network.streams.get_mut(&id)?;

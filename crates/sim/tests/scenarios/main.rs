@@ -18,6 +18,7 @@ mod restart;
 mod ring;
 mod scale;
 mod slow;
+mod split;
 mod stays_synced;
 mod storm;
 mod support;
