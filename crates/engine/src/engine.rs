@@ -45,7 +45,7 @@ pub struct Engine {
     secret: NodeSecret,
     random: ChaCha20Rng,
     keys: KeyCache,
-    topics: BTreeMap<TopicId, Topic>,
+    topics: BTreeMap<TopicId, Box<Topic>>,
     /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
@@ -168,7 +168,7 @@ impl Engine {
                 hello,
                 ..
             } => {
-                let keys = self.topics.values().map(Topic::keys);
+                let keys = self.topics.values().map(|topic| topic.keys());
                 osier_proto::find_topic(hello, *peer, self.me, binding, keys)?
             }
             Input::Open(_) | Input::PeerLost { .. } | Input::Stop | Input::Tick => return None,
@@ -205,7 +205,7 @@ impl Engine {
             return;
         }
         let topic = Topic::new(setup, self.me, now, &mut self.random);
-        self.topics.insert(id, topic);
+        self.topics.insert(id, Box::new(topic));
         self.dispatch(id, TopicEvent::Start, now);
     }
 

@@ -78,7 +78,8 @@ pub(crate) struct Topic {
     trust: TrustList,
     access: AccessList,
     tokens: BTreeMap<NodeId, Token>,
-    peers: BTreeMap<NodeId, Peer>,
+    /// Boxed, because a map allocates for 11 values at once and most topics have few peers.
+    peers: BTreeMap<NodeId, Box<Peer>>,
     /// By writer.
     buckets: BTreeMap<NodeId, RemoteBucket>,
     /// The time of the newest checkpoint seen from each writer. An older one is a rollback.
@@ -287,16 +288,17 @@ impl Topic {
     /// one without an address: gossip signers are free to create.
     fn peer_mut(&mut self, node: NodeId, now: Instant) -> &mut Peer {
         if !self.peers.contains_key(&node) && self.peers.len() >= PEERS_PER_TOPIC_MAX {
-            let is_idle = |(id, peer): &(&NodeId, &Peer)| {
+            let idle = self.peers.iter().filter(|(id, peer)| {
                 !peer.is_reached() && peer.session.is_none() && self.trust.trusted(**id).is_none()
-            };
-            let idle = self.peers.iter().filter(is_idle);
+            });
             let oldest = idle.min_by_key(|(_, peer)| (!peer.addresses.is_empty(), peer.heard));
             if let Some(oldest) = oldest.map(|(id, _)| *id) {
                 self.peers.remove(&oldest);
             }
         }
-        self.peers.entry(node).or_insert_with(|| Peer::new(now))
+        self.peers
+            .entry(node)
+            .or_insert_with(|| Box::new(Peer::new(now)))
     }
 
     /// The timestamp for local entries, normally `wall` (`STO-12`). A ring with a slow clock would

@@ -248,7 +248,7 @@ impl Driver {
             Output::JoinPeers { topic, peers } => self.swarms.join_peers(topic, peers),
             Output::LeaveGossip { topic } => self.swarms.leave(topic),
             Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
-            Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, item),
+            Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, &item),
             Output::Emit { topic, upto, event } => self.watchers.deliver(topic, upto, &event),
             Output::Reply { command, result } => {
                 if let Some(reply) = self.replies.remove(&command) {

@@ -1,16 +1,23 @@
 //! Best-effort delivery of ephemeral items to local listeners (`GOS-10`).
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use osier_core::{Kind, TopicId};
-use tokio::sync::broadcast::{Receiver, Sender, channel, error::RecvError};
+use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use crate::{limit::EPHEMERAL_WAITING_MAX, metric::SharedCounters};
 
+/// Not a broadcast channel, which allocates its whole capacity: 64 KiB for every idle topic.
+type Queue = Arc<Mutex<VecDeque<(Kind, Bytes)>>>;
+
 #[derive(Debug)]
 pub(crate) struct Listeners {
-    topics: BTreeMap<TopicId, Sender<(Kind, Bytes)>>,
+    topics: BTreeMap<TopicId, Vec<(Queue, watch::Sender<()>)>>,
     counters: SharedCounters,
 }
 
@@ -19,8 +26,8 @@ pub(crate) struct Listeners {
 /// A slow listener skips the oldest items, which the `ephemeral_missed` metric counts.
 #[derive(Debug)]
 pub struct EphemeralStream {
-    items: Receiver<(Kind, Bytes)>,
-    counters: SharedCounters,
+    items: Queue,
+    pushed: watch::Receiver<()>,
 }
 
 impl EphemeralStream {
@@ -28,11 +35,10 @@ impl EphemeralStream {
     /// has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<(Kind, Bytes)> {
         loop {
-            match self.items.recv().await {
-                Ok(item) => return Some(item),
-                Err(RecvError::Lagged(missed)) => self.counters.ephemeral_missed.add(missed),
-                Err(RecvError::Closed) => return None,
+            if let Some(item) = self.items.lock().pop_front() {
+                return Some(item);
             }
+            self.pushed.changed().await.ok()?;
         }
     }
 }
@@ -46,22 +52,28 @@ impl Listeners {
     }
 
     pub(crate) fn add(&mut self, topic: TopicId) -> EphemeralStream {
-        let sender = self
-            .topics
-            .entry(topic)
-            .or_insert_with(|| channel(EPHEMERAL_WAITING_MAX).0);
-        EphemeralStream {
-            items: sender.subscribe(),
-            counters: SharedCounters::clone(&self.counters),
-        }
+        let (items, (push, pushed)) = (Queue::default(), watch::channel(()));
+        let listeners = self.topics.entry(topic).or_default();
+        listeners.retain(|(_, push)| !push.is_closed());
+        listeners.push((Arc::clone(&items), push));
+        EphemeralStream { items, pushed }
     }
 
-    pub(crate) fn deliver(&mut self, topic: TopicId, kind: Kind, item: Bytes) {
+    pub(crate) fn deliver(&mut self, topic: TopicId, kind: Kind, item: &Bytes) {
         self.counters.ephemeral_heard.one();
-        let Some(sender) = self.topics.get(&topic) else {
+        let Some(listeners) = self.topics.get_mut(&topic) else {
             return;
         };
-        if sender.send((kind, item)).is_err() {
+        listeners.retain(|(items, push)| {
+            let mut items = items.lock();
+            if items.len() >= EPHEMERAL_WAITING_MAX {
+                items.pop_front();
+                self.counters.ephemeral_missed.one();
+            }
+            items.push_back((kind, item.clone()));
+            push.send(()).is_ok()
+        });
+        if listeners.is_empty() {
             self.topics.remove(&topic);
         }
     }
@@ -84,10 +96,10 @@ mod tests {
         let counters = SharedCounters::default();
         let mut listeners = Listeners::new(SharedCounters::clone(&counters));
         let item = |n: usize| Bytes::from(n.to_string());
-        listeners.deliver(topic(), Kind::NOSTR, item(0));
+        listeners.deliver(topic(), Kind::NOSTR, &item(0));
         let mut heard = listeners.add(topic());
         let over = EPHEMERAL_WAITING_MAX + 3;
-        (0..over).for_each(|n| listeners.deliver(topic(), Kind::NOSTR, item(n)));
+        (0..over).for_each(|n| listeners.deliver(topic(), Kind::NOSTR, &item(n)));
         assert_eq!(heard.next().await, Some((Kind::NOSTR, item(3))));
         assert_eq!(counters.read().ephemeral_missed, 3);
         listeners.remove(topic());
@@ -97,7 +109,7 @@ mod tests {
         }
         assert_eq!(left, EPHEMERAL_WAITING_MAX - 1);
         drop(listeners.add(topic()));
-        listeners.deliver(topic(), Kind::NOSTR, item(1));
+        listeners.deliver(topic(), Kind::NOSTR, &item(1));
         assert!(listeners.topics.is_empty());
     }
 }

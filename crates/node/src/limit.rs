@@ -151,6 +151,14 @@ pub(crate) const GOSSIP_UNUSED_AFTER: Duration = Duration::from_mins(20);
 /// Idle timeout for duplicate gossip connections and those to non-neighbours.
 pub(crate) const GOSSIP_SPARE_AFTER: Duration = Duration::from_secs(30);
 
+/// How often each swarm evicts cached messages, which are kept for 30 s. At iroh-gossip's 1 s, this
+/// is most of the work of an idle topic.
+pub(crate) const GOSSIP_UPKEEP_EVERY: Duration = Duration::from_secs(10);
+
+/// How often each swarm exchanges spare peers, at two packets or more. A quarter of iroh-gossip's
+/// rate, because sessions share peers too.
+pub(crate) const GOSSIP_SHUFFLE_EVERY: Duration = Duration::from_mins(4);
+
 /// Peers dialled per rejoin attempt. Later attempts try the others.
 pub(crate) const SWARM_DIALS_MAX: usize = 16;
 

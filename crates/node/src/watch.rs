@@ -36,7 +36,7 @@ pub(crate) struct Watchers {
 /// are never skipped, because they are read from the log.
 #[derive(Debug)]
 pub struct EventStream {
-    events: mpsc::Receiver<(Lsn, SyncEvent)>,
+    events: mpsc::Receiver<Box<(Lsn, SyncEvent)>>,
     behind: Arc<AtomicBool>,
     ready: Arc<Notify>,
 }
@@ -57,7 +57,7 @@ impl Stream for EventStream {
         if this.behind.load(Ordering::SeqCst) && this.events.len() <= CAUGHT_UP {
             this.ready.notify_one();
         }
-        next
+        next.map(|event| event.map(|event| *event))
     }
 }
 
@@ -66,7 +66,8 @@ const CAUGHT_UP: usize = WATCHER_EVENTS_MAX / 2;
 
 #[derive(Debug)]
 struct Watcher {
-    queue: mpsc::Sender<(Lsn, SyncEvent)>,
+    /// Boxed, because even an empty channel allocates 32 slots.
+    queue: mpsc::Sender<Box<(Lsn, SyncEvent)>>,
     /// Events skipped since the queue overflowed.
     missed: u64,
     /// Mirrors `missed > 0` for the reader.
@@ -74,6 +75,10 @@ struct Watcher {
 }
 
 impl Watcher {
+    fn send(&self, upto: Lsn, event: SyncEvent) -> bool {
+        self.queue.try_send(Box::new((upto, event))).is_ok()
+    }
+
     fn has_caught_up(&self) -> bool {
         self.queue.max_capacity() - self.queue.capacity() <= CAUGHT_UP
     }
@@ -105,7 +110,9 @@ impl Watchers {
         }
         let (queue, events) = mpsc::channel(WATCHER_EVENTS_MAX);
         let first = (state.upto, SyncEvent::State(Box::new(state)));
-        queue.try_send(first).expect("a new queue has room");
+        queue
+            .try_send(Box::new(first))
+            .expect("a new queue has room");
         let behind = Arc::<AtomicBool>::default();
         watchers.push(Watcher {
             queue,
@@ -125,7 +132,7 @@ impl Watchers {
         };
         for watcher in watchers.iter_mut() {
             // After one skipped event, skip all until `catch_up` sends a fresh state.
-            if watcher.missed > 0 || watcher.queue.try_send((upto, event.clone())).is_err() {
+            if watcher.missed > 0 || !watcher.send(upto, event.clone()) {
                 watcher.missed += 1;
                 watcher.behind.store(true, Ordering::SeqCst);
                 if watcher.has_caught_up() {
@@ -149,11 +156,8 @@ impl Watchers {
                 let lagged = SyncEvent::Lagged {
                     missed: watcher.missed,
                 };
-                let sent = watcher.queue.try_send((state.upto, lagged)).is_ok()
-                    && watcher
-                        .queue
-                        .try_send((state.upto, SyncEvent::State(Box::new(state))))
-                        .is_ok();
+                let sent = watcher.send(state.upto, lagged)
+                    && watcher.send(state.upto, SyncEvent::State(Box::new(state)));
                 if sent {
                     watcher.missed = 0;
                     watcher.behind.store(false, Ordering::SeqCst);
@@ -225,7 +229,7 @@ mod tests {
             events.events.try_recv().unwrap().1,
             SyncEvent::Lagged { missed: 10 }
         );
-        let (upto, last) = events.events.try_recv().unwrap();
+        let (upto, last) = *events.events.try_recv().unwrap();
         let summed_up = SyncEvent::State(Box::new(state(7)));
         assert_eq!((upto, last), (Lsn::new(7), summed_up));
         watchers.deliver(topic(), Lsn::START, &caught_up);

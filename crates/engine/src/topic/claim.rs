@@ -5,7 +5,7 @@
 use osier_core::{Instant, NodeId, SetSum, StateHash};
 use osier_proto::Summary;
 
-use super::{Topic, peer::Peer};
+use super::Topic;
 use crate::{context::Context, event::BehindCause, limit};
 
 #[derive(Debug, Clone, Copy)]
@@ -78,7 +78,7 @@ impl Topic {
     /// The part of a claim that no finished session covers. Checking the local state is not enough:
     /// a ring may never match a full node.
     pub(super) fn unanswered(&self, of: NodeId, claim: Claim) -> Option<Claim> {
-        let answer = self.peers.get(&of).and_then(Peer::proof);
+        let answer = self.peers.get(&of).and_then(|peer| peer.proof());
         let claim = match answer {
             Some(proof) => claim.after(proof.began)?,
             None => claim,
@@ -101,7 +101,8 @@ impl Topic {
     pub(super) fn settle_claims(&mut self, cx: &mut Context<'_>) {
         let mine = self.held.summary;
         let mut in_sync = Vec::new();
-        for (node, Peer { comparison, .. }) in &mut self.peers {
+        for (node, peer) in &mut self.peers {
+            let comparison = &mut peer.comparison;
             comparison.claim = comparison.claim.and_then(|claim| claim.without(&mine));
             let matched = comparison.summary.take_if(|theirs| agree(&mine, theirs));
             in_sync.extend(matched.map(|_| *node));

@@ -203,8 +203,8 @@ impl Topic {
 
     /// Restarts the search when the last trusted provider leaves.
     fn update_search(&mut self, now: Instant) {
-        let connected = |(node, peer): (&NodeId, &Peer)| peer.is_connected() && self.trusts(*node);
-        let has_provider = self.peers.iter().any(connected);
+        let mut peers = self.peers.iter();
+        let has_provider = peers.any(|(node, peer)| peer.is_connected() && self.trusts(*node));
         if std::mem::replace(&mut self.completion.has_provider, has_provider) && !has_provider {
             self.completion.search_since = now;
         }
@@ -401,7 +401,7 @@ impl Topic {
         self.peers
             .get(&synced.provider)
             .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
-            .and_then(Peer::proof)
+            .and_then(|peer| peer.proof())
             .is_some_and(|proof| proof.session() == session)
     }
 

@@ -29,6 +29,10 @@ enum WatermarkWeight {
 impl Topic {
     /// Broadcasts durable local entries, or only announces those that are too large (`GOS-4`).
     pub(super) fn gossip_own(&mut self, entries: Vec<Verified<Entry>>, cx: &mut Context<'_>) {
+        // Nobody would hear it, and a new neighbour is sent a watermark.
+        if self.neighbors() == 0 {
+            return;
+        }
         for entry in entries {
             let is_large = entry.size() > GOSSIP_PAYLOAD_BYTES_MAX;
             if is_large || !self.broadcast(Gossip::Live(entry.to_wire()), cx) {
@@ -65,7 +69,7 @@ impl Topic {
     }
 
     pub(super) fn watermark_due(&mut self, cx: &mut Context<'_>) {
-        if self.trickle.on_time(cx.now, cx.random_u64()) {
+        if self.trickle.on_time(cx.now, cx.random_u64()) && self.neighbors() > 0 {
             self.broadcast_watermark(cx);
             self.broadcast(Gossip::Provider { role: self.role }, cx);
         }

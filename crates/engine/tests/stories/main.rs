@@ -217,6 +217,14 @@ impl Desk {
     }
 
     /// Trusts a node as an archive.
+    fn gains_neighbor(&mut self) {
+        self.give(Input::Neighbor {
+            topic: self.topic,
+            peer: node(7),
+            up: true,
+        });
+    }
+
     fn trusts(&mut self, other: u64) {
         self.trusts_as(other, Role::Archive);
     }
@@ -545,6 +553,7 @@ fn with_nobody_to_ask_the_search_runs_down() {
 #[test]
 fn a_write_is_answered_and_gossiped_only_when_durable() {
     let mut desk = Desk::open(1, 1, Role::Archive);
+    desk.gains_neighbor();
     desk.outputs.clear();
     desk.publish(b"hello".to_vec());
     let early = desk
@@ -565,10 +574,24 @@ fn a_write_is_answered_and_gossiped_only_when_durable() {
     );
 }
 
+#[test]
+fn nothing_is_signed_for_gossip_without_a_neighbour() {
+    let mut desk = Desk::open(1, 1, Role::Archive);
+    let is_broadcast = |output: &Output| matches!(output, Output::Broadcast { .. });
+    desk.publish(b"hello".to_vec());
+    desk.store();
+    desk.pass(60_000);
+    assert!(!desk.outputs.iter().any(is_broadcast));
+    desk.gains_neighbor();
+    desk.pass(1_000);
+    assert!(desk.outputs.iter().any(is_broadcast), "it gets a watermark");
+}
+
 /// case IR-01: an entry too large for gossip is announced, then fetched by a session.
 #[test]
 fn case_ir_01_an_entry_over_the_payload_room_is_announced() {
     let mut desk = Desk::open(1, 1, Role::Archive);
+    desk.gains_neighbor();
     desk.outputs.clear();
     desk.publish(vec![7; 5_000]);
     desk.store();

@@ -20,6 +20,7 @@ impl Desk {
 #[test]
 fn what_the_store_does_not_take_is_not_acknowledged() {
     let mut desk = Desk::open(2, 1, Role::Replay);
+    desk.gains_neighbor();
     desk.publish(b"too old".to_vec());
     let commit = desk.commits().pop().expect("it is to be written");
     let report = TopicReport {

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -22,7 +23,7 @@ use super::{
     wire::{MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    limit::{GOSSIP_HEADER_BYTES, GOSSIP_WAITING_MAX},
+    limit::{GOSSIP_HEADER_BYTES, GOSSIP_SHUFFLE_EVERY, GOSSIP_UPKEEP_EVERY, GOSSIP_WAITING_MAX},
     metric::SharedCounters,
     net::node_id,
 };
@@ -54,6 +55,8 @@ pub(super) struct Overlay {
     /// Our advertised addresses, kept for a restart.
     located: PeerData,
     timers: TimerMap<Timer>,
+    /// The origin of the ticks that slow timers share.
+    epoch: Option<Instant>,
     swarms: BTreeMap<SwarmId, Membership>,
     topics: BTreeMap<TopicId, SwarmId>,
     outputs: VecDeque<Output>,
@@ -72,6 +75,7 @@ impl Overlay {
             random,
             located: PeerData::default(),
             timers: TimerMap::new(),
+            epoch: None,
             swarms: BTreeMap::new(),
             topics: BTreeMap::new(),
             outputs: VecDeque::new(),
@@ -256,12 +260,24 @@ impl Overlay {
                 }
                 OutEvent::EmitEvent(swarm, event) => self.emitted(swarm, event, now),
                 OutEvent::ScheduleTimer(after, timer) => {
-                    self.timers.insert(now + after, Timer::Protocol(timer));
+                    let at = self.coalesce(after, now);
+                    self.timers.insert(at, Timer::Protocol(timer));
                 }
                 OutEvent::DisconnectPeer(peer) => self.outputs.push_back(Output::Release(peer)),
                 OutEvent::PeerData(peer, at) => self.outputs.push_back(Output::Located(peer, at)),
             }
         }
+    }
+
+    /// Brings slow timers forward to common ticks, so that all idle swarms share one wake-up.
+    fn coalesce(&mut self, after: Duration, now: Instant) -> Instant {
+        let at = now + after;
+        if after < GOSSIP_UPKEEP_EVERY {
+            return at;
+        }
+        let epoch = *self.epoch.get_or_insert(now);
+        let seconds = (at - epoch).as_secs();
+        epoch + Duration::from_secs(seconds - seconds % GOSSIP_UPKEEP_EVERY.as_secs())
     }
 
     fn emitted(&mut self, swarm: SwarmId, event: Event<EndpointId>, now: Instant) {
@@ -310,10 +326,12 @@ fn protocol(
     located: PeerData,
     random: &mut ChaCha12Rng,
 ) -> State<EndpointId, ChaCha12Rng> {
-    let config = Config {
+    let mut config = Config {
         max_message_size: MESSAGE_BYTES_MAX,
         ..Config::default()
     };
+    config.broadcast.cache_evict_interval = GOSSIP_UPKEEP_EVERY;
+    config.membership.shuffle_interval = GOSSIP_SHUFFLE_EVERY;
     State::new(me, located, config, ChaCha12Rng::from_rng(random))
 }
 
