@@ -157,7 +157,7 @@ pub struct ReadBucket {
 impl ReadBucket {
     /// Creates the machine that verifies what the driver fetches.
     pub fn reader(&self, source: Arc<dyn Source>) -> BucketReader {
-        BucketReader::new(self.ticket.topic(), self.writer, self.last, source)
+        BucketReader::new(self.ticket.topic(), self.writer, self.last.clone(), source)
     }
 }
 

@@ -70,6 +70,12 @@ pub(crate) const CONNECTIONS_PER_PEER_MAX: usize = 4;
 /// Inbound streams awaiting their hello or the engine's decision. Further ones are reset.
 pub(crate) const ASKS_WAITING_MAX: usize = 1024;
 
+/// Concurrent downloads from buckets, each of which buffers tens of MiB. Further ones wait.
+pub(crate) const DOWNLOADS_MAX: usize = 4;
+
+/// How often a waiting download tells the engine that it has not stalled.
+pub(crate) const DOWNLOAD_QUEUED_EVERY: Duration = Duration::from_secs(5);
+
 /// Concurrent sessions per connection. At the limit, the peer waits.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
 

@@ -98,7 +98,7 @@ impl SliceSession {
                 self.state = State::Receiving(ack);
             }
             (State::Receiving(ack), Message::Entries(batch)) => {
-                self.on_entries(batch, ack.summary.set.count(), now)?
+                self.on_entries(batch, ack.summary.set.count(), now)?;
             }
             (
                 State::Granted(ack) | State::Receiving(ack),

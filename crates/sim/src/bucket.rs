@@ -80,7 +80,7 @@ impl Bucket {
                 return Ok(download);
             }
             (Some(Damage::LosesPart), Some(last)) => {
-                *last = Some(Err(BucketFault::Missing("segment".to_owned())))
+                *last = Some(Err(BucketFault::Missing("segment".to_owned())));
             }
             (Some(Damage::EndsEarly), Some(last)) => *last = None,
             (Some(Damage::RepeatsEntry), Some(Some(Ok(last)))) => last[0] = log[0].to_wire(),

@@ -162,7 +162,7 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
 
 /// Uploads and damage. A bucket may stay damaged, which must not stop nodes from converging.
 fn plan_buckets(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
-    let (end, damages) = (knobs.fault_s * SEC, Vec::from_iter(Damage::iter()));
+    let (end, damages) = (knobs.fault_s * SEC, Damage::iter().collect::<Vec<_>>());
     let mut plan = Vec::new();
     for node in 0..knobs.bucket_writers() {
         for share in [16, 4, 2, 1] {

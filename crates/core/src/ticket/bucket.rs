@@ -78,7 +78,7 @@ mod tests {
         let named = full.with_bucket(writer, "s3://old").unwrap();
         let text = named.with_bucket(writer, &url).unwrap().to_string();
         let parsed: Ticket = text.parse().unwrap();
-        assert_eq!(Vec::from_iter(parsed.buckets()), [(writer, &*url)]);
+        assert_eq!(parsed.buckets().collect::<Vec<_>>(), [(writer, &*url)]);
         assert_eq!(parsed.bootstrap().last(), Some((writer, "5")));
         assert_eq!(parsed.kind(), Some(TicketKind::Topic));
 

@@ -3,6 +3,8 @@
 //! To the driver and to watchers, a read is a session with the bucket's writer. What its result is
 //! worth is decided in `checkpoint`.
 
+use std::collections::BTreeMap;
+
 use osier_core::{Instant, NodeId, SessionId, Timestamp};
 use osier_policy::{Backoff, HEDGE_AFTER_START, SILENT_AFTER_START};
 use osier_proto::{
@@ -24,7 +26,9 @@ use crate::{
 /// One writer's bucket, as a source of history.
 #[derive(Debug, Default)]
 pub(super) struct RemoteBucket {
-    pub(super) url: String,
+    /// One or two, tried in turn.
+    urls: Vec<String>,
+    failures: usize,
     pub(super) read: Option<Read>,
     pub(super) progress: SessionProgress,
     /// The last verified checkpoint, and the read that verified it.
@@ -47,6 +51,10 @@ pub(super) struct Read {
 }
 
 impl RemoteBucket {
+    pub(super) fn url(&self) -> &str {
+        &self.urls[self.failures % self.urls.len()]
+    }
+
     /// Whether it has yet to give a result.
     pub(super) fn is_open(&self) -> bool {
         self.evidence.is_none() && self.fault.is_none()
@@ -56,24 +64,29 @@ impl RemoteBucket {
 impl Topic {
     /// Applies the list of buckets in the ticket and the owner's records.
     pub(super) fn update_buckets(&mut self, cx: &mut Context<'_>) {
-        let named = self.access.buckets(&self.ticket);
-        for writer in self.buckets_where(|writer, it| named.get(&writer) != Some(&it.url)) {
-            // A read may be passing an old record that a later one overrides.
-            if self.bucket_mut(writer).read.is_none() {
-                self.buckets.remove(&writer);
+        let current = self.access.buckets(&self.ticket).into_iter();
+        let mut named: BTreeMap<_, _> = current.map(|(writer, url)| (writer, vec![url])).collect();
+        if !self.completeness.has_everything {
+            // The records so far may be older than the ticket, with the later ones in its bucket.
+            for (writer, url) in self.ticket.buckets() {
+                let urls = named.entry(writer).or_default();
+                urls.push(url.to_owned());
+                urls.dedup();
             }
         }
+        self.buckets
+            .retain(|writer, it| it.read.is_some() || named.contains_key(writer));
         let due = cx.now.after(if self.held.summary.set.is_empty() {
             limit::BUCKET_COLD_START
         } else {
             HEDGE_AFTER_START
         });
-        for (writer, url) in named {
-            self.buckets.entry(writer).or_insert(RemoteBucket {
-                url,
+        for (writer, urls) in named {
+            let new = RemoteBucket {
                 due,
                 ..RemoteBucket::default()
-            });
+            };
+            self.buckets.entry(writer).or_insert(new).urls = urls;
         }
     }
 
@@ -134,11 +147,8 @@ impl Topic {
         let seen = self.checkpoints.get(&writer).copied();
         let (held, ticket) = (self.held.summary.set.count(), self.ticket.clone());
         let bucket = self.bucket_mut(writer);
-        let verified = bucket.evidence.as_ref().map(|(_, it)| it.time);
-        let last = seen.map(|time| LastCheckpoint {
-            time,
-            is_verified: Some(time) == verified,
-        });
+        let verified = bucket.evidence.as_ref().map(|(_, it)| Box::new(it.clone()));
+        let last = seen.map(|time| LastCheckpoint { time, verified });
         bucket.read = Some(Read {
             key,
             held,
@@ -146,7 +156,7 @@ impl Topic {
             reported: cx.now,
         });
         bucket.progress = SessionProgress::default();
-        let url = bucket.url.clone();
+        let url = bucket.url().to_owned();
         cx.wake_at(TopicTimer::Bucket(writer), cx.now.after(SILENT_AFTER_START));
         cx.push(Output::ReadBucket(ReadBucket {
             key,
@@ -299,6 +309,7 @@ impl Topic {
 
     fn read_failed(&mut self, writer: NodeId, fault: BucketFault, cx: &mut Context<'_>) {
         let bucket = self.bucket_mut(writer);
+        bucket.failures += 1;
         bucket.due = bucket.backoff.failed(cx.now, None, cx.random_u64());
         self.report_fault(writer, fault, cx);
         self.end_read(writer, ProviderOutcome::Cut, cx);

@@ -137,7 +137,7 @@ impl Topic {
     pub(super) fn bucket_states(&self, now: Instant) -> Vec<BucketState> {
         let states = self.buckets.iter().map(|(writer, bucket)| BucketState {
             writer: *writer,
-            url: bucket.url.clone(),
+            url: bucket.url().to_owned(),
             outcome: match (&bucket.fault, &bucket.evidence, &bucket.read) {
                 (Some(_), ..) => BucketOutcome::Failed,
                 (None, Some(_), _) => BucketOutcome::Verified,

@@ -85,6 +85,7 @@ impl Topic {
         };
         if !std::mem::replace(&mut self.completeness.has_everything, true) {
             self.completeness.complete_until = complete_until;
+            self.update_buckets(cx);
             self.save_notes(cx);
         }
         for away in proof.completeness.away() {

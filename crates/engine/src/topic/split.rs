@@ -209,11 +209,17 @@ impl Topic {
                     self.end_slice(session, cx);
                 }
             }
-            SessionEvent::Ingest { batch, entries, .. } => {
+            SessionEvent::Ingest {
+                batch, mut entries, ..
+            } => {
+                // A dropped item is never fetched again, so a stranger could blank history for good.
+                if !self.trusts(session.0) {
+                    entries.retain(|entry| entry.items().iter().all(|it| it.bytes().is_some()));
+                }
                 self.commit(entries, Origin::Session(session, batch, None), cx);
             }
             SessionEvent::ClientEnded(ClientEnd::Sliced { missing }) => {
-                self.next_slice(session, missing, cx)
+                self.next_slice(session, missing, cx);
             }
             // The helper was just asking us, and is refused in turn.
             SessionEvent::ClientEnded(ClientEnd::Refused {

@@ -216,7 +216,6 @@ impl Desk {
         opened.collect()
     }
 
-    /// Trusts a node as an archive.
     fn gains_neighbor(&mut self) {
         self.give(Input::Neighbor {
             topic: self.topic,
@@ -225,6 +224,7 @@ impl Desk {
         });
     }
 
+    /// Trusts a node as an archive.
     fn trusts(&mut self, other: u64) {
         self.trusts_as(other, Role::Archive);
     }

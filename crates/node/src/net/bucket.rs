@@ -10,12 +10,16 @@ use futures_util::{
 use osier_core::{NodeId, Signed, Ticket, WireEntry};
 use osier_engine::{ReadBucket, SessionCommand, SessionEvent};
 use osier_proto::{BucketFault, Checkpoint, Part};
-use tokio::sync::mpsc;
+use tokio::{
+    sync::{Semaphore, mpsc},
+    time::timeout,
+};
 
 use super::{
     NetContext, blocking,
     reporter::{SessionReporter, Side},
 };
+use crate::limit::DOWNLOAD_QUEUED_EVERY;
 
 /// Fetches and decrypts buckets. The node verifies the checkpoint and the entries.
 pub trait BucketSource: Send + Sync + fmt::Debug {
@@ -73,7 +77,7 @@ async fn run(
         // Nothing is being stored yet, so this is a cancellation.
         _ = commands.recv() => return,
     };
-    let mut entries: EntryStream = stream::empty().boxed();
+    let mut entries = stream::empty().boxed();
     match opened {
         Ok(BucketContents {
             checkpoint,
@@ -82,7 +86,7 @@ async fn run(
         }) => {
             let missing = blocking(|| reader.open(checkpoint, &parts));
             if !missing.is_empty() {
-                entries = read(missing);
+                entries = in_turn(&net.downloads, || read(missing));
             }
         }
         Err(fault) => reader.fail(fault),
@@ -107,4 +111,21 @@ async fn run(
             }
         }
     }
+}
+
+/// Starts a download once it has a slot. Until then it shows progress, as the bucket is not at fault.
+fn in_turn<'a>(
+    slots: &'a Semaphore,
+    start: impl FnOnce() -> EntryStream + Send + 'a,
+) -> BoxStream<'a, Result<Vec<WireEntry>, BucketFault>> {
+    let queued = Some((Box::pin(slots.acquire()), start));
+    let steps = stream::unfold(queued, |queued| async {
+        let (mut turn, start) = queued?;
+        let Ok(slot) = timeout(DOWNLOAD_QUEUED_EVERY, &mut turn).await else {
+            return Some((stream::iter([Ok(Vec::new())]).boxed(), Some((turn, start))));
+        };
+        let download = start().scan(slot, |_, batch| std::future::ready(Some(batch)));
+        Some((download.boxed(), None))
+    });
+    steps.flatten().boxed()
 }

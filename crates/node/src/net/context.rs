@@ -12,7 +12,10 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    clock::Clock, driver_event::DriverEvent, limit::ASKS_WAITING_MAX, metric::SharedCounters,
+    clock::Clock,
+    driver_event::DriverEvent,
+    limit::{ASKS_WAITING_MAX, DOWNLOADS_MAX},
+    metric::SharedCounters,
 };
 
 pub(crate) struct NetContext {
@@ -26,6 +29,8 @@ pub(crate) struct NetContext {
     pub(crate) to_driver: mpsc::Sender<DriverEvent>,
     /// Bounds the streams that have not been granted.
     pub(crate) asks: Semaphore,
+    /// Bounds the downloads from buckets.
+    pub(crate) downloads: Semaphore,
     /// Connection tasks, tracked so that shutdown can wait for them.
     pub(crate) tasks: TaskTracker,
     /// Session tasks, including streams that await a grant.
@@ -51,6 +56,7 @@ impl NetContext {
             counters,
             to_driver,
             asks: Semaphore::new(ASKS_WAITING_MAX),
+            downloads: Semaphore::new(DOWNLOADS_MAX),
             tasks: TaskTracker::new(),
             sessions: TaskTracker::new(),
             closing: CancellationToken::new(),

@@ -24,6 +24,7 @@ pub struct BucketReader {
     last: Option<LastCheckpoint>,
     source: Arc<dyn Source>,
     state: State,
+    parts: Vec<SetSum>,
     /// The entries of the parts to fetch.
     expected: SetSum,
     intake: Intake,
@@ -41,11 +42,11 @@ enum State {
 }
 
 /// The newest checkpoint seen from a writer.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct LastCheckpoint {
     pub time: Timestamp,
-    /// Whether there is evidence for it, so that it need not be verified again.
-    pub is_verified: bool,
+    /// The last evidence, whose parts need not be fetched again.
+    pub verified: Option<Box<CheckpointEvidence>>,
 }
 
 #[derive(Debug)]
@@ -73,13 +74,16 @@ pub enum ReadEnd {
 
 /// Proof that a checkpoint's whole snapshot is stored locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CheckpointEvidence(Checkpoint);
+pub struct CheckpointEvidence {
+    checkpoint: Checkpoint,
+    parts: Vec<SetSum>,
+}
 
 impl Deref for CheckpointEvidence {
     type Target = Checkpoint;
 
     fn deref(&self) -> &Checkpoint {
-        &self.0
+        &self.checkpoint
     }
 }
 
@@ -96,6 +100,7 @@ impl BucketReader {
             last,
             source,
             state: State::Opening,
+            parts: Vec::new(),
             expected: SetSum::EMPTY,
             intake: Intake::new(topic, None),
             withheld: Withheld::default(),
@@ -167,15 +172,19 @@ impl BucketReader {
             return Err(corrupt("its manifest contradicts itself"));
         }
         let time = checkpoint.time;
-        match self.last {
-            Some(last) if time < last.time => return Err(BucketFault::RolledBack),
-            Some(last) if time == last.time && last.is_verified => {
-                self.end(ReadEnd::Unchanged);
-                return Ok(Vec::new());
-            }
-            _ => {}
+        if self.last.as_ref().is_some_and(|last| time < last.time) {
+            return Err(BucketFault::RolledBack);
         }
-        let missing = missing_parts(&*self.source.view(self.topic)?, &checkpoint, parts)?;
+        let verified = self.last.take().and_then(|last| last.verified);
+        if verified.as_ref().is_some_and(|it| it.time == time) {
+            self.end(ReadEnd::Unchanged);
+            return Ok(Vec::new());
+        }
+        let mut missing = missing_parts(&*self.source.view(self.topic)?, &checkpoint, parts)?;
+        if let Some(verified) = verified {
+            missing.retain(|at| !verified.parts.contains(&parts[*at].set));
+        }
+        self.parts = parts.iter().map(|part| part.set).collect();
         self.expected = sum(missing.iter().map(|at| &parts[*at]));
         self.state = State::Fetching(checkpoint.into_inner());
         let expected = self.expected.count();
@@ -238,7 +247,10 @@ impl BucketReader {
         if self.intake.counted() != self.expected || is_forged {
             return Err(corrupt("its entries do not match its manifest"));
         }
-        Ok(CheckpointEvidence(checkpoint.clone()))
+        Ok(CheckpointEvidence {
+            checkpoint: checkpoint.clone(),
+            parts: self.parts.clone(),
+        })
     }
 
     fn end(&mut self, end: ReadEnd) {

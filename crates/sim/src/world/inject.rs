@@ -78,7 +78,7 @@ impl World {
             }
             Action::Upload { node } => self.upload(node),
             Action::DamageBucket { node, damage } => {
-                self.buckets.entry(node).or_default().damage = damage
+                self.buckets.entry(node).or_default().damage = damage;
             }
             Action::WallJump { node, by_ms } => self.nodes[node].clock.jump_wall(by_ms),
             _ => {}
