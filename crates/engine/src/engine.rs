@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use osier_core::{Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
+use osier_core::{Completeness, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
 use osier_proto::{FailureReason, RefuseReason};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
@@ -45,7 +45,7 @@ pub struct Engine {
     secret: NodeSecret,
     random: ChaCha20Rng,
     keys: KeyCache,
-    topics: BTreeMap<TopicId, Topic>,
+    topics: BTreeMap<TopicId, Box<Topic>>,
     /// Local writes that were still being committed when their topic closed.
     orphaned: BTreeMap<BatchId, (TopicId, Writes)>,
     routes: Routes,
@@ -106,6 +106,12 @@ impl Engine {
         Some(topic.state(self.me, now.at))
     }
 
+    /// The completeness to state in a checkpoint, whose snapshot must be taken afterwards.
+    pub fn completeness(&self, topic: TopicId, now: Now) -> Option<Completeness> {
+        let topic = self.topics.get(&topic)?;
+        Some(topic.completeness_for(NodeId::NOBODY, self.me, now.at))
+    }
+
     /// The open topics.
     pub fn topics(&self) -> impl Iterator<Item = TopicId> + '_ {
         self.topics.keys().copied()
@@ -162,7 +168,7 @@ impl Engine {
                 hello,
                 ..
             } => {
-                let keys = self.topics.values().map(Topic::keys);
+                let keys = self.topics.values().map(|topic| topic.keys());
                 osier_proto::find_topic(hello, *peer, self.me, binding, keys)?
             }
             Input::Open(_) | Input::PeerLost { .. } | Input::Stop | Input::Tick => return None,
@@ -199,7 +205,7 @@ impl Engine {
             return;
         }
         let topic = Topic::new(setup, self.me, now, &mut self.random);
-        self.topics.insert(id, topic);
+        self.topics.insert(id, Box::new(topic));
         self.dispatch(id, TopicEvent::Start, now);
     }
 
