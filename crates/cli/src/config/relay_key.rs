@@ -23,7 +23,7 @@ impl Config {
         let mut config = Self::from_layers(layers)?;
         if config.needs_relay_key() && config.relay.relay_key.is_none() {
             let path = config.default_key_file();
-            let secret = HEXLOWER.encode(&osier::random_bytes::<32>()?);
+            let secret = HEXLOWER.encode(&osier::random_bytes::<32>().map_err(osier::Error::from)?);
             create(&config.data_dir, &path, &secret).map_err(|error| {
                 Failure::other(format!("cannot write {}", path.display())).because(error)
             })?;
