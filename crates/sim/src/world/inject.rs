@@ -12,6 +12,7 @@ use crate::{
     clock::Time,
     event::NodeIndex,
     gossip::{Packet, sign},
+    network::Downlink,
     workload::Action,
 };
 
@@ -74,6 +75,10 @@ impl World {
             Action::LagOver { node } => self.lag_over(node),
             Action::DiskFull { node, span } if !self.calm => {
                 self.disks[node].full_until = self.now + span;
+            }
+            Action::Upload { node } => self.upload(node),
+            Action::DamageBucket { node, damage } => {
+                self.buckets.entry(node).or_default().damage = damage;
             }
             Action::WallJump { node, by_ms } => self.nodes[node].clock.jump_wall(by_ms),
             _ => {}
@@ -266,10 +271,24 @@ impl World {
             self.push_input(index, Input::GossipLagged { topic });
             self.settle();
             // A node that is synced without a session has no evidence to invalidate.
-            if synced.is_some_and(|synced| synced.session.is_some()) {
+            if synced.is_some_and(|synced| synced.session.is_some() && synced.as_of.is_none()) {
                 self.checks.lagged(self.now, index, topic);
             }
         }
+    }
+
+    /// Limits each stream from a node to `kib` per second.
+    pub fn limit_uplink(&mut self, index: NodeIndex, kib: u64) {
+        self.network.uplinks.insert(index, kib * 1024);
+    }
+
+    /// Limits all streams to a node together to `kib` per second.
+    pub fn limit_downlink(&mut self, index: NodeIndex, kib: u64) {
+        let link = Downlink {
+            bytes_per_s: kib * 1024,
+            busy_until: 0,
+        };
+        self.network.downlinks.insert(index, link);
     }
 
     /// Sets whether gossip to a node is dropped.
