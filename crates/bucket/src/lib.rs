@@ -1,1 +1,44 @@
-//! A topic's history in object storage.
+//! A topic's history in object storage, as `specs/09-bucket.md` specifies it.
+//!
+//! | module | purpose |
+//! | --- | --- |
+//! | `archive` | reads one writer's copy of one topic: **start here** |
+//! | `upload`, `merge`, `garbage` | keep that copy up to date |
+//! | `check` | verifies it |
+//! | `recovery` | what a lost node needs besides its key |
+//! | `manifest`, `segment`, `seal` | the format, without I/O |
+//! | `bucket`, `location` | bounded requests to a storage service |
+//!
+//! Entries that are read here are the ones that the writer listed. The engine authenticates them
+//! and decides whether they are complete.
+
+mod archive;
+mod bucket;
+mod check;
+mod error;
+mod garbage;
+mod limit;
+mod location;
+mod manifest;
+mod merge;
+mod recovery;
+mod seal;
+mod segment;
+mod upload;
+
+pub use self::{
+    archive::Archive,
+    bucket::{Bucket, Credentials},
+    check::Checked,
+    error::{BucketError, Result},
+    limit::AUDIT_EVERY_MS,
+    location::Location,
+    manifest::Manifest,
+    recovery::Recovery,
+    seal::Hash,
+    segment::{Block, Extent, Segment, Span},
+    upload::{Upload, Uploaded},
+};
+
+#[cfg(test)]
+mod tests;

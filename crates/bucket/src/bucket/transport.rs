@@ -1,0 +1,116 @@
+//! What `object_store`'s HTTP client lacks: `Retry-After`, timeouts that allow for the size of an
+//! upload, and a limit on error responses.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use futures_util::StreamExt;
+use object_store::{
+    ClientOptions,
+    client::{
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
+        HttpService, ReqwestConnector,
+    },
+};
+use parking_lot::Mutex;
+use tokio::time::{sleep, timeout};
+
+use crate::limit::{
+    ERROR_BYTES_MAX, OBJECT_BYTES_MAX, RATE_MIN, RETRY_AFTER_MAX, RETRY_WAIT_MAX, SILENCE_MAX,
+};
+
+#[derive(Debug)]
+pub(super) struct Connector;
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        // reqwest panics without a provider. An error means that there is one already.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let options = options.clone().with_timeout(time_for(OBJECT_BYTES_MAX));
+        Ok(HttpClient::new(Transport {
+            client: ReqwestConnector::default().connect(&options)?,
+            not_before: Mutex::new(Instant::now()),
+        }))
+    }
+}
+
+#[derive(Debug)]
+struct Transport {
+    client: HttpClient,
+    /// A service that asks for a pause gets it from all requests.
+    not_before: Mutex<Instant>,
+}
+
+#[async_trait::async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let pause = self
+            .not_before
+            .lock()
+            .saturating_duration_since(Instant::now());
+        if pause > RETRY_WAIT_MAX {
+            let why = format!("the service asks to wait {} s", pause.as_secs());
+            return Err(HttpError::new_boxed(HttpErrorKind::Unknown, why.into()));
+        } else if !pause.is_zero() {
+            sleep(pause).await;
+        }
+        let limit = time_for(request.body().content_length() as u64);
+        timeout(limit, self.send(request)).await.map_err(|_| {
+            let why = format!("no answer within {} s", limit.as_secs());
+            HttpError::new_boxed(HttpErrorKind::Timeout, why.into())
+        })?
+    }
+}
+
+impl Transport {
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let response = self.client.execute(request).await?;
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let (head, body) = response.into_parts();
+        let asked = head.headers.get("retry-after");
+        if let Some(pause) = asked.and_then(|it| retry_after(it.to_str().ok()?, SystemTime::now()))
+        {
+            let mut not_before = self.not_before.lock();
+            *not_before = (Instant::now() + pause).max(*not_before);
+        }
+        let (mut chunks, mut text) = (body.bytes_stream(), Vec::new());
+        while text.len() < ERROR_BYTES_MAX
+            && let Some(Ok(chunk)) = chunks.next().await
+        {
+            text.extend_from_slice(&chunk);
+        }
+        text.truncate(ERROR_BYTES_MAX);
+        let text = String::from_utf8_lossy(&text).into_owned();
+        Ok(HttpResponse::from_parts(head, text.into()))
+    }
+}
+
+fn time_for(bytes: u64) -> Duration {
+    SILENCE_MAX + Duration::from_secs(bytes / RATE_MIN)
+}
+
+fn retry_after(value: &str, now: SystemTime) -> Option<Duration> {
+    let pause = match value.parse() {
+        Ok(seconds) => Duration::from_secs(seconds),
+        Err(_) => httpdate::parse_http_date(value)
+            .ok()?
+            .duration_since(now)
+            .ok()?,
+    };
+    Some(pause.min(RETRY_AFTER_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_after_is_seconds_or_a_date() {
+        let seconds = |value| Some(retry_after(value, SystemTime::UNIX_EPOCH)?.as_secs());
+        assert_eq!(seconds("7"), Some(7));
+        assert_eq!(seconds("Thu, 01 Jan 1970 00:01:30 GMT"), Some(90));
+        assert_eq!(seconds("18446744073709551615"), Some(3600));
+        assert_eq!(seconds("soon"), None);
+    }
+}

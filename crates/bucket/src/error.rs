@@ -1,0 +1,110 @@
+//! The crate's error type.
+
+use std::{error::Error, iter};
+
+use osier_core::EntryHash;
+use osier_proto::{BucketFault, ViewError};
+
+pub type Result<T, E = BucketError> = std::result::Result<T, E>;
+
+/// Why a bucket cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+#[deny(missing_docs)]
+pub enum BucketError {
+    /// The URL or the service's settings are invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// The service failed, or did not answer.
+    #[error("the bucket is unavailable: {0}")]
+    Unreachable(String),
+    /// The service or this node's policy refused access.
+    #[error("no access to the bucket: {0}")]
+    Denied(String),
+    /// The named object does not exist.
+    #[error("{0} is missing from the bucket")]
+    Missing(String),
+    /// The named object fails verification, for the given reason.
+    #[error("{0} in the bucket is corrupt: {1}")]
+    Corrupt(String, &'static str),
+    /// The head changed during an upload.
+    #[error("the bucket's head was replaced during the upload")]
+    Conflict,
+    /// Only a node with the whole history may describe it.
+    #[error("this node does not have the topic's whole history")]
+    Incomplete,
+    /// An upload would remove this entry from the bucket.
+    #[error("the bucket holds entry {0}, which this node lacks")]
+    Ahead(EntryHash),
+    /// This node's store failed, or the node is stopping.
+    #[error("{0}")]
+    Local(String),
+}
+
+impl BucketError {
+    /// What to do next. May be empty.
+    pub fn hint(&self) -> &'static str {
+        match self {
+            Self::Invalid(_) | Self::Local(_) => "",
+            Self::Unreachable(_) => "check the endpoint and try again; finished segments are kept",
+            Self::Denied(_) => "a running node uses the credentials that it was started with",
+            Self::Missing(_) | Self::Corrupt(..) => {
+                "check the URL, or see \"Repair\" in docs/guide/bucket.md"
+            }
+            Self::Conflict => "make sure that no other node runs with this key, and try again",
+            Self::Incomplete => "let it sync first; `osier status` says what it waits for",
+            Self::Ahead(_) => "`osier restore URL` fetches what is missing",
+        }
+    }
+
+    pub(crate) fn of_request(object: &str, error: &object_store::Error) -> Self {
+        use object_store::Error as E;
+        let cause = root_cause(error);
+        match error {
+            E::NotFound { .. } => Self::Missing(object.to_owned()),
+            E::AlreadyExists { .. } | E::Precondition { .. } => Self::Conflict,
+            E::PermissionDenied { .. } | E::Unauthenticated { .. } => Self::Denied(cause),
+            // S3 reports this with status 400.
+            _ if cause.contains("ExpiredToken") => Self::Denied(cause),
+            _ => Self::Unreachable(cause),
+        }
+    }
+}
+
+/// The innermost cause as one line. It may quote a stranger's server.
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    let root = iter::successors(Some(error), |&error| error.source()).last();
+    let text = root.unwrap_or(error).to_string();
+    let element = |name: &str| text.split_once(name)?.1.split('<').next();
+    let line = match (element("<Code>"), element("<Message>")) {
+        (Some(code), Some(message)) => format!("{code} ({message})"),
+        _ => text.clone(),
+    };
+    let printable = |c: char| if c.is_ascii_graphic() { c } else { ' ' };
+    let line = line.trim_end_matches([':', ' ']);
+    line.chars().map(printable).take(200).collect()
+}
+
+impl From<ViewError> for BucketError {
+    fn from(error: ViewError) -> Self {
+        Self::Local(error.to_string())
+    }
+}
+
+impl From<tokio::task::JoinError> for BucketError {
+    fn from(error: tokio::task::JoinError) -> Self {
+        Self::Local(error.to_string())
+    }
+}
+
+impl From<BucketError> for BucketFault {
+    fn from(error: BucketError) -> Self {
+        match error {
+            BucketError::Invalid(why) | BucketError::Denied(why) => Self::Denied(why),
+            BucketError::Missing(object) => Self::Missing(object),
+            BucketError::Corrupt(object, why) => Self::Corrupt(format!("{object}: {why}")),
+            BucketError::Unreachable(why) => Self::Unreachable(why),
+            other => Self::Unreachable(other.to_string()),
+        }
+    }
+}

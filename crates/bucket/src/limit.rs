@@ -1,0 +1,69 @@
+//! Sizes and times. An object that exceeds a `_MAX` is corrupt, unless noted otherwise.
+
+use std::time::Duration;
+
+const MIB: usize = 1024 * 1024;
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// Entry bytes per block: the least that a range request fetches. One entry may be larger.
+pub(crate) const BLOCK_BYTES: usize = 256 * 1024;
+
+/// Entries per block, which is ingested as one batch.
+pub(crate) const BLOCK_ENTRIES_MAX: usize = if cfg!(test) { 4 } else { 1024 };
+
+/// Entry bytes at which a segment is full: the most work that a failed request loses.
+pub(crate) const SEGMENT_BYTES: u64 = if cfg!(test) { 4096 } else { 8 * MIB as u64 };
+
+/// Any stored object. Objects are held in memory whole.
+pub(crate) const OBJECT_BYTES_MAX: u64 = 16 * MIB as u64;
+
+/// A block, index, list or head after decompression.
+pub(crate) const PLAIN_BYTES_MAX: usize = 2 * MIB;
+
+/// Tips listed per segment. With more, none are listed and readers cannot skip the segment.
+pub(crate) const SEGMENT_TIPS_MAX: usize = 256;
+
+/// Segments per list. The head, which every upload replaces, describes fewer than this.
+pub(crate) const LIST_SEGMENTS: usize = if cfg!(test) { 3 } else { 32 };
+
+/// A manifest in memory: enough for terabytes of entries.
+pub(crate) const MANIFEST_BYTES_MAX: usize = 256 * MIB;
+
+/// Small segments that are worth merging.
+pub(crate) const MERGE_SEGMENTS_MIN: usize = 8;
+
+/// How often stored segments are compared with the log, so that dropped bodies leave the bucket.
+pub const AUDIT_EVERY_MS: u64 = DAY_MS;
+
+/// How long an unlisted object stays, for readers that still follow an older manifest.
+pub(crate) const GARBAGE_KEPT_MS: u64 = DAY_MS;
+
+/// Objects awaiting deletion: as many as fit one object. The rest wait for a later audit.
+pub(crate) const GARBAGE_MAX: usize = 20_000;
+
+/// Names in a listing. A service that keeps sending pages is an error.
+pub(crate) const LISTED_MAX: usize = 2_000_000;
+
+/// Concurrent requests of one operation. Each may hold a segment in memory.
+pub(crate) const REQUESTS_MAX: usize = 4;
+
+/// Retries of a request before its operation fails.
+pub(crate) const RETRIES_MAX: usize = 5;
+
+/// How long a service may send nothing.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// The slowest transfer that is waited for, in bytes per second.
+pub(crate) const RATE_MIN: u64 = 16 * 1024;
+
+/// The longest `Retry-After` that a request waits out. During a longer one, requests fail unsent.
+pub(crate) const RETRY_WAIT_MAX: Duration = Duration::from_mins(1);
+
+/// A longer `Retry-After` is cut to this, so that one bad header cannot stop archiving for good.
+pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+
+/// How much of a service's error response is kept.
+pub(crate) const ERROR_BYTES_MAX: usize = 1024;
+
+const _: () = assert!(osier_core::limit::ENTRY_WIRE_BYTES_MAX < PLAIN_BYTES_MAX);
+const _: () = assert!(SEGMENT_BYTES + 2 * (PLAIN_BYTES_MAX as u64) < OBJECT_BYTES_MAX);

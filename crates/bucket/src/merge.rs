@@ -1,0 +1,43 @@
+//! Chooses the small segments to merge.
+
+use crate::limit::{MERGE_SEGMENTS_MIN, SEGMENT_BYTES};
+
+/// Given the segments' sizes, returns how many stay. The rest are written again, together.
+///
+/// A merge starts only at a segment that it doubles or fills. A quiet topic would otherwise send
+/// the same megabytes every few minutes.
+pub(crate) fn kept(sizes: &[u64]) -> usize {
+    let (mut kept, mut following) = (sizes.len(), 0);
+    for (at, &size) in sizes.iter().enumerate().rev() {
+        // Far enough back: dropped bodies may have left any number of segments short.
+        if size >= SEGMENT_BYTES || following >= SEGMENT_BYTES && kept < sizes.len() {
+            break;
+        }
+        let grows = size <= following || size + following >= SEGMENT_BYTES;
+        if grows && sizes.len() - at >= MERGE_SEGMENTS_MIN {
+            kept = at;
+        }
+        following += size;
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tiny_uploads_leave_few_segments_and_are_rarely_sent_again() {
+        let (mut sizes, mut sent, total) = (Vec::new(), 0, 5 * SEGMENT_BYTES);
+        for _ in 0..total {
+            let mut rest = 1 + sizes.split_off(kept(&sizes)).iter().sum::<u64>();
+            sent += rest;
+            while rest > 0 {
+                sizes.push(rest.min(SEGMENT_BYTES));
+                rest -= rest.min(SEGMENT_BYTES);
+            }
+            assert!(sizes.len() < 25, "{sizes:?}");
+        }
+        assert!(sent < 12 * total, "{sent}");
+    }
+}

@@ -1,0 +1,46 @@
+//! A node's private record of each topic that it archives (`BKT-7`).
+//!
+//! Only the node's key finds and opens the records. The key itself is never stored.
+
+use osier_core::{Domain, NodeSecret, TopicId};
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{
+    bucket::Bucket,
+    error::Result,
+    seal::{Keys, Purpose},
+};
+
+#[derive(Debug)]
+pub struct Recovery {
+    bucket: Bucket,
+    keys: Keys,
+}
+
+impl Recovery {
+    pub fn new(bucket: &Bucket, secret: &NodeSecret) -> Result<Self> {
+        bucket.require_credentials()?;
+        let keys = Keys::derive(&secret.derive(Domain::BucketRecovery));
+        let bucket = bucket.child(&keys.name(b""));
+        Ok(Self { bucket, keys })
+    }
+
+    pub async fn save(&self, topic: TopicId, record: &(impl Serialize + Sync)) -> Result<()> {
+        let sealed = self.keys.seal(Purpose::Recovery, record);
+        self.bucket
+            .put(&self.keys.name(topic.as_bytes()), sealed.into())
+            .await
+    }
+
+    /// Reads every record. One that cannot be read does not hide the others.
+    pub async fn load<T: DeserializeOwned>(&self) -> Result<Vec<Result<T>>> {
+        let mut records = Vec::new();
+        for name in self.bucket.list().await? {
+            records.push(self.bucket.get(&name, None).await.and_then(|(sealed, _)| {
+                let record = self.keys.open(Purpose::Recovery, &sealed);
+                record.map_err(|why| self.bucket.corrupt(&name, why))
+            }));
+        }
+        Ok(records)
+    }
+}

@@ -1,0 +1,148 @@
+//! Compression and deterministic encryption of everything that a bucket stores (`BKT-2`).
+
+use std::fmt;
+
+use osier_core::{encode_canonical, keyed_hash};
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use crate::limit::PLAIN_BYTES_MAX;
+
+const VERSION: u8 = 1;
+
+/// Why stored bytes are rejected.
+pub(crate) type Corrupt = &'static str;
+
+/// The BLAKE3 hash of stored bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Hash(pub(crate) [u8; 32]);
+
+impl Hash {
+    pub fn of(bytes: &[u8]) -> Self {
+        Self(blake3::hash(bytes).into())
+    }
+
+    pub(crate) fn verify(self, bytes: &[u8]) -> Result<(), Corrupt> {
+        let matches = Self::of(bytes) == self;
+        matches
+            .then_some(())
+            .ok_or("its hash is not the signed one")
+    }
+}
+
+impl fmt::Display for Hash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        blake3::Hash::from(self.0).fmt(f)
+    }
+}
+
+/// Authenticated with each value, so that one cannot stand in for another.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Purpose {
+    Head = 0,
+    List = 1,
+    Index = 2,
+    Block = 3,
+    Garbage = 4,
+    Recovery = 5,
+}
+
+/// The keys of one directory.
+pub(crate) struct Keys {
+    cipher: LessSafeKey,
+    nonce: [u8; 32],
+    name: [u8; 32],
+}
+
+impl Keys {
+    pub(crate) fn derive(root: &[u8; 32]) -> Self {
+        let cipher = UnboundKey::new(&CHACHA20_POLY1305, &keyed_hash(root, &[b"cipher"]));
+        Self {
+            cipher: LessSafeKey::new(cipher.expect("the key has 32 bytes")),
+            nonce: keyed_hash(root, &[b"nonce"]),
+            name: keyed_hash(root, &[b"name"]),
+        }
+    }
+
+    /// A name that means nothing without the keys.
+    pub(crate) fn name(&self, of: &[u8]) -> String {
+        let mut name = Hash(keyed_hash(&self.name, &[of])).to_string();
+        name.truncate(32);
+        name
+    }
+
+    /// Equal values give equal bytes, which lets an upload resume. The nonce is a MAC of exactly
+    /// what is encrypted, so it stays unique even if the compressor's output changes.
+    pub(crate) fn seal(&self, purpose: Purpose, value: &impl Serialize) -> Vec<u8> {
+        let plain = encode_canonical(value);
+        let mut body = zstd::bulk::compress(&plain, 1).expect("any bytes can be compressed");
+        let context = [VERSION, purpose as u8];
+        let mac = keyed_hash(&self.nonce, &[&context, &body]);
+        let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| mac[at]);
+        self.cipher
+            .seal_in_place_append_tag(
+                Nonce::assume_unique_for_key(nonce),
+                Aad::from(context),
+                &mut body,
+            )
+            .expect("far below the cipher's size limit");
+        [&[VERSION], &nonce[..], &body].concat()
+    }
+
+    pub(crate) fn open<T: DeserializeOwned>(
+        &self,
+        purpose: Purpose,
+        sealed: &[u8],
+    ) -> Result<T, Corrupt> {
+        let ([version, nonce @ ..], body) = sealed
+            .split_first_chunk::<{ 1 + NONCE_LEN }>()
+            .ok_or("it is cut off")?;
+        if *version != VERSION {
+            return Err("its format is unknown; a newer osier may have written it");
+        }
+        let (nonce, mut body) = (Nonce::assume_unique_for_key(*nonce), body.to_vec());
+        let compressed = self
+            .cipher
+            .open_in_place(nonce, Aad::from([VERSION, purpose as u8]), &mut body)
+            .map_err(|_| "it does not decrypt")?;
+        let plain = zstd::bulk::decompress(compressed, PLAIN_BYTES_MAX)
+            .map_err(|_| "it does not decompress within the size limit")?;
+        match postcard::take_from_bytes(&plain) {
+            Ok((value, [])) => Ok(value),
+            _ => Err("it does not decode"),
+        }
+    }
+}
+
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Keys(..)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// BKT-2.
+    #[test]
+    fn only_the_same_bytes_key_and_purpose_open() {
+        let keys = Keys::derive(&[1; 32]);
+        let open = |bytes: &[u8]| keys.open::<String>(Purpose::Block, bytes);
+        let sealed = keys.seal(Purpose::Block, &"text");
+        assert_eq!(open(&sealed).unwrap(), "text");
+        assert_eq!(sealed, keys.seal(Purpose::Block, &"text"));
+        assert_ne!(
+            sealed[..=NONCE_LEN],
+            keys.seal(Purpose::Block, &"next")[..=NONCE_LEN]
+        );
+        for at in 0..sealed.len() {
+            let mut changed = sealed.clone();
+            changed[at] ^= 1;
+            assert!(open(&changed).is_err() && open(&sealed[..at]).is_err());
+        }
+        open(&keys.seal(Purpose::Index, &"text")).unwrap_err();
+        open(&Keys::derive(&[2; 32]).seal(Purpose::Block, &"text")).unwrap_err();
+        open(&keys.seal(Purpose::Block, &"x".repeat(PLAIN_BYTES_MAX))).unwrap_err();
+    }
+}

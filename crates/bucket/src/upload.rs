@@ -1,0 +1,251 @@
+//! Brings an archive up to date with a snapshot of the log (`BKT-5`).
+//!
+//! Segments go first, then lists, then the head, so an interruption leaves the previous manifest
+//! intact. There is no local state: the head says what has been sent.
+
+mod log;
+
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use bytes::Bytes;
+use futures_util::{TryStreamExt, stream};
+use osier_core::{Completeness, NodeId, NodeSecret, Signed, SignedEntry, Timestamp};
+use osier_proto::{Checkpoint, Lsn, View};
+
+use self::log::{Log, LogRange};
+use crate::{
+    archive::Archive,
+    error::{BucketError, Result},
+    limit::{AUDIT_EVERY_MS, LIST_SEGMENTS, REQUESTS_MAX},
+    manifest::{self, HEAD, Head, Manifest, list_path},
+    merge,
+    seal::{Hash, Purpose},
+    segment::Segment,
+};
+
+#[expect(missing_debug_implementations, reason = "views and closures have none")]
+pub struct Upload {
+    pub view: Box<dyn View>,
+    /// Describes `view`. Its time is the present.
+    pub checkpoint: Checkpoint,
+    /// Whether a revocation may have removed entries of this author from the history.
+    pub was_revoked: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
+    /// Audits even if that is not due. An audit reads the whole log, replaces the segments that
+    /// differ from it or are missing, and collects garbage.
+    pub audit: bool,
+}
+
+#[derive(Debug)]
+pub struct Uploaded {
+    pub manifest: Manifest,
+    /// Bytes of the segments and lists that were sent.
+    pub sent_bytes: u64,
+}
+
+impl Archive {
+    /// `secret` must be the writer's, and uploads to one archive must not overlap. Cancel-safe.
+    pub async fn upload(&self, secret: &NodeSecret, upload: Upload) -> Result<Uploaded> {
+        let Upload {
+            view,
+            checkpoint,
+            was_revoked,
+            audit,
+        } = upload;
+        self.bucket.require_credentials()?;
+        if checkpoint.completeness == Completeness::Partial
+            || !checkpoint.summary.coverage.is_complete()
+        {
+            return Err(BucketError::Incomplete);
+        }
+        let (previous, version) = match self.bucket.get(HEAD, None).await {
+            Ok((sealed, version)) => (Some(self.resolve(&sealed).await?), Some(version)),
+            Err(BucketError::Missing(_)) => (None, None),
+            Err(error) => return Err(error),
+        };
+        let (now, point) = (checkpoint.time, view.point());
+        let uploader = Uploader {
+            archive: self,
+            log: Log::new(view),
+            end: point.last,
+            was_revoked,
+            sent_bytes: AtomicU64::new(0),
+        };
+        // The previous head, if its objects can be relied on without an audit.
+        let mut trusted = previous.as_ref().map(|it| &it.head).filter(|head| {
+            let age = now.as_millis().abs_diff(head.audited.as_millis());
+            !audit && head.store == point.store && age < AUDIT_EVERY_MS
+        });
+        let stored = previous.as_ref().map_or(&[][..], |it| &it.segments);
+        let mut segments = uploader.update(stored, trusted.is_none()).await?;
+        while manifest::sum(&segments) != checkpoint.summary.set {
+            // Entries were removed, or the store was restored. An audit finds out where.
+            let damaged = "the log does not match its sum; run `osier check`";
+            trusted
+                .take()
+                .ok_or_else(|| BucketError::Local(damaged.to_owned()))?;
+            segments = uploader.update(stored, true).await?;
+        }
+
+        let checkpoint = successor(previous.as_ref().map(|it| &it.checkpoint), checkpoint);
+        let (listed, newest) = segments.split_at(segments.len() - segments.len() % LIST_SEGMENTS);
+        let head = Head {
+            checkpoint: Signed::sign(secret, &checkpoint),
+            store: point.store,
+            audited: trusted.map_or(now, |head| head.audited),
+            lists: uploader.send_lists(listed, trusted).await?,
+            newest: newest.to_vec(),
+        };
+        self.bucket
+            .replace(HEAD, head.seal(&self.keys, secret).into(), version)
+            .await?;
+        let manifest = Manifest {
+            checkpoint,
+            segments,
+            head,
+        };
+        if trusted.is_none()
+            && let Err(error) = self.collect_garbage(&manifest, now).await
+        {
+            tracing::warn!(%error, "cannot delete replaced segments");
+        }
+        let sent_bytes = uploader.sent_bytes.into_inner();
+        Ok(Uploaded {
+            manifest,
+            sent_bytes,
+        })
+    }
+}
+
+/// The checkpoint to publish after `previous`.
+fn successor(previous: Option<&Checkpoint>, mut next: Checkpoint) -> Checkpoint {
+    let Some(previous) = previous else {
+        return next;
+    };
+    // A restarted archive is unsure of the present, but what it said of the past still holds.
+    if previous.summary == next.summary
+        && previous.completeness.is_complete()
+        && !next.completeness.is_complete()
+    {
+        return previous.clone();
+    }
+    // Readers would take a clock that was set back for a rollback.
+    let earliest = Timestamp::from_millis(previous.time.as_millis().saturating_add(1));
+    next.time = next.time.max(earliest);
+    next
+}
+
+struct Uploader<'a> {
+    archive: &'a Archive,
+    log: Log,
+    end: Lsn,
+    was_revoked: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
+    sent_bytes: AtomicU64,
+}
+
+impl Uploader<'_> {
+    /// Returns segments for the whole log, reusing `stored` ones where possible.
+    async fn update(&self, stored: &[Segment], audit: bool) -> Result<Vec<Segment>> {
+        let sizes: Vec<u64> = stored.iter().map(|it| it.span.bytes).collect();
+        let (kept, merged) = stored.split_at(merge::kept(&sizes));
+        let (mut segments, mut after) = (Vec::new(), Lsn::START);
+        for segment in kept {
+            let last = segment.span.last;
+            if !audit
+                || self.matches_log(segment, after).await?
+                    && self
+                        .archive
+                        .bucket
+                        .has(&segment.path(), segment.bytes())
+                        .await?
+            {
+                segments.push(segment.clone());
+            } else {
+                segments.extend(self.send_range(LogRange { after, last }).await?);
+            }
+            after = last;
+        }
+        let rest = LogRange {
+            after,
+            last: self.end,
+        };
+        for segment in merged {
+            self.matches_log(segment, after).await?;
+            after = segment.span.last;
+        }
+        segments.extend(self.send_range(rest).await?);
+        Ok(segments)
+    }
+
+    /// Compares a segment with the log from `after`. Fails if replacing it would lose history.
+    async fn matches_log(&self, segment: &Segment, after: Lsn) -> Result<bool> {
+        let last = segment.span.last;
+        let (set, content) = self.log.fingerprint(LogRange { after, last }).await?;
+        if set != segment.span.set {
+            self.require_held(segment).await?;
+        }
+        Ok(content == segment.content)
+    }
+
+    async fn require_held(&self, segment: &Segment) -> Result<()> {
+        let mut blocks = self.archive.entries(vec![segment.clone()]);
+        while let Some(entries) = blocks.try_next().await? {
+            let was_revoked = Arc::clone(&self.was_revoked);
+            let check = move |view: &dyn View| {
+                for entry in entries.into_iter().flat_map(SignedEntry::parse) {
+                    if !view.holds(&entry.hash())? && !was_revoked(entry.claimed_author()) {
+                        return Err(BucketError::Ahead(entry.hash()));
+                    }
+                }
+                Ok(())
+            };
+            self.log.read(check).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_range(&self, range: LogRange) -> Result<Vec<Segment>> {
+        let built = stream::try_unfold(range, |range| async move {
+            let next = self
+                .log
+                .segment(Arc::clone(&self.archive.keys), range)
+                .await?;
+            Ok(next.map(|(segment, object)| {
+                let after = segment.span.last;
+                ((segment, object), LogRange { after, ..range })
+            }))
+        });
+        let sent = built.map_ok(|(segment, object)| async move {
+            self.send(&segment.path(), object).await.map(|()| segment)
+        });
+        pin!(sent).try_buffered(REQUESTS_MAX).try_collect().await
+    }
+
+    async fn send_lists(&self, segments: &[Segment], trusted: Option<&Head>) -> Result<Vec<Hash>> {
+        let mut names = Vec::new();
+        for list in segments.chunks(LIST_SEGMENTS) {
+            let sealed = self.archive.keys.seal(Purpose::List, &list);
+            let name = Hash::of(&sealed);
+            if trusted.and_then(|head| head.lists.get(names.len())) != Some(&name) {
+                self.send(&list_path(name), sealed.into()).await?;
+            }
+            names.push(name);
+        }
+        Ok(names)
+    }
+
+    /// Stores a content-addressed object, unless an interrupted upload already has.
+    async fn send(&self, path: &str, object: Bytes) -> Result<()> {
+        let (bucket, bytes) = (&self.archive.bucket, object.len() as u64);
+        if !bucket.has(path, bytes).await? {
+            bucket.put(path, object).await?;
+            self.sent_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
