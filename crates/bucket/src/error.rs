@@ -53,7 +53,7 @@ impl BucketError {
             }
             Self::Conflict => "make sure that no other node runs with this key, and try again",
             Self::Incomplete => "let it sync first; `osier status` says what it waits for",
-            Self::Ahead(_) => "`osier restore URL` fetches what is missing",
+            Self::Ahead(_) => "let it sync, or run `osier restore URL` on an empty data directory",
         }
     }
 

@@ -22,10 +22,6 @@ impl Location {
         !matches!(self.0.scheme(), "file" | "http")
     }
 
-    /// Whether objects can be written and listed.
-    pub fn is_writable(&self) -> bool {
-        !matches!(self.0.scheme(), "http" | "https")
-    }
 
     /// Whether `other` is this location or lies below it.
     pub fn contains(&self, other: &Self) -> bool {

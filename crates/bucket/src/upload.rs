@@ -29,13 +29,13 @@ use crate::{
     segment::Segment,
 };
 
-#[expect(missing_debug_implementations, reason = "views and closures have none")]
+#[expect(missing_debug_implementations, reason = "a view has none")]
 pub struct Upload {
     pub view: Box<dyn View>,
     /// Describes `view`. Its time is the present.
     pub checkpoint: Checkpoint,
-    /// Whether a revocation may have removed entries of this author from the history.
-    pub was_revoked: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
+    /// The authors whose entries a revocation may have removed from the history.
+    pub revoked: Arc<[NodeId]>,
     /// Audits even if that is not due. An audit reads the whole log, replaces the segments that
     /// differ from it or are missing, and collects garbage.
     pub audit: bool,
@@ -54,7 +54,7 @@ impl Archive {
         let Upload {
             view,
             checkpoint,
-            was_revoked,
+            revoked,
             audit,
         } = upload;
         self.bucket.require_credentials()?;
@@ -73,7 +73,7 @@ impl Archive {
             archive: self,
             log: Log::new(view),
             end: point.last,
-            was_revoked,
+            revoked,
             sent_bytes: AtomicU64::new(0),
         };
         // The previous head, if its objects can be relied on without an audit.
@@ -144,7 +144,7 @@ struct Uploader<'a> {
     archive: &'a Archive,
     log: Log,
     end: Lsn,
-    was_revoked: Arc<dyn Fn(NodeId) -> bool + Send + Sync>,
+    revoked: Arc<[NodeId]>,
     sent_bytes: AtomicU64,
 }
 
@@ -195,10 +195,10 @@ impl Uploader<'_> {
     async fn require_held(&self, segment: &Segment) -> Result<()> {
         let mut blocks = self.archive.entries(vec![segment.clone()]);
         while let Some(entries) = blocks.try_next().await? {
-            let was_revoked = Arc::clone(&self.was_revoked);
+            let revoked = Arc::clone(&self.revoked);
             let check = move |view: &dyn View| {
                 for entry in entries.into_iter().flat_map(SignedEntry::parse) {
-                    if !view.holds(&entry.hash())? && !was_revoked(entry.claimed_author()) {
+                    if !view.holds(&entry.hash())? && !revoked.contains(&entry.claimed_author()) {
                         return Err(BucketError::Ahead(entry.hash()));
                     }
                 }

@@ -6,7 +6,7 @@ use osier_node::{Discovery, NodeConfig, new_secret, random_bytes};
 use osier_proto::StoreId;
 use osier_store::{Projection, StoreOptions};
 
-use crate::{error::Result, home::Home, node::Osier, page};
+use crate::{bucket::{BucketSettings, Buckets}, error::Result, home::Home, node::Osier, page};
 
 /// A replay node's default retention, per topic.
 const REPLAY_ENTRIES: u64 = 100_000;
@@ -14,7 +14,8 @@ const REPLAY_ENTRIES: u64 = 100_000;
 /// Node settings. With the defaults, the node is reachable only from this machine.
 #[derive(Debug, Clone)]
 pub struct Builder {
-    data_dir: PathBuf,
+    pub(crate) data_dir: PathBuf,
+    pub(crate) buckets: BucketSettings,
     store: StoreOptions,
     listen: SocketAddr,
     announce: Vec<SocketAddr>,
@@ -27,6 +28,7 @@ impl Default for Builder {
     fn default() -> Self {
         Self {
             data_dir: PathBuf::from("osier-data"),
+            buckets: BucketSettings::default(),
             store: StoreOptions::new(),
             listen: ([127, 0, 0, 1], 0).into(),
             announce: Vec::new(),
@@ -102,6 +104,13 @@ impl Builder {
         self
     }
 
+    /// How to use object storage.
+    #[must_use]
+    pub fn buckets(mut self, settings: BucketSettings) -> Self {
+        self.buckets = settings;
+        self
+    }
+
     /// Opens the store without starting to sync.
     #[must_use]
     pub fn offline(mut self) -> Self {
@@ -126,13 +135,15 @@ impl Builder {
             Ok((secret, store))
         })
         .await?;
+        let buckets = Buckets::new(home.clone(), secret.node_id(), self.buckets, !self.offline);
         let config = NodeConfig::new(secret)
             .listen(self.listen)
             .announce(self.announce)
             .discovery(self.discovery);
-        let osier = Osier::new(home, config, store, self.replay_entries);
+        let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
         if !self.offline {
             osier.inner.node().await?;
+osier.inner.start_uploads();
         }
         Ok(osier)
     }

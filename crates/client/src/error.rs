@@ -5,12 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use osier_bucket::BucketError;
 use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
 use osier_node::NodeError;
 use osier_store::StoreError;
 
 /// The result of a call.
-pub type Result<T> = std::result::Result<T, Error>;
+pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a call failed. [`Error::fault`] says who can fix it, and [`Error::hint`] how.
 #[derive(Debug, thiserror::Error)]
@@ -109,6 +110,26 @@ pub enum Error {
     /// A listing in causal order cannot continue.
     #[error("cannot list the topic in causal order: {0}")]
     Causal(&'static str),
+    /// Object storage failed.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    /// The topic is not archived to object storage.
+    #[error("topic {0} has no bucket")]
+    NoBucket(TopicId),
+    /// A topic's history could not be restored in full.
+    #[error("cannot restore topic {name:?}: {why}")]
+    NotRestored {
+        /// The topic's name.
+        name: String,
+        /// What is wrong with the bucket.
+        why: String,
+    },
+    /// A restore would replace another node's key.
+    #[error("{} is the key of another node", path.display())]
+    OtherKey {
+        /// The key file.
+        path: PathBuf,
+    },
     /// The node was shut down while the call ran.
     #[error("the node was shut down")]
     Stopped,
@@ -152,14 +173,14 @@ impl Error {
             | Self::NotOwner { .. }
             | Self::NotItsEntry { .. }
             | Self::Listed { .. }
-            | Self::Manifest(_)
+            | Self::Manifest(_) | Self::OtherKey { .. } | Self::Bucket(BucketError::Invalid(_))
             | Self::Node(NodeError::Command(
                 CommandError::MayNotWrite(_) | CommandError::Invalid(_),
             )) => Fault::Caller,
             Self::UnknownTopic(_)
-            | Self::NoSpace(_)
+            | Self::NoSpace(_) | Self::NoBucket(_)
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,
-            Self::Stopped
+            Self::Stopped | Self::Bucket(BucketError::Unreachable(_) | BucketError::Incomplete)
             | Self::Node(
                 NodeError::Stopped
                 | NodeError::TooManyWatchers(_)
@@ -216,6 +237,9 @@ impl Error {
             }
             Self::NoSpace(_) => "`osier space ls` lists the spaces",
             Self::Manifest(_) => "make a second space for more topics",
+            Self::Bucket(error) => error.hint(),
+            Self::NoBucket(_) => "`osier archive TOPIC URL` sets one",
+            Self::OtherKey { .. } => "restore into an empty data directory",
             Self::Stopped => "start it again",
             _ => "",
         }

@@ -119,13 +119,19 @@ impl Home {
             let text = data_encoding::HEXLOWER.encode(secret.to_bytes().as_slice());
             write_private(&path, text.as_bytes())?;
         }
-        let text = read_private(&path)?;
-        let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes());
-        let bytes: Option<[u8; 32]> = bytes.ok().and_then(|bytes| bytes.try_into().ok());
-        let bytes = bytes.ok_or(Error::KeyInvalid { path })?;
+        let secret = parse_key(&path, &read_private(&path)?)?;
         // Usually there is no such file.
         let _ = fs::remove_file(self.keyless_restore_path());
-        Ok(NodeSecret::from_bytes(&bytes))
+        Ok(secret)
+    }
+
+    /// Gives the directory this key, unless it has another.
+    pub(crate) fn adopt_key(&self, secret: &NodeSecret) -> Result<()> {
+        self.create()?;
+        if self.key(|| Ok(secret.clone()))?.node_id() == secret.node_id() {
+            return Ok(());
+        }
+        Err(Error::OtherKey { path: self.key_path() })
     }
 
     /// Marks a store that was restored without a key, and so may be given a new one.
@@ -204,6 +210,19 @@ impl Home {
         // A node that cannot remove it leaves a stale one, which readers must expect anyway.
         drop(fs::remove_file(self.run_path()));
     }
+}
+
+/// Reads a key from outside a data directory, where any permissions are accepted.
+pub(crate) fn read_key_copy(path: &Path) -> Result<NodeSecret> {
+    let text = read_small(path).map_err(|cause| Error::file("read", path, cause))?;
+    parse_key(path, &text)
+}
+
+fn parse_key(path: &Path, text: &str) -> Result<NodeSecret> {
+    let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes());
+    let bytes: Option<[u8; 32]> = bytes.ok().and_then(|bytes| bytes.try_into().ok());
+    let bytes = bytes.ok_or_else(|| Error::KeyInvalid { path: path.into() })?;
+    Ok(NodeSecret::from_bytes(&bytes))
 }
 
 fn read_small(path: &Path) -> io::Result<String> {

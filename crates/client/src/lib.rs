@@ -34,6 +34,7 @@
 
 #![deny(missing_docs, clippy::missing_errors_doc)]
 
+mod bucket;
 mod builder;
 mod causal;
 mod error;
@@ -49,13 +50,14 @@ mod space;
 mod stream;
 mod topic;
 
+pub use osier_bucket::BucketError;
 pub use osier_core::{
     Away, Coverage, DropReason, Duration, Entry, EntryHash, EntryHeader, ForkProof, Forks,
     IdTextInvalid, Instant, Item, Kind, NodeId, Role, SessionId, StateHash, Ticket, TicketInvalid,
     TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
-    BehindCause, BehindState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderOutcome,
+    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderOutcome,
     ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use osier_node::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
@@ -67,6 +69,7 @@ pub use osier_proto::{Lsn, Mode};
 pub use osier_store::{Compacted, Projection, Restored, Store};
 
 pub use self::{
+    bucket::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},
     builder::Builder,
     causal::{CausalMark, CausalMarkTextInvalid},
     error::{Error, Fault, Result},

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::Path, sync::Arc};
 
-use osier_core::{NodeId, Role, Ticket, TopicId, TopicSecret, Writing};
+use osier_core::{NodeId, NodeSecret, Role, Ticket, TopicId, TopicSecret, Writing};
 use osier_node::{
     Node, NodeConfig, NodeMetrics, create_topic, is_space, mark_space, random_bytes, topic_rule,
 };
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OnceCell, watch};
 
 use crate::{
+    bucket::{self, Buckets},
     builder::Builder,
     error::{Error, Result},
     home::Home,
@@ -32,6 +33,7 @@ pub(crate) struct Inner {
     config: NodeConfig,
     /// Taken at shutdown, which closes the file.
     store: Mutex<Option<Store>>,
+    pub(crate) buckets: Arc<Buckets>,
     replay_entries: u64,
     /// Started on open, or by the first write if opened offline.
     node: OnceCell<Node>,
@@ -80,11 +82,12 @@ impl Osier {
         Builder::default()
     }
 
-    pub(crate) fn new(home: Home, config: NodeConfig, store: Store, replay_entries: u64) -> Self {
+    pub(crate) fn new(home: Home, config: NodeConfig, store: Store, buckets: Arc<Buckets>, replay_entries: u64) -> Self {
         let inner = Inner {
             home,
             config,
             store: Mutex::new(Some(store)),
+            buckets,
             replay_entries,
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
@@ -263,6 +266,7 @@ impl Osier {
             if let Some(node) = inner.running() {
                 node.close(id).await?;
             }
+            inner.home.forget_buckets(id)?;
             let store = inner.store()?;
             blocking(move || Ok(store.remove_topic(id)?)).await?;
             inner.topics_changed();
@@ -384,6 +388,7 @@ impl Osier {
     /// is then free, unless a check or backup is running. Later calls fail with [`Error::Stopped`].
     pub async fn shutdown(&self) {
         if let Some(node) = self.inner.running() {
+            self.finish_uploads().await;
             node.shutdown().await;
         }
         // Indexes hold the store too.
@@ -395,7 +400,9 @@ impl Osier {
 impl Inner {
     /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
-        let start = async || Ok(Node::start(self.config.clone(), self.store()?).await?);
+        let start = async || {
+let buckets = Arc::new(bucket::Reader(Arc::clone(&self.buckets)));
+Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)};
         self.node.get_or_try_init(start).await
     }
 
@@ -415,6 +422,10 @@ impl Inner {
         let at = usize::from(id.as_bytes()[0]) % self.topic_locks.len();
         self.topic_locks[at].lock().await
     }
+
+    pub(crate) fn secret(&self) -> &NodeSecret {
+&self.config.secret
+}
 
     pub(crate) fn id(&self) -> NodeId {
         self.config.secret.node_id()

@@ -1,7 +1,7 @@
 //! Describes a topic's state.
 
 use osier::{
-    Convergence, Coverage, NodeId, ProviderOutcome as Outcome, ProviderState, Role, Synced,
+    BucketOutcome, BucketState, Convergence, Coverage, NodeId, ProviderOutcome as Outcome, ProviderState, Role, Synced,
     TopicId, TopicPhase, TopicState,
 };
 
@@ -16,6 +16,9 @@ impl Status {
             (TopicPhase::Diverged, _) => diverged(state),
             (TopicPhase::Failed, _) => failed(state),
         };
+        if badge.kind != BadgeKind::Synced {
+            sentences.extend(state.buckets.iter().filter_map(bucket_problem));
+        }
         sentences.extend(trust_advice(topic, state));
         let stuck = matches!(badge.kind, BadgeKind::Failed | BadgeKind::Floor);
         if stuck && state.role == Role::Archive && state.coverage.is_complete() {
@@ -53,9 +56,13 @@ type Wording = (Badge, String, Vec<String>);
 
 fn synced(state: &TopicState, synced: &Synced) -> Wording {
     let held = entries(state.entries);
-    let source = match synced.session {
-        Some(_) => name(state, synced.provider),
-        None => "this node".to_owned(),
+    let source = match (synced.as_of, synced.session) {
+        (Some(as_of), _) => {
+            let (writer, as_of) = (name(state, synced.provider), time(as_of.as_millis()));
+            format!("the bucket of {writer}, as of {as_of}")
+        }
+        (None, Some(_)) => name(state, synced.provider),
+        (None, None) => "this node".to_owned(),
     };
     let (badge, brief, mut sentences) = match synced.coverage {
         Coverage::Complete => {
@@ -89,6 +96,12 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
 }
 
 fn waiting(state: &TopicState) -> Wording {
+    if let Some(bucket) = reading(state) {
+        let writer = name(state, bucket.writer);
+        let text = format!("Reading the bucket of {writer} at {}.", bucket.url);
+        let badge = BadgeKind::Syncing.badge("syncing");
+        return (badge, format!("reading the bucket of {writer}"), vec![text]);
+    }
     let badge = if state.phase == TopicPhase::Behind {
         BadgeKind::Behind.badge("behind")
     } else if trusted(state).any(has_failed) {
@@ -167,14 +180,23 @@ pub(crate) fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String>
 }
 
 fn progress(state: &TopicState) -> Option<Progress> {
-    let largest = state
-        .providers
-        .iter()
-        .filter(|it| it.outcome_kind == Outcome::Streaming)
-        .max_by_key(|it| it.expected)?;
-    let expected = largest.expected.filter(|expected| *expected > 0)?;
-    let received = largest.received.min(expected);
+    let sessions = state.providers.iter().filter(|it| it.outcome_kind == Outcome::Streaming);
+    let (expected, received) = sessions
+        .map(|it| (it.expected, it.received))
+        .chain(reading(state).map(|it| (it.expected, it.received)))
+        .max()?;
+    let expected = expected.filter(|expected| *expected > 0)?;
+    let received = received.min(expected);
     Some(Progress { received, expected })
+}
+
+fn reading(state: &TopicState) -> Option<&BucketState> {
+    state.buckets.iter().find(|it| it.outcome == BucketOutcome::Reading)
+}
+
+fn bucket_problem(bucket: &BucketState) -> Option<String> {
+    let (writer, problem) = (bucket.writer.short(), bucket.problem.as_ref()?);
+    Some(format!("The bucket of {writer} at {}: {problem}.", bucket.url))
 }
 
 fn has_failed(provider: &ProviderState) -> bool {

@@ -22,6 +22,9 @@ pub(crate) enum TopicCommand {
         /// [default: as before, or `role` of the settings for a topic that is new here]
         #[arg(long, value_parser = ["archive", "replay", "peer"])]
         role: Option<String>,
+        /// Read the topic's bucket at this URL, with this node's files and credentials
+        #[arg(long, value_name = "URL")]
+        bucket: Option<osier::BucketUrl>,
         /// Confirm that `--role replay` may delete the older entries of an archive
         #[arg(long)]
         delete_history: bool,

@@ -5,7 +5,7 @@ use std::path::Path;
 use osier_api::{Backup, BackupMade, CheckReport};
 use serde_json::json;
 
-use super::Context;
+use super::{Context, archive};
 use crate::{
     exit::Exit,
     failure::{Failure, Result},
@@ -45,7 +45,18 @@ pub(crate) fn backup(context: &Context, file: &Path) -> Result {
     out.print(&made, format!("wrote {} bytes to {name}", made.bytes))
 }
 
-pub(crate) fn restore(context: &Context, file: &Path, replace: bool) -> Result {
+pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replace: bool) -> Result {
+    let text = from.to_string_lossy();
+    match (text.contains("://") || from.is_dir(), key, replace) {
+        (true, _, false) => archive::restore(context, &text, key),
+        (false, None, _) => restore_backup(context, from, replace),
+        (true, _, true) => Err(Failure::usage("--replace needs a backup file, not a bucket")
+            .hint("Move a damaged store away, or restore into an empty data directory")),
+        (false, Some(_), _) => Err(Failure::usage(format!("--key needs a bucket, and {text} is neither a URL nor a directory"))),
+    }
+}
+
+fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
     let (home, out) = (context.home(), context.out);
     let store = home.store_path();
     if !file.exists() {

@@ -20,8 +20,13 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
         TopicCommand::Join {
             ticket,
             role,
+            bucket,
             delete_history,
-        } => join(context, ticket.concat(), role, delete_history),
+        } => {
+let mut ticket = ticket.concat().parse().map_err(osier::Error::from)?;
+if let Some(url) = bucket { ticket = context.home().allow_bucket(&ticket, &url)?; }
+join(context, &ticket, role, delete_history)
+}
         TopicCommand::Ls => {
             let node = context.connect()?;
             let list = node.topics()?;
@@ -71,16 +76,13 @@ fn new(context: &Context, name: &str, writing: Writing) -> Result {
     warn_of_duplicate_name(out, &node, name)
 }
 
-fn join(context: &Context, ticket: String, role: Option<String>, delete_history: bool) -> Result {
+fn join(context: &Context, ticket: &Ticket, role: Option<String>, delete_history: bool) -> Result {
     let (node, out) = (context.connect_or_create()?, context.out);
-    let id = ticket
-        .parse::<Ticket>()
-        .map_err(osier::Error::from)?
-        .topic();
+    let id = ticket.topic();
     // The configured role applies to new topics only. A known topic keeps its role.
     let is_new = node.topics()?.topics.iter().all(|it| it.id != hex(id));
     let request = AddTopic {
-        ticket: Some(ticket),
+        ticket: Some(ticket.to_string()),
         role: role.or(is_new.then(|| context.config.role.to_string())),
         delete_history: Some(delete_history),
         ..AddTopic::default()

@@ -1,6 +1,6 @@
 //! `osier trust` edits this node's trust list; `grant` and `revoke` edit that of every member.
 
-use osier_api::{Distrusted, SetTrust, Trust, Trusted};
+use osier_api::{Distrusted, NamedBucket, SetTrust, Trust, Trusted};
 
 use super::Context;
 use crate::{
@@ -44,9 +44,14 @@ pub(crate) fn grant(context: &Context, args: &GrantArgs) -> Result {
         node,
         rank,
         role,
+        bucket,
     } = args;
-    let path = path(topic, "grants", node);
-    let granted: Trusted = context.connect()?.put(&path, &body(*rank, role))?;
+    let client = context.connect()?;
+    let granted: Trusted = client.put(&path(topic, "grants", node), &body(*rank, role))?;
+    if let Some(url) = bucket {
+        let url = Some(url.to_string());
+        client.put::<NamedBucket>(&path(topic, "buckets", node), &NamedBucket { url })?;
+    }
     let text = format!("everybody in {topic} may count on {node} as {role} with rank {rank}");
     context.out.print(&granted, text)
 }

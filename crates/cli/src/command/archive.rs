@@ -1,0 +1,143 @@
+//! `osier archive`, and `osier restore` from a bucket.
+
+use std::path::Path;
+
+use indicatif::HumanBytes;
+use osier::{BucketUrl, Osier};
+use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, time};
+use serde_json::json;
+
+use super::Context;
+use crate::{
+    args::ArchiveArgs,
+    bridge,
+    client::{Client, topic_path},
+    exit::Exit,
+    failure::{Failure, Result},
+    output::Output,
+    progress,
+    text::{one_line, or_dash},
+};
+
+pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
+    let (node, out) = (context.connect()?, context.out);
+    let Some(topic) = &args.topic else {
+        return check_all(out, &node, args);
+    };
+    let path = format!("{}/archive", topic_path(topic));
+    if args.check {
+        return check(out, &node, topic, topic, args);
+    } else if args.stop {
+        let former: ArchiveDestination = node.delete(&path)?;
+        let url = or_dash(former.url.as_ref());
+        return out.print(&former, format!("stopped archiving {topic}; its objects stay at {url}"));
+    }
+    let request = ArchiveDestination {
+        url: args.url.as_ref().map(ToString::to_string),
+        read_url: args.read_url.as_ref().map(ToString::to_string),
+    };
+    let report: ArchiveReport = progress::during(out, "archive", || node.post_slow(&path, &request))?;
+    out.print(&report, describe(topic, &report, "sent"))?;
+    if args.url.is_some() {
+        let key = context.home().key_path();
+        out.note("new tickets name the bucket, and this node updates it whenever it runs");
+        out.note(format!("keep a copy of {}: `osier restore` needs it", key.display()));
+    }
+    Ok(())
+}
+
+fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
+    let (mut intact, mut failed) = (0, 0);
+    for topic in node.topics()?.topics {
+        match check(out, node, topic.id.as_str(), &topic.name, args) {
+            Ok(()) => intact += 1,
+            Err(failure) if failure.exit == Exit::NotFound => {}
+            Err(failure) => {
+                out.note(format!("{}: {failure}", one_line(&topic.name)));
+                failed += 1;
+            }
+        }
+    }
+    match (intact, failed) {
+        (0, 0) => Err(Failure::new(Exit::NotFound, "no topic has a bucket")
+            .hint("`osier archive TOPIC URL` sets one")),
+        (_, 0) => Ok(()),
+        _ => Err(Failure::other(format!("{failed} of {} checks failed", intact + failed))),
+    }
+}
+
+fn check(out: Output, node: &Client, topic: &str, name: &str, args: &ArchiveArgs) -> Result {
+    let path = format!("{}/archive/check", topic_path(topic));
+    let request = CheckArchive {
+        url: args.url.as_ref().map(ToString::to_string),
+        full: Some(args.full),
+    };
+    let report: ArchiveReport = progress::during(out, "check", || node.post_slow(&path, &request))?;
+    out.print(&report, describe(name, &report, "verified"))?;
+    if report.faults.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::other("the bucket is damaged")
+        .hint("Delete the corrupt objects, then run `osier archive TOPIC` on the node that wrote them"))
+}
+
+fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
+    let mut lines = vec![
+        one_line(&format!("{name}: {} entries at {}", report.entries, report.url)),
+        format!(
+            "{} in {} segments, {} {transferred}; signed by {} at {}",
+            HumanBytes(report.bytes),
+            report.segments,
+            HumanBytes(report.transferred_bytes),
+            report.writer.short(),
+            time(report.as_of),
+        ),
+    ];
+    if report.behind > 0 {
+        lines.push(format!("stale: this node holds {} more entries", report.behind));
+    }
+    if !report.complete {
+        lines.push("it confirms nothing until its writer has synced with the other archives".into());
+    }
+    lines.extend(report.faults.iter().map(|fault| format!("fault: {fault}")));
+    lines.join("\n")
+}
+
+pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Result {
+    let Context { out, config, .. } = context;
+    let url: BucketUrl = url.parse().map_err(osier::Error::from)?;
+    if key.is_none() && !context.home().is_initialised() {
+        return Err(Failure::usage("a bucket does not contain the node's key").hint(
+            "Pass your copy of DATA/key with --key. Without one, `osier topic join TICKET --role \
+             archive --bucket URL` recovers a topic under a new identity",
+        ));
+    }
+    let runtime = super::runtime()?;
+    let _entered = runtime.enter();
+    let bridge = bridge::prepare(config);
+    let builder = Osier::builder()
+        .data_dir(&config.data_dir)
+        .buckets(config.bucket.settings())
+        .projection(bridge.projection());
+    let results = progress::during(*out, "restore", || runtime.block_on(builder.restore(&url, key)))?;
+    let (mut topics, mut faults, mut lines) = (Vec::new(), Vec::new(), Vec::new());
+    for result in results {
+        match result {
+            Ok(topic) => {
+                let as_of = topic.as_of.map(|it| format!(" as of {}", time(it.as_millis())));
+                let (name, as_of) = (one_line(&topic.name), as_of.unwrap_or_default());
+                lines.push(format!("restored {name}: {} entries{as_of}", topic.entries));
+                topics.push(topic);
+            }
+            Err(error) => faults.push(error.to_string()),
+        }
+    }
+    lines.extend(faults.iter().map(|fault| format!("fault: {fault}")));
+    out.print(&json!({ "topics": topics, "faults": faults }), lines.join("\n"))?;
+    if !faults.is_empty() {
+        return Err(Failure::new(Exit::Incomplete, "not everything was restored")
+            .hint("Run it again to resume, or start the node to sync from its peers"));
+    }
+    out.note("peers may hold newer entries of this node: let it sync before publishing");
+    Ok(())
+}

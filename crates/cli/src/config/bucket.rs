@@ -1,0 +1,36 @@
+//! The `[bucket]` section.
+
+use std::{num::NonZeroU32, time::Duration};
+
+use osier::{BucketSettings, BucketUrl, Destination};
+use serde::{Deserialize, Deserializer, de::Error};
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct BucketConfig {
+    #[serde(deserialize_with = "optional_url")]
+    url: Option<BucketUrl>,
+    #[serde(deserialize_with = "optional_url")]
+    read_url: Option<BucketUrl>,
+    interval_secs: NonZeroU32,
+    allow: Vec<BucketUrl>,
+    instance_credentials: bool,
+}
+
+impl BucketConfig {
+    pub(crate) fn settings(&self) -> BucketSettings {
+        let (mut settings, read_url) = (BucketSettings::default(), self.read_url.clone());
+        settings.destination = self.url.clone().map(|url| Destination { url, read_url });
+        settings.interval = Duration::from_secs(self.interval_secs.get().into());
+        settings.allow.clone_from(&self.allow);
+        settings.instance_credentials = self.instance_credentials;
+        settings
+    }
+}
+
+fn optional_url<'de, D: Deserializer<'de>>(input: D) -> Result<Option<BucketUrl>, D::Error> {
+    match String::deserialize(input)?.as_str() {
+        "" => Ok(None),
+        url => url.parse().map(Some).map_err(Error::custom),
+    }
+}

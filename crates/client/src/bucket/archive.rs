@@ -1,0 +1,243 @@
+//! Archiving a topic to a bucket, and checking the result.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use osier_bucket::{AUDIT_EVERY_MS, BucketError, Manifest, Recovery, Upload, Uploaded};
+use osier_core::{Control, NodeId, Role, Timestamp, Writing};
+use osier_node::random_bytes;
+use osier_proto::{Checkpoint, Summary};
+
+use super::{BucketUrl, Destination, restore::RecoveryRecord};
+use crate::{
+    error::{Error, Result},
+    topic::Topic,
+};
+
+/// A topic's copy in a bucket, after an upload or a check.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct ArchiveReport {
+    /// The bucket.
+    pub url: String,
+    /// The node that signed the copy.
+    pub writer: NodeId,
+    /// When it did so.
+    pub as_of: Timestamp,
+    /// Whether the writer knew its history to be complete. Otherwise the copy confirms nothing.
+    pub complete: bool,
+    /// Entries in the copy.
+    pub entries: u64,
+    /// Segments that hold them.
+    pub segments: u64,
+    /// The segments' stored size.
+    pub bytes: u64,
+    /// Bytes of segments that this upload sent, or this check read.
+    pub transferred_bytes: u64,
+    /// One sentence per fault that a check found.
+    pub faults: Vec<String>,
+}
+
+impl ArchiveReport {
+    fn new(url: String, writer: NodeId, manifest: &Manifest, transferred_bytes: u64) -> Self {
+        Self {
+            url,
+            writer,
+            as_of: manifest.checkpoint.time,
+            complete: manifest.checkpoint.completeness.is_complete(),
+            entries: manifest.checkpoint.summary.set.count(),
+            segments: manifest.segments.len() as u64,
+            bytes: manifest.bytes(),
+            transferred_bytes,
+            faults: Vec::new(),
+        }
+    }
+}
+
+/// What the bucket is known to hold, so that an idle topic costs no requests.
+#[derive(Debug)]
+pub(super) struct LastUpload {
+    record: RecoveryRecord,
+    summary: Summary,
+    complete: bool,
+    audited: Timestamp,
+}
+
+impl LastUpload {
+    fn new(record: RecoveryRecord, manifest: &Manifest) -> Self {
+        Self {
+            record,
+            summary: manifest.checkpoint.summary,
+            complete: manifest.checkpoint.completeness.is_complete(),
+            audited: manifest.audited(),
+        }
+    }
+
+    fn is_current(&self, now: &Checkpoint) -> bool {
+        self.summary == now.summary
+            && (self.complete || !now.completeness.is_complete())
+            && now.time.as_millis().abs_diff(self.audited.as_millis()) < AUDIT_EVERY_MS
+    }
+}
+
+impl Topic {
+    /// Uploads the history to a bucket, and keeps it up to date whenever this node runs. Tickets
+    /// then name the bucket. `None` means the present destination.
+    ///
+    /// # Errors
+    /// If this node lacks part of the history, or the bucket fails. The next call resumes.
+    pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
+        let buckets = &self.inner.buckets;
+        let mut last = buckets.uploaded.lock().await;
+        let destination = match &to {
+            Some(to) => to.clone(),
+            None => self.destination()?.ok_or(Error::NoBucket(self.id()))?,
+        };
+        // A failure below may leave the topic announced elsewhere, which the schedule then undoes.
+        last.remove(&self.id());
+        let record = RecoveryRecord::of(self, &destination)?;
+        self.save_record(&destination, &record).await?;
+        let Uploaded { manifest, sent_bytes } = self.upload_and_announce(&destination, true).await?;
+        last.insert(self.id(), LastUpload::new(record, &manifest));
+        if to.is_some() {
+            buckets.home.set_destination(self.id(), to.as_ref())?;
+            self.inner.start_uploads();
+        }
+        Ok(ArchiveReport::new(destination.url.to_string(), buckets.me, &manifest, sent_bytes))
+    }
+
+    /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.
+    ///
+    /// # Errors
+    /// If there is none, the node's settings require one, or the disk fails.
+    pub async fn stop_archiving(&self) -> Result<Destination> {
+        let buckets = &self.inner.buckets;
+        let mut last = buckets.uploaded.lock().await;
+        if buckets.settings.destination.is_some() && self.role() == Role::Archive {
+            let why = "the setting bucket.url archives this topic; unset it first";
+            return Err(BucketError::Invalid(why.to_owned()).into());
+        }
+        let named = self.named_buckets()?.remove(&buckets.me);
+        let former = match (self.destination()?, &named) {
+            (Some(destination), _) => destination,
+            (None, Some(url)) => Destination { url: url.parse()?, read_url: None },
+            (None, None) => return Err(Error::NoBucket(self.id())),
+        };
+        if self.owner() == buckets.me && named.is_some() {
+            self.name_bucket(buckets.me, None).await?;
+        }
+        last.remove(&self.id());
+        buckets.home.set_destination(self.id(), None)?;
+        Ok(former)
+    }
+
+    /// Tells all members where `writer` keeps the history, or with `None` that it no longer does.
+    ///
+    /// # Errors
+    /// As [`Topic::grant`].
+    pub async fn name_bucket(&self, writer: NodeId, url: Option<&BucketUrl>) -> Result<()> {
+        let url = url.map(BucketUrl::to_string);
+        self.publish_control(&Control::Bucket { writer, url }).await?;
+        Ok(())
+    }
+
+    /// Verifies this node's copy, or else the owner's, or else another writer's, optionally at
+    /// another `url`. Unless `full` is set, it downloads one random block of each segment.
+    ///
+    /// # Errors
+    /// If there is no bucket, it fails, or its manifest is missing or corrupt.
+    pub async fn check_archive(&self, url: Option<&BucketUrl>, full: bool) -> Result<ArchiveReport> {
+        let (buckets, known) = (&self.inner.buckets, self.buckets()?);
+        let preference = |it: &NodeId| (*it == buckets.me, *it == self.owner());
+        let writer = known.keys().copied().max_by_key(preference).unwrap_or(self.owner());
+        let chosen = url.cloned().or(buckets.chosen(self.id(), writer)?);
+        let (url, archive) = match (chosen, known.get(&writer)) {
+            (Some(url), _) => (url.to_string(), buckets.open_trusted(&self.ticket, writer, &url)?),
+            (None, Some(url)) => (url.clone(), buckets.open_named(&self.ticket, writer, url)?),
+            (None, None) => return Err(Error::NoBucket(self.id())),
+        };
+        let sample = usize::from_le_bytes(random_bytes()?);
+        let checked = archive.check((!full).then_some(sample)).await?;
+        Ok(ArchiveReport {
+            faults: checked.faults.iter().map(ToString::to_string).collect(),
+            ..ArchiveReport::new(url, writer, &checked.manifest, checked.read_bytes)
+        })
+    }
+
+    /// Each writer's URL for readers, this node's included.
+    pub(crate) fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+        let mut buckets = self.named_buckets()?;
+        buckets.extend(self.destination()?.map(|it| (self.inner.id(), it.announced().to_owned())));
+        Ok(buckets)
+    }
+
+    /// Uploads whatever has changed, if the topic has a destination.
+    pub(super) async fn refresh_archive(&self) -> Result<()> {
+        let mut last = self.inner.buckets.uploaded.lock().await;
+        let Some(destination) = self.destination()? else {
+            return Ok(());
+        };
+        let record = RecoveryRecord::of(self, &destination)?;
+        let (now, _) = self.inner.node().await?.checkpoint(self.id()).await?;
+        match last.get(&self.id()).filter(|it| it.record == record) {
+            Some(last) if last.is_current(&now) => return Ok(()),
+            Some(_) => {}
+            None => self.save_record(&destination, &record).await?,
+        }
+        let uploaded = self.upload_and_announce(&destination, false).await?;
+        last.insert(self.id(), LastUpload::new(record, &uploaded.manifest));
+        Ok(())
+    }
+
+    /// Members hear of a bucket only once it holds the history.
+    async fn upload_and_announce(&self, to: &Destination, audit: bool) -> Result<Uploaded> {
+        let (writer, url) = (self.inner.id(), Some(to.announced().to_owned()));
+        let history = self.upload(to, audit).await?;
+        // An empty topic stays empty, so that it still yields its name to a joined one.
+        if self.owner() != writer
+            || history.manifest.segments.is_empty()
+            || self.named_buckets()?.remove(&writer) == url
+        {
+            return Ok(history);
+        }
+        self.publish_control(&Control::Bucket { writer, url }).await?;
+        let mut all = self.upload(to, false).await?;
+        all.sent_bytes += history.sent_bytes;
+        Ok(all)
+    }
+
+    async fn upload(&self, to: &Destination, audit: bool) -> Result<Uploaded> {
+        let archive = self.inner.buckets.open_trusted(&self.ticket, self.inner.id(), &to.url)?;
+        let (checkpoint, snapshot) = self.inner.node().await?.checkpoint(self.id()).await?;
+        let upload = Upload {
+            view: Box::new(snapshot),
+            checkpoint,
+            revoked: self.ever_revoked()?,
+            audit,
+        };
+        Ok(archive.upload(self.inner.secret(), upload).await?)
+    }
+
+    /// The authors whose entries may have left the history. A new grant does not bring them back.
+    fn ever_revoked(&self) -> Result<Arc<[NodeId]>> {
+        let rows = self.inner.store()?.control(self.id())?;
+        let revoked = rows.iter().filter_map(|row| match Control::parse(&row.bytes) {
+            Ok(Control::Revoke { node, .. }) if self.ticket.writing() == Writing::Granted => Some(node),
+            _ => None,
+        });
+        Ok(revoked.collect())
+    }
+
+    async fn save_record(&self, to: &Destination, record: &RecoveryRecord) -> Result<()> {
+        let buckets = &self.inner.buckets;
+        let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
+        Ok(Recovery::new(&bucket, self.inner.secret())?.save(self.id(), record).await?)
+    }
+
+    fn named_buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+        Ok(self.access_list()?.buckets(&self.ticket))
+    }
+
+    fn destination(&self) -> Result<Option<Destination>> {
+        self.inner.buckets.destination(self.id(), self.role())
+    }
+}

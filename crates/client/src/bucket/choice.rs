@@ -1,0 +1,159 @@
+//! The URLs that the operator chose for single topics, in `DATA/buckets`.
+//!
+//! They are kept outside the store, so that no ticket or backup can bring consent with it.
+
+use std::{
+    fmt,
+    fs::{self, File},
+    io::{self, Write},
+    path::{Path, PathBuf},
+    str::FromStr,
+};
+
+use osier_bucket::{BucketError, Location};
+use osier_core::{NodeId, Ticket, TopicId, check_bucket_url};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::DeserializeOwned};
+
+use crate::{
+    error::{Error, Result},
+    home::Home,
+};
+
+const DESTINATION: &str = "destination";
+const SOURCE: &str = "source";
+
+/// `s3://BUCKET/PREFIX`, `gs://…`, `az://…`, a directory, or a read-only `https://…`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BucketUrl(pub(super) Location);
+
+impl FromStr for BucketUrl {
+    type Err = BucketError;
+
+    fn from_str(text: &str) -> Result<Self, BucketError> {
+        let location: Location = text.parse()?;
+        check_bucket_url(location.as_str()).map_err(|it| BucketError::Invalid(it.to_string()))?;
+        Ok(Self(location))
+    }
+}
+
+impl fmt::Display for BucketUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Serialize for BucketUrl {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.0.as_str())
+    }
+}
+
+impl<'de> Deserialize<'de> for BucketUrl {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+    }
+}
+
+/// Where a node keeps a topic's history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Destination {
+    /// Where the node writes.
+    pub url: BucketUrl,
+    /// Where others read the same objects, if not at `url`.
+    pub read_url: Option<BucketUrl>,
+}
+
+impl Destination {
+    /// The URL for tickets and grants.
+    pub(crate) fn announced(&self) -> &str {
+        self.read_url.as_ref().unwrap_or(&self.url).0.as_str()
+    }
+}
+
+/// Where this node reads a writer's copy of a topic.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Source {
+    pub(super) writer: NodeId,
+    pub(super) url: BucketUrl,
+}
+
+impl Home {
+    /// Lets the node read a topic at `url`, with its own files and credentials, and returns the
+    /// ticket to join with. Unless the ticket names `url`, it stands for the ticket's only bucket,
+    /// or else for the owner's.
+    ///
+    /// # Errors
+    /// If the data directory cannot be written.
+    pub fn allow_bucket(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
+        let named: Vec<_> = ticket.buckets().collect();
+        let meant = named.iter().find(|it| it.1 == url.0.as_str() || named.len() == 1);
+        let writer = meant.map_or(ticket.owner(), |it| it.0);
+        let source = Source { writer, url: url.clone() };
+        self.create()?;
+        write(&self.choice_path(ticket.topic(), SOURCE), &source)?;
+        if named.iter().any(|it| it.0 == writer) {
+            return Ok(ticket.clone());
+        }
+        Ok(ticket.clone().with_bucket(writer, url.0.as_str())?)
+    }
+
+    pub(super) fn source(&self, topic: TopicId) -> Result<Option<Source>> {
+        read(&self.choice_path(topic, SOURCE))
+    }
+
+    pub(super) fn destination(&self, topic: TopicId) -> Result<Option<Destination>> {
+        read(&self.choice_path(topic, DESTINATION))
+    }
+
+    pub(super) fn set_destination(&self, topic: TopicId, to: Option<&Destination>) -> Result<()> {
+        let path = self.choice_path(topic, DESTINATION);
+        to.map_or_else(|| remove(&path), |to| write(&path, to))
+    }
+
+    pub(super) fn has_destinations(&self) -> bool {
+        let mut files = fs::read_dir(self.choices_dir()).into_iter().flatten().flatten();
+        files.any(|file| file.path().extension().is_some_and(|it| it == DESTINATION))
+    }
+
+    pub(crate) fn forget_buckets(&self, topic: TopicId) -> Result<()> {
+        self.set_destination(topic, None)?;
+        remove(&self.choice_path(topic, SOURCE))
+    }
+
+    fn choice_path(&self, topic: TopicId, extension: &str) -> PathBuf {
+        self.choices_dir().join(format!("{topic}.{extension}"))
+    }
+
+    fn choices_dir(&self) -> PathBuf {
+        self.dir().join("buckets")
+    }
+}
+
+fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
+    match fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map_err(|cause| Error::file("read", path, cause)),
+    }
+}
+
+fn write(path: &Path, value: &impl Serialize) -> Result<()> {
+    let replace = || -> io::Result<()> {
+        let (dir, fresh) = (path.with_file_name(""), path.with_added_extension("new"));
+        fs::create_dir_all(&dir)?;
+        let mut file = File::create(&fresh)?;
+        file.write_all(&serde_json::to_vec(value)?)?;
+        file.sync_all()?;
+        fs::rename(fresh, path)?;
+        #[cfg(unix)]
+        File::open(dir)?.sync_all()?;
+        Ok(())
+    };
+    replace().map_err(|cause| Error::file("write", path, cause))
+}
+
+fn remove(path: &Path) -> Result<()> {
+    match fs::remove_file(path) {
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(|cause| Error::file("remove", path, cause)),
+    }
+}

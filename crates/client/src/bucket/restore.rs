@@ -1,0 +1,142 @@
+//! Rebuilds a lost node from its key and its bucket (`BKT-7`).
+
+use std::{path::Path, time::Duration};
+
+use osier_bucket::{Bucket, BucketError, Recovery};
+use osier_core::{NodeId, Role, Timestamp, TopicId};
+use osier_engine::BucketOutcome;
+use osier_node::topic_ticket;
+use osier_store::{TopicRecord, TrustRow};
+use serde::{Deserialize, Serialize};
+
+use super::{BucketUrl, Destination};
+use crate::{
+    builder::Builder,
+    error::{Error, Result},
+    home::{self, Home},
+    node::Osier,
+    page::blocking,
+    topic::Topic,
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// One result of [`Builder::restore`].
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct RestoredTopic {
+    /// The topic's id.
+    pub id: TopicId,
+    /// Its name.
+    pub name: String,
+    /// Entries held now.
+    pub entries: u64,
+    /// The time of the last upload. `None` if the bucket was not needed.
+    pub as_of: Option<Timestamp>,
+}
+
+/// What a node knows of a topic besides its entries. The field order is the stored format.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct RecoveryRecord {
+    topic: TopicRecord,
+    trust: Vec<(NodeId, u32, Role)>,
+    read_url: Option<BucketUrl>,
+}
+
+impl RecoveryRecord {
+    pub(super) fn of(topic: &Topic, destination: &Destination) -> Result<Self> {
+        let (store, id) = (topic.inner.store()?, topic.id());
+        Ok(Self {
+            topic: store.topic(id)?.ok_or(Error::UnknownTopic(id))?,
+            trust: store.trust(id)?.iter().map(|it| (it.node, it.rank, it.role)).collect(),
+            read_url: destination.read_url.clone(),
+        })
+    }
+
+    /// Joins the topic with a ticket that names the node's own bucket.
+    fn install(self, osier: &Osier, url: BucketUrl) -> Result<Topic> {
+        let Self { mut topic, trust, read_url } = self;
+        let (store, destination) = (osier.store()?, Destination { url, read_url });
+        let ticket = topic_ticket(&topic)?.with_bucket(osier.id(), destination.announced())?;
+        let id = ticket.topic();
+        osier.home().set_destination(id, Some(&destination))?;
+        // An existing store's settings may be newer than the bucket's.
+        match store.topic(id)? {
+            Some(known) => topic = known,
+            None => {
+                for (node, rank, role) in trust {
+                    store.set_trust(id, TrustRow { node, rank, role })?;
+                }
+            }
+        }
+        topic.ticket = ticket.to_string().into_bytes();
+        store.set_topic(id, &topic)?;
+        osier.topic(id)
+    }
+}
+
+impl Builder {
+    /// Restores every topic that a node archived at `url`, with its settings, and returns the
+    /// result of each. `key` is a copy of the node's key file, unless the data directory has it.
+    /// The bucket is only read, and a second call resumes the first.
+    ///
+    /// # Errors
+    /// If the bucket fails or has nothing of this node, or the directory belongs to another node.
+    pub async fn restore(self, url: &BucketUrl, key: Option<&Path>) -> Result<Vec<Result<RestoredTopic>>> {
+        let home = Home::at(&self.data_dir);
+        let secret = home::read_key_copy(key.unwrap_or(&home.key_path()))?;
+        let bucket = Bucket::open(&url.0, self.buckets.credentials())?;
+        let records = Recovery::new(&bucket, &secret)?.load().await?;
+        if records.is_empty() {
+            let why = format!("node {} has archived nothing at {url}", secret.node_id().short());
+            return Err(BucketError::Invalid(why).into());
+        }
+        home.adopt_key(&secret)?;
+        let osier = self.offline().open().await?;
+        let restored = osier.restore_topics(url, records).await;
+        osier.shutdown().await;
+        restored
+    }
+}
+
+impl Osier {
+    async fn restore_topics(
+        &self,
+        url: &BucketUrl,
+        records: Vec<Result<RecoveryRecord, BucketError>>,
+    ) -> Result<Vec<Result<RestoredTopic>>> {
+        let (mut topics, mut results) = (Vec::new(), Vec::new());
+        for record in records {
+            let (osier, url) = (self.clone(), url.clone());
+            match blocking(move || record?.install(&osier, url)).await {
+                Ok(topic) => topics.push(topic),
+                Err(error) => results.push(Err(error)),
+            }
+        }
+        for topic in topics {
+            results.push(topic.until_restored().await);
+        }
+        Ok(results)
+    }
+}
+
+impl Topic {
+    async fn until_restored(&self) -> Result<RestoredTopic> {
+        let (node, name) = (self.inner.node().await?, self.name().to_owned());
+        loop {
+            let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
+            let own = state.buckets.into_iter().find(|it| it.writer == node.id());
+            if state.has_everything {
+                let (id, entries, as_of) = (self.id(), state.entries, own.and_then(|it| it.as_of));
+                return Ok(RestoredTopic { id, name, entries, as_of });
+            }
+            let is_pending = |it| matches!(it, BucketOutcome::Unread | BucketOutcome::Reading);
+            if !own.as_ref().is_some_and(|it| is_pending(it.outcome)) {
+                let why = own.and_then(|it| it.problem);
+                let why = why.unwrap_or_else(|| "the bucket does not confirm it".to_owned());
+                return Err(Error::NotRestored { name, why });
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
