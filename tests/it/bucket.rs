@@ -1,1 +1,137 @@
-//! End-to-end tests of bucket.
+//! History in object storage, as operators use it.
+
+mod proxy;
+mod s3;
+mod seaweed;
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use crate::support::{
+    fails, json,
+    node::{Folder, Node, arg, is_complete, lines},
+    ok,
+};
+
+const TOPIC: &str = "lobby";
+
+fn ticket(of: &Folder) -> String {
+    ok(&of.path(), &["topic", "ticket", TOPIC]).trim().to_owned()
+}
+
+fn joined(args: &[&str], settings: &[(&str, &str)]) -> Node {
+    let folder = Folder::new();
+    ok(&folder.path(), &[&["topic", "join"], args].concat());
+    Node::start_with(folder, settings)
+}
+
+fn fails_because(node: &Node, words: &str) {
+    node.until_status(TOPIC, |status| {
+        assert!(!is_complete(status), "{status}");
+        status["why"].as_str().is_some_and(|it| it.contains(words))
+    });
+}
+
+/// The directory of the bucket's only writer.
+fn archive_in(bucket: &Path) -> PathBuf {
+    let mut dirs = fs::read_dir(bucket).unwrap().map(|it| it.unwrap().path());
+    dirs.find(|it| it.join("head").exists()).unwrap()
+}
+
+/// BKT-6.
+#[test]
+fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
+    let bucket = tempfile::tempdir().unwrap();
+    let url = arg(&bucket.path().join("new dir"));
+    let settings = [("OSIER_BUCKET_URL", &*url), ("OSIER_BUCKET_INTERVAL_S", "1")];
+    let owner = Node::start_with(Folder::new(), &settings);
+    owner.publish_lines(TOPIC, &lines("early", 100));
+    owner.until_status(TOPIC, |it| it["buckets"][0].is_object());
+    owner.publish_lines(TOPIC, &lines("just before the end", 1));
+    let (id, ticket, owner) = (owner.id(), owner.ticket(TOPIC), owner.stop());
+
+    let member = joined(&[&ticket], &[]);
+    fails_because(&member, "only with your consent");
+    let member = Node::start_with(member.stop(), &[("OSIER_BUCKET_ALLOW", &arg(bucket.path()))]);
+    member.until_status(TOPIC, is_complete);
+    assert_eq!(member.status(TOPIC)["entries"], 102);
+    let said = member.ok(&["status", TOPIC]);
+    assert!(said.contains(&format!("confirmed by {id:.8}'s bucket as of 20")), "{said}");
+
+    let owner = Node::start_in(owner);
+    owner.publish_lines(TOPIC, &lines("late", 5));
+    member.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 107 && it["synced"]["as_of"].is_null());
+}
+
+#[test]
+fn damage_and_rollbacks_are_reported_and_repaired() {
+    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let url = arg(bucket.path());
+    owner.publish_lines(TOPIC, &lines("early", 20));
+    owner.ok(&["archive", TOPIC, &url]);
+    let (owner, archive) = (owner.stop(), archive_in(bucket.path()));
+    let old_head = fs::read(archive.join("head")).unwrap();
+    let segment = fs::read_dir(archive.join("seg")).unwrap().next().unwrap().unwrap().path();
+    let mut bytes = fs::read(&segment).unwrap();
+    bytes[30] ^= 1;
+    fs::write(&segment, bytes).unwrap();
+    assert!(fails(&owner.path(), &["archive", "--check"]).1.contains("damaged"));
+    let member = joined(&[&ticket(&owner), "--bucket", &url], &[]);
+    fails_because(&member, "is corrupt");
+
+    fs::remove_file(segment).unwrap();
+    ok(&owner.path(), &["archive", TOPIC]);
+    ok(&owner.path(), &["archive", "--check", "--full"]);
+    member.until_status(TOPIC, is_complete);
+
+    fs::write(archive.join("head"), old_head).unwrap();
+    fails_because(&Node::start_in(member.stop()), "rolled back");
+
+    ok(&owner.path(), &["archive", TOPIC, "--stop"]);
+    assert!(fails(&owner.path(), &["archive", "--check"]).1.contains("no topic has a bucket"));
+}
+
+#[test]
+fn a_grant_names_another_archives_bucket() {
+    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let url = arg(bucket.path());
+    let archive = joined(&[&owner.ticket(TOPIC), "--role", "archive"], &[]);
+    owner.ok(&["grant", TOPIC, &archive.id(), "--bucket", &url]);
+    archive.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 2);
+    archive.ok(&["archive", TOPIC, &url]);
+    let (id, ticket) = (archive.id(), owner.ticket(TOPIC));
+    drop((archive, owner));
+    let member = joined(&[&ticket, "--bucket", &url], &[]);
+    member.until_status(TOPIC, |it| is_complete(it) && it["synced"]["provider"] == id);
+}
+
+/// BKT-7.
+#[test]
+fn one_command_restores_a_lost_node() {
+    let (bucket, lost, new) = (tempfile::tempdir().unwrap(), Node::start(), Folder::new());
+    let (url, key) = (arg(bucket.path()), arg(&lost.data().join("key")));
+    lost.publish_lines(TOPIC, &lines("early", 20));
+    lost.ok(&["topic", "rule", TOPIC, "first-trusted"]);
+    lost.trust(TOPIC, &"07".repeat(32), "peer");
+    lost.ok(&["archive", TOPIC, &url]);
+    let (before, trust) = (lost.status(TOPIC), lost.ok(&["trust", "ls", TOPIC]));
+    let _lost = lost.kill();
+
+    assert!(fails(&new.path(), &["restore", &url]).1.contains("--key"));
+    let other = Folder::new();
+    ok(&other.path(), &["topic", "new", "mine"]);
+    assert!(fails(&other.path(), &["restore", &url]).1.contains("has archived nothing"));
+    assert!(fails(&other.path(), &["restore", &url, "--key", &key]).1.contains("another node"));
+
+    assert!(ok(&new.path(), &["restore", &url, "--key", &key]).contains("declared complete"));
+    assert_eq!(json(&new.path(), &["archive", TOPIC])["transferred_bytes"], 0);
+    let restored = Node::start_in(new);
+    restored.until_status(TOPIC, is_complete);
+    let after = restored.status(TOPIC);
+    for field in ["owned", "role", "rule", "state_hash", "own_seq", "has_everything"] {
+        assert_eq!(after[field], before[field], "{field}");
+    }
+    assert_eq!(restored.ok(&["trust", "ls", TOPIC]), trust);
+}

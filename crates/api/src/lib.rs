@@ -6,6 +6,7 @@
 
 #![expect(clippy::struct_field_names, reason = "the JSON fixes the names")]
 
+mod bucket;
 mod entry;
 mod event;
 mod import;
@@ -30,7 +31,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
+    bucket::*, entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
     space::*, status::*, topic::*, trust::*, wording::time,
 };
 

@@ -4,7 +4,7 @@ use osier::{BehindState, Convergence, StateHash, TopicInfo, TopicPhase};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Hex, Provider, Status, hex};
+use crate::{Bucket, Hex, Provider, Status, hex};
 
 /// A topic, as this node sees it now.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -37,6 +37,9 @@ pub struct Topic {
     /// The confirmation, while it is valid.
     pub synced: Option<Synced>,
     pub providers: Vec<Provider>,
+    /// The buckets that the ticket or the owner names.
+    #[serde(default)]
+    pub buckets: Vec<Bucket>,
     /// The providers being waited for, best first.
     pub waiting: Vec<Hex>,
     /// Time left to find a provider; null when not searching.
@@ -89,6 +92,7 @@ impl Topic {
                 .and_then(|state| state.synced.as_ref())
                 .map(Synced::new),
             providers: state.map_or_else(Vec::new, Provider::all),
+            buckets: state.iter().flat_map(|it| &it.buckets).map(Bucket::new).collect(),
             waiting: state.map_or_else(Vec::new, |state| state.waiting.iter().map(hex).collect()),
             search_ms: state.and_then(|state| state.search_ms),
             behind: state.and_then(|state| state.behind),
@@ -234,6 +238,10 @@ pub struct Synced {
     /// Unreachable archives. Anything they wrote after leaving is unknown.
     #[serde(default)]
     pub away: Vec<Away>,
+    /// If the provider's bucket confirmed it: when that was signed, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub as_of: Option<u64>,
 }
 
 /// An archive that cannot be reached.
@@ -256,6 +264,7 @@ impl Synced {
             state_hash: hex(synced.state_hash),
             dangling: synced.dangling,
             away: synced.away.iter().map(Away::new).collect(),
+as_of: synced.as_of.map(osier::Timestamp::as_millis),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod archive;
 mod nostr;
 mod space;
 mod topic;
@@ -10,6 +11,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    archive::ArchiveArgs,
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -165,10 +167,15 @@ pub(crate) enum Command {
         /// Destination; must not exist
         file: PathBuf,
     },
-    /// Restore the store from a backup; the node must not be running
+    /// Keep a topic's history in object storage, or verify it there
+    Archive(ArchiveArgs),
+    /// Restore a node from a backup or a bucket; the node must not be running
     Restore {
-        /// A file that `osier backup` wrote
+        /// A file that `osier backup` wrote, or the URL that `osier archive` was given
         file: PathBuf,
+        /// For a bucket: a copy of the node's key file [default: the data directory's]
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
         /// Replace an existing store, which is kept beside the new one
         #[arg(long)]
         replace: bool,

@@ -1,5 +1,6 @@
 //! The commands, and the context that they share.
 
+pub(crate) mod archive;
 pub(crate) mod completions;
 pub(crate) mod dashboard;
 pub(crate) mod declare_complete;

@@ -101,7 +101,8 @@ fn run(out: Output, cli: Cli) -> Result {
         Command::Dashboard => command::dashboard::run(&context),
         Command::Doctor => command::doctor::run(&context),
         Command::Backup { file } => command::store::backup(&context, &file),
-        Command::Restore { file, replace } => command::store::restore(&context, &file, replace),
+        Command::Archive(args) => command::archive::run(&context, &args),
+Command::Restore { file, key, replace } => command::store::restore(&context, &file, key.as_deref(), replace),
         Command::Compact => command::store::compact(&context),
     }
 }

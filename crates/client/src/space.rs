@@ -220,7 +220,7 @@ impl Space {
         Ok(())
     }
 
-    /// Joins the listed topics that are new, using the space's bootstrap addresses.
+    /// Joins the listed topics that are new, using the space's bootstrap addresses and buckets.
     async fn join_listed(&self, manifest: &Manifest) -> Result<Vec<Topic>> {
         let mut topics = Vec::new();
         for listed in manifest.topics() {
@@ -231,7 +231,7 @@ impl Space {
                     for (node, address) in self.control.ticket.bootstrap() {
                         ticket = ticket.with_address(node, address);
                     }
-                    self.node.join(&ticket).await?
+                    self.node.join(&self.control.with_buckets(ticket)?).await?
                 }
                 Err(error) => return Err(error),
             };

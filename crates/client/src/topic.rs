@@ -5,7 +5,7 @@ use std::{cmp::Reverse, sync::Arc};
 use bytes::Bytes;
 use osier_core::{
     Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId, Writing,
-    limit::{TICKET_ADDRESSES_MAX, TICKET_BUCKETS_MAX},
+    limit::TICKET_ADDRESSES_MAX,
 };
 use osier_engine::{PassedOn, Rule, TopicState};
 use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
@@ -139,12 +139,7 @@ impl Topic {
             bare = bare.with_kind(kind);
         }
         let me = self.inner.id();
-        let mut buckets = Vec::from_iter(self.buckets()?);
-        // A new member trusts only the owner at first.
-        buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != me));
-        for (writer, url) in buckets.iter().take(TICKET_BUCKETS_MAX) {
-            bare = bare.with_bucket(*writer, url)?;
-        }
+        let bare = self.with_buckets(bare)?;
         let own = self.inner.running().map(Node::addresses);
         let own = own.unwrap_or_default().into_iter();
         let mut known: Vec<(NodeId, String)> = own.map(|address| (me, address)).collect();

@@ -1,5 +1,6 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
+mod bucket;
 mod entry;
 mod event;
 mod extract;
@@ -46,6 +47,9 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(ticket_qr::ticket_qr))
         .routes(routes!(topic::rule))
         .routes(routes!(topic::declare_complete))
+        .routes(routes!(bucket::archive, bucket::stop_archiving))
+        .routes(routes!(bucket::check_archive))
+        .routes(routes!(bucket::name_bucket))
         .routes(routes!(entry::page, entry::publish))
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))

@@ -93,6 +93,9 @@ impl Display for Synced {
             Some(_) => write!(f, " confirmed by {:.8}", self.provider)?,
             None => f.write_str(" confirmed by this node")?,
         }
+        if let Some(as_of) = self.as_of {
+            write!(f, "'s bucket as of {}", time(as_of))?;
+        }
         match self.convergence {
             Convergence::Converged { with: n @ 2.. } => write!(f, ", {n} providers agree")?,
             Convergence::Diverged => f.write_str(", another provider differs")?,

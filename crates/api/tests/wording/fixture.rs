@@ -53,6 +53,7 @@ pub(crate) fn state() -> TopicState {
         has_everything: true,
         declared: None,
         forks: osier::Forks::default(),
+        buckets: Vec::new(),
     }
 }
 
@@ -71,6 +72,7 @@ fn synced() -> Synced {
         state_hash: StateHash::from_bytes([3; 32]),
         dangling: 0,
         away: Vec::new(),
+        as_of: None,
     }
 }
 

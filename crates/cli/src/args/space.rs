@@ -58,4 +58,7 @@ pub(crate) struct GrantArgs {
     /// The role in which the node is trusted
     #[arg(long, default_value = "archive", value_parser = ["archive", "replay", "peer"])]
     pub(crate) role: String,
+    /// Where members can read the history that the node archives
+    #[arg(long, value_name = "URL")]
+    pub(crate) bucket: Option<osier::BucketUrl>,
 }

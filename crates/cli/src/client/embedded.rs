@@ -27,6 +27,7 @@ impl EmbeddedNode {
         let bridge = bridge::prepare(config);
         let builder = Osier::builder()
             .data_dir(&config.data_dir)
+            .buckets(config.bucket.settings())
             .replay_entries(config.limits.replay_entries.get())
             .projection(bridge.projection())
             .offline();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use indicatif::HumanBytes;
-use osier::{BucketUrl, Osier};
+use osier::{BucketUrl, Osier, RestoredTopic};
 use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, time};
 use serde_json::json;
 
@@ -124,9 +124,7 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
     for result in results {
         match result {
             Ok(topic) => {
-                let as_of = topic.as_of.map(|it| format!(" as of {}", time(it.as_millis())));
-                let (name, as_of) = (one_line(&topic.name), as_of.unwrap_or_default());
-                lines.push(format!("restored {name}: {} entries{as_of}", topic.entries));
+lines.push(describe_restored(&topic));
                 topics.push(topic);
             }
             Err(error) => faults.push(error.to_string()),
@@ -138,6 +136,15 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
         return Err(Failure::new(Exit::Incomplete, "not everything was restored")
             .hint("Run it again to resume, or start the node to sync from its peers"));
     }
-    out.note("peers may hold newer entries of this node: let it sync before publishing");
+    out.note("later entries are gone unless a peer has them: let the node sync before publishing");
     Ok(())
+}
+
+fn describe_restored(topic: &RestoredTopic) -> String {
+    let held = format!("{}: {} entries", one_line(&topic.name), topic.entries);
+    match topic.as_of.map(|it| time(it.as_millis())) {
+        Some(as_of) if topic.declared => format!("{held} as of {as_of}, declared complete"),
+        Some(as_of) => format!("{held} as of {as_of}; another archive must confirm the rest"),
+        None => format!("{held}; this node has the whole history already"),
+    }
 }

@@ -87,6 +87,9 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
     ];
     facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
     facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
+    facts.extend(topic.buckets.iter().map(|it| {
+        ("bucket", format!("{} (by {})", it.url, it.writer.short()))
+    }));
     facts.extend(caveats(topic));
     let lines: Vec<String> = facts
         .iter()

@@ -12,7 +12,7 @@ pub(crate) struct BucketConfig {
     url: Option<BucketUrl>,
     #[serde(deserialize_with = "optional_url")]
     read_url: Option<BucketUrl>,
-    interval_secs: NonZeroU32,
+    interval_s: NonZeroU32,
     allow: Vec<BucketUrl>,
     instance_credentials: bool,
 }
@@ -21,7 +21,7 @@ impl BucketConfig {
     pub(crate) fn settings(&self) -> BucketSettings {
         let (mut settings, read_url) = (BucketSettings::default(), self.read_url.clone());
         settings.destination = self.url.clone().map(|url| Destination { url, read_url });
-        settings.interval = Duration::from_secs(self.interval_secs.get().into());
+        settings.interval = Duration::from_secs(self.interval_s.get().into());
         settings.allow.clone_from(&self.allow);
         settings.instance_credentials = self.instance_credentials;
         settings

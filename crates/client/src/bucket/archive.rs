@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use osier_bucket::{AUDIT_EVERY_MS, BucketError, Manifest, Recovery, Upload, Uploaded};
-use osier_core::{Control, NodeId, Role, Timestamp, Writing};
+use osier_core::{Control, NodeId, Role, Ticket, Timestamp, Writing, limit::TICKET_BUCKETS_MAX};
 use osier_node::random_bytes;
 use osier_proto::{Checkpoint, Summary};
 
@@ -163,8 +163,19 @@ impl Topic {
         })
     }
 
+    /// Names this topic's buckets in a ticket, as far as they fit.
+    pub(crate) fn with_buckets(&self, mut ticket: Ticket) -> Result<Ticket> {
+        let mut buckets = Vec::from_iter(self.buckets()?);
+        // A new member trusts only the owner at first.
+        buckets.sort_by_key(|(writer, _)| (*writer != self.owner(), *writer != self.inner.id()));
+        for (writer, url) in buckets.iter().take(TICKET_BUCKETS_MAX) {
+            ticket = ticket.with_bucket(*writer, url)?;
+        }
+        Ok(ticket)
+    }
+
     /// Each writer's URL for readers, this node's included.
-    pub(crate) fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
+    fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
         let mut buckets = self.named_buckets()?;
         buckets.extend(self.destination()?.map(|it| (self.inner.id(), it.announced().to_owned())));
         Ok(buckets)

@@ -7,6 +7,7 @@ use osier_core::{NodeId, Role, Timestamp, TopicId};
 use osier_engine::BucketOutcome;
 use osier_node::topic_ticket;
 use osier_store::{TopicRecord, TrustRow};
+use tokio::time::sleep;
 use serde::{Deserialize, Serialize};
 
 use super::{BucketUrl, Destination};
@@ -33,6 +34,8 @@ pub struct RestoredTopic {
     pub entries: u64,
     /// The time of the last upload. `None` if the bucket was not needed.
     pub as_of: Option<Timestamp>,
+    /// Whether the history was declared complete, because the topic has no other archive.
+    pub declared: bool,
 }
 
 /// What a node knows of a topic besides its entries. The field order is the stored format.
@@ -123,20 +126,33 @@ impl Osier {
 impl Topic {
     async fn until_restored(&self) -> Result<RestoredTopic> {
         let (node, name) = (self.inner.node().await?, self.name().to_owned());
-        loop {
+        let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
             let own = state.buckets.into_iter().find(|it| it.writer == node.id());
-            if state.has_everything {
-                let (id, entries, as_of) = (self.id(), state.entries, own.and_then(|it| it.as_of));
-                return Ok(RestoredTopic { id, name, entries, as_of });
+            match own.as_ref().map(|it| it.outcome) {
+                _ if state.has_everything => break (state.entries, None),
+                Some(BucketOutcome::Verified) => break (state.entries, own),
+                Some(BucketOutcome::Unread | BucketOutcome::Reading) => sleep(POLL_INTERVAL).await,
+                Some(BucketOutcome::Failed) | None => {
+                    let problem = own.and_then(|it| it.problem);
+                    let why = problem.unwrap_or_else(|| "was withdrawn by the owner".to_owned());
+                    return Err(Error::NotRestored { name, why });
+                }
             }
-            let is_pending = |it| matches!(it, BucketOutcome::Unread | BucketOutcome::Reading);
-            if !own.as_ref().is_some_and(|it| is_pending(it.outcome)) {
-                let why = own.and_then(|it| it.problem);
-                let why = why.unwrap_or_else(|| "the bucket does not confirm it".to_owned());
-                return Err(Error::NotRestored { name, why });
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
+        };
+        // A checkpoint speaks of the past. If nobody else can speak of the present, restoring is
+        // the operator's decision that this is all there is.
+        let declared = verified.as_ref().is_some_and(|it| it.problem.is_none()) && self.is_only_archive()?;
+        if declared {
+            self.declare_complete().await?;
         }
+        let (id, as_of) = (self.id(), verified.and_then(|it| it.as_of));
+        Ok(RestoredTopic { id, name, entries, as_of, declared })
+    }
+
+    fn is_only_archive(&self) -> Result<bool> {
+        let mut others = self.trust_list()?;
+        others.retain(|it| it.role == Some(Role::Archive) && it.node != self.inner.id());
+        Ok(self.role() == Role::Archive && others.is_empty())
     }
 }

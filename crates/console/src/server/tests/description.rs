@@ -133,6 +133,10 @@ const APART: &[(&str, &str)] = &[
     ("post", "/v1/topics/{t}/nostr/mirror"),
     ("post", "/v1/links/use"),
     ("post", "/v1/backup"),
+    ("post", "/v1/topics/{t}/archive"),
+    ("post", "/v1/topics/{t}/archive/check"),
+    ("put", "/v1/topics/{t}/buckets/{node}"),
+    ("delete", "/v1/topics/{t}/archive"),
 ];
 
 const METHODS: [&str; 4] = ["get", "put", "post", "delete"];
@@ -276,6 +280,24 @@ async fn every_path_answers_as_it_is_described() {
     let apart = APART.iter();
     sent.extend(apart.map(|(method, path)| ((*method).to_owned(), (*path).to_owned())));
     assert_eq!(sent, description.operations());
+    rig.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn archiving_answers_as_it_is_described() {
+    let (rig, bucket) = (with_lobby().await, tempfile::tempdir().unwrap());
+    let description = Description::of(&rig);
+    let url = json!({ "url": bucket.path() }).to_string();
+    for (method, path, body) in [
+        ("post", "/v1/topics/{t}/archive", Some(&*url)),
+        ("post", "/v1/topics/{t}/archive/check", Some("{}")),
+        ("put", "/v1/topics/{t}/buckets/{node}", Some(&*url)),
+        ("delete", "/v1/topics/{t}/archive", None),
+    ] {
+        let (status, media, text) = send(&rig, method, &path.replace("{t}", "lobby"), body, true);
+        assert_eq!(status, 200, "{method} {path}: {text}");
+        description.check(method, path, status, &media, &text);
+    }
     rig.stop().await;
 }
 
