@@ -80,10 +80,12 @@ fn damage_and_rollbacks_are_reported_and_repaired() {
     assert!(fails(&owner.path(), &["archive", "--check"]).1.contains("damaged"));
     let member = joined(&[&ticket(&owner), "--bucket", &url], &[]);
     fails_because(&member, "is corrupt");
+    let member = member.stop();
 
     fs::remove_file(segment).unwrap();
     ok(&owner.path(), &["archive", TOPIC]);
     ok(&owner.path(), &["archive", "--check", "--full"]);
+    let member = Node::start_in(member);
     member.until_status(TOPIC, is_complete);
 
     fs::write(archive.join("head"), old_head).unwrap();

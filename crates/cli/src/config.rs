@@ -1,5 +1,6 @@
 //! The settings. `docs/reference/osier.toml` documents each one and supplies its default.
 
+mod bucket;
 mod layer;
 mod log;
 mod relay;
@@ -36,6 +37,7 @@ pub(crate) struct Config {
     pub(crate) role: Role,
     pub(crate) log: String,
     pub(crate) discovery: Discovery,
+    pub(crate) bucket: bucket::BucketConfig,
     pub(crate) limits: Limits,
     pub(crate) relay: RelayConfig,
     /// A default port that is busy falls back to a free one. A configured port does not.

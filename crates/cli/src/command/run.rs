@@ -126,6 +126,7 @@ async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
         .relays(config.discovery.relays.clone())
         .dns(config.discovery.dns)
         .port_mapping(config.discovery.port_mapping)
+        .buckets(config.bucket.settings())
         .replay_entries(config.limits.replay_entries.get());
     if config.discovery.mdns != Mdns::Auto {
         builder = builder.mdns(config.discovery.mdns == Mdns::On);
