@@ -66,6 +66,20 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
 }
 
 #[test]
+fn a_failing_upload_shows_in_the_status_until_it_works() {
+    let bucket = tempfile::tempdir().unwrap();
+    let url = arg(&bucket.path().join("taken"));
+    fs::write(&url, "a file").unwrap();
+    let settings = [("OSIER_BUCKET_URL", &*url), ("OSIER_BUCKET_INTERVAL_S", "1")];
+    let owner = Node::start_with(Folder::new(), &settings);
+    owner.until_status(TOPIC, |it| it["buckets"][0]["problem"].is_string());
+    assert!(owner.ok(&["status"]).contains("cannot upload"));
+    fs::remove_file(&url).unwrap();
+    owner.until_status(TOPIC, |it| it["buckets"][0]["problem"].is_null());
+    owner.ok(&["archive", "--check"]);
+}
+
+#[test]
 fn damage_and_rollbacks_are_reported_and_repaired() {
     let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
     let url = arg(bucket.path());

@@ -1,5 +1,6 @@
 //! A topic's history in object storage.
 
+use osier::BucketOutcome;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -23,27 +24,11 @@ impl Bucket {
         Self {
             writer: hex(state.writer),
             url: state.url.clone(),
-            outcome: match state.outcome {
-                osier::BucketOutcome::Unread => BucketOutcome::Unread,
-                osier::BucketOutcome::Reading => BucketOutcome::Reading,
-                osier::BucketOutcome::Verified => BucketOutcome::Verified,
-                osier::BucketOutcome::Failed => BucketOutcome::Failed,
-            },
+            outcome: state.outcome,
             as_of: state.as_of.map(osier::Timestamp::as_millis),
             problem: state.problem.clone(),
         }
     }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum BucketOutcome {
-    /// It has not been needed.
-    Unread,
-    Reading,
-    /// This node holds everything in it.
-    Verified,
-    Failed,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]

@@ -8,12 +8,13 @@ use osier_core::{Domain, NodeId, Ticket, TopicId, WireEntry};
 use osier_proto::Lsn;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
     bucket::Bucket,
     error::{BucketError, Result},
-    limit::{BLOCK_ENTRIES_MAX, MANIFEST_BYTES_MAX, REQUESTS_MAX},
+    limit::{BLOCK_ENTRIES_MAX, MANIFEST_BYTES_MAX, PROGRESS_EVERY, REQUESTS_MAX},
     manifest::{self, HEAD, Head, Manifest, list_path},
     seal::{Corrupt, Hash, Keys, Purpose},
     segment::{Block, Extent, Segment},
@@ -51,15 +52,26 @@ impl Archive {
     }
 
     /// The entries of `segments`, in order, a block at a time. Downloads run ahead in parallel.
+    /// An empty batch shows that a slow one is making progress.
     pub fn entries(&self, segments: Vec<Segment>) -> BoxStream<'static, Result<Vec<WireEntry>>> {
         let archive = self.clone();
-        stream::iter(segments)
+        let blocks = stream::iter(segments)
             // Spawned, so that downloads continue while the caller stores entries.
             .map(move |it| AbortOnDropHandle::new(tokio::spawn(archive.clone().download(it))))
             .buffered(REQUESTS_MAX)
             .map(|joined| joined.map_err(BucketError::from).flatten())
-            .try_flatten()
-            .boxed()
+            .try_flatten().boxed();
+stream::unfold((blocks, self.bucket.clone()), |(mut blocks, bucket)| async move {
+    let before = bucket.received_bytes();
+    let batch = loop {
+        match timeout(PROGRESS_EVERY, blocks.next()).await {
+            Ok(batch) => break batch?,
+            Err(_) if bucket.received_bytes() > before => break Ok(Vec::new()),
+            Err(_) => {}
+        }
+    };
+    Some((batch, (blocks, bucket)))
+}).boxed()
     }
 
     /// Fetches a segment's index with one range request.

@@ -3,7 +3,7 @@
 mod connect;
 mod transport;
 
-use std::{fmt, fs, ops::Range, path::PathBuf, sync::Arc};
+use std::{fmt, fs, ops::Range, path::PathBuf, sync::{Arc, atomic::{AtomicU64, Ordering}}};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
@@ -30,6 +30,7 @@ pub struct Bucket {
     directory: Option<PathBuf>,
     /// Why nothing can be written or listed.
     read_only: Option<&'static str>,
+    received_bytes: Arc<AtomicU64>,
 }
 
 impl Bucket {
@@ -43,9 +44,14 @@ impl Bucket {
         Self {
             prefix: self.path(name),
             directory: self.directory.as_ref().map(|it| it.join(name)),
+            received_bytes: Arc::default(),
             ..self.clone()
         }
     }
+
+    pub(crate) fn received_bytes(&self) -> u64 {
+self.received_bytes.load(Ordering::Relaxed)
+}
 
     pub(crate) fn require_credentials(&self) -> Result<()> {
         self.read_only
@@ -71,7 +77,9 @@ impl Bucket {
         let stalled = |_| BucketError::Unreachable("a download has stalled".to_owned());
         let (mut chunks, mut bytes) = (response.into_stream(), Vec::new());
         while let Some(chunk) = timeout(SILENCE_MAX, chunks.next()).await.map_err(stalled)? {
-            bytes.extend_from_slice(&chunk.map_err(failed)?);
+            let chunk = chunk.map_err(failed)?;
+self.received_bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+bytes.extend_from_slice(&chunk);
             if bytes.len() as u64 > OBJECT_BYTES_MAX {
                 return Err(self.corrupt(name, "it is too large"));
             }

@@ -31,13 +31,12 @@ pub use self::{
     bucket::{Bucket, Credentials},
     check::Checked,
     error::{BucketError, Result},
-    limit::AUDIT_EVERY_MS,
     location::Location,
     manifest::Manifest,
     recovery::Recovery,
     seal::Hash,
     segment::{Block, Extent, Segment, Span},
-    upload::{Upload, Uploaded},
+    upload::{Audit, Upload, Uploaded},
 };
 
 #[cfg(test)]

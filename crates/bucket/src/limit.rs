@@ -33,7 +33,7 @@ pub(crate) const MANIFEST_BYTES_MAX: usize = 256 * MIB;
 pub(crate) const MERGE_SEGMENTS_MIN: usize = 8;
 
 /// How often stored segments are compared with the log, so that dropped bodies leave the bucket.
-pub const AUDIT_EVERY_MS: u64 = DAY_MS;
+pub(crate) const AUDIT_EVERY_MS: u64 = DAY_MS;
 
 /// How long an unlisted object stays, for readers that still follow an older manifest.
 pub(crate) const GARBAGE_KEPT_MS: u64 = DAY_MS;
@@ -52,6 +52,9 @@ pub(crate) const RETRIES_MAX: usize = 5;
 
 /// How long a service may send nothing.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// How often a slow download shows that it is alive, so that its reader keeps waiting.
+pub(crate) const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// The slowest transfer that is waited for, in bytes per second.
 pub(crate) const RATE_MIN: u64 = 16 * 1024;

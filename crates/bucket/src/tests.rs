@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::*;
-use crate::{limit::GARBAGE_KEPT_MS, manifest::HEAD};
+use crate::{limit::{AUDIT_EVERY_MS, GARBAGE_KEPT_MS}, manifest::HEAD};
 
 fn ticket() -> Ticket {
     Ticket::new(secret(1).node_id(), TopicSecret::from_bytes([7; 32]), "minutes").unwrap()
@@ -36,7 +36,7 @@ fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
         checkpoint: Checkpoint::of(topic, &view, complete, now).unwrap(),
         view: Box::new(view),
         revoked: Arc::default(),
-        audit: false,
+        audit: Audit::Daily,
     }
 }
 

@@ -36,9 +36,26 @@ pub struct Upload {
     pub checkpoint: Checkpoint,
     /// The authors whose entries a revocation may have removed from the history.
     pub revoked: Arc<[NodeId]>,
-    /// Audits even if that is not due. An audit reads the whole log, replaces the segments that
-    /// differ from it or are missing, and collects garbage.
-    pub audit: bool,
+    pub audit: Audit,
+}
+
+/// When to read the whole log, replace the segments that differ from it or are missing, and
+/// collect garbage. That always happens if the log no longer matches the manifest.
+#[derive(Debug, Clone, Copy)]
+pub enum Audit {
+    Now,
+    Daily,
+    Later,
+}
+
+impl Audit {
+    pub fn is_due(self, last: Timestamp, now: Timestamp) -> bool {
+        match self {
+            Self::Now => true,
+            Self::Daily => now.as_millis().abs_diff(last.as_millis()) >= AUDIT_EVERY_MS,
+            Self::Later => false,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -78,8 +95,7 @@ impl Archive {
         };
         // The previous head, if its objects can be relied on without an audit.
         let mut trusted = previous.as_ref().map(|it| &it.head).filter(|head| {
-            let age = now.as_millis().abs_diff(head.audited.as_millis());
-            !audit && head.store == point.store && age < AUDIT_EVERY_MS
+head.store == point.store && !audit.is_due(head.audited, now)
         });
         let stored = previous.as_ref().map_or(&[][..], |it| &it.segments);
         let mut segments = uploader.update(stored, trusted.is_none()).await?;

@@ -77,8 +77,7 @@ pub(crate) struct Buckets {
     is_online: bool,
     clients: Mutex<BTreeMap<Access, Bucket>>,
     archives: Mutex<BTreeMap<(TopicId, NodeId, Access), Archive>>,
-    /// Locked during an upload, so that uploads neither race nor add up in memory.
-    uploaded: tokio::sync::Mutex<BTreeMap<TopicId, archive::LastUpload>>,
+    uploads: Mutex<BTreeMap<TopicId, Arc<archive::Uploads>>>,
     schedule: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -91,9 +90,15 @@ impl Buckets {
             is_online,
             clients: Mutex::default(),
             archives: Mutex::default(),
-            uploaded: tokio::sync::Mutex::default(),
+            uploads: Mutex::default(),
             schedule: Mutex::default(),
         }
+    }
+
+    /// Forgets a topic that is being left.
+    pub(crate) fn forget(&self, topic: TopicId) -> Result<()> {
+        self.uploads.lock().remove(&topic);
+        self.home.forget_buckets(topic)
     }
 
     /// Where this node keeps a topic.

@@ -117,7 +117,7 @@ pub enum Error {
     #[error("topic {0} has no bucket")]
     NoBucket(TopicId),
     /// A topic's history could not be restored in full.
-    #[error("cannot restore topic {name:?}: its bucket {why}")]
+    #[error("cannot restore topic {name:?}: {why}")]
     NotRestored {
         /// The topic's name.
         name: String,

@@ -266,7 +266,7 @@ impl Osier {
             if let Some(node) = inner.running() {
                 node.close(id).await?;
             }
-            inner.home.forget_buckets(id)?;
+            inner.buckets.forget(id)?;
             let store = inner.store()?;
             blocking(move || Ok(store.remove_topic(id)?)).await?;
             inner.topics_changed();

@@ -207,7 +207,7 @@ impl Topic {
             coverage: summary.coverage,
             end: Position::new(point.last),
             own_seq,
-            state,
+            state: state.map(|state| self.with_upload_failure(state)),
         })
     }
 

@@ -196,7 +196,7 @@ fn reading(state: &TopicState) -> Option<&BucketState> {
 
 fn bucket_problem(bucket: &BucketState) -> Option<String> {
     let (writer, problem) = (bucket.writer.short(), bucket.problem.as_ref()?);
-    Some(format!("The bucket of {writer} at {} {problem}.", bucket.url))
+    Some(format!("{writer} archives to {}: {problem}.", bucket.url))
 }
 
 fn has_failed(provider: &ProviderState) -> bool {

@@ -78,7 +78,7 @@ fn check(out: Output, node: &Client, topic: &str, name: &str, args: &ArchiveArgs
         return Ok(());
     }
     Err(Failure::other("the bucket is damaged")
-        .hint("Delete the corrupt objects, then run `osier archive TOPIC` on the node that wrote them"))
+        .hint("See \"Repair\" in docs/guide/bucket.md"))
 }
 
 fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
@@ -145,6 +145,6 @@ fn describe_restored(topic: &RestoredTopic) -> String {
     match topic.as_of.map(|it| time(it.as_millis())) {
         Some(as_of) if topic.declared => format!("{held} as of {as_of}, declared complete"),
         Some(as_of) => format!("{held} as of {as_of}; another archive must confirm the rest"),
-        None => format!("{held}; this node has the whole history already"),
+        None => format!("{held}; the bucket was not needed"),
     }
 }

@@ -119,7 +119,10 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         0 => forks,
         more => format!("{forks} and {more} more"),
     });
-    [("away", away), ("declared", declared), ("forks", forks)]
+    // The `why` of an incomplete topic has these already.
+    let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
+    let bucket = text::list(problems).filter(|_| topic.why.is_none());
+    [("bucket", bucket), ("away", away), ("declared", declared), ("forks", forks)]
         .into_iter()
         .filter_map(|(label, text)| Some((label, text?)))
 }

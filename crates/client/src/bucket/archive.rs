@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use osier_bucket::{AUDIT_EVERY_MS, BucketError, Manifest, Recovery, Upload, Uploaded};
+use osier_bucket::{Audit, BucketError, Manifest, Recovery, Upload, Uploaded};
 use osier_core::{Control, NodeId, Role, Ticket, Timestamp, Writing, limit::TICKET_BUCKETS_MAX};
+use osier_engine::{BucketOutcome, BucketState, TopicState};
+use parking_lot::Mutex;
 use osier_node::random_bytes;
 use osier_proto::{Checkpoint, Summary};
 
@@ -53,9 +55,18 @@ impl ArchiveReport {
     }
 }
 
+/// The state of one topic's uploads.
+#[derive(Debug, Default)]
+pub(super) struct Uploads {
+    /// Locked during an upload.
+    last: tokio::sync::Mutex<Option<LastUpload>>,
+    /// Set while scheduled uploads fail.
+    failure: Mutex<Option<BucketState>>,
+}
+
 /// What the bucket is known to hold, so that an idle topic costs no requests.
 #[derive(Debug)]
-pub(super) struct LastUpload {
+struct LastUpload {
     record: RecoveryRecord,
     summary: Summary,
     complete: bool,
@@ -72,10 +83,10 @@ impl LastUpload {
         }
     }
 
-    fn is_current(&self, now: &Checkpoint) -> bool {
+    fn is_current(&self, now: &Checkpoint, audit: Audit) -> bool {
         self.summary == now.summary
             && (self.complete || !now.completeness.is_complete())
-            && now.time.as_millis().abs_diff(self.audited.as_millis()) < AUDIT_EVERY_MS
+            && !audit.is_due(self.audited, now.time)
     }
 }
 
@@ -86,18 +97,19 @@ impl Topic {
     /// # Errors
     /// If this node lacks part of the history, or the bucket fails. The next call resumes.
     pub async fn archive(&self, to: Option<Destination>) -> Result<ArchiveReport> {
-        let buckets = &self.inner.buckets;
-        let mut last = buckets.uploaded.lock().await;
+        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let mut last = uploads.last.lock().await;
         let destination = match &to {
             Some(to) => to.clone(),
             None => self.destination()?.ok_or(Error::NoBucket(self.id()))?,
         };
         // A failure below may leave the topic announced elsewhere, which the schedule then undoes.
-        last.remove(&self.id());
+        *last = None;
         let record = RecoveryRecord::of(self, &destination)?;
         self.save_record(&destination, &record).await?;
-        let Uploaded { manifest, sent_bytes } = self.upload_and_announce(&destination, true).await?;
-        last.insert(self.id(), LastUpload::new(record, &manifest));
+        let Uploaded { manifest, sent_bytes } = self.upload_and_announce(&destination, Audit::Now).await?;
+        *last = Some(LastUpload::new(record, &manifest));
+*uploads.failure.lock() = None;
         if to.is_some() {
             buckets.home.set_destination(self.id(), to.as_ref())?;
             self.inner.start_uploads();
@@ -110,8 +122,8 @@ impl Topic {
     /// # Errors
     /// If there is none, the node's settings require one, or the disk fails.
     pub async fn stop_archiving(&self) -> Result<Destination> {
-        let buckets = &self.inner.buckets;
-        let mut last = buckets.uploaded.lock().await;
+        let (buckets, uploads) = (&self.inner.buckets, self.uploads());
+        let mut last = uploads.last.lock().await;
         if buckets.settings.destination.is_some() && self.role() == Role::Archive {
             let why = "the setting bucket.url archives this topic; unset it first";
             return Err(BucketError::Invalid(why.to_owned()).into());
@@ -125,7 +137,7 @@ impl Topic {
         if self.owner() == buckets.me && named.is_some() {
             self.name_bucket(buckets.me, None).await?;
         }
-        last.remove(&self.id());
+        (*last, *uploads.failure.lock()) = (None, None);
         buckets.home.set_destination(self.id(), None)?;
         Ok(former)
     }
@@ -177,30 +189,63 @@ impl Topic {
     /// Each writer's URL for readers, this node's included.
     fn buckets(&self) -> Result<BTreeMap<NodeId, String>> {
         let mut buckets = self.named_buckets()?;
+        if self.owner() != self.inner.id() {
+            // Only the owner can withdraw a bucket, so this one may be abandoned.
+            buckets.remove(&self.inner.id());
+        }
         buckets.extend(self.destination()?.map(|it| (self.inner.id(), it.announced().to_owned())));
         Ok(buckets)
     }
 
+    /// Adds a failing upload to the engine's state, which knows only of reads.
+    pub(crate) fn with_upload_failure(&self, mut state: TopicState) -> TopicState {
+        let uploads = self.inner.buckets.uploads.lock().get(&self.id()).cloned();
+        if let Some(failure) = uploads.and_then(|it| it.failure.lock().clone()) {
+            state.buckets.retain(|it| it.writer != failure.writer || it.outcome != BucketOutcome::Unread);
+            state.buckets.push(failure);
+        }
+        state
+    }
+
     /// Uploads whatever has changed, if the topic has a destination.
-    pub(super) async fn refresh_archive(&self) -> Result<()> {
-        let mut last = self.inner.buckets.uploaded.lock().await;
+    pub(super) async fn refresh_archive(&self, audit: Audit) -> Result<()> {
+        let uploads = self.uploads();
+        // An explicit upload is under way.
+        let Ok(mut last) = uploads.last.try_lock() else {
+            return Ok(());
+        };
         let Some(destination) = self.destination()? else {
             return Ok(());
         };
-        let record = RecoveryRecord::of(self, &destination)?;
+        let result = self.upload_changes(&destination, &mut last, audit).await;
+        *uploads.failure.lock() = result.as_ref().err().map(|error| BucketState {
+            writer: self.inner.id(),
+            url: destination.url.to_string(),
+            outcome: BucketOutcome::Failed,
+            as_of: None,
+            received: 0,
+            expected: None,
+            problem: Some(format!("cannot upload: {error}")),
+            retry_ms: None,
+        });
+        result
+    }
+
+    async fn upload_changes(&self, to: &Destination, last: &mut Option<LastUpload>, audit: Audit) -> Result<()> {
+        let record = RecoveryRecord::of(self, to)?;
         let (now, _) = self.inner.node().await?.checkpoint(self.id()).await?;
-        match last.get(&self.id()).filter(|it| it.record == record) {
-            Some(last) if last.is_current(&now) => return Ok(()),
+        match last.as_ref().filter(|it| it.record == record) {
+            Some(last) if last.is_current(&now, audit) => return Ok(()),
             Some(_) => {}
-            None => self.save_record(&destination, &record).await?,
+            None => self.save_record(to, &record).await?,
         }
-        let uploaded = self.upload_and_announce(&destination, false).await?;
-        last.insert(self.id(), LastUpload::new(record, &uploaded.manifest));
+        let uploaded = self.upload_and_announce(to, audit).await?;
+        *last = Some(LastUpload::new(record, &uploaded.manifest));
         Ok(())
     }
 
     /// Members hear of a bucket only once it holds the history.
-    async fn upload_and_announce(&self, to: &Destination, audit: bool) -> Result<Uploaded> {
+    async fn upload_and_announce(&self, to: &Destination, audit: Audit) -> Result<Uploaded> {
         let (writer, url) = (self.inner.id(), Some(to.announced().to_owned()));
         let history = self.upload(to, audit).await?;
         // An empty topic stays empty, so that it still yields its name to a joined one.
@@ -211,12 +256,12 @@ impl Topic {
             return Ok(history);
         }
         self.publish_control(&Control::Bucket { writer, url }).await?;
-        let mut all = self.upload(to, false).await?;
+        let mut all = self.upload(to, Audit::Later).await?;
         all.sent_bytes += history.sent_bytes;
         Ok(all)
     }
 
-    async fn upload(&self, to: &Destination, audit: bool) -> Result<Uploaded> {
+    async fn upload(&self, to: &Destination, audit: Audit) -> Result<Uploaded> {
         let archive = self.inner.buckets.open_trusted(&self.ticket, self.inner.id(), &to.url)?;
         let (checkpoint, snapshot) = self.inner.node().await?.checkpoint(self.id()).await?;
         let upload = Upload {
@@ -243,6 +288,10 @@ impl Topic {
         let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
         Ok(Recovery::new(&bucket, self.inner.secret())?.save(self.id(), record).await?)
     }
+
+    fn uploads(&self) -> Arc<Uploads> {
+Arc::clone(self.inner.buckets.uploads.lock().entry(self.id()).or_default())
+}
 
     fn named_buckets(&self) -> Result<BTreeMap<NodeId, String>> {
         Ok(self.access_list()?.buckets(&self.ticket))

@@ -115,7 +115,7 @@ impl Home {
         files.any(|file| file.path().extension().is_some_and(|it| it == DESTINATION))
     }
 
-    pub(crate) fn forget_buckets(&self, topic: TopicId) -> Result<()> {
+    pub(super) fn forget_buckets(&self, topic: TopicId) -> Result<()> {
         self.set_destination(topic, None)?;
         remove(&self.choice_path(topic, SOURCE))
     }

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use osier_bucket::{Bucket, BucketError, Recovery};
 use osier_core::{NodeId, Role, Timestamp, TopicId};
-use osier_engine::BucketOutcome;
+use osier_engine::{BucketOutcome, TopicPhase};
 use osier_node::topic_ticket;
 use osier_store::{TopicRecord, TrustRow};
 use tokio::time::sleep;
@@ -129,13 +129,19 @@ impl Topic {
         let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
             let own = state.buckets.into_iter().find(|it| it.writer == node.id());
+            let by_peer = state.phase == TopicPhase::Diverged || state.synced.is_some_and(|it| {
+                it.as_of.is_none() && it.coverage.reaches(&state.coverage)
+            });
+            // A slow read is reported as failed while it goes on.
+            let is_trying = own.as_ref().is_some_and(|it| it.retry_ms == Some(0));
             match own.as_ref().map(|it| it.outcome) {
-                _ if state.has_everything => break (state.entries, None),
+                _ if state.has_everything || by_peer => break (state.entries, None),
                 Some(BucketOutcome::Verified) => break (state.entries, own),
                 Some(BucketOutcome::Unread | BucketOutcome::Reading) => sleep(POLL_INTERVAL).await,
+                Some(BucketOutcome::Failed) if is_trying => sleep(POLL_INTERVAL).await,
                 Some(BucketOutcome::Failed) | None => {
                     let problem = own.and_then(|it| it.problem);
-                    let why = problem.unwrap_or_else(|| "was withdrawn by the owner".to_owned());
+                    let why = problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
                     return Err(Error::NotRestored { name, why });
                 }
             }

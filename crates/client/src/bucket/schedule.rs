@@ -2,12 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::{StreamExt, future::BoxFuture, stream};
+use osier_bucket::Audit;
 use tokio::time::{sleep, timeout};
 
 use crate::node::{Inner, Osier};
 
 /// How long a shutdown waits for its upload. The next start sends the rest.
 const LAST_UPLOAD_MAX: Duration = Duration::from_secs(5);
+
+/// Topics that upload at once. Each may hold a few segments in memory.
+const UPLOADS_MAX: usize = 4;
 
 impl Inner {
     /// Does nothing unless the node is online and some topic has a destination.
@@ -19,7 +24,7 @@ impl Inner {
         let interval = buckets.settings.interval;
         let repeat = async move {
             while let Some(inner) = node.upgrade() {
-                Osier { inner }.refresh_archives().await;
+                Osier { inner }.refresh_archives(Audit::Daily).await;
                 sleep(interval).await;
             }
         };
@@ -34,19 +39,19 @@ impl Osier {
         };
         task.abort();
         let _cancelled = task.await;
-        // Boxed, or every future that shuts a node down would have an upload's size.
-        if timeout(LAST_UPLOAD_MAX, Box::pin(self.refresh_archives())).await.is_err() {
+        if timeout(LAST_UPLOAD_MAX, self.refresh_archives(Audit::Later)).await.is_err() {
             tracing::warn!("stopping before the newest history has reached the bucket");
         }
     }
 
-    async fn refresh_archives(&self) {
+    fn refresh_archives(&self, audit: Audit) -> BoxFuture<'static, ()> {
         let topics = self.topics().inspect_err(|error| tracing::warn!(%error, "cannot archive"));
-        for topic in topics.unwrap_or_default() {
-            if let Err(error) = topic.refresh_archive().await {
+        let topics = stream::iter(topics.unwrap_or_default());
+        Box::pin(topics.for_each_concurrent(UPLOADS_MAX, move |topic| async move {
+            if let Err(error) = topic.refresh_archive(audit).await {
                 let (topic, hint) = (topic.name(), error.hint());
                 tracing::warn!(topic, %error, hint, "cannot archive");
             }
-        }
+        }))
     }
 }
