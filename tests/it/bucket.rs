@@ -18,7 +18,9 @@ use crate::support::{
 const TOPIC: &str = "lobby";
 
 fn ticket(of: &Folder) -> String {
-    ok(&of.path(), &["topic", "ticket", TOPIC]).trim().to_owned()
+    ok(&of.path(), &["topic", "ticket", TOPIC])
+        .trim()
+        .to_owned()
 }
 
 fn joined(args: &[&str], settings: &[(&str, &str)]) -> Node {
@@ -45,7 +47,10 @@ fn archive_in(bucket: &Path) -> PathBuf {
 fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
     let bucket = tempfile::tempdir().unwrap();
     let url = arg(&bucket.path().join("new dir"));
-    let settings = [("OSIER_BUCKET_URL", &*url), ("OSIER_BUCKET_INTERVAL_S", "1")];
+    let settings = [
+        ("OSIER_BUCKET_URL", &*url),
+        ("OSIER_BUCKET_INTERVAL_S", "1"),
+    ];
     let owner = Node::start_with(Folder::new(), &settings);
     owner.publish_lines(TOPIC, &lines("early", 100));
     owner.until_status(TOPIC, |it| it["buckets"][0].is_object());
@@ -54,15 +59,23 @@ fn a_node_completes_from_the_bucket_and_then_from_its_writer() {
 
     let member = joined(&[&ticket], &[]);
     fails_because(&member, "only with your consent");
-    let member = Node::start_with(member.stop(), &[("OSIER_BUCKET_ALLOW", &arg(bucket.path()))]);
+    let member = Node::start_with(
+        member.stop(),
+        &[("OSIER_BUCKET_ALLOW", &arg(bucket.path()))],
+    );
     member.until_status(TOPIC, is_complete);
     assert_eq!(member.status(TOPIC)["entries"], 102);
     let said = member.ok(&["status", TOPIC]);
-    assert!(said.contains(&format!("confirmed by {id:.8}'s bucket as of 20")), "{said}");
+    assert!(
+        said.contains(&format!("confirmed by {id:.8}'s bucket as of 20")),
+        "{said}"
+    );
 
     let owner = Node::start_in(owner);
     owner.publish_lines(TOPIC, &lines("late", 5));
-    member.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 107 && it["synced"]["as_of"].is_null());
+    member.until_status(TOPIC, |it| {
+        is_complete(it) && it["entries"] == 107 && it["synced"]["as_of"].is_null()
+    });
 }
 
 #[test]
@@ -70,7 +83,10 @@ fn a_failing_upload_shows_in_the_status_until_it_works() {
     let bucket = tempfile::tempdir().unwrap();
     let url = arg(&bucket.path().join("taken"));
     fs::write(&url, "a file").unwrap();
-    let settings = [("OSIER_BUCKET_URL", &*url), ("OSIER_BUCKET_INTERVAL_S", "1")];
+    let settings = [
+        ("OSIER_BUCKET_URL", &*url),
+        ("OSIER_BUCKET_INTERVAL_S", "1"),
+    ];
     let owner = Node::start_with(Folder::new(), &settings);
     owner.until_status(TOPIC, |it| it["buckets"][0]["problem"].is_string());
     assert!(owner.ok(&["status"]).contains("cannot upload"));
@@ -87,11 +103,20 @@ fn damage_and_rollbacks_are_reported_and_repaired() {
     owner.ok(&["archive", TOPIC, &url]);
     let (owner, archive) = (owner.stop(), archive_in(bucket.path()));
     let old_head = fs::read(archive.join("head")).unwrap();
-    let segment = fs::read_dir(archive.join("seg")).unwrap().next().unwrap().unwrap().path();
+    let segment = fs::read_dir(archive.join("seg"))
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
     let mut bytes = fs::read(&segment).unwrap();
     bytes[30] ^= 1;
     fs::write(&segment, bytes).unwrap();
-    assert!(fails(&owner.path(), &["archive", "--check"]).1.contains("damaged"));
+    assert!(
+        fails(&owner.path(), &["archive", "--check"])
+            .1
+            .contains("damaged")
+    );
     let member = joined(&[&ticket(&owner), "--bucket", &url], &[]);
     fails_because(&member, "is corrupt");
     let member = member.stop();
@@ -106,7 +131,11 @@ fn damage_and_rollbacks_are_reported_and_repaired() {
     fails_because(&Node::start_in(member.stop()), "rolled back");
 
     ok(&owner.path(), &["archive", TOPIC, "--stop"]);
-    assert!(fails(&owner.path(), &["archive", "--check"]).1.contains("no topic has a bucket"));
+    assert!(
+        fails(&owner.path(), &["archive", "--check"])
+            .1
+            .contains("no topic has a bucket")
+    );
 }
 
 #[test]
@@ -120,7 +149,9 @@ fn a_grant_names_another_archives_bucket() {
     let (id, ticket) = (archive.id(), owner.ticket(TOPIC));
     drop((archive, owner));
     let member = joined(&[&ticket, "--bucket", &url], &[]);
-    member.until_status(TOPIC, |it| is_complete(it) && it["synced"]["provider"] == id);
+    member.until_status(TOPIC, |it| {
+        is_complete(it) && it["synced"]["provider"] == id
+    });
 }
 
 /// BKT-7.
@@ -138,15 +169,33 @@ fn one_command_restores_a_lost_node() {
     assert!(fails(&new.path(), &["restore", &url]).1.contains("--key"));
     let other = Folder::new();
     ok(&other.path(), &["topic", "new", "mine"]);
-    assert!(fails(&other.path(), &["restore", &url]).1.contains("has archived nothing"));
-    assert!(fails(&other.path(), &["restore", &url, "--key", &key]).1.contains("another node"));
+    assert!(
+        fails(&other.path(), &["restore", &url])
+            .1
+            .contains("has archived nothing")
+    );
+    assert!(
+        fails(&other.path(), &["restore", &url, "--key", &key])
+            .1
+            .contains("another node")
+    );
 
     assert!(ok(&new.path(), &["restore", &url, "--key", &key]).contains("declared complete"));
-    assert_eq!(json(&new.path(), &["archive", TOPIC])["transferred_bytes"], 0);
+    assert_eq!(
+        json(&new.path(), &["archive", TOPIC])["transferred_bytes"],
+        0
+    );
     let restored = Node::start_in(new);
     restored.until_status(TOPIC, is_complete);
     let after = restored.status(TOPIC);
-    for field in ["owned", "role", "rule", "state_hash", "own_seq", "has_everything"] {
+    for field in [
+        "owned",
+        "role",
+        "rule",
+        "state_hash",
+        "own_seq",
+        "has_everything",
+    ] {
         assert_eq!(after[field], before[field], "{field}");
     }
     assert_eq!(restored.ok(&["trust", "ls", TOPIC]), trust);

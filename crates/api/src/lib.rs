@@ -31,8 +31,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    bucket::*, entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*, relay::*,
-    space::*, status::*, topic::*, trust::*, wording::time,
+    bucket::*, entry::*, event::*, import::*, link::*, mirror::*, node::*, provider::*, query::*,
+    relay::*, space::*, status::*, topic::*, trust::*, wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

@@ -92,7 +92,11 @@ impl Topic {
                 .and_then(|state| state.synced.as_ref())
                 .map(Synced::new),
             providers: state.map_or_else(Vec::new, Provider::all),
-            buckets: state.iter().flat_map(|it| &it.buckets).map(Bucket::new).collect(),
+            buckets: state
+                .iter()
+                .flat_map(|it| &it.buckets)
+                .map(Bucket::new)
+                .collect(),
             waiting: state.map_or_else(Vec::new, |state| state.waiting.iter().map(hex).collect()),
             search_ms: state.and_then(|state| state.search_ms),
             behind: state.and_then(|state| state.behind),
@@ -264,7 +268,7 @@ impl Synced {
             state_hash: hex(synced.state_hash),
             dangling: synced.dangling,
             away: synced.away.iter().map(Away::new).collect(),
-as_of: synced.as_of.map(osier::Timestamp::as_millis),
+            as_of: synced.as_of.map(osier::Timestamp::as_millis),
         }
     }
 }

@@ -60,18 +60,23 @@ impl Archive {
             .map(move |it| AbortOnDropHandle::new(tokio::spawn(archive.clone().download(it))))
             .buffered(REQUESTS_MAX)
             .map(|joined| joined.map_err(BucketError::from).flatten())
-            .try_flatten().boxed();
-stream::unfold((blocks, self.bucket.clone()), |(mut blocks, bucket)| async move {
-    let before = bucket.received_bytes();
-    let batch = loop {
-        match timeout(PROGRESS_EVERY, blocks.next()).await {
-            Ok(batch) => break batch?,
-            Err(_) if bucket.received_bytes() > before => break Ok(Vec::new()),
-            Err(_) => {}
-        }
-    };
-    Some((batch, (blocks, bucket)))
-}).boxed()
+            .try_flatten()
+            .boxed();
+        stream::unfold(
+            (blocks, self.bucket.clone()),
+            |(mut blocks, bucket)| async move {
+                let before = bucket.received_bytes();
+                let batch = loop {
+                    match timeout(PROGRESS_EVERY, blocks.next()).await {
+                        Ok(batch) => break batch?,
+                        Err(_) if bucket.received_bytes() > before => break Ok(Vec::new()),
+                        Err(_) => {}
+                    }
+                };
+                Some((batch, (blocks, bucket)))
+            },
+        )
+        .boxed()
     }
 
     /// Fetches a segment's index with one range request.

@@ -3,7 +3,15 @@
 mod connect;
 mod transport;
 
-use std::{fmt, fs, ops::Range, path::PathBuf, sync::{Arc, atomic::{AtomicU64, Ordering}}};
+use std::{
+    fmt, fs,
+    ops::Range,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
@@ -50,8 +58,8 @@ impl Bucket {
     }
 
     pub(crate) fn received_bytes(&self) -> u64 {
-self.received_bytes.load(Ordering::Relaxed)
-}
+        self.received_bytes.load(Ordering::Relaxed)
+    }
 
     pub(crate) fn require_credentials(&self) -> Result<()> {
         self.read_only
@@ -78,8 +86,9 @@ self.received_bytes.load(Ordering::Relaxed)
         let (mut chunks, mut bytes) = (response.into_stream(), Vec::new());
         while let Some(chunk) = timeout(SILENCE_MAX, chunks.next()).await.map_err(stalled)? {
             let chunk = chunk.map_err(failed)?;
-self.received_bytes.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-bytes.extend_from_slice(&chunk);
+            self.received_bytes
+                .fetch_add(chunk.len() as u64, Ordering::Relaxed);
+            bytes.extend_from_slice(&chunk);
             if bytes.len() as u64 > OBJECT_BYTES_MAX {
                 return Err(self.corrupt(name, "it is too large"));
             }

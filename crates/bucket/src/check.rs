@@ -39,7 +39,7 @@ impl Archive {
             match result {
                 Ok(bytes) => read_bytes += bytes,
                 Err(fault @ (BucketError::Missing(_) | BucketError::Corrupt(..))) => {
-                    faults.push(fault)
+                    faults.push(fault);
                 }
                 Err(error) => return Err(error),
             }

@@ -22,7 +22,6 @@ impl Location {
         !matches!(self.0.scheme(), "file" | "http")
     }
 
-
     /// Whether `other` is this location or lies below it.
     pub fn contains(&self, other: &Self) -> bool {
         let prefix = self.as_str().strip_suffix('/').unwrap_or(self.as_str());

@@ -10,7 +10,8 @@ use std::{
 use data_encoding::HEXLOWER;
 use futures_util::TryStreamExt;
 use osier_core::{
-    Completeness, DropReason, Entry, SignedEntry, Ticket, Timestamp, TopicSecret, Verified, WireEntry,
+    Completeness, DropReason, Entry, SignedEntry, Ticket, Timestamp, TopicSecret, Verified,
+    WireEntry,
     testing::{Chain, secret},
 };
 use osier_proto::{Checkpoint, testing::MemorySource};
@@ -18,20 +19,33 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::*;
-use crate::{limit::{AUDIT_EVERY_MS, GARBAGE_KEPT_MS}, manifest::HEAD};
+use crate::{
+    limit::{AUDIT_EVERY_MS, GARBAGE_KEPT_MS},
+    manifest::HEAD,
+};
 
 fn ticket() -> Ticket {
-    Ticket::new(secret(1).node_id(), TopicSecret::from_bytes([7; 32]), "minutes").unwrap()
+    Ticket::new(
+        secret(1).node_id(),
+        TopicSecret::from_bytes([7; 32]),
+        "minutes",
+    )
+    .unwrap()
 }
 
 fn history(count: usize) -> Vec<Verified<Entry>> {
     let mut chain = Chain::in_topic(1, ticket().topic());
-    (0..count).map(|n| chain.next(format!("confidential {n}").as_bytes())).collect()
+    (0..count)
+        .map(|n| chain.next(format!("confidential {n}").as_bytes()))
+        .collect()
 }
 
 fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
     let (topic, now) = (ticket().topic(), Timestamp::from_millis(now_ms));
-    let (view, complete) = (source.snapshot(topic), Completeness::Complete { away: Vec::new() });
+    let (view, complete) = (
+        source.snapshot(topic),
+        Completeness::Complete { away: Vec::new() },
+    );
     Upload {
         checkpoint: Checkpoint::of(topic, &view, complete, now).unwrap(),
         view: Box::new(view),
@@ -42,7 +56,9 @@ fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
 
 fn files(dir: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(dir).unwrap().map(|it| it.unwrap().path());
-    paths.flat_map(|it| if it.is_dir() { files(&it) } else { vec![it] }).collect()
+    paths
+        .flat_map(|it| if it.is_dir() { files(&it) } else { vec![it] })
+        .collect()
 }
 
 struct Rig {
@@ -57,7 +73,11 @@ impl Rig {
         let location = dir.path().to_str().unwrap().parse().unwrap();
         let bucket = Bucket::open(&location, Credentials::Anonymous).unwrap();
         let archive = Archive::new(&bucket, &ticket(), secret(1).node_id());
-        Self { dir, bucket, archive }
+        Self {
+            dir,
+            bucket,
+            archive,
+        }
     }
 
     async fn send(&self, upload: Upload) -> Result<Uploaded> {
@@ -65,17 +85,25 @@ impl Rig {
     }
 
     async fn upload(&self, entries: &[Verified<Entry>], now_ms: u64) -> Uploaded {
-        self.send(snapshot(&MemorySource::with(1, entries), now_ms)).await.unwrap()
+        self.send(snapshot(&MemorySource::with(1, entries), now_ms))
+            .await
+            .unwrap()
     }
 
     async fn read(&self) -> Result<Vec<WireEntry>> {
         let reader = Archive::new(&self.bucket, &ticket(), secret(1).node_id());
-        reader.entries(reader.manifest().await?.segments).try_concat().await
+        reader
+            .entries(reader.manifest().await?.segments)
+            .try_concat()
+            .await
     }
 
     async fn assert_holds(&self, entries: &[Verified<Entry>]) {
         let expected: Vec<_> = entries.iter().map(|it| it.to_wire()).collect();
-        assert!(self.read().await.unwrap() == expected, "the bucket holds other entries");
+        assert!(
+            self.read().await.unwrap() == expected,
+            "the bucket holds other entries"
+        );
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -94,14 +122,20 @@ impl Rig {
 /// BKT-1, BKT-3, BKT-4. The objects are read, not compared: zstd's output may change.
 #[tokio::test]
 async fn the_golden_bucket_is_read_and_continued() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../specs/vectors/bucket.json");
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../specs/vectors/bucket.json"
+    );
     let entries = history(4);
     if std::env::var_os("OSIER_BLESS").is_some() {
         let rig = Rig::new();
         for count in 1..=4 {
             rig.upload(&entries[..count], 0).await;
         }
-        let objects = rig.objects().into_iter().map(|(name, it)| (name, HEXLOWER.encode(&it)));
+        let objects = rig
+            .objects()
+            .into_iter()
+            .map(|(name, it)| (name, HEXLOWER.encode(&it)));
         let golden = json!({
             "about": "The owner's bucket after four uploads of one entry each (09-bucket.md).",
             "ticket": ticket().to_string(),
@@ -111,13 +145,19 @@ async fn the_golden_bucket_is_read_and_continued() {
         fs::write(file, format!("{golden:#}\n")).unwrap();
     }
     let (rig, golden) = (Rig::new(), fs::read_to_string(file).unwrap());
-    for (name, hex) in golden.parse::<Value>().unwrap()["objects"].as_object().unwrap() {
+    for (name, hex) in golden.parse::<Value>().unwrap()["objects"]
+        .as_object()
+        .unwrap()
+    {
         let bytes = HEXLOWER.decode(hex.as_str().unwrap().as_bytes()).unwrap();
         rig.bucket.put(name, bytes.into()).await.unwrap();
     }
     rig.assert_holds(&entries).await;
     let before = rig.archive.manifest().await.unwrap().segments;
-    assert_eq!(rig.upload(&entries, AUDIT_EVERY_MS).await.manifest.segments, before);
+    assert_eq!(
+        rig.upload(&entries, AUDIT_EVERY_MS).await.manifest.segments,
+        before
+    );
 }
 
 /// BKT-1, BKT-2, BKT-7.
@@ -131,8 +171,14 @@ async fn nothing_is_readable_without_the_secret() {
     let (hash, key) = (entries[59].hash(), secret(1).to_bytes());
     let zstd_magic = [0x28, 0xb5, 0x2f, 0xfd];
     let telltales: [&[u8]; 8] = [
-        b"confidential", b"minutes", &zstd_magic, topic.as_bytes(), owner.as_bytes(), hash.as_bytes(),
-        ticket.secret().as_bytes(), &*key,
+        b"confidential",
+        b"minutes",
+        &zstd_magic,
+        topic.as_bytes(),
+        owner.as_bytes(),
+        hash.as_bytes(),
+        ticket.secret().as_bytes(),
+        &*key,
     ];
     for (name, bytes) in rig.objects() {
         for telltale in telltales.map(|it| &it[..4]) {
@@ -143,7 +189,10 @@ async fn nothing_is_readable_without_the_secret() {
     let guess = Ticket::new(owner, TopicSecret::from_bytes([8; 32]), "minutes").unwrap();
     let mut stranger = Archive::new(&rig.bucket, &guess, owner);
     stranger.bucket = rig.archive.bucket.clone();
-    assert!(matches!(stranger.manifest().await, Err(BucketError::Corrupt(_, "it does not decrypt"))));
+    assert!(matches!(
+        stranger.manifest().await,
+        Err(BucketError::Corrupt(_, "it does not decrypt"))
+    ));
     assert_eq!(recovery(2).load::<Ticket>().await.unwrap(), []);
     assert_eq!(recovery(1).load::<Ticket>().await.unwrap(), [Ok(ticket)]);
 }
@@ -168,18 +217,28 @@ async fn uploads_resume_send_only_news_and_merge() {
 async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let (rig, mut entries) = (Rig::new(), history(60));
     let other = Archive::new(&rig.bucket, &ticket(), secret(2).node_id());
-    other.upload(&secret(2), snapshot(&MemorySource::with(2, &entries), 0)).await.unwrap();
+    other
+        .upload(&secret(2), snapshot(&MemorySource::with(2, &entries), 0))
+        .await
+        .unwrap();
     let before = rig.upload(&entries, 0).await.manifest.segments;
     let (old, partial) = (rig.path(&before[0].path()), rig.path("seg/abcd#1"));
     fs::write(&partial, "cut").unwrap();
 
     let items = vec![entries[3].items()[0].gone(DropReason::Deleted)];
-    let wire = WireEntry::from_parts(entries[3].header_bytes().clone(), &entries[3].signature(), items);
+    let wire = WireEntry::from_parts(
+        entries[3].header_bytes().clone(),
+        &entries[3].signature(),
+        items,
+    );
     entries[3] = SignedEntry::parse(wire).unwrap().trust_stored();
     let after = rig.upload(&entries, AUDIT_EVERY_MS).await.manifest;
     assert_eq!(after.segments[1..], before[1..]);
     let due = AUDIT_EVERY_MS + GARBAGE_KEPT_MS;
-    rig.archive.collect_garbage(&after, Timestamp::from_millis(due - 1)).await.unwrap();
+    rig.archive
+        .collect_garbage(&after, Timestamp::from_millis(due - 1))
+        .await
+        .unwrap();
     assert!(old.exists(), "a reader may still need it");
     rig.upload(&entries, due).await;
     assert!(!old.exists() && !partial.exists());
@@ -196,18 +255,31 @@ async fn only_a_revocation_removes_entries() {
     source.withdraw(&entries[39]);
     let mut partial = snapshot(&source, 1);
     partial.checkpoint.completeness = Completeness::Partial;
-    assert_eq!(rig.send(partial).await.unwrap_err(), BucketError::Incomplete);
-    assert_eq!(rig.send(snapshot(&source, 1)).await.unwrap_err(), BucketError::Ahead(entries[39].hash()));
+    assert_eq!(
+        rig.send(partial).await.unwrap_err(),
+        BucketError::Incomplete
+    );
+    assert_eq!(
+        rig.send(snapshot(&source, 1)).await.unwrap_err(),
+        BucketError::Ahead(entries[39].hash())
+    );
     rig.assert_holds(&entries).await;
 
     let revoked = [secret(1).node_id()].into();
-    rig.send(Upload { revoked, ..snapshot(&source, 1) }).await.unwrap();
+    rig.send(Upload {
+        revoked,
+        ..snapshot(&source, 1)
+    })
+    .await
+    .unwrap();
     entries.pop();
     rig.assert_holds(&entries).await;
 
     // A rebuilt store has them in another order.
     entries.reverse();
-    rig.send(snapshot(&MemorySource::with(2, &entries), 2)).await.unwrap();
+    rig.send(snapshot(&MemorySource::with(2, &entries), 2))
+        .await
+        .unwrap();
     rig.assert_holds(&entries).await;
 }
 
@@ -222,7 +294,10 @@ async fn a_checkpoint_never_gets_older_or_needlessly_weaker() {
             unseen: vec![secret(2).node_id()],
         };
         let signed = rig.send(upload).await.unwrap().manifest.checkpoint;
-        assert_eq!((signed.time.as_millis(), signed.completeness.is_complete()), expected);
+        assert_eq!(
+            (signed.time.as_millis(), signed.completeness.is_complete()),
+            expected
+        );
     }
 }
 
@@ -237,7 +312,9 @@ async fn every_damaged_object_is_named() {
         let (path, mut flipped) = (rig.dir.path().join(&name), bytes.clone());
         flipped[20] ^= 1;
         for damaged in [Some(&flipped[..]), Some(&bytes[..bytes.len() / 2]), None] {
-            damaged.map_or_else(|| fs::remove_file(&path), |it| fs::write(&path, it)).unwrap();
+            damaged
+                .map_or_else(|| fs::remove_file(&path), |it| fs::write(&path, it))
+                .unwrap();
             let error = rig.read().await.unwrap_err();
             assert!(error.to_string().starts_with(&name), "{name}: {error}");
             let checked = rig.archive.check(Some(0)).await;
@@ -257,7 +334,11 @@ async fn a_head_needs_its_writers_signature_and_every_segment() {
     let mut head = rig.upload(&history(5), 0).await.manifest.head;
     head.newest.clear();
     for (signer, why) in [(2, "did not sign"), (1, "do not add up")] {
-        fs::write(rig.path(HEAD), head.seal(&rig.archive.keys, &secret(signer))).unwrap();
+        fs::write(
+            rig.path(HEAD),
+            head.seal(&rig.archive.keys, &secret(signer)),
+        )
+        .unwrap();
         assert!(rig.read().await.unwrap_err().to_string().contains(why));
     }
 }

@@ -94,9 +94,10 @@ impl Archive {
             sent_bytes: AtomicU64::new(0),
         };
         // The previous head, if its objects can be relied on without an audit.
-        let mut trusted = previous.as_ref().map(|it| &it.head).filter(|head| {
-head.store == point.store && !audit.is_due(head.audited, now)
-        });
+        let mut trusted = previous
+            .as_ref()
+            .map(|it| &it.head)
+            .filter(|head| head.store == point.store && !audit.is_due(head.audited, now));
         let stored = previous.as_ref().map_or(&[][..], |it| &it.segments);
         let mut segments = uploader.update(stored, trusted.is_none()).await?;
         while manifest::sum(&segments) != checkpoint.summary.set {

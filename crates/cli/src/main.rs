@@ -102,7 +102,9 @@ fn run(out: Output, cli: Cli) -> Result {
         Command::Doctor => command::doctor::run(&context),
         Command::Backup { file } => command::store::backup(&context, &file),
         Command::Archive(args) => command::archive::run(&context, &args),
-Command::Restore { file, key, replace } => command::store::restore(&context, &file, key.as_deref(), replace),
+        Command::Restore { file, key, replace } => {
+            command::store::restore(&context, &file, key.as_deref(), replace)
+        }
         Command::Compact => command::store::compact(&context),
     }
 }

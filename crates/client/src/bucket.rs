@@ -103,19 +103,31 @@ impl Buckets {
 
     /// Where this node keeps a topic.
     pub(crate) fn destination(&self, topic: TopicId, role: Role) -> Result<Option<Destination>> {
-        let default = self.settings.destination.as_ref().filter(|_| role == Role::Archive);
+        let default = self
+            .settings
+            .destination
+            .as_ref()
+            .filter(|_| role == Role::Archive);
         Ok(self.home.destination(topic)?.or(default.cloned()))
     }
 
     /// Opens the archive that a ticket or grant places at `url`, or the operator's replacement.
-    pub(crate) fn open_named(&self, ticket: &Ticket, writer: NodeId, url: &str) -> Result<Archive, BucketError> {
+    pub(crate) fn open_named(
+        &self,
+        ticket: &Ticket,
+        writer: NodeId,
+        url: &str,
+    ) -> Result<Archive, BucketError> {
         let chosen = self.chosen(ticket.topic(), writer);
         if let Some(url) = chosen.map_err(|error| BucketError::Local(error.to_string()))? {
             return self.open_trusted(ticket, writer, &url);
         }
         let url: BucketUrl = url.parse()?;
         let own = self.settings.destination.iter().map(|it| &it.url);
-        if own.chain(&self.settings.allow).any(|it| it.0.contains(&url.0)) {
+        if own
+            .chain(&self.settings.allow)
+            .any(|it| it.0.contains(&url.0))
+        {
             self.open_trusted(ticket, writer, &url)
         } else if url.0.is_public() {
             self.open(ticket, writer, (url.0, Credentials::Anonymous))
@@ -136,18 +148,32 @@ impl Buckets {
         Ok(source.filter(|it| it.writer == writer).map(|it| it.url))
     }
 
-    fn open_trusted(&self, ticket: &Ticket, writer: NodeId, url: &BucketUrl) -> Result<Archive, BucketError> {
+    fn open_trusted(
+        &self,
+        ticket: &Ticket,
+        writer: NodeId,
+        url: &BucketUrl,
+    ) -> Result<Archive, BucketError> {
         self.open(ticket, writer, (url.0.clone(), self.settings.credentials()))
     }
 
-    fn open(&self, ticket: &Ticket, writer: NodeId, access: Access) -> Result<Archive, BucketError> {
-        cached(&self.archives, (ticket.topic(), writer, access.clone()), || {
-            Ok(Archive::new(&self.client(&access)?, ticket, writer))
-        })
+    fn open(
+        &self,
+        ticket: &Ticket,
+        writer: NodeId,
+        access: Access,
+    ) -> Result<Archive, BucketError> {
+        cached(
+            &self.archives,
+            (ticket.topic(), writer, access.clone()),
+            || Ok(Archive::new(&self.client(&access)?, ticket, writer)),
+        )
     }
 
     fn client(&self, access: &Access) -> Result<Bucket, BucketError> {
-        cached(&self.clients, access.clone(), || Bucket::open(&access.0, access.1))
+        cached(&self.clients, access.clone(), || {
+            Bucket::open(&access.0, access.1)
+        })
     }
 }
 
@@ -171,7 +197,12 @@ fn cached<K: Ord, V: Clone>(
 pub(crate) struct Reader(pub(crate) Arc<Buckets>);
 
 impl BucketSource for Reader {
-    fn open(&self, ticket: &Ticket, writer: NodeId, url: &str) -> BoxFuture<'static, Result<BucketContents, BucketFault>> {
+    fn open(
+        &self,
+        ticket: &Ticket,
+        writer: NodeId,
+        url: &str,
+    ) -> BoxFuture<'static, Result<BucketContents, BucketFault>> {
         let (buckets, ticket, url) = (Arc::clone(&self.0), ticket.clone(), url.to_owned());
         async move {
             let open = move || buckets.open_named(&ticket, writer, &url);
@@ -189,7 +220,10 @@ async fn contents(archive: Archive) -> Result<BucketContents, BucketError> {
         parts: manifest.segments.iter().map(Segment::part).collect(),
         read: Box::new(move |wanted| {
             let segments = wanted.iter().filter_map(|at| manifest.segments.get(*at));
-            archive.entries(segments.cloned().collect()).err_into().boxed()
+            archive
+                .entries(segments.cloned().collect())
+                .err_into()
+                .boxed()
         }),
     })
 }

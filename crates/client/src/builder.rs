@@ -6,7 +6,13 @@ use osier_node::{Discovery, NodeConfig, new_secret, random_bytes};
 use osier_proto::StoreId;
 use osier_store::{Projection, StoreOptions};
 
-use crate::{bucket::{BucketSettings, Buckets}, error::Result, home::Home, node::Osier, page};
+use crate::{
+    bucket::{BucketSettings, Buckets},
+    error::Result,
+    home::Home,
+    node::Osier,
+    page,
+};
 
 /// A replay node's default retention, per topic.
 const REPLAY_ENTRIES: u64 = 100_000;
@@ -143,7 +149,7 @@ impl Builder {
         let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
         if !self.offline {
             osier.inner.node().await?;
-osier.inner.start_uploads();
+            osier.inner.start_uploads();
         }
         Ok(osier)
     }

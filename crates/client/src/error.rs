@@ -173,14 +173,18 @@ impl Error {
             | Self::NotOwner { .. }
             | Self::NotItsEntry { .. }
             | Self::Listed { .. }
-            | Self::Manifest(_) | Self::OtherKey { .. } | Self::Bucket(BucketError::Invalid(_))
+            | Self::Manifest(_)
+            | Self::OtherKey { .. }
+            | Self::Bucket(BucketError::Invalid(_))
             | Self::Node(NodeError::Command(
                 CommandError::MayNotWrite(_) | CommandError::Invalid(_),
             )) => Fault::Caller,
             Self::UnknownTopic(_)
-            | Self::NoSpace(_) | Self::NoBucket(_)
+            | Self::NoSpace(_)
+            | Self::NoBucket(_)
             | Self::Node(NodeError::Command(CommandError::UnknownTopic(_))) => Fault::Unknown,
-            Self::Stopped | Self::Bucket(BucketError::Unreachable(_) | BucketError::Incomplete)
+            Self::Stopped
+            | Self::Bucket(BucketError::Unreachable(_) | BucketError::Incomplete)
             | Self::Node(
                 NodeError::Stopped
                 | NodeError::TooManyWatchers(_)

@@ -131,7 +131,9 @@ impl Home {
         if self.key(|| Ok(secret.clone()))?.node_id() == secret.node_id() {
             return Ok(());
         }
-        Err(Error::OtherKey { path: self.key_path() })
+        Err(Error::OtherKey {
+            path: self.key_path(),
+        })
     }
 
     /// Marks a store that was restored without a key, and so may be given a new one.

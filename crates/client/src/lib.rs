@@ -57,8 +57,8 @@ pub use osier_core::{
     TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
-    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase, PassedOn, ProviderOutcome,
-    ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase,
+    PassedOn, ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
 };
 pub use osier_node::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
 pub use osier_policy::{

@@ -82,7 +82,13 @@ impl Osier {
         Builder::default()
     }
 
-    pub(crate) fn new(home: Home, config: NodeConfig, store: Store, buckets: Arc<Buckets>, replay_entries: u64) -> Self {
+    pub(crate) fn new(
+        home: Home,
+        config: NodeConfig,
+        store: Store,
+        buckets: Arc<Buckets>,
+        replay_entries: u64,
+    ) -> Self {
         let inner = Inner {
             home,
             config,
@@ -401,8 +407,9 @@ impl Inner {
     /// Returns the node, starting it if necessary.
     pub(crate) async fn node(&self) -> Result<&Node> {
         let start = async || {
-let buckets = Arc::new(bucket::Reader(Arc::clone(&self.buckets)));
-Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)};
+            let buckets = Arc::new(bucket::Reader(Arc::clone(&self.buckets)));
+            Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)
+        };
         self.node.get_or_try_init(start).await
     }
 
@@ -424,8 +431,8 @@ Ok(Node::start_with_buckets(self.config.clone(), self.store()?, buckets).await?)
     }
 
     pub(crate) fn secret(&self) -> &NodeSecret {
-&self.config.secret
-}
+        &self.config.secret
+    }
 
     pub(crate) fn id(&self) -> NodeId {
         self.config.secret.node_id()

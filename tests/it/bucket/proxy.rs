@@ -65,8 +65,13 @@ impl Request {
     fn read(client: &TcpStream, server: SocketAddr) -> io::Result<Self> {
         let (mut reader, mut head) = (BufReader::new(client), String::new());
         while reader.read_line(&mut head)? > 2 {}
-        let head = head.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?.to_owned();
-        let length = head.lines().find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+        let head = head
+            .strip_suffix("\r\n")
+            .ok_or(io::ErrorKind::UnexpectedEof)?
+            .to_owned();
+        let length = head
+            .lines()
+            .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
         let mut body = vec![0; length.unwrap_or(0)];
         reader.read_exact(&mut body)?;
         Ok(Self { head, body, server })
@@ -94,7 +99,8 @@ impl Request {
 /// `status` may be followed by header lines.
 pub(super) fn response(status: &str, body: &str) -> Vec<u8> {
     let length = body.len();
-    format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}").into()
+    format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}")
+        .into()
 }
 
 pub(super) fn exchange(server: SocketAddr, head: &str, body: &[u8]) -> io::Result<Vec<u8>> {

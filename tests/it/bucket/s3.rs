@@ -55,12 +55,23 @@ struct Rig {
 impl Rig {
     fn lasting_faults_are_explained_after_few_requests(&self) {
         let archive = || self.command(&self.owner, &["archive", TOPIC, PRIVATE]);
-        let closed = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        fails_with(archive().env("AWS_ENDPOINT_URL_S3", format!("http://{closed}")), "refused");
+        let closed = TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap();
+        fails_with(
+            archive().env("AWS_ENDPOINT_URL_S3", format!("http://{closed}")),
+            "refused",
+        );
         fails_with(archive().env("AWS_SECRET_ACCESS_KEY", "wrong"), "no access");
         let expired = "<Error><Code>ExpiredToken</Code><Message>too old</Message></Error>";
         for (status, body, words, requests) in [
-            ("400 Bad Request", expired, "no access to the bucket: ExpiredToken (too old)", 1),
+            (
+                "400 Bad Request",
+                expired,
+                "no access to the bucket: ExpiredToken (too old)",
+                1,
+            ),
             ("503 Slow Down\r\nRetry-After: 600", "", "asks to wait", 1),
             ("500 Internal Server Error", "", "unavailable", 6),
         ] {
@@ -81,7 +92,11 @@ impl Rig {
             // The server acts, slowly, but its response is cut or lost.
             thread::sleep(Duration::from_millis(100));
             let mut response = request.forward();
-            response.truncate(if request.is("GET", "/seg/") { response.len() - 50 } else { 0 });
+            response.truncate(if request.is("GET", "/seg/") {
+                response.len() - 50
+            } else {
+                0
+            });
             response
         });
         assert_eq!(self.json(&["archive", TOPIC, PRIVATE])["entries"], 51);
@@ -105,13 +120,23 @@ impl Rig {
 
     fn a_kill_at_any_write_leaves_a_consistent_bucket(&self) {
         ok(&self.owner.path(), &["publish", TOPIC, "--text", "news"]);
-        for (object, is_whole, behind) in [("/seg/", false, 1), ("/seg/", true, 1), ("/head", false, 1), ("/head", true, 0)] {
-            let ((reached, when_reached), (killed, when_killed)) = (mpsc::sync_channel(1), mpsc::sync_channel(1));
+        for (object, is_whole, behind) in [
+            ("/seg/", false, 1),
+            ("/seg/", true, 1),
+            ("/head", false, 1),
+            ("/head", true, 0),
+        ] {
+            let ((reached, when_reached), (killed, when_killed)) =
+                (mpsc::sync_channel(1), mpsc::sync_channel(1));
             self.proxy.handle(move |request| {
                 if !request.is("PUT", object) {
                     return request.forward();
                 }
-                let response = if is_whole { request.forward() } else { request.forward_half() };
+                let response = if is_whole {
+                    request.forward()
+                } else {
+                    request.forward_half()
+                };
                 reached.send(()).unwrap();
                 when_killed.recv().unwrap();
                 response
@@ -123,8 +148,16 @@ impl Rig {
             upload.wait().unwrap();
             waited.unwrap();
             killed.send(()).unwrap();
-            let sent = self.proxy.heal().iter().any(|it| it.starts_with("PUT") && it.contains("/seg/"));
-            assert_eq!(sent, object == "/seg/", "a stored segment is not sent again");
+            let sent = self
+                .proxy
+                .heal()
+                .iter()
+                .any(|it| it.starts_with("PUT") && it.contains("/seg/"));
+            assert_eq!(
+                sent,
+                object == "/seg/",
+                "a stored segment is not sent again"
+            );
             assert_eq!(self.check()["behind"], behind);
         }
     }
@@ -141,7 +174,10 @@ impl Rig {
             }
         });
         assert_eq!(self.json(&["archive", TOPIC])["transferred_bytes"], 0);
-        fails_with(&mut self.command(&self.owner, &["archive", TOPIC]), "was replaced");
+        fails_with(
+            &mut self.command(&self.owner, &["archive", TOPIC]),
+            "was replaced",
+        );
         self.proxy.heal();
         assert_eq!(self.check()["behind"], 0);
     }
@@ -166,7 +202,10 @@ impl Rig {
             member.until_status(TOPIC, |it| is_complete(it) && it["entries"] == 53);
         }
         for request in self.proxy.heal() {
-            assert!(request.starts_with("GET /public/") && !request.contains(ACCESS_KEY), "{request}");
+            assert!(
+                request.starts_with("GET /public/") && !request.contains(ACCESS_KEY),
+                "{request}"
+            );
         }
     }
 
@@ -182,9 +221,13 @@ impl Rig {
             request.forward()
         });
         let (folder, key) = (Folder::new(), self.owner.path().join("key"));
-        let restored = json_of(&mut self.command(&folder, &["restore", PUBLIC, "--key", &arg(&key)]));
+        let restored =
+            json_of(&mut self.command(&folder, &["restore", PUBLIC, "--key", &arg(&key)]));
         assert_eq!(restored["topics"].as_array().unwrap().len(), 2);
-        assert_eq!(fs::read(folder.path().join("key")).unwrap(), fs::read(key).unwrap());
+        assert_eq!(
+            fs::read(folder.path().join("key")).unwrap(),
+            fs::read(key).unwrap()
+        );
         assert!(self.proxy.heal().concat().contains("continuation-token"));
     }
 
@@ -199,7 +242,11 @@ impl Rig {
 
     fn command(&self, folder: &Folder, args: &[&str]) -> Command {
         let mut command = osier(&folder.path());
-        command.env_clear().envs(self.environment()).arg("--json").args(args);
+        command
+            .env_clear()
+            .envs(self.environment())
+            .arg("--json")
+            .args(args);
         command
     }
 
@@ -221,6 +268,9 @@ fn json_of(command: &mut Command) -> Value {
 fn fails_with(command: &mut Command, words: &str) {
     let output = command.output().unwrap();
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && said.contains(words), "{words}: {output:?}");
+    assert!(
+        !output.status.success() && said.contains(words),
+        "{words}: {output:?}"
+    );
     assert!(!said.contains(SECRET_KEY));
 }

@@ -34,21 +34,37 @@ impl Seaweed {
         ]});
         fs::write(dir.path().join("s3.json"), identities.to_string()).unwrap();
         let mut weed = Command::new(env::var_os("OSIER_TEST_WEED").unwrap_or("weed".into()));
-        weed.args(["-logtostderr", "server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"])
-            .args(["-master.telemetry=false", "-master.peers=none", "-volume.max=100"])
-            .args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"])
-            .args(["-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"])
-            .current_dir(&dir)
-            .stdout(std::process::Stdio::null())
-            .stderr(fs::File::create(dir.path().join("log")).unwrap());
+        weed.args([
+            "-logtostderr",
+            "server",
+            "-dir=.",
+            "-ip=127.0.0.1",
+            "-ip.bind=127.0.0.1",
+        ])
+        .args([
+            "-master.telemetry=false",
+            "-master.peers=none",
+            "-volume.max=100",
+        ])
+        .args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"])
+        .args(["-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"])
+        .current_dir(&dir)
+        .stdout(std::process::Stdio::null())
+        .stderr(fs::File::create(dir.path().join("log")).unwrap());
         let free = [(); 8].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
         let free = free.map(|listener| listener.local_addr().unwrap());
         for (at, service) in ["s3", "filer", "master", "volume"].iter().enumerate() {
             weed.arg(format!("-{service}.port={}", free[at].port()));
             weed.arg(format!("-{service}.port.grpc={}", free[at + 4].port()));
         }
-        let child = weed.spawn().expect("SeaweedFS: put `weed` on PATH, or set OSIER_TEST_WEED");
-        let server = Self { address: free[0], child, dir };
+        let child = weed
+            .spawn()
+            .expect("SeaweedFS: put `weed` on PATH, or set OSIER_TEST_WEED");
+        let server = Self {
+            address: free[0],
+            child,
+            dir,
+        };
         for bucket in ["private", "public", "probe"] {
             server.until_ok(free[1], &format!("POST /buckets/{bucket}/"), "");
         }
@@ -57,7 +73,10 @@ impl Seaweed {
     }
 
     fn until_ok(&self, at: SocketAddr, line: &str, body: &str) {
-        let head = format!("{line} HTTP/1.1\r\nHost: {at}\r\nContent-Length: {}\r\n", body.len());
+        let head = format!(
+            "{line} HTTP/1.1\r\nHost: {at}\r\nContent-Length: {}\r\n",
+            body.len()
+        );
         let limit = Instant::now() + 2 * PATIENCE;
         while !exchange(at, &head, body.as_bytes()).is_ok_and(|it| it.starts_with(b"HTTP/1.1 20")) {
             let log = || fs::read_to_string(self.dir.path().join("log")).unwrap();

@@ -1,8 +1,8 @@
 //! Describes a topic's state.
 
 use osier::{
-    BucketOutcome, BucketState, Convergence, Coverage, NodeId, ProviderOutcome as Outcome, ProviderState, Role, Synced,
-    TopicId, TopicPhase, TopicState,
+    BucketOutcome, BucketState, Convergence, Coverage, NodeId, ProviderOutcome as Outcome,
+    ProviderState, Role, Synced, TopicId, TopicPhase, TopicState,
 };
 
 use super::{behind, entries, join, provider, time};
@@ -180,7 +180,10 @@ pub(crate) fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String>
 }
 
 fn progress(state: &TopicState) -> Option<Progress> {
-    let sessions = state.providers.iter().filter(|it| it.outcome_kind == Outcome::Streaming);
+    let sessions = state
+        .providers
+        .iter()
+        .filter(|it| it.outcome_kind == Outcome::Streaming);
     let (expected, received) = sessions
         .map(|it| (it.expected, it.received))
         .chain(reading(state).map(|it| (it.expected, it.received)))
@@ -191,7 +194,10 @@ fn progress(state: &TopicState) -> Option<Progress> {
 }
 
 fn reading(state: &TopicState) -> Option<&BucketState> {
-    state.buckets.iter().find(|it| it.outcome == BucketOutcome::Reading)
+    state
+        .buckets
+        .iter()
+        .find(|it| it.outcome == BucketOutcome::Reading)
 }
 
 fn bucket_problem(bucket: &BucketState) -> Option<String> {

@@ -55,7 +55,7 @@ pub(super) fn open(Location(url): &Location, credentials: Credentials) -> Result
         prefix: Path::from_url_path(url.path())?,
         directory: url.to_file_path().ok().filter(|_| url.scheme() == "file"),
         read_only,
-received_bytes: Arc::default(),
+        received_bytes: Arc::default(),
     })
 }
 

@@ -30,18 +30,25 @@ pub(crate) fn run(context: &Context, args: &ArchiveArgs) -> Result {
     } else if args.stop {
         let former: ArchiveDestination = node.delete(&path)?;
         let url = or_dash(former.url.as_ref());
-        return out.print(&former, format!("stopped archiving {topic}; its objects stay at {url}"));
+        return out.print(
+            &former,
+            format!("stopped archiving {topic}; its objects stay at {url}"),
+        );
     }
     let request = ArchiveDestination {
         url: args.url.as_ref().map(ToString::to_string),
         read_url: args.read_url.as_ref().map(ToString::to_string),
     };
-    let report: ArchiveReport = progress::during(out, "archive", || node.post_slow(&path, &request))?;
+    let report: ArchiveReport =
+        progress::during(out, "archive", || node.post_slow(&path, &request))?;
     out.print(&report, describe(topic, &report, "sent"))?;
     if args.url.is_some() {
         let key = context.home().key_path();
         out.note("new tickets name the bucket, and this node updates it whenever it runs");
-        out.note(format!("keep a copy of {}: `osier restore` needs it", key.display()));
+        out.note(format!(
+            "keep a copy of {}: `osier restore` needs it",
+            key.display()
+        ));
     }
     Ok(())
 }
@@ -62,7 +69,10 @@ fn check_all(out: Output, node: &Client, args: &ArchiveArgs) -> Result {
         (0, 0) => Err(Failure::new(Exit::NotFound, "no topic has a bucket")
             .hint("`osier archive TOPIC URL` sets one")),
         (_, 0) => Ok(()),
-        _ => Err(Failure::other(format!("{failed} of {} checks failed", intact + failed))),
+        _ => Err(Failure::other(format!(
+            "{failed} of {} checks failed",
+            intact + failed
+        ))),
     }
 }
 
@@ -77,13 +87,15 @@ fn check(out: Output, node: &Client, topic: &str, name: &str, args: &ArchiveArgs
     if report.faults.is_empty() {
         return Ok(());
     }
-    Err(Failure::other("the bucket is damaged")
-        .hint("See \"Repair\" in docs/guide/bucket.md"))
+    Err(Failure::other("the bucket is damaged").hint("See \"Repair\" in docs/guide/bucket.md"))
 }
 
 fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
     let mut lines = vec![
-        one_line(&format!("{name}: {} entries at {}", report.entries, report.url)),
+        one_line(&format!(
+            "{name}: {} entries at {}",
+            report.entries, report.url
+        )),
         format!(
             "{} in {} segments, {} {transferred}; signed by {} at {}",
             HumanBytes(report.bytes),
@@ -94,10 +106,14 @@ fn describe(name: &str, report: &ArchiveReport, transferred: &str) -> String {
         ),
     ];
     if report.behind > 0 {
-        lines.push(format!("stale: this node holds {} more entries", report.behind));
+        lines.push(format!(
+            "stale: this node holds {} more entries",
+            report.behind
+        ));
     }
     if !report.complete {
-        lines.push("it confirms nothing until its writer has synced with the other archives".into());
+        lines
+            .push("it confirms nothing until its writer has synced with the other archives".into());
     }
     lines.extend(report.faults.iter().map(|fault| format!("fault: {fault}")));
     lines.join("\n")
@@ -119,22 +135,29 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
         .data_dir(&config.data_dir)
         .buckets(config.bucket.settings())
         .projection(bridge.projection());
-    let results = progress::during(*out, "restore", || runtime.block_on(builder.restore(&url, key)))?;
+    let results = progress::during(*out, "restore", || {
+        runtime.block_on(builder.restore(&url, key))
+    })?;
     let (mut topics, mut faults, mut lines) = (Vec::new(), Vec::new(), Vec::new());
     for result in results {
         match result {
             Ok(topic) => {
-lines.push(describe_restored(&topic));
+                lines.push(describe_restored(&topic));
                 topics.push(topic);
             }
             Err(error) => faults.push(error.to_string()),
         }
     }
     lines.extend(faults.iter().map(|fault| format!("fault: {fault}")));
-    out.print(&json!({ "topics": topics, "faults": faults }), lines.join("\n"))?;
+    out.print(
+        &json!({ "topics": topics, "faults": faults }),
+        lines.join("\n"),
+    )?;
     if !faults.is_empty() {
-        return Err(Failure::new(Exit::Incomplete, "not everything was restored")
-            .hint("Run it again to resume, or start the node to sync from its peers"));
+        return Err(
+            Failure::new(Exit::Incomplete, "not everything was restored")
+                .hint("Run it again to resume, or start the node to sync from its peers"),
+        );
     }
     out.note("later entries are gone unless a peer has them: let the node sync before publishing");
     Ok(())

@@ -87,9 +87,12 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
     ];
     facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
     facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
-    facts.extend(topic.buckets.iter().map(|it| {
-        ("bucket", format!("{} (by {})", it.url, it.writer.short()))
-    }));
+    facts.extend(
+        topic
+            .buckets
+            .iter()
+            .map(|it| ("bucket", format!("{} (by {})", it.url, it.writer.short()))),
+    );
     facts.extend(caveats(topic));
     let lines: Vec<String> = facts
         .iter()
@@ -122,9 +125,14 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     // The `why` of an incomplete topic has these already.
     let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
     let bucket = text::list(problems).filter(|_| topic.why.is_none());
-    [("bucket", bucket), ("away", away), ("declared", declared), ("forks", forks)]
-        .into_iter()
-        .filter_map(|(label, text)| Some((label, text?)))
+    [
+        ("bucket", bucket),
+        ("away", away),
+        ("declared", declared),
+        ("forks", forks),
+    ]
+    .into_iter()
+    .filter_map(|(label, text)| Some((label, text?)))
 }
 
 fn provider_table(out: Output, topic: &Topic) -> String {

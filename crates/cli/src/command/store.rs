@@ -50,9 +50,13 @@ pub(crate) fn restore(context: &Context, from: &Path, key: Option<&Path>, replac
     match (text.contains("://") || from.is_dir(), key, replace) {
         (true, _, false) => archive::restore(context, &text, key),
         (false, None, _) => restore_backup(context, from, replace),
-        (true, _, true) => Err(Failure::usage("--replace needs a backup file, not a bucket")
-            .hint("Move a damaged store away, or restore into an empty data directory")),
-        (false, Some(_), _) => Err(Failure::usage(format!("--key needs a bucket, and {text} is neither a URL nor a directory"))),
+        (true, _, true) => Err(
+            Failure::usage("--replace needs a backup file, not a bucket")
+                .hint("Move a damaged store away, or restore into an empty data directory"),
+        ),
+        (false, Some(_), _) => Err(Failure::usage(format!(
+            "--key needs a bucket, and {text} is neither a URL nor a directory"
+        ))),
     }
 }
 

@@ -23,10 +23,12 @@ pub(crate) fn run(context: &Context, command: TopicCommand) -> Result {
             bucket,
             delete_history,
         } => {
-let mut ticket = ticket.concat().parse().map_err(osier::Error::from)?;
-if let Some(url) = bucket { ticket = context.home().allow_bucket(&ticket, &url)?; }
-join(context, &ticket, role, delete_history)
-}
+            let mut ticket = ticket.concat().parse().map_err(osier::Error::from)?;
+            if let Some(url) = bucket {
+                ticket = context.home().allow_bucket(&ticket, &url)?;
+            }
+            join(context, &ticket, role, delete_history)
+        }
         TopicCommand::Ls => {
             let node = context.connect()?;
             let list = node.topics()?;

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use osier_bucket::{Audit, BucketError, Manifest, Recovery, Upload, Uploaded};
 use osier_core::{Control, NodeId, Role, Ticket, Timestamp, Writing, limit::TICKET_BUCKETS_MAX};
 use osier_engine::{BucketOutcome, BucketState, TopicState};
-use parking_lot::Mutex;
 use osier_node::random_bytes;
 use osier_proto::{Checkpoint, Summary};
+use parking_lot::Mutex;
 
 use super::{BucketUrl, Destination, restore::RecoveryRecord};
 use crate::{
@@ -107,14 +107,22 @@ impl Topic {
         *last = None;
         let record = RecoveryRecord::of(self, &destination)?;
         self.save_record(&destination, &record).await?;
-        let Uploaded { manifest, sent_bytes } = self.upload_and_announce(&destination, Audit::Now).await?;
+        let Uploaded {
+            manifest,
+            sent_bytes,
+        } = self.upload_and_announce(&destination, Audit::Now).await?;
         *last = Some(LastUpload::new(record, &manifest));
-*uploads.failure.lock() = None;
+        *uploads.failure.lock() = None;
         if to.is_some() {
             buckets.home.set_destination(self.id(), to.as_ref())?;
             self.inner.start_uploads();
         }
-        Ok(ArchiveReport::new(destination.url.to_string(), buckets.me, &manifest, sent_bytes))
+        Ok(ArchiveReport::new(
+            destination.url.to_string(),
+            buckets.me,
+            &manifest,
+            sent_bytes,
+        ))
     }
 
     /// Undoes [`Topic::archive`], and returns the former destination. Its objects stay.
@@ -131,7 +139,10 @@ impl Topic {
         let named = self.named_buckets()?.remove(&buckets.me);
         let former = match (self.destination()?, &named) {
             (Some(destination), _) => destination,
-            (None, Some(url)) => Destination { url: url.parse()?, read_url: None },
+            (None, Some(url)) => Destination {
+                url: url.parse()?,
+                read_url: None,
+            },
             (None, None) => return Err(Error::NoBucket(self.id())),
         };
         if self.owner() == buckets.me && named.is_some() {
@@ -148,7 +159,8 @@ impl Topic {
     /// As [`Topic::grant`].
     pub async fn name_bucket(&self, writer: NodeId, url: Option<&BucketUrl>) -> Result<()> {
         let url = url.map(BucketUrl::to_string);
-        self.publish_control(&Control::Bucket { writer, url }).await?;
+        self.publish_control(&Control::Bucket { writer, url })
+            .await?;
         Ok(())
     }
 
@@ -157,13 +169,24 @@ impl Topic {
     ///
     /// # Errors
     /// If there is no bucket, it fails, or its manifest is missing or corrupt.
-    pub async fn check_archive(&self, url: Option<&BucketUrl>, full: bool) -> Result<ArchiveReport> {
+    pub async fn check_archive(
+        &self,
+        url: Option<&BucketUrl>,
+        full: bool,
+    ) -> Result<ArchiveReport> {
         let (buckets, known) = (&self.inner.buckets, self.buckets()?);
         let preference = |it: &NodeId| (*it == buckets.me, *it == self.owner());
-        let writer = known.keys().copied().max_by_key(preference).unwrap_or(self.owner());
+        let writer = known
+            .keys()
+            .copied()
+            .max_by_key(preference)
+            .unwrap_or(self.owner());
         let chosen = url.cloned().or(buckets.chosen(self.id(), writer)?);
         let (url, archive) = match (chosen, known.get(&writer)) {
-            (Some(url), _) => (url.to_string(), buckets.open_trusted(&self.ticket, writer, &url)?),
+            (Some(url), _) => (
+                url.to_string(),
+                buckets.open_trusted(&self.ticket, writer, &url)?,
+            ),
             (None, Some(url)) => (url.clone(), buckets.open_named(&self.ticket, writer, url)?),
             (None, None) => return Err(Error::NoBucket(self.id())),
         };
@@ -193,7 +216,10 @@ impl Topic {
             // Only the owner can withdraw a bucket, so this one may be abandoned.
             buckets.remove(&self.inner.id());
         }
-        buckets.extend(self.destination()?.map(|it| (self.inner.id(), it.announced().to_owned())));
+        buckets.extend(
+            self.destination()?
+                .map(|it| (self.inner.id(), it.announced().to_owned())),
+        );
         Ok(buckets)
     }
 
@@ -201,7 +227,9 @@ impl Topic {
     pub(crate) fn with_upload_failure(&self, mut state: TopicState) -> TopicState {
         let uploads = self.inner.buckets.uploads.lock().get(&self.id()).cloned();
         if let Some(failure) = uploads.and_then(|it| it.failure.lock().clone()) {
-            state.buckets.retain(|it| it.writer != failure.writer || it.outcome != BucketOutcome::Unread);
+            state
+                .buckets
+                .retain(|it| it.writer != failure.writer || it.outcome != BucketOutcome::Unread);
             state.buckets.push(failure);
         }
         state
@@ -231,7 +259,12 @@ impl Topic {
         result
     }
 
-    async fn upload_changes(&self, to: &Destination, last: &mut Option<LastUpload>, audit: Audit) -> Result<()> {
+    async fn upload_changes(
+        &self,
+        to: &Destination,
+        last: &mut Option<LastUpload>,
+        audit: Audit,
+    ) -> Result<()> {
         let record = RecoveryRecord::of(self, to)?;
         let (now, _) = self.inner.node().await?.checkpoint(self.id()).await?;
         match last.as_ref().filter(|it| it.record == record) {
@@ -255,14 +288,18 @@ impl Topic {
         {
             return Ok(history);
         }
-        self.publish_control(&Control::Bucket { writer, url }).await?;
+        self.publish_control(&Control::Bucket { writer, url })
+            .await?;
         let mut all = self.upload(to, Audit::Later).await?;
         all.sent_bytes += history.sent_bytes;
         Ok(all)
     }
 
     async fn upload(&self, to: &Destination, audit: Audit) -> Result<Uploaded> {
-        let archive = self.inner.buckets.open_trusted(&self.ticket, self.inner.id(), &to.url)?;
+        let archive = self
+            .inner
+            .buckets
+            .open_trusted(&self.ticket, self.inner.id(), &to.url)?;
         let (checkpoint, snapshot) = self.inner.node().await?.checkpoint(self.id()).await?;
         let upload = Upload {
             view: Box::new(snapshot),
@@ -276,22 +313,35 @@ impl Topic {
     /// The authors whose entries may have left the history. A new grant does not bring them back.
     fn ever_revoked(&self) -> Result<Arc<[NodeId]>> {
         let rows = self.inner.store()?.control(self.id())?;
-        let revoked = rows.iter().filter_map(|row| match Control::parse(&row.bytes) {
-            Ok(Control::Revoke { node, .. }) if self.ticket.writing() == Writing::Granted => Some(node),
-            _ => None,
-        });
+        let revoked = rows
+            .iter()
+            .filter_map(|row| match Control::parse(&row.bytes) {
+                Ok(Control::Revoke { node, .. }) if self.ticket.writing() == Writing::Granted => {
+                    Some(node)
+                }
+                _ => None,
+            });
         Ok(revoked.collect())
     }
 
     async fn save_record(&self, to: &Destination, record: &RecoveryRecord) -> Result<()> {
         let buckets = &self.inner.buckets;
         let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
-        Ok(Recovery::new(&bucket, self.inner.secret())?.save(self.id(), record).await?)
+        Ok(Recovery::new(&bucket, self.inner.secret())?
+            .save(self.id(), record)
+            .await?)
     }
 
     fn uploads(&self) -> Arc<Uploads> {
-Arc::clone(self.inner.buckets.uploads.lock().entry(self.id()).or_default())
-}
+        Arc::clone(
+            self.inner
+                .buckets
+                .uploads
+                .lock()
+                .entry(self.id())
+                .or_default(),
+        )
+    }
 
     fn named_buckets(&self) -> Result<BTreeMap<NodeId, String>> {
         Ok(self.access_list()?.buckets(&self.ticket))

@@ -50,7 +50,9 @@ impl Serialize for BucketUrl {
 
 impl<'de> Deserialize<'de> for BucketUrl {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+        String::deserialize(deserializer)?
+            .parse()
+            .map_err(de::Error::custom)
     }
 }
 
@@ -86,9 +88,14 @@ impl Home {
     /// If the data directory cannot be written.
     pub fn allow_bucket(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
         let named: Vec<_> = ticket.buckets().collect();
-        let meant = named.iter().find(|it| it.1 == url.0.as_str() || named.len() == 1);
+        let meant = named
+            .iter()
+            .find(|it| it.1 == url.0.as_str() || named.len() == 1);
         let writer = meant.map_or(ticket.owner(), |it| it.0);
-        let source = Source { writer, url: url.clone() };
+        let source = Source {
+            writer,
+            url: url.clone(),
+        };
         self.create()?;
         write(&self.choice_path(ticket.topic(), SOURCE), &source)?;
         if named.iter().any(|it| it.0 == writer) {
@@ -111,7 +118,10 @@ impl Home {
     }
 
     pub(super) fn has_destinations(&self) -> bool {
-        let mut files = fs::read_dir(self.choices_dir()).into_iter().flatten().flatten();
+        let mut files = fs::read_dir(self.choices_dir())
+            .into_iter()
+            .flatten()
+            .flatten();
         files.any(|file| file.path().extension().is_some_and(|it| it == DESTINATION))
     }
 

@@ -7,8 +7,8 @@ use osier_core::{NodeId, Role, Timestamp, TopicId};
 use osier_engine::{BucketOutcome, TopicPhase};
 use osier_node::topic_ticket;
 use osier_store::{TopicRecord, TrustRow};
-use tokio::time::sleep;
 use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 
 use super::{BucketUrl, Destination};
 use crate::{
@@ -51,14 +51,22 @@ impl RecoveryRecord {
         let (store, id) = (topic.inner.store()?, topic.id());
         Ok(Self {
             topic: store.topic(id)?.ok_or(Error::UnknownTopic(id))?,
-            trust: store.trust(id)?.iter().map(|it| (it.node, it.rank, it.role)).collect(),
+            trust: store
+                .trust(id)?
+                .iter()
+                .map(|it| (it.node, it.rank, it.role))
+                .collect(),
             read_url: destination.read_url.clone(),
         })
     }
 
     /// Joins the topic with a ticket that names the node's own bucket.
     fn install(self, osier: &Osier, url: BucketUrl) -> Result<Topic> {
-        let Self { mut topic, trust, read_url } = self;
+        let Self {
+            mut topic,
+            trust,
+            read_url,
+        } = self;
         let (store, destination) = (osier.store()?, Destination { url, read_url });
         let ticket = topic_ticket(&topic)?.with_bucket(osier.id(), destination.announced())?;
         let id = ticket.topic();
@@ -85,13 +93,20 @@ impl Builder {
     ///
     /// # Errors
     /// If the bucket fails or has nothing of this node, or the directory belongs to another node.
-    pub async fn restore(self, url: &BucketUrl, key: Option<&Path>) -> Result<Vec<Result<RestoredTopic>>> {
+    pub async fn restore(
+        self,
+        url: &BucketUrl,
+        key: Option<&Path>,
+    ) -> Result<Vec<Result<RestoredTopic>>> {
         let home = Home::at(&self.data_dir);
         let secret = home::read_key_copy(key.unwrap_or(&home.key_path()))?;
         let bucket = Bucket::open(&url.0, self.buckets.credentials())?;
         let records = Recovery::new(&bucket, &secret)?.load().await?;
         if records.is_empty() {
-            let why = format!("node {} has archived nothing at {url}", secret.node_id().short());
+            let why = format!(
+                "node {} has archived nothing at {url}",
+                secret.node_id().short()
+            );
             return Err(BucketError::Invalid(why).into());
         }
         home.adopt_key(&secret)?;
@@ -129,9 +144,10 @@ impl Topic {
         let (entries, verified) = loop {
             let state = node.state(self.id()).await.ok_or(Error::Stopped)?;
             let own = state.buckets.into_iter().find(|it| it.writer == node.id());
-            let by_peer = state.phase == TopicPhase::Diverged || state.synced.is_some_and(|it| {
-                it.as_of.is_none() && it.coverage.reaches(&state.coverage)
-            });
+            let by_peer = state.phase == TopicPhase::Diverged
+                || state
+                    .synced
+                    .is_some_and(|it| it.as_of.is_none() && it.coverage.reaches(&state.coverage));
             // A slow read is reported as failed while it goes on.
             let is_trying = own.as_ref().is_some_and(|it| it.retry_ms == Some(0));
             match own.as_ref().map(|it| it.outcome) {
@@ -141,19 +157,27 @@ impl Topic {
                 Some(BucketOutcome::Failed) if is_trying => sleep(POLL_INTERVAL).await,
                 Some(BucketOutcome::Failed) | None => {
                     let problem = own.and_then(|it| it.problem);
-                    let why = problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
+                    let why =
+                        problem.unwrap_or_else(|| "the owner has withdrawn its bucket".to_owned());
                     return Err(Error::NotRestored { name, why });
                 }
             }
         };
         // A checkpoint speaks of the past. If nobody else can speak of the present, restoring is
         // the operator's decision that this is all there is.
-        let declared = verified.as_ref().is_some_and(|it| it.problem.is_none()) && self.is_only_archive()?;
+        let declared =
+            verified.as_ref().is_some_and(|it| it.problem.is_none()) && self.is_only_archive()?;
         if declared {
             self.declare_complete().await?;
         }
         let (id, as_of) = (self.id(), verified.and_then(|it| it.as_of));
-        Ok(RestoredTopic { id, name, entries, as_of, declared })
+        Ok(RestoredTopic {
+            id,
+            name,
+            entries,
+            as_of,
+            declared,
+        })
     }
 
     fn is_only_archive(&self) -> Result<bool> {

@@ -18,7 +18,9 @@ impl Inner {
     /// Does nothing unless the node is online and some topic has a destination.
     pub(crate) fn start_uploads(self: &Arc<Self>) {
         let (buckets, node) = (&self.buckets, Arc::downgrade(self));
-        if !buckets.is_online || buckets.settings.destination.is_none() && !buckets.home.has_destinations() {
+        if !buckets.is_online
+            || buckets.settings.destination.is_none() && !buckets.home.has_destinations()
+        {
             return;
         }
         let interval = buckets.settings.interval;
@@ -28,7 +30,10 @@ impl Inner {
                 sleep(interval).await;
             }
         };
-        buckets.schedule.lock().get_or_insert_with(|| tokio::spawn(repeat));
+        buckets
+            .schedule
+            .lock()
+            .get_or_insert_with(|| tokio::spawn(repeat));
     }
 }
 
@@ -39,19 +44,26 @@ impl Osier {
         };
         task.abort();
         let _cancelled = task.await;
-        if timeout(LAST_UPLOAD_MAX, self.refresh_archives(Audit::Later)).await.is_err() {
+        if timeout(LAST_UPLOAD_MAX, self.refresh_archives(Audit::Later))
+            .await
+            .is_err()
+        {
             tracing::warn!("stopping before the newest history has reached the bucket");
         }
     }
 
     fn refresh_archives(&self, audit: Audit) -> BoxFuture<'static, ()> {
-        let topics = self.topics().inspect_err(|error| tracing::warn!(%error, "cannot archive"));
+        let topics = self
+            .topics()
+            .inspect_err(|error| tracing::warn!(%error, "cannot archive"));
         let topics = stream::iter(topics.unwrap_or_default());
-        Box::pin(topics.for_each_concurrent(UPLOADS_MAX, move |topic| async move {
-            if let Err(error) = topic.refresh_archive(audit).await {
-                let (topic, hint) = (topic.name(), error.hint());
-                tracing::warn!(topic, %error, hint, "cannot archive");
-            }
-        }))
+        Box::pin(
+            topics.for_each_concurrent(UPLOADS_MAX, move |topic| async move {
+                if let Err(error) = topic.refresh_archive(audit).await {
+                    let (topic, hint) = (topic.name(), error.hint());
+                    tracing::warn!(topic, %error, hint, "cannot archive");
+                }
+            }),
+        )
     }
 }

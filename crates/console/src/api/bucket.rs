@@ -14,7 +14,10 @@ pub(crate) async fn archive(
     TopicParam(topic): TopicParam,
     Body(request): Body<ArchiveDestination>,
 ) -> ApiResult<Json<ArchiveReport>> {
-    let destination = match (parse(request.url.as_deref())?, parse(request.read_url.as_deref())?) {
+    let destination = match (
+        parse(request.url.as_deref())?,
+        parse(request.read_url.as_deref())?,
+    ) {
         (None, Some(_)) => return Err(ApiError::bad("read_url needs url", "send both")),
         (url, read_url) => url.map(|url| Destination { url, read_url }),
     };
@@ -25,7 +28,9 @@ pub(crate) async fn archive(
 /// Stops archiving a topic. The bucket's objects stay.
 #[utoipa::path(delete, path = "/v1/topics/{t}/archive", tag = "topics",
     responses((status = 200, body = ArchiveDestination)))]
-pub(crate) async fn stop_archiving(TopicParam(topic): TopicParam) -> ApiResult<Json<ArchiveDestination>> {
+pub(crate) async fn stop_archiving(
+    TopicParam(topic): TopicParam,
+) -> ApiResult<Json<ArchiveDestination>> {
     let former = topic.stop_archiving().await?;
     Ok(Json(ArchiveDestination {
         url: Some(former.url.to_string()),
@@ -60,5 +65,7 @@ pub(crate) async fn name_bucket(
 }
 
 fn parse(url: Option<&str>) -> ApiResult<Option<BucketUrl>> {
-    url.map(str::parse).transpose().map_err(invalid("see docs/guide/bucket.md"))
+    url.map(str::parse)
+        .transpose()
+        .map_err(invalid("see docs/guide/bucket.md"))
 }
