@@ -6,7 +6,6 @@
 mod log;
 
 use std::{
-    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -14,7 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::{TryStreamExt, stream};
+use futures_util::{TryStreamExt, future::BoxFuture, stream};
 use osier_core::{Completeness, NodeId, NodeSecret, Signed, SignedEntry, Timestamp};
 use osier_proto::{Checkpoint, Lsn, View};
 
@@ -226,8 +225,9 @@ impl Uploader<'_> {
         Ok(())
     }
 
-    async fn send_range(&self, range: LogRange) -> Result<Vec<Segment>> {
-        let built = stream::try_unfold(range, |range| async move {
+    /// Boxed, because callers could not otherwise prove the future `Send`.
+    fn send_range(&self, range: LogRange) -> BoxFuture<'_, Result<Vec<Segment>>> {
+        let built = stream::try_unfold(range, move |range| async move {
             let next = self
                 .log
                 .segment(Arc::clone(&self.archive.keys), range)
@@ -237,10 +237,10 @@ impl Uploader<'_> {
                 ((segment, object), LogRange { after, ..range })
             }))
         });
-        let sent = built.map_ok(|(segment, object)| async move {
+        let sent = built.map_ok(move |(segment, object)| async move {
             self.send(&segment.path(), object).await.map(|()| segment)
         });
-        pin!(sent).try_buffered(REQUESTS_MAX).try_collect().await
+        Box::pin(sent.try_buffered(REQUESTS_MAX).try_collect())
     }
 
     async fn send_lists(&self, segments: &[Segment], trusted: Option<&Head>) -> Result<Vec<Hash>> {
