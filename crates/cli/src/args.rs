@@ -168,7 +168,7 @@ pub(crate) enum Command {
         file: PathBuf,
     },
     /// Keep a topic's history in object storage, or verify it there
-    Archive(ArchiveArgs),
+    Archive(Box<ArchiveArgs>),
     /// Restore a node from a backup or a bucket; the node must not be running
     Restore {
         /// A file that `osier backup` wrote, or the URL that `osier archive` was given

@@ -130,7 +130,7 @@ impl Buckets {
         {
             self.open_trusted(ticket, writer, &url)
         } else if url.0.is_public() {
-            self.open(ticket, writer, (url.0, Credentials::Anonymous))
+            self.open(ticket, writer, &(url.0, Credentials::Anonymous))
         } else {
             let why = "a directory or plain HTTP is read only with your consent";
             Err(BucketError::Denied(why.to_owned()))
@@ -154,19 +154,19 @@ impl Buckets {
         writer: NodeId,
         url: &BucketUrl,
     ) -> Result<Archive, BucketError> {
-        self.open(ticket, writer, (url.0.clone(), self.settings.credentials()))
+        self.open(ticket, writer, &(url.0.clone(), self.settings.credentials()))
     }
 
     fn open(
         &self,
         ticket: &Ticket,
         writer: NodeId,
-        access: Access,
+        access: &Access,
     ) -> Result<Archive, BucketError> {
         cached(
             &self.archives,
             (ticket.topic(), writer, access.clone()),
-            || Ok(Archive::new(&self.client(&access)?, ticket, writer)),
+            || Ok(Archive::new(&self.client(access)?, ticket, writer)),
         )
     }
 
