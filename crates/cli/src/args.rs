@@ -1,6 +1,7 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
 mod archive;
+mod member;
 mod nostr;
 mod space;
 mod topic;
@@ -12,6 +13,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::{
     archive::ArchiveArgs,
+    member::MemberCommand,
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -182,6 +184,11 @@ pub(crate) enum Command {
     },
     /// Give free pages of the store back to the file system; the node must not be running
     Compact,
+    /// Apply changed settings to the running node, and name those that need a restart
+    Reload,
+    /// List, add, remove and invite members of the relay (NIP-43)
+    #[command(subcommand)]
+    Member(MemberCommand),
 }
 
 #[derive(Debug, Args)]

@@ -154,7 +154,11 @@ impl Buckets {
         writer: NodeId,
         url: &BucketUrl,
     ) -> Result<Archive, BucketError> {
-        self.open(ticket, writer, &(url.0.clone(), self.settings.credentials()))
+        self.open(
+            ticket,
+            writer,
+            &(url.0.clone(), self.settings.credentials()),
+        )
     }
 
     fn open(
