@@ -1,5 +1,7 @@
 //! History in object storage, as operators use it.
 
+#![expect(clippy::unwrap_used, reason = "a failing fixture fails its test")]
+
 mod proxy;
 mod s3;
 mod seaweed;
