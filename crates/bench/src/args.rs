@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
 
-use crate::relay::Peers;
+use crate::{relay::Program, report::OSIER};
 
 /// Measures Osier against baselines from the same machine and run.
 #[derive(Debug, Parser)]
@@ -26,15 +26,19 @@ pub(crate) struct Args {
     /// Fail if a row misses its target.
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Another relay for the rows B1 to B7, as `name=ws://address`; it should be empty.
+    /// Interleaved rounds of P1 and the relay rows; the median is reported.
+    #[arg(long, default_value_t = 3)]
+    pub(crate) rounds: u32,
+    /// Another relay for B1 to B7: `name=ws://address` if it is running and empty, or `name=PATH`
+    /// for another build of `osier`.
     #[arg(long)]
-    pub(crate) peer: Vec<String>,
-    /// Leave out the peer that was built from `tests/interop/rust`.
+    peer: Vec<String>,
+    /// Leave out the peers that `cargo xtask bench` builds.
     #[arg(long)]
-    pub(crate) alone: bool,
-    /// Run as the server process of a row.
-    #[arg(long, hide = true)]
-    pub(crate) child: Option<String>,
+    alone: bool,
+    /// Run as a child process of P1.
+    #[arg(long, hide = true, num_args = 2..=3)]
+    pub(crate) cold_join: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -65,6 +69,8 @@ pub(crate) enum Row {
     B6,
     /// Relay: fan-out under subscription churn.
     B7,
+    /// Relay: growth with the number of stored events.
+    B8,
     /// Traffic per node in a simulated swarm.
     S1,
 }
@@ -78,8 +84,39 @@ impl Args {
         }
     }
 
-    pub(crate) fn peers(&self) -> Result<Peers> {
-        Peers::new(&self.peer, self.alone)
+    /// The relays to measure, with their names. Osier is the first.
+    pub(crate) fn relays(&self) -> Result<Vec<(String, Program)>> {
+        let osier = std::env::current_exe()?.with_file_name("osier");
+        let mut relays = vec![(OSIER.to_owned(), Program::Osier(osier))];
+        if let Some(path) = self.installed("rnostr")? {
+            relays.push(("rnostr".to_owned(), Program::Rnostr(path)));
+        }
+        if let Some(path) = self.installed("builder-relay")? {
+            relays.push(("rust-nostr".to_owned(), Program::Builder(path)));
+        }
+        for peer in &self.peer {
+            let (name, place) = peer
+                .split_once('=')
+                .context("--peer takes name=ws://address or name=PATH")?;
+            let program = if place.contains("://") {
+                Program::Running(place.to_owned())
+            } else {
+                Program::Osier(std::path::absolute(place)?)
+            };
+            relays.push((name.to_owned(), program));
+        }
+        Ok(relays)
+    }
+
+    /// A peer's program, if it is wanted and `cargo xtask bench` has installed it.
+    pub(crate) fn installed(&self, program: &str) -> Result<Option<PathBuf>> {
+        let path = std::env::current_exe()?
+            .with_file_name("../peers/bin")
+            .join(program);
+        if !self.alone && !path.exists() {
+            eprintln!("leaving out {program}: it is not installed");
+        }
+        Ok((!self.alone && path.exists()).then_some(path))
     }
 
     pub(crate) fn sizes(&self, default: &[u64]) -> Vec<u64> {

@@ -1,14 +1,17 @@
 //! Baselines: raw signature and redb performance, measured in the same run as each row.
 
 use std::{
-    path::Path,
+    io::{Seek, Write},
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::Result;
-use osier_core::{Entry, KeyCache, SignedEntry, Verified, authenticate};
+use osier_core::{Entry, KeyCache, SignedEntry, Verified};
 use redb::{Database, TableDefinition};
+use secp256k1::Secp256k1;
+
+use crate::{corpus::Corpus, process::cpu_time};
 
 const SAMPLE: usize = 5_000;
 
@@ -24,24 +27,6 @@ pub(crate) fn strict_verifications(entries: &[Verified<Entry>]) -> f64 {
     count as f64 / start.elapsed().as_secs_f64()
 }
 
-/// Entries per second on one core, authenticating a batch through its hash links.
-pub(crate) fn chain_verifications(entries: &[Verified<Entry>]) -> f64 {
-    let wire: Vec<_> = entries.iter().map(|entry| entry.to_wire()).collect();
-    let count = wire.len();
-    let start = Instant::now();
-    let parsed: Vec<_> = wire
-        .into_iter()
-        .map(|wire| SignedEntry::parse(wire).expect("our own entries parse"))
-        .collect();
-    let judged = authenticate(parsed, &mut KeyCache::new(), &|_, _| false);
-    assert_eq!(
-        judged.verified.len(),
-        count,
-        "our own entries are authentic"
-    );
-    count as f64 / start.elapsed().as_secs_f64()
-}
-
 fn parsed(entry: &Verified<Entry>) -> SignedEntry {
     SignedEntry::parse(entry.to_wire()).expect("our own entries parse")
 }
@@ -53,8 +38,9 @@ const ORDER: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("order");
 
 /// Entries per second for plain redb: the store's row sizes and table count, sorted inserts, and
 /// one durable commit per batch.
-pub(crate) fn redb_rows(folder: &Path, batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
-    let database = Database::create(folder.join("limit.redb"))?;
+pub(crate) fn redb_rows(batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
+    let folder = tempfile::tempdir()?;
+    let database = Database::create(folder.path().join("plain.redb"))?;
     let start = Instant::now();
     let mut lsn = 0_u64;
     for batch in batches {
@@ -67,25 +53,32 @@ pub(crate) fn redb_rows(folder: &Path, batches: &[Vec<Verified<Entry>>]) -> Resu
     Ok(entries as f64 / start.elapsed().as_secs_f64())
 }
 
-/// Sorted durations, in seconds, of paced single-entry commits: the floor for any durable write.
-pub(crate) fn commits(
-    folder: &Path,
-    entries: &[Verified<Entry>],
-    pause: Duration,
-) -> Result<Vec<f64>> {
-    let database = Database::create(folder.join("commits.redb"))?;
-    let (mut lsn, mut seconds) = (0, Vec::with_capacity(entries.len()));
-    for entry in entries {
+/// The floor for one durable event: a Schnorr verification, and one block written and synced.
+/// Returns the milliseconds of each, and the microseconds of CPU per event.
+pub(crate) fn verify_and_sync(pause: Duration) -> Result<(Vec<f64>, f64)> {
+    const EVENTS: u64 = 500;
+    const BLOCK: [u8; 4096] = [1; 4096];
+    let mut file = tempfile::tempfile()?;
+    // Allocated in advance, so that no sync has to write metadata.
+    (0..EVENTS).try_for_each(|_| file.write_all(&BLOCK))?;
+    file.sync_all()?;
+    file.rewind()?;
+    let (events, secp) = (
+        Corpus::new().notes(0..EVENTS),
+        Secp256k1::verification_only(),
+    );
+    let before = cpu_time(std::process::id());
+    let mut times = Vec::new();
+    for event in events {
         thread::sleep(pause);
         let start = Instant::now();
-        let mut write = database.begin_write()?;
-        write.set_quick_repair(true);
-        insert(&write, std::slice::from_ref(entry), &mut lsn)?;
-        write.commit()?;
-        seconds.push(start.elapsed().as_secs_f64());
+        osier_nostr::read_item(event.json().as_bytes())?.verify(&secp)?;
+        file.write_all(&BLOCK)?;
+        file.sync_data()?;
+        times.push(start.elapsed().as_secs_f64() * 1e3);
     }
-    seconds.sort_by(f64::total_cmp);
-    Ok(seconds)
+    let cpu = cpu_time(std::process::id()).saturating_sub(before);
+    Ok((times, cpu.as_secs_f64() * 1e6 / EVENTS as f64))
 }
 
 fn insert(write: &redb::WriteTransaction, batch: &[Verified<Entry>], lsn: &mut u64) -> Result<()> {

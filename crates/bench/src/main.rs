@@ -15,6 +15,8 @@
 
 mod args;
 mod baseline;
+mod client;
+mod corpus;
 mod dataset;
 mod pair;
 mod process;
@@ -24,16 +26,14 @@ mod row;
 
 use anyhow::Result;
 use clap::Parser;
+use tokio::runtime::Runtime;
 
 use crate::{args::Args, report::Report};
 
 fn main() -> Result<()> {
     let args = Args::parse();
-    if let Some(child) = &args.child {
-        return match child.strip_prefix(relay::CHILD) {
-            Some(folder) => relay::child(folder),
-            None => row::cold_join::child(child),
-        };
+    if !args.cold_join.is_empty() {
+        return Runtime::new()?.block_on(row::cold_join::child(&args.cold_join));
     }
     let mut report = Report::default();
     for row in args.rows() {

@@ -7,30 +7,36 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
-/// A child process that prints its address and serves until it is dropped.
+/// A child process that runs until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Server {
     child: Child,
+    /// The first line that it printed.
     pub(crate) address: String,
 }
 
 impl Server {
+    pub(crate) fn spawn(command: &mut Command) -> Result<Self> {
+        let child = command.stdin(Stdio::piped()).spawn();
+        Ok(Self {
+            child: child.with_context(|| format!("cannot start {command:?}"))?,
+            address: String::new(),
+        })
+    }
+
+    /// Also waits for the first line of output.
     pub(crate) fn start(command: &mut Command) -> Result<Self> {
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .with_context(|| format!("cannot start {command:?}"))?;
-        let stdout = child.stdout.take().context("its output is piped")?;
-        let address = BufReader::new(stdout)
-            .lines()
-            .next()
-            .transpose()?
-            .unwrap_or_default();
-        ensure!(!address.is_empty(), "{command:?} printed no address");
-        Ok(Self { child, address })
+        let mut server = Self::spawn(command.stdout(Stdio::piped()))?;
+        let stdout = server
+            .child
+            .stdout
+            .as_mut()
+            .context("its output is piped")?;
+        let line = BufReader::new(stdout).lines().next();
+        server.address = line.with_context(|| format!("{command:?} printed nothing"))??;
+        Ok(server)
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -58,12 +64,18 @@ pub(crate) fn resident_bytes() -> u64 {
 }
 
 pub(crate) fn memory_bytes(pid: u32, field: &str) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let kib = status
-        .split_whitespace()
-        .skip_while(|word| *word != field)
-        .nth(1);
-    kib.and_then(|kib| kib.parse().ok()).unwrap_or(0) * 1024
+    proc_field(pid, "status", field) * 1024
+}
+
+/// Bytes that the process caused to be written to disk.
+pub(crate) fn written_bytes(pid: u32) -> u64 {
+    proc_field(pid, "io", "write_bytes:")
+}
+
+fn proc_field(pid: u32, file: &str, field: &str) -> u64 {
+    let text = fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default();
+    let mut words = text.split_whitespace().skip_while(|word| *word != field);
+    words.nth(1).and_then(|word| word.parse().ok()).unwrap_or(0)
 }
 
 pub(crate) fn cpu_time(pid: u32) -> Duration {

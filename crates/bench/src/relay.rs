@@ -1,197 +1,165 @@
-//! The relays under test, and a WebSocket client for them.
+//! Starts the relays under test, and reads their resource usage.
 
 use std::{
-    ops::Range,
+    fs,
+    net::{TcpListener, TcpStream},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::Command,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    process::{Command, Stdio},
+    time::Duration,
 };
 
-use anyhow::{Context, Result};
-use futures_util::{SinkExt, StreamExt};
-use osier::Osier;
-use osier_nostr::{Event, testing};
-use osier_relay::{Bridge, Settings};
-use tokio::{net::TcpStream, runtime::Runtime};
-use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async, tungstenite::Message};
+use anyhow::{Context, Result, bail};
+use tempfile::TempDir;
 
 use crate::{
+    client::Client,
     process::{self, Server},
-    report::Threshold,
+    report::OSIER,
 };
 
-/// Prefix of the `--child` argument that starts a relay.
-pub(crate) const CHILD: &str = "relay:";
-
-const BUILDER: &str = "builder-relay";
-
-pub(crate) const AUTHORS: u8 = 200;
-
-const TIMEOUT: Duration = Duration::from_mins(1);
+#[derive(Debug, Clone)]
+pub(crate) enum Program {
+    Osier(PathBuf),
+    Rnostr(PathBuf),
+    /// rust-nostr's relay builder on LMDB, from `tests/interop/rust`.
+    Builder(PathBuf),
+    /// The URL of a relay that the user started.
+    Running(String),
+}
 
 #[derive(Debug)]
-pub(crate) struct Target {
+pub(crate) struct Relay {
     pub(crate) name: String,
+    program: Program,
     url: String,
-    started: Option<(Server, tempfile::TempDir)>,
-    pub(crate) is_ours: bool,
+    server: Option<Server>,
+    folder: TempDir,
 }
 
-/// Other relays to compare with.
-#[derive(Debug)]
-pub(crate) struct Peers {
-    /// Each as `name=ws://address`.
-    named: Vec<String>,
-    /// rust-nostr's LMDB relay from `tests/interop/rust`, if it is built and wanted.
-    builder: Option<PathBuf>,
+/// Totals since a relay started. Subtract two readings to measure a workload.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Usage {
+    pub(crate) cpu_us: f64,
+    pub(crate) memory_bytes: f64,
+    pub(crate) written_bytes: f64,
 }
 
-impl Peers {
-    pub(crate) fn new(named: &[String], alone: bool) -> Result<Self> {
-        let bench = std::env::current_exe()?;
-        // Only a build with the same profile is a fair comparison.
-        let profile = bench.parent().context("a binary lies in a folder")?;
-        let name = profile.file_name().context("the folder of a profile")?;
-        let target = profile.parent().context("the target folder")?;
-        let path = target.join("interop-rust").join(name).join(BUILDER);
-        Ok(Self {
-            named: named.to_vec(),
-            builder: (!alone && path.exists()).then_some(path),
-        })
-    }
-}
-
-impl Target {
-    /// Starts an empty Osier relay, followed by the peers.
-    pub(crate) fn all(peers: &Peers) -> Result<Vec<Self>> {
-        let bench = std::env::current_exe()?;
-        let mut all = vec![Self::start("osier", &bench, &format!("--child={CHILD}"))?];
-        if let Some(path) = &peers.builder {
-            all.push(Self::start("builder", path, "")?);
-        }
-        for peer in &peers.named {
-            let (name, url) = peer
-                .split_once('=')
-                .context("a peer is named as name=ws://address")?;
-            all.push(Self {
-                name: name.to_owned(),
-                url: url.to_owned(),
-                started: None,
-                is_ours: false,
-            });
-        }
-        Ok(all)
-    }
-
-    /// Starts a relay whose last argument is `prefix` followed by an empty data folder.
-    fn start(name: &str, program: &Path, prefix: &str) -> Result<Self> {
+impl Relay {
+    /// Starts an empty relay.
+    pub(crate) fn start((name, program): (String, Program)) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let argument = format!("{prefix}{}", folder.path().display());
-        let server = Server::start(Command::new(program).arg(argument))?;
+        let (url, server) = program.start(folder.path())?;
         Ok(Self {
-            name: name.to_owned(),
-            url: server.address.clone(),
-            started: Some((server, folder)),
-            is_ours: name == "osier",
+            name,
+            program,
+            url,
+            server,
+            folder,
         })
     }
 
-    /// Thresholds apply only to Osier.
-    pub(crate) fn threshold(&self, threshold: Threshold) -> Option<Threshold> {
-        self.is_ours.then_some(threshold)
+    pub(crate) fn kill(&mut self) {
+        self.server = None;
     }
 
-    /// `None` for a relay that was started externally.
-    pub(crate) fn cpu(&self) -> Option<Duration> {
-        let (server, _) = self.started.as_ref()?;
-        Some(process::cpu_time(server.pid()))
+    pub(crate) fn restart(&mut self) -> Result<()> {
+        (self.url, self.server) = self.program.start(self.folder.path())?;
+        Ok(())
     }
 
-    /// Anonymous memory in bytes, or `None` as for [`Self::cpu`].
-    pub(crate) fn memory(&self) -> Option<u64> {
-        let (server, _) = self.started.as_ref()?;
-        Some(process::memory_bytes(server.pid(), "RssAnon:"))
+    pub(crate) fn is_ours(&self) -> bool {
+        self.name == OSIER
+    }
+
+    pub(crate) fn has_negentropy(&self) -> bool {
+        !matches!(self.program, Program::Rnostr(_))
     }
 
     pub(crate) async fn connect(&self) -> Result<Client> {
-        let (socket, _) = connect_async(&self.url)
-            .await
-            .with_context(|| format!("cannot connect to {}", self.url))?;
-        if let MaybeTlsStream::Plain(stream) = socket.get_ref() {
-            stream.set_nodelay(true)?;
-        }
-        Ok(Client(socket))
+        Client::connect(&self.url).await
+    }
+
+    /// `None` for a relay that the user started.
+    pub(crate) fn usage(&self) -> Option<Usage> {
+        let pid = self.server.as_ref()?.pid();
+        Some(Usage {
+            cpu_us: process::cpu_time(pid).as_secs_f64() * 1e6,
+            memory_bytes: process::memory_bytes(pid, "RssAnon:") as f64,
+            written_bytes: process::written_bytes(pid) as f64,
+        })
+    }
+
+    /// The usage of each of `count` operations since `before`.
+    pub(crate) fn usage_each(&self, before: Option<Usage>, count: u64) -> Option<Usage> {
+        let (before, now, count) = (before?, self.usage()?, count as f64);
+        Some(Usage {
+            cpu_us: (now.cpu_us - before.cpu_us) / count,
+            memory_bytes: (now.memory_bytes - before.memory_bytes) / count,
+            written_bytes: (now.written_bytes - before.written_bytes) / count,
+        })
+    }
+
+    pub(crate) fn disk_bytes(&self) -> Result<u64> {
+        allocated_bytes(self.folder.path())
     }
 }
 
-#[derive(Debug)]
-pub(crate) struct Client(pub(crate) WebSocketStream<MaybeTlsStream<TcpStream>>);
-
-impl Client {
-    pub(crate) async fn send(&mut self, text: String) -> Result<()> {
-        Ok(self.0.send(Message::text(text)).await?)
-    }
-
-    /// The next text frame.
-    pub(crate) async fn next(&mut self) -> Result<Message> {
-        // Pings do not reset the timeout.
-        let text = async {
-            loop {
-                let frame = self.0.next().await;
-                let frame = frame.context("the relay closed the connection")??;
-                if frame.is_text() {
-                    return Ok(frame);
-                }
+impl Program {
+    fn start(&self, folder: &Path) -> Result<(String, Option<Server>)> {
+        let (url, server) = match self {
+            Self::Running(url) => return Ok((url.clone(), None)),
+            Self::Osier(path) => start_osier(path, folder)?,
+            Self::Rnostr(path) => start_rnostr(path, folder)?,
+            Self::Builder(path) => {
+                let server = Server::start(Command::new(path).arg(folder))?;
+                (server.address.clone(), server)
             }
         };
-        let text = tokio::time::timeout(TIMEOUT, text).await;
-        text.context("the relay has said nothing for a minute")?
+        Ok((url, Some(server)))
     }
+}
 
-    /// Skips to the next frame with the given prefix.
-    pub(crate) async fn until(&mut self, start: &str) -> Result<Message> {
-        loop {
-            let frame = self.next().await?;
-            if frame.to_text()?.starts_with(start) {
-                return Ok(frame);
-            }
+fn start_osier(path: &Path, folder: &Path) -> Result<(String, Server)> {
+    let mut command = Command::new(path);
+    command
+        .current_dir(folder)
+        .args(["run", "--json", "--data-dir", "data"]);
+    command.args(["p2p", "api", "relay"].map(|it| format!("--listen-{it}=127.0.0.1:0")));
+    let server = Server::start(&mut command)?;
+    let banner: serde_json::Value = serde_json::from_str(&server.address)?;
+    let url = banner["relay"].as_str().context("osier named no relay")?;
+    Ok((url.to_owned(), server))
+}
+
+fn start_rnostr(path: &Path, folder: &Path) -> Result<(String, Server)> {
+    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let config = format!(
+        "data.path = 'data'\nnetwork.host = '127.0.0.1'\nnetwork.port = {}\n\
+         limitation.max_limit = 500\ncount.enabled = true\n",
+        address.port()
+    );
+    fs::write(folder.join("rnostr.toml"), config)?;
+    let mut command = Command::new(path);
+    command
+        .current_dir(folder)
+        .args(["relay", "-c", "rnostr.toml"]);
+    let server = Server::spawn(command.env("RUST_LOG", "error").stdout(Stdio::null()))?;
+    for _ in 0..500 {
+        if TcpStream::connect(address).is_ok() {
+            return Ok((format!("ws://{address}"), server));
         }
+        std::thread::sleep(Duration::from_millis(20));
     }
+    bail!("rnostr is not listening on {address} after ten seconds")
 }
 
-/// Numbered notes, one second apart and ending now, signed round-robin.
-pub(crate) fn notes(count: u64) -> Vec<Event> {
-    notes_of(count, 0..count)
-}
-
-/// A slice of [`notes`].
-pub(crate) fn notes_of(count: u64, part: Range<u64>) -> Vec<Event> {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs());
-    let note = |n: u64| {
-        let author = u8::try_from(n % u64::from(AUTHORS)).unwrap_or(0) + 1;
-        let content = format!("{n} {}", "words of a note ".repeat(12));
-        testing::note(author, now - (count - n), &content)
-    };
-    part.map(note).collect()
-}
-
-/// Serves a relay until standard input closes.
-pub(crate) fn child(folder: &str) -> Result<()> {
-    Runtime::new()?.block_on(async {
-        let bridge = Bridge::new(Settings::new(([127, 0, 0, 1], 0).into()));
-        let node = Osier::builder()
-            .data_dir(Path::new(folder).join("data"))
-            .mdns(false)
-            .projection(bridge.projection())
-            .open()
-            .await?;
-        let topic = node.create_topic("lobby").await?;
-        let server = bridge.attach(&node, &mut |_, _| {})?.serve(topic).await?;
-        process::announce_and_wait(&format!("ws://{}", server.address())).await?;
-        server.shutdown().await;
-        node.shutdown().await;
-        Ok(())
-    })
+/// Counts blocks, because database files are sparse.
+fn allocated_bytes(path: &Path) -> Result<u64> {
+    if !path.is_dir() {
+        return Ok(path.metadata()?.blocks() * 512);
+    }
+    fs::read_dir(path)?
+        .map(|child| allocated_bytes(&child?.path()))
+        .sum()
 }

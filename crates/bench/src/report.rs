@@ -1,23 +1,29 @@
-//! Collects measurements, prints them and checks their thresholds.
+//! Collects measurements, prints their medians and checks their thresholds.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
+
+/// The program that thresholds apply to.
+pub(crate) const OSIER: &str = "osier";
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Threshold {
     AtLeast(f64),
     AtMost(f64),
+    /// At least this multiple of the highest rate among the peers that ran.
+    TimesBestPeer(f64),
 }
 
+/// One quantity, with the samples of each program.
 #[derive(Debug)]
 pub(crate) struct Measurement {
     row: String,
     size: u64,
     what: String,
-    value: f64,
     unit: &'static str,
+    samples: BTreeMap<String, Vec<f64>>,
     threshold: Option<Threshold>,
 }
 
@@ -26,11 +32,50 @@ impl Measurement {
         self.threshold = threshold.into();
     }
 
+    fn value(&self) -> f64 {
+        self.samples.get(OSIER).cloned().map_or(f64::NAN, median)
+    }
+
+    fn peers(&self) -> impl Iterator<Item = (&str, f64)> {
+        let peers = self.samples.iter().filter(|(name, _)| *name != OSIER);
+        peers.map(|(name, samples)| (name.as_str(), median(samples.clone())))
+    }
+
     fn is_missed(&self) -> bool {
+        let value = self.value();
         !self.threshold.is_none_or(|threshold| match threshold {
-            Threshold::AtLeast(bound) => self.value >= bound,
-            Threshold::AtMost(bound) => self.value <= bound,
+            Threshold::AtLeast(bound) => value >= bound,
+            Threshold::AtMost(bound) => value <= bound,
+            Threshold::TimesBestPeer(factor) => {
+                self.peers().all(|(_, peer)| value >= factor * peer)
+            }
         })
+    }
+
+    fn print(&self) {
+        let target = match self.threshold {
+            Some(Threshold::AtLeast(bound)) => format!(">= {bound}"),
+            Some(Threshold::AtMost(bound)) => format!("<= {bound}"),
+            Some(Threshold::TimesBestPeer(factor)) => format!("{factor} x peers"),
+            None => String::new(),
+        };
+        let Self {
+            row,
+            size,
+            what,
+            unit,
+            ..
+        } = self;
+        let mark = if self.is_missed() { "MISSED" } else { "" };
+        let value = number(self.value());
+        print!("{row:<4} {size:>8}  {what:<48} {value:>9} {unit:<9} {target:<11} {mark:<6}");
+        for (name, peer) in self.peers() {
+            print!("  {name} {}", number(peer));
+            if peer > 0.0 {
+                print!(" (x{:.2})", self.value() / peer);
+            }
+        }
+        println!();
     }
 }
 
@@ -47,7 +92,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Records a measurement and prints it immediately, because rows take minutes.
+    /// Records a sample of Osier.
     pub(crate) fn add(
         &mut self,
         size: u64,
@@ -55,41 +100,51 @@ impl Report {
         value: f64,
         unit: &'static str,
     ) -> &mut Measurement {
-        let (row, what) = (self.row.clone(), what.into());
-        eprintln!("{row} {size}: {what} {} {unit}", number(value));
-        self.lines.push(Measurement {
-            row,
+        self.add_for(OSIER, size, what.into(), value, unit)
+    }
+
+    pub(crate) fn column(&mut self, name: &str, size: u64) -> Column<'_> {
+        Column {
+            report: self,
+            name: name.to_owned(),
             size,
-            what,
-            value,
-            unit,
-            threshold: None,
-        });
-        self.lines.last_mut().expect("just pushed")
+        }
+    }
+
+    /// Also prints the sample, because rows take minutes.
+    fn add_for(
+        &mut self,
+        name: &str,
+        size: u64,
+        what: String,
+        value: f64,
+        unit: &'static str,
+    ) -> &mut Measurement {
+        let row = self.row.clone();
+        eprintln!("{row} {size} {name}: {what} {} {unit}", number(value));
+        let same = |line: &Measurement| (&line.row, line.size, &line.what) == (&row, size, &what);
+        let at = self.lines.iter().position(same).unwrap_or(self.lines.len());
+        if at == self.lines.len() {
+            self.lines.push(Measurement {
+                row,
+                size,
+                what,
+                unit,
+                samples: BTreeMap::new(),
+                threshold: None,
+            });
+        }
+        let line = &mut self.lines[at];
+        line.samples.entry(name.to_owned()).or_default().push(value);
+        line
     }
 
     pub(crate) fn print(&self) {
         println!(
-            "{:<4} {:>10}  {:<52} {:>12} {:<10} target",
-            "row", "size", "what", "value", "unit"
+            "row      size  {:<48} {OSIER:>9} unit      {:<18}  peers (Osier / peer)",
+            "what", "target"
         );
-        for line in &self.lines {
-            let mark = if line.is_missed() { "  MISSED" } else { "" };
-            let threshold = match line.threshold {
-                Some(Threshold::AtLeast(bound)) => format!(">= {}", number(bound)),
-                Some(Threshold::AtMost(bound)) => format!("<= {}", number(bound)),
-                None => String::new(),
-            };
-            println!(
-                "{:<4} {:>10}  {:<52} {:>12} {:<10} {}{mark}",
-                line.row,
-                line.size,
-                line.what,
-                number(line.value),
-                line.unit,
-                threshold,
-            );
-        }
+        self.lines.iter().for_each(Measurement::print);
         self.print_growth();
     }
 
@@ -97,7 +152,7 @@ impl Report {
     fn print_growth(&self) {
         let mut series: BTreeMap<(&str, &str), Vec<(f64, f64)>> = BTreeMap::new();
         for line in &self.lines {
-            let point = (line.size as f64, line.value);
+            let point = (line.size as f64, line.value());
             series
                 .entry((&line.row, &line.what))
                 .or_default()
@@ -126,7 +181,7 @@ impl Report {
         let name = |line: &Measurement| format!("{} {} {}", line.row, line.size, line.what);
         self.lines
             .iter()
-            .map(|line| (name(line), line.value))
+            .map(|line| (name(line), line.value()))
             .collect()
     }
 
@@ -145,11 +200,42 @@ impl Report {
 
     pub(crate) fn verdict(&self, strict: bool) -> Result<()> {
         let missed = self.lines.iter().filter(|line| line.is_missed()).count();
-        if strict && missed > 0 {
-            bail!("{missed} figures miss their targets; they are marked MISSED above");
-        }
+        ensure!(
+            !strict || missed == 0,
+            "{missed} figures miss their targets; they are marked MISSED above"
+        );
         Ok(())
     }
+}
+
+/// Records the samples of one program at one size.
+#[derive(Debug)]
+pub(crate) struct Column<'r> {
+    report: &'r mut Report,
+    name: String,
+    size: u64,
+}
+
+impl Column<'_> {
+    pub(crate) fn add(
+        &mut self,
+        what: impl Into<String>,
+        value: f64,
+        unit: &'static str,
+    ) -> &mut Measurement {
+        self.report
+            .add_for(&self.name, self.size, what.into(), value, unit)
+    }
+}
+
+pub(crate) fn median(values: Vec<f64>) -> f64 {
+    let [median] = percentiles(values, [50]);
+    median
+}
+
+pub(crate) fn percentiles<const N: usize>(mut values: Vec<f64>, percents: [usize; N]) -> [f64; N] {
+    values.sort_by(f64::total_cmp);
+    percents.map(|percent| values[(values.len() - 1) * percent / 100])
 }
 
 /// Rounds to four significant digits.
@@ -160,4 +246,23 @@ fn number(value: f64) -> String {
     let digits = 3 - value.abs().log10().floor() as i32;
     let decimals = usize::try_from(digits.clamp(0, 6)).unwrap_or(0);
     format!("{value:.decimals$}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_median_is_judged_against_the_best_peer() {
+        let mut report = Report::default();
+        for (name, rate) in [(OSIER, 1.0), (OSIER, 90.0), (OSIER, 20.0), ("slow", 10.0)] {
+            report
+                .column(name, 1)
+                .add("rate", rate, "1/s")
+                .require(Threshold::TimesBestPeer(2.0));
+        }
+        assert!(report.verdict(true).is_ok());
+        report.column("fast", 1).add("rate", 11.0, "1/s");
+        assert!(report.verdict(true).is_err());
+    }
 }

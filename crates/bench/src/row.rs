@@ -24,22 +24,35 @@ use crate::{
 impl Row {
     pub(crate) fn run(self, args: &Args, report: &mut Report) -> Result<()> {
         match self {
-            Self::P1 => cold_join::run(&args.sizes(&[20_000, 200_000, 1_000_000]), report),
+            Self::P1 => cold_join::run(&[20_000, 200_000, 1_000_000], args, report),
             Self::P2 => small_difference::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::P3 => resume::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::P4 => synced_latency::run(report),
             Self::P5 => order_index::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
-            Self::B1 => relay::ingest(&args.sizes(&[20_000]), &args.peers()?, report),
-            Self::B2 => relay::request(&args.sizes(&[20_000, 100_000]), &args.peers()?, report),
-            Self::B3 => relay::fan_out(&args.sizes(&[100, 1_000, 10_000]), &args.peers()?, report),
-            Self::B4 => relay::idle(&args.sizes(&[1_000, 5_000, 10_000]), &args.peers()?, report),
-            Self::B5 => relay::count(&args.sizes(&[20_000, 100_000]), &args.peers()?, report),
-            Self::B6 => relay::compare(&args.sizes(&[100_000, 1_000_000]), &args.peers()?, report),
-            Self::B7 => relay::churn(&args.sizes(&[100, 1_000]), &args.peers()?, report),
+            Self::B1 => block_on(relay::on_empty(&[100_000], args, report, relay::ingest)),
+            Self::B2 => block_on(relay::on_filled(&[100_000], args, report, relay::pages)),
+            Self::B3 => block_on(relay::on_empty(&[100, 5_000], args, report, relay::fan_out)),
+            Self::B4 => block_on(relay::on_empty(&[5_000], args, report, relay::idle)),
+            Self::B5 => block_on(relay::on_filled(&[100_000], args, report, relay::counts)),
+            Self::B6 => block_on(relay::on_filled(&[100_000], args, report, relay::reconcile)),
+            Self::B7 => block_on(relay::on_empty(&[1_000], args, report, relay::churn)),
+            Self::B8 => block_on(relay::growth(
+                &[100_000, 1_000_000, 10_000_000],
+                args,
+                report,
+            )),
             Self::S1 => swarm::run(&args.sizes(&[1_000]), report),
             Self::P7 => cold_open::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
         }
     }
+}
+
+/// Generates load on one thread, which leaves the other cores to the relay.
+fn block_on(load: impl Future<Output = Result<()>>) -> Result<()> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(load)
 }
 
 /// Creates store number `n` in `folder`.
@@ -53,9 +66,4 @@ pub(crate) fn put(store: &Store, entries: Vec<Verified<Entry>>) -> Result<()> {
     batch.extend(entries);
     store.commit(&batch)?;
     Ok(())
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

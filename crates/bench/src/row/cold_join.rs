@@ -9,77 +9,107 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use osier::{Event, Home, Osier, Position, Role, SyncEvent};
-use tokio::runtime::Runtime;
+use osier_core::{Entry, Verified};
+use tempfile::TempDir;
 
 use super::put;
 use crate::{
+    args::Args,
     baseline,
     dataset::{Writer, secret, ticket},
     process::{self, Server},
-    report::{Report, Threshold},
+    report::{Column, OSIER, Report, Threshold},
 };
 
 const AUTHORS: u64 = 1_000;
 const TIMEOUT: Duration = Duration::from_mins(10);
 
-pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
-    for &size in sizes {
-        measure(size, report)?;
-    }
-    Ok(())
-}
+/// The libraries in `tests/peers`, and the largest size that each joins in minutes.
+const PEERS: [(&str, u64); 2] = [("iroh-docs", 200_000), ("p2panda", 20_000)];
 
-fn measure(size: u64, report: &mut Report) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let archive = folder.path().join("archive");
-    let sample = fill(&archive, size)?;
-    let plain = baseline::redb_rows(folder.path(), &sample)?;
-    let strict = baseline::strict_verifications(&sample[0]);
-    let chain_verifications = baseline::chain_verifications(&sample[0]);
-    drop(sample);
-
-    let provider = serve(&archive)?;
-    let pid = std::process::id();
-    let before = process::cpu_time(pid);
-    let joined = Runtime::new()?.block_on(join(&folder.path().join("client"), &provider, size))?;
-    let cpu = process::cpu_time(pid).saturating_sub(before).as_secs_f64() * 1e6 / size as f64;
-    let rate = size as f64 / joined.total.as_secs_f64();
-    report.add(size, "cold join", rate, "entries/s");
-    report
-        .add(size, "of plain redb rows", rate / plain, "x")
-        .require(Threshold::AtLeast(0.6));
-    report
-        .add(size, "of strict verification", rate / strict, "x")
-        .require(Threshold::AtLeast(1.0));
-    report.add(
-        size,
-        "of rule V on one core",
-        rate / chain_verifications,
-        "x",
-    );
-    report.add(size, "client CPU an entry", cpu, "us");
-    let resident = process::resident_bytes() as f64 / f64::from(1 << 20);
-    report.add(size, "client resident at the end", resident, "MiB");
-    let latency = joined.latency.as_secs_f64() * 1e3;
-    report.add(size, "last entry shown to the word", latency, "ms");
-    Ok(())
-}
-
-/// Fills an archive's store and returns the first batches, for the baselines.
-fn fill(folder: &Path, size: u64) -> Result<Vec<Vec<osier_core::Verified<osier_core::Entry>>>> {
-    std::fs::create_dir_all(folder)?;
-    let home = Home::at(folder);
-    write_key(&home)?;
-    let store = store_in(&home)?;
-    let mut writer = Writer::new(AUTHORS);
-    let mut sample = Vec::new();
-    for batch in writer.batches(size) {
-        if sample.len() < 20 {
-            sample.push(batch.clone());
+pub(super) fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
+    for size in args.sizes(sizes) {
+        let batches: Vec<_> = Writer::new(AUTHORS).batches(size).collect();
+        let ours = Provider::osier(&batches)?;
+        let mut peers = Vec::new();
+        for (name, _) in PEERS.into_iter().filter(|(_, most)| size <= *most) {
+            if let Some(program) = args.installed("sync-peers")? {
+                peers.push((
+                    name,
+                    Provider::start(program, name, tempfile::tempdir()?, size)?,
+                ));
+            }
         }
-        put(&store, batch)?;
+        for _ in 0..args.rounds {
+            let rate = ours.measure(&mut report.column(OSIER, size))?;
+            let plain = baseline::redb_rows(&batches)?;
+            let strict = baseline::strict_verifications(&batches[0]);
+            report
+                .add(size, "of plain redb rows", rate / plain, "x")
+                .require(Threshold::AtLeast(0.8));
+            report
+                .add(size, "of verifying each signature", rate / strict, "x")
+                .require(Threshold::AtLeast(1.0));
+            for (name, peer) in &peers {
+                peer.measure(&mut report.column(name, size))?;
+            }
+        }
     }
-    Ok(sample)
+    Ok(())
+}
+
+/// A process that serves a history. The same program joins it when it is also given the address.
+#[derive(Debug)]
+pub(super) struct Provider {
+    pub(super) server: Server,
+    program: PathBuf,
+    mode: &'static str,
+    size: u64,
+    _folder: TempDir,
+}
+
+impl Provider {
+    pub(super) fn osier(batches: &[Vec<Verified<Entry>>]) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let home = Home::at(folder.path());
+        write_key(&home)?;
+        let store = store_in(&home)?;
+        batches
+            .iter()
+            .try_for_each(|batch| put(&store, batch.clone()))?;
+        drop(store);
+        let size = batches.iter().map(|batch| batch.len() as u64).sum();
+        Self::start(std::env::current_exe()?, "--cold-join", folder, size)
+    }
+
+    fn start(program: PathBuf, mode: &'static str, folder: TempDir, size: u64) -> Result<Self> {
+        let mut command = Command::new(&program);
+        command.arg(mode).arg(folder.path()).arg(size.to_string());
+        Ok(Self {
+            server: Server::start(&mut command)?,
+            program,
+            mode,
+            size,
+            _folder: folder,
+        })
+    }
+
+    /// Joins in a new process, and returns the entries per second.
+    fn measure(&self, column: &mut Column<'_>) -> Result<f64> {
+        let folder = tempfile::tempdir()?;
+        let mut command = Command::new(&self.program);
+        command.arg(self.mode).arg(folder.path());
+        let joiner = Server::start(command.args([&self.size.to_string(), &self.server.address]))?;
+        let rate = self.size as f64 / joiner.address.parse::<f64>()?;
+        let cpu = process::cpu_time(joiner.pid()).as_secs_f64() * 1e6 / self.size as f64;
+        let peak = process::memory_bytes(joiner.pid(), "VmHWM:") as f64 / f64::from(1 << 20);
+        column.add("cold join", rate, "entries/s");
+        column.add("joiner's CPU per entry", cpu, "us");
+        column
+            .add("joiner's peak memory", peak, "MiB")
+            .require(Threshold::AtMost(256.0));
+        Ok(rate)
+    }
 }
 
 /// Gives the archive the topic owner's key.
@@ -107,9 +137,9 @@ pub(super) struct Joined {
 }
 
 /// Joins from an empty folder and follows the stream as an application would.
-pub(super) async fn join(folder: &Path, provider: &Server, size: u64) -> Result<Joined> {
-    let node = Osier::builder().data_dir(folder).mdns(false).open().await?;
-    let at = ticket().with_address(secret(0).node_id(), &provider.address);
+pub(super) async fn join(folder: &Path, address: &str, size: u64) -> Result<Joined> {
+    let node = open(folder).await?;
+    let at = ticket().with_address(secret(0).node_id(), address);
     let begun = Instant::now();
     let topic = node.join_as(&at, Role::Peer).await?;
     let mut watch = topic.watch(Position::START).await?;
@@ -137,30 +167,26 @@ pub(super) async fn join(folder: &Path, provider: &Server, size: u64) -> Result<
     Ok(Joined { total, latency })
 }
 
-/// Serves the archive until standard input closes.
-pub(crate) fn child(folder: &str) -> Result<()> {
-    Runtime::new()?.block_on(async {
-        let folder = PathBuf::from(folder);
-        let node = Osier::builder().data_dir(folder).mdns(false).open().await?;
-        // The store was filled directly, so no session has shown that it holds everything.
-        let topic = node.join_as(&ticket(), Role::Archive).await?;
-        topic.declare_complete().await?;
-        let addresses = node.addresses();
-        let address = addresses
+/// Runs either side as a child process, with the arguments that [`Provider`] passes.
+pub(crate) async fn child(args: &[String]) -> Result<()> {
+    let folder = Path::new(&args[0]);
+    if let [_, size, address] = args {
+        let joined = join(folder, address, size.parse()?).await?;
+        return process::announce_and_wait(&joined.total.as_secs_f64().to_string()).await;
+    }
+    let node = open(folder).await?;
+    // The store was filled directly, so no session has shown that it holds everything.
+    let topic = node.join_as(&ticket(), Role::Archive).await?;
+    topic.declare_complete().await?;
+    process::announce_and_wait(
+        node.addresses()
             .first()
-            .context("a node that listens has an address")?;
-        process::announce_and_wait(address).await?;
-        node.shutdown().await;
-        Ok(())
-    })
+            .context("the node has no address")?,
+    )
+    .await
 }
 
-pub(super) fn archive(folder: &Path, size: u64) -> Result<Server> {
-    fill(folder, size)?;
-    serve(folder)
-}
-
-fn serve(folder: &Path) -> Result<Server> {
-    let bench = std::env::current_exe()?;
-    Server::start(Command::new(bench).arg("--child").arg(folder))
+async fn open(folder: &Path) -> Result<Osier> {
+    let builder = Osier::builder().listen(([127, 0, 0, 1], 0).into());
+    Ok(builder.data_dir(folder).mdns(false).open().await?)
 }

@@ -31,7 +31,7 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
             spent += begun.elapsed().as_secs_f64();
         }
         let ours = size as f64 / spent;
-        let plain = baseline::redb_rows(folder.path(), &sample)?;
+        let plain = baseline::redb_rows(&sample)?;
         report.add(size, "insert into the whole store", ours, "entries/s");
         report
             .add(size, "of plain redb rows", ours / plain, "x")

@@ -10,14 +10,17 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use osier_nostr::{Event, EventKey, testing};
+use osier_nostr::{Event, testing};
 use tokio::{task::JoinSet, time::interval};
 
-use super::{frames, publish_part};
-use crate::relay::{Client, Target};
+use crate::{
+    client::Client,
+    corpus::author,
+    relay::{Relay, Usage},
+};
 
-/// Events per measurement: ten seconds when paced.
-pub(super) const LIVE: u64 = 2_000;
+/// Events per measurement: five seconds when paced.
+pub(super) const LIVE: u64 = 1_000;
 pub(super) const PACE: Duration = Duration::from_millis(5);
 const BURST_WINDOW: usize = 100;
 /// A prime step between authors, so that events spread over any number of them.
@@ -49,19 +52,26 @@ impl Audience {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pace {
-    /// One event per [`PACE`], each after the previous `OK`.
+    /// One event per [`PACE`], without waiting for `OK`.
     Steady,
     /// As fast as the relay acknowledges.
     Burst,
 }
 
-/// Returns sorted delivery latencies in seconds; in a burst, they count from its start. Fails on a
-/// missing, duplicate or misrouted event.
+#[derive(Debug)]
+pub(super) struct Deliveries {
+    /// In milliseconds. In a burst, they count from its start.
+    pub(super) delays: Vec<f64>,
+    /// Per event, without the cost of subscribing.
+    pub(super) usage: Option<Usage>,
+}
+
+/// Fails on a missing, duplicate or misrouted event.
 pub(super) async fn publish_to(
-    target: &Target,
+    relay: &Relay,
     audience: Audience,
     pace: Pace,
-) -> Result<Vec<f64>> {
+) -> Result<Deliveries> {
     let subscribers = usize::try_from(audience.subscribers)?;
     let mut wanted: Vec<BTreeSet<u64>> = vec![BTreeSet::new(); subscribers];
     for event in 0..LIVE {
@@ -75,16 +85,24 @@ pub(super) async fn publish_to(
     let begun = SystemTime::now().duration_since(UNIX_EPOCH)?;
     let events = (0..LIVE).map(|n| event(n, audience.author_of(n), begun));
     let events: Vec<Event> = events.collect();
-    let clients = subscribe(target, audience).await?;
+    let clients = subscribe(relay, audience).await?;
     let clock = Arc::new(Clock::start());
     let mut tasks = JoinSet::new();
     for (client, wanted) in clients.into_iter().zip(wanted) {
         tasks.spawn(listen(client, wanted, Arc::clone(&clock)));
     }
-    let publisher = target.connect().await?;
+    // Lets thousands of listeners take their first turn before any latency is measured.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    let mut publisher = relay.connect().await?;
+    let before = relay.usage();
     match pace {
-        Pace::Steady => publish_paced(publisher, frames(&events), &clock).await?,
-        Pace::Burst => publish_part(publisher, frames(&events), BURST_WINDOW).await?,
+        Pace::Steady => publish_paced(&mut publisher, &events, &clock).await?,
+        Pace::Burst => {
+            for sent in &clock.sent {
+                sent.store(clock.nanos(), Ordering::Relaxed);
+            }
+            publisher.publish(&events, BURST_WINDOW).await?;
+        }
     }
     let (mut delays, mut listeners) = (Vec::new(), Vec::new());
     while let Some(latencies) = tasks.join_next().await {
@@ -98,12 +116,12 @@ pub(super) async fn publish_to(
         "{} of {expected} came",
         delays.len()
     );
-    delays.sort_by(f64::total_cmp);
-    Ok(delays)
+    let usage = relay.usage_each(before, LIVE);
+    Ok(Deliveries { delays, usage })
 }
 
 /// Connects clients that subscribe to live events only.
-pub(super) async fn subscribe(target: &Target, audience: Audience) -> Result<Vec<Client>> {
+pub(super) async fn subscribe(relay: &Relay, audience: Audience) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for n in 0..audience.subscribers + audience.crowd {
         let filter = if n < audience.subscribers {
@@ -111,19 +129,12 @@ pub(super) async fn subscribe(target: &Target, audience: Audience) -> Result<Vec
         } else {
             "{\"kinds\":[1],\"limit\":0}".to_owned()
         };
-        let mut client = target.connect().await?;
+        let mut client = relay.connect().await?;
         client.send(format!("[\"REQ\",\"s\",{filter}]")).await?;
         client.until("[\"EOSE\"").await?;
         clients.push(client);
     }
     Ok(clients)
-}
-
-/// The author that subscriber `n` follows.
-pub(super) fn author(n: u64) -> EventKey {
-    let mut bytes = [9; 32];
-    bytes[..8].copy_from_slice(&n.to_be_bytes());
-    EventKey::from_bytes(&bytes).expect("below the order of the curve")
 }
 
 fn event(n: u64, author_of: u64, begun: Duration) -> Event {
@@ -153,21 +164,24 @@ impl Clock {
 
     fn since(&self, event: usize) -> f64 {
         let sent = self.sent[event].load(Ordering::Relaxed);
-        self.nanos().saturating_sub(sent) as f64 / 1e9
+        self.nanos().saturating_sub(sent) as f64 / 1e6
     }
 }
 
-async fn publish_paced(mut client: Client, frames: Vec<String>, clock: &Clock) -> Result<()> {
+async fn publish_paced(client: &mut Client, events: &[Event], clock: &Clock) -> Result<()> {
     let mut ticks = interval(PACE);
-    for (sent, frame) in clock.sent.iter().zip(frames) {
-        ticks.tick().await;
+    for (sent, event) in clock.sent.iter().zip(events) {
+        // Discards each `OK`: a refused event fails its listener.
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => break,
+                answer = client.next() => drop(answer?),
+            }
+        }
         sent.store(clock.nanos(), Ordering::Relaxed);
-        client.send(frame).await?;
-        let answer = client.until("[\"OK\"").await?;
-        ensure!(
-            answer.to_text()?.contains(",true,"),
-            "an event was refused: {answer}"
-        );
+        client
+            .send(format!(r#"["EVENT",{}]"#, event.json()))
+            .await?;
     }
     Ok(())
 }

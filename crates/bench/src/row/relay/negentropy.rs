@@ -5,21 +5,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use osier_reconcile::{FrameLimit, Item, MemoryInitiator};
-use tokio::runtime::Runtime;
 
-use super::{Comparison, frames, median, publish, spent};
+use super::history::History;
 use crate::{
-    relay::{Client, Peers, Target, notes_of},
-    report::{Report, Threshold},
+    client::Client,
+    relay::Relay,
+    report::{Column, median},
 };
 
-const MISSING: u64 = 5;
+const MISSING: usize = 5;
 /// Runs per filter, after a warm-up.
-const TIMES: u32 = 10;
-/// Events generated at a time, to bound memory.
-const PART: u64 = 20_000;
-/// Other relays ingest too slowly for larger sizes.
-const PEER_SIZE_MAX: u64 = 200_000;
+const TIMES: u32 = 3;
 /// Small enough, in hex, for any relay's message limit.
 const FRAME_BYTES: usize = 60_000;
 
@@ -31,22 +27,14 @@ struct RunCost {
     bytes: u64,
 }
 
-pub(in crate::row) fn compare(sizes: &[u64], peers: &Peers, report: &mut Report) -> Result<()> {
-    for &size in sizes {
-        let mut comparisons = [Comparison::default(), Comparison::default()];
-        let mut targets = Target::all(peers)?;
-        targets.retain(|target| target.is_ours || size <= PEER_SIZE_MAX);
-        for target in targets {
-            let own = fill(&target, size)?;
-            let filters = [("{}", "{}"), ("kinds", "{\"kinds\":[1]}")];
-            for ((of, filter), comparison) in filters.into_iter().zip(&mut comparisons) {
-                let ms = measure(&target, (of, filter), &own, size, report)?;
-                comparison.add(&target, ms);
-            }
-        }
-        for (comparison, of) in comparisons.iter().zip(["{}", "kinds"]) {
-            comparison.times(report, size, &format!("comparison of {of}"));
-        }
+pub(crate) async fn reconcile(
+    relay: &Relay,
+    history: &History,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    if relay.has_negentropy() {
+        measure(relay, "{}", history, column).await?;
+        measure(relay, r#"{"kinds":[1]}"#, history, column).await?;
     }
     Ok(())
 }
@@ -59,68 +47,49 @@ struct ClientSet {
     need: Vec<[u8; 32]>,
 }
 
-fn fill(target: &Target, size: u64) -> Result<ClientSet> {
-    let runtime = Runtime::new()?;
-    let step = size / MISSING;
-    let mut own = ClientSet::default();
-    for from in (0..size).step_by(usize::try_from(PART)?) {
-        let part = from..(from + PART).min(size);
-        let events = notes_of(size, part.clone());
-        for (event, n) in events.iter().zip(part) {
-            let id = *event.id().as_bytes();
-            let time = event.created_at().get();
+impl ClientSet {
+    fn near(stored: &[Item]) -> Self {
+        let step = stored.len() / MISSING;
+        let mut own = Self::default();
+        for (n, item) in stored.iter().enumerate() {
             if n % step == step / 2 {
-                own.need.push(id);
+                own.need.push(item.id);
             } else {
-                own.items.push(Item::new(time, id));
+                own.items.push(*item);
             }
             if n % step == step / 3 {
                 // An id that only the client has needs no real event.
-                let other = id.map(|byte| !byte);
-                own.have.push(other);
-                own.items.push(Item::new(time, other));
+                let id = item.id.map(|byte| !byte);
+                own.have.push(id);
+                own.items.push(Item { id, ..*item });
             }
         }
-        runtime.block_on(publish(target, frames(&events), 4))?;
+        own.items.sort();
+        own.have.sort_unstable();
+        own.need.sort_unstable();
+        own
     }
-    own.have.sort_unstable();
-    own.need.sort_unstable();
-    Ok(own)
 }
 
-/// Returns the median in milliseconds.
-fn measure(
-    target: &Target,
-    (of, filter): (&str, &str),
-    own: &ClientSet,
-    size: u64,
-    report: &mut Report,
-) -> Result<f64> {
-    let runtime = Runtime::new()?;
-    let mut client = runtime.block_on(target.connect())?;
-    let first = runtime.block_on(run(&mut client, filter, own))?;
-    let before = target.cpu();
-    let mut all = Vec::new();
+pub(super) async fn measure(
+    relay: &Relay,
+    filter: &str,
+    history: &History,
+    column: &mut Column<'_>,
+) -> Result<()> {
+    let own = ClientSet::near(&history.items);
+    let mut client = relay.connect().await?;
+    let first = run(&mut client, filter, &own).await?;
+    let mut times = Vec::new();
     for _ in 0..TIMES {
-        all.push(runtime.block_on(run(&mut client, filter, own))?);
+        times.push(run(&mut client, filter, &own).await?.waited * 1e3);
     }
-    let cpu = spent(before, target.cpu(), u64::from(TIMES));
-    let name = &target.name;
-    let ms = median(all.iter().map(|it| it.waited * 1e3).collect());
-    let threshold = target
-        .threshold(Threshold::AtMost(4.0))
-        .filter(|_| of == "{}");
-    let label = |what| format!("{name}: comparison of {of}, {what}");
-    report
-        .add(size, label("median"), ms, "ms")
-        .require(threshold);
-    report.add(size, label("first"), first.waited * 1e3, "ms");
-    if let Some(us) = cpu {
-        report.add(size, label("CPU"), us / 1e3, "ms");
-    }
-    report.add(size, label("rounds"), first.rounds as f64, "");
-    report.add(size, label("bytes both ways"), first.bytes as f64, "bytes");
-    Ok(ms)
+    let what = format!("NIP-77 of {filter}");
+    column.add(&what, median(times), "ms");
+    column.add(format!("{what}: first run"), first.waited * 1e3, "ms");
+    column.add(format!("{what}: round trips"), first.rounds as f64, "");
+    column.add(format!("{what}: traffic"), first.bytes as f64, "bytes");
+    Ok(())
 }
 
 /// Reconciles once and checks the result.
