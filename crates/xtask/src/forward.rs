@@ -5,7 +5,7 @@ use std::env;
 use anyhow::Result;
 use clap::Args;
 
-use crate::process::Cmd;
+use crate::{process::Cmd, workspace::Workspace};
 
 /// How to build, and what to pass on.
 #[derive(Debug, Args)]
@@ -21,17 +21,44 @@ pub(crate) struct Forward {
 /// Runs the simulator. `OSIER_SIM_PROFILE` stands in for a profile that is not given.
 pub(crate) fn sim(forward: &Forward) -> Result<()> {
     let fallback = env::var("OSIER_SIM_PROFILE").ok();
-    command("osier-sim --bin sim", forward, fallback.as_deref()).run()
+    sim_command(forward, fallback.as_deref()).run()
 }
 
-/// Runs the benchmarks.
-pub(crate) fn bench(forward: &Forward) -> Result<()> {
-    command("osier-bench", forward, None).run()
+/// Runs the benchmarks, after building the programs that they measure.
+pub(crate) fn bench(workspace: &Workspace, forward: &Forward) -> Result<()> {
+    let has = |flag: &str| forward.args.iter().any(|arg| arg == flag);
+    if !has("--alone") && !has("--help") {
+        install_peers(workspace)?;
+    }
+    let profile = forward.profile.as_deref().unwrap_or("release");
+    Cmd::new("cargo build --workspace --bin osier --bin osier-bench --profile")
+        .args([profile])
+        .run()?;
+    let folder = if profile == "dev" { "debug" } else { profile };
+    Cmd::program(workspace.target.join(folder).join("osier-bench"))
+        .args(&forward.args)
+        .run()
 }
 
-fn command(binary: &str, forward: &Forward, fallback: Option<&str>) -> Cmd {
+fn install_peers(workspace: &Workspace) -> Result<()> {
+    let root = workspace.target.join("peers");
+    for source in [
+        "rnostr@0.4.8",
+        "--path tests/interop/rust",
+        // p2panda declares a newer Rust than it needs.
+        "--path tests/peers --ignore-rust-version",
+    ] {
+        Cmd::new(&format!("cargo install --locked {source} --root"))
+            .args([&root])
+            .env("CARGO_TARGET_DIR", &root)
+            .run()?;
+    }
+    Ok(())
+}
+
+fn sim_command(forward: &Forward, fallback: Option<&str>) -> Cmd {
     let profile = forward.profile.as_deref().or(fallback).unwrap_or("release");
-    Cmd::new(&format!("cargo run --package {binary}"))
+    Cmd::new("cargo run --package osier-sim --bin sim")
         .args(["--profile", profile, "--"])
         .args(&forward.args)
 }
@@ -48,7 +75,7 @@ mod tests {
         let Task::Sim(forward) = task else {
             panic!("not the simulator")
         };
-        command("sim", &forward, fallback).to_string()
+        sim_command(&forward, fallback).to_string()
     }
 
     #[test]
@@ -63,7 +90,7 @@ mod tests {
             "--from",
             "1",
         ];
-        let want = "cargo run --package sim --profile dev -- --seeds 5 --from 1";
+        let want = "cargo run --package osier-sim --bin sim --profile dev -- --seeds 5 --from 1";
         assert_eq!(shown(&words, Some("bench")), want);
     }
 

@@ -94,6 +94,6 @@ fn run(task: Task) -> Result<()> {
         Task::Spec => spec::run(),
         Task::Vectors { check } => vector::run(&workspace, check),
         Task::Sim(forward) => forward::sim(&forward),
-        Task::Bench(forward) => forward::bench(&forward),
+        Task::Bench(forward) => forward::bench(&workspace, &forward),
     }
 }

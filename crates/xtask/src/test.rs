@@ -12,7 +12,7 @@ use crate::{
     clients, dist, interop,
     process::Cmd,
     released, report, system,
-    tool::Tool,
+    tool::{self, Tool},
     workspace::{self, Workspace, XTASK_MANIFEST},
 };
 
@@ -69,7 +69,7 @@ fn run_suite(workspace: &Workspace, suite: Suite) -> Result<()> {
         Suite::It => report::all([
             system::network(),
             released::build(workspace),
-            build().and_then(|()| nextest(workspace, "package(osier-tests)")?.run()),
+            build().and_then(|()| end_to_end(workspace)),
         ]),
         Suite::Package => dist::test(workspace),
         Suite::Browser => build().and_then(|()| browser(workspace)),
@@ -87,6 +87,14 @@ fn build() -> Result<()> {
 pub(crate) fn nextest(workspace: &Workspace, filter: &str) -> Result<Cmd> {
     let args = "nextest run --profile ci --no-tests fail --workspace -E".split(' ');
     Ok(Tool::Nextest.command(workspace)?.args(args).args([filter]))
+}
+
+fn end_to_end(workspace: &Workspace) -> Result<()> {
+    let tests = nextest(workspace, "package(osier-tests)")?;
+    match tool::seaweedfs(workspace) {
+        Ok(weed) => tests.env("OSIER_TEST_WEED", weed).run(),
+        Err(error) => report::all([Err(error), tests.run()]),
+    }
 }
 
 fn browser(workspace: &Workspace) -> Result<()> {

@@ -45,20 +45,42 @@ impl Tool {
 
     fn install(self, prefix: &Utf8Path) -> Result<()> {
         let (name, package, version) = self.pin();
-        // micromamba refuses a directory that an interrupted installation left behind.
-        if prefix.exists() {
-            fs::remove_dir_all(prefix)?;
-        }
         // A prebuilt binary takes seconds; compiling one takes minutes.
-        let line = if Cmd::new("micromamba --version").output().is_ok() {
-            format!(
-                "micromamba create -y -q --override-channels -c conda-forge {name}=={version} -p"
-            )
-        } else {
-            format!("cargo install --locked {package}@{version} --root")
-        };
-        Cmd::new(&line).args([prefix]).run()
+        if Cmd::new("micromamba --version").output().is_ok() {
+            return conda_install(&format!("{name}=={version}"), prefix);
+        }
+        Cmd::new(&format!(
+            "cargo install --locked {package}@{version} --root"
+        ))
+        .args([prefix])
+        .run()
     }
+}
+
+/// The S3 server for the bucket tests: `weed` on the `PATH`, or else conda-forge's build.
+pub(crate) fn seaweedfs(workspace: &Workspace) -> Result<String> {
+    const VERSION: &str = "4.18";
+    let works = |program: &str| Cmd::program(program).args(["version"]).output().is_ok();
+    if works("weed") {
+        return Ok("weed".to_owned());
+    }
+    let prefix = workspace.target.join(format!("tools/seaweedfs-{VERSION}"));
+    let binary = prefix.join("bin/weed").into_string();
+    if !works(&binary) {
+        conda_install(&format!("seaweedfs=={VERSION}"), &prefix)
+            .context("the bucket tests need SeaweedFS: put `weed` or `micromamba` on the PATH")?;
+    }
+    Ok(binary)
+}
+
+fn conda_install(package: &str, prefix: &Utf8Path) -> Result<()> {
+    // micromamba refuses a directory that an interrupted installation left behind.
+    if prefix.exists() {
+        fs::remove_dir_all(prefix)?;
+    }
+    Cmd::new("micromamba create -y -q --override-channels -c conda-forge")
+        .args([package, "-p", prefix.as_str()])
+        .run()
 }
 
 fn version_of(program: &str) -> Option<Version> {
