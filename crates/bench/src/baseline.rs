@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::Result;
 use osier_core::{Entry, KeyCache, SignedEntry, Verified};
+use osier_nostr::Event;
 use redb::{Database, TableDefinition};
 use secp256k1::Secp256k1;
 
@@ -53,6 +54,15 @@ pub(crate) fn redb_rows(batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
     Ok(entries as f64 / start.elapsed().as_secs_f64())
 }
 
+/// Microseconds to parse and verify each event on one core: the floor for ingest.
+pub(crate) fn verify(events: &[Event]) -> Result<f64> {
+    let (secp, start) = (Secp256k1::verification_only(), Instant::now());
+    for event in events {
+        osier_nostr::read_item(event.json().as_bytes())?.verify(&secp)?;
+    }
+    Ok(start.elapsed().as_secs_f64() * 1e6 / events.len() as f64)
+}
+
 /// The floor for one durable event: a Schnorr verification, and one block written and synced.
 /// Returns the milliseconds of each, and the microseconds of CPU per event.
 pub(crate) fn verify_and_sync(pause: Duration) -> Result<(Vec<f64>, f64)> {
@@ -63,16 +73,13 @@ pub(crate) fn verify_and_sync(pause: Duration) -> Result<(Vec<f64>, f64)> {
     (0..EVENTS).try_for_each(|_| file.write_all(&BLOCK))?;
     file.sync_all()?;
     file.rewind()?;
-    let (events, secp) = (
-        Corpus::new().notes(0..EVENTS),
-        Secp256k1::verification_only(),
-    );
+    let events = Corpus::new().notes(0..EVENTS);
     let before = cpu_time(std::process::id());
     let mut times = Vec::new();
     for event in events {
         thread::sleep(pause);
         let start = Instant::now();
-        osier_nostr::read_item(event.json().as_bytes())?.verify(&secp)?;
+        verify(&[event])?;
         file.write_all(&BLOCK)?;
         file.sync_data()?;
         times.push(start.elapsed().as_secs_f64() * 1e3);

@@ -75,6 +75,7 @@ impl Program {
                 command
             }
         };
+        command.env_remove("OSIER_TEST_WEED");
         command.env("NO_COLOR", "1").arg("--data-dir").arg(data);
         command
     }

@@ -11,6 +11,7 @@ use osier_nostr::Event;
 
 use super::history::History;
 use crate::{
+    baseline,
     relay::Relay,
     report::{Column, Threshold, median},
 };
@@ -46,6 +47,10 @@ pub(super) async fn bulk(
         column
             .add(format!("{what}: CPU per event"), usage.cpu_us, "us")
             .require((connections > 1).then_some(Threshold::AtMost(55.0)));
+    }
+    if relay.is_ours() {
+        let sample = &events[..events.len().min(WINDOW)];
+        column.add("only parse and verify", baseline::verify(sample)?, "us");
     }
     Ok(())
 }
