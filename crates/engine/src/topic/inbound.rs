@@ -55,7 +55,8 @@ impl Topic {
         if mine.is_some_and(|mine| mine.granted().is_some() || cx.me < client) {
             return Some((RefuseReason::Superseded, limit::SUPERSEDED_RETRY_MS));
         }
-        overloaded.filter(|_| self.is_helper(client) || self.would_duplicate_transfer(client, cx))
+        overloaded
+            .filter(|_| self.is_helper(client, cx.now) || self.would_duplicate_transfer(client, cx))
     }
 
     /// Whether another provider is already sending the entries that `client` would upload
@@ -105,6 +106,7 @@ impl Topic {
         };
         self.inbound.insert(key, session);
         let peer = self.peer_mut(client, cx.now);
+        peer.has_helped = false;
         // The request disproves an earlier "unreachable" or "unknown topic".
         let is_outdated = match peer.outcome {
             Outcome::Lost | Outcome::Unasked => peer.link != Link::Up,
@@ -152,7 +154,12 @@ impl Topic {
         };
         if matches!(end, ProviderEnd::Served { verdict, .. } if *verdict == Verdict::Drained) {
             // Its uploads are durable here.
-            self.peer_mut(session.client, cx.now).may_be_ahead = false;
+            let peer = self.peer_mut(session.client, cx.now);
+            peer.may_be_ahead = false;
+            // Our own request yielded to this session, and need not wait any longer.
+            if peer.unanswered.is_some() && peer.session.is_none() {
+                self.retry_at(session.client, cx.now, cx);
+            }
             if session.keeps_all {
                 self.own.mark_replicated(session.own);
             }

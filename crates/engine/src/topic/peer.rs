@@ -63,6 +63,8 @@ pub(crate) struct Peer {
     pub(crate) entries: u64,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub(crate) may_be_ahead: bool,
+    /// Whether it was asked for a slice since we last served it.
+    pub(crate) has_helped: bool,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
     pub(crate) link: Link,
@@ -96,6 +98,7 @@ impl Peer {
             in_sync_until: None,
             entries: 0,
             may_be_ahead: false,
+            has_helped: false,
             neighbor: false,
             link: Link::Untried,
             outcome: Outcome::Unasked,

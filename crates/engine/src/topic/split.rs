@@ -165,7 +165,9 @@ impl Topic {
     }
 
     fn open_slice(&mut self, helper: NodeId, spans: Vec<Span>, cx: &mut Context<'_>) {
-        let addresses = self.peer_mut(helper, cx.now).addresses.clone();
+        let peer = self.peer_mut(helper, cx.now);
+        peer.has_helped = true;
+        let addresses = peer.addresses.clone();
         let Some(split) = self.split.as_mut().filter(|_| !self.stopping) else {
             return;
         };
@@ -299,10 +301,16 @@ impl Topic {
         split.map_or(0, |split| split.stored)
     }
 
-    pub(super) fn is_helper(&self, node: NodeId) -> bool {
-        self.split
-            .as_ref()
-            .is_some_and(|it| it.asked.contains(&node))
+    /// Whether `node` has helped with a download that is still going on. Having seen that we lack
+    /// entries, it offers a session of its own, in which it would send them all.
+    pub(super) fn is_helper(&self, node: NodeId, now: Instant) -> bool {
+        let is_downloading = || {
+            self.peers
+                .keys()
+                .any(|it| *it != node && self.is_transferring(*it, now))
+        };
+        self.peers.get(&node).is_some_and(|peer| peer.has_helped)
+            && (self.split.is_some() || is_downloading())
     }
 }
 

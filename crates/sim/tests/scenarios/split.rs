@@ -41,12 +41,6 @@ fn join(world: &mut World, meanwhile: impl FnOnce(&mut World)) -> u64 {
     world.run_for(3 * SEC);
     meanwhile(world);
     reaches(world, JOINER, ENTRIES, 3 * ALONE);
-    eprintln!(
-        "DBG {} sent {:?} dup {}",
-        (world.now() - start) * 1000 / ALONE,
-        [0, 1, 2].map(|n| world.entries_sent(n, 3)),
-        world.duplicates_received(3)
-    );
     (world.now() - start) * 100 / ALONE
 }
 
@@ -71,7 +65,7 @@ fn helpers_cost_little_when_the_joiner_is_the_bottleneck() {
     let mut world = archives([KIB; 3], None, NodeSpec::peer());
     world.limit_downlink(JOINER, KIB);
     let took = join(&mut world, |_| {});
-    assert!((100..105).contains(&took), "{took} %");
+    assert!((100..104).contains(&took), "{took} %");
 }
 
 #[test]
