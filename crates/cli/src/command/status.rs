@@ -87,6 +87,12 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
     ];
     facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
     facts.extend(topic.why.as_ref().map(|why| ("why", one_line(why))));
+    facts.extend(
+        topic
+            .buckets
+            .iter()
+            .map(|it| ("bucket", format!("{} (by {})", it.url, it.writer.short()))),
+    );
     facts.extend(caveats(topic));
     let lines: Vec<String> = facts
         .iter()
@@ -116,9 +122,17 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
         0 => forks,
         more => format!("{forks} and {more} more"),
     });
-    [("away", away), ("declared", declared), ("forks", forks)]
-        .into_iter()
-        .filter_map(|(label, text)| Some((label, text?)))
+    // The `why` of an incomplete topic has these already.
+    let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
+    let bucket = text::list(problems).filter(|_| topic.why.is_none());
+    [
+        ("bucket", bucket),
+        ("away", away),
+        ("declared", declared),
+        ("forks", forks),
+    ]
+    .into_iter()
+    .filter_map(|(label, text)| Some((label, text?)))
 }
 
 fn provider_table(out: Output, topic: &Topic) -> String {
