@@ -4,7 +4,7 @@ use std::{
     borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -20,6 +20,7 @@ use crate::{
     apply::Writer,
     build::read_entries,
     cache::EventCache,
+    deferred::Epoch,
     effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
@@ -45,7 +46,10 @@ pub struct EventDb {
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
-    durable: AtomicU64,
+    pub(crate) durable: AtomicU64,
+    /// `None` during a transaction.
+    pub(crate) epoch: Mutex<Option<Epoch>>,
+    this: Weak<Self>,
 }
 
 impl EventDb {
@@ -53,7 +57,7 @@ impl EventDb {
     pub fn new(mut settings: Settings) -> Arc<Self> {
         let unlimited = |filter: osier_nostr::Filter| filter.with_limit(None);
         settings.compared = settings.compared.into_iter().map(unlimited).collect();
-        Arc::new(Self {
+        Arc::new_cyclic(|this| Self {
             state: meta::state(&settings),
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
             cache: EventCache::new(settings.cache_bytes),
@@ -61,6 +65,8 @@ impl EventDb {
             fresh: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
+            epoch: Mutex::new(None),
+            this: Weak::clone(this),
             settings,
         })
     }
@@ -141,7 +147,8 @@ impl EventDb {
         let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
         let postdated = self.take_postdated(&mut batch, entries);
         let visible = writer.insert_batch(batch, &postdated)?;
-        let commit = meta::next_commit(&mut writer.tables.meta)?;
+        // Deferred commits have taken their numbers already.
+        let commit = meta::next_commit(&mut writer.tables.meta, self.durable())?;
         self.pending.store(commit.0, Ordering::SeqCst);
         let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
         for logged in visible {
@@ -187,7 +194,24 @@ impl Projection for EventDb {
         true
     }
 
+    fn invalidate(&self) {
+        let epoch = self.epoch.lock().take();
+        drop(epoch);
+    }
+
+    fn defer(
+        &self,
+        store: &Store,
+        (topic, number): (TopicId, TopicNo),
+        entries: &[(Lsn, &Verified<Entry>)],
+    ) -> Option<Box<dyn FnOnce() + '_>> {
+        let served = if self.serves(&topic) { entries } else { &[] };
+        let events = self.this.upgrade()?.deferrable(store, number, served)?;
+        Some(Box::new(move || self.add_deferred(topic, events)))
+    }
+
     fn ended(&self, committed: bool) {
+        *self.epoch.lock() = Some(Epoch::default());
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);

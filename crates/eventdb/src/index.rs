@@ -12,7 +12,7 @@ use crate::{
     db::EventDb,
     error::{Cause, Context, EventDbError},
     key, limit, meta,
-    row::EntryRow,
+    row::{EntryRow, Expires},
     view::EventView,
 };
 
@@ -47,6 +47,12 @@ impl EventIndex {
         EventView::open(&self.db, &self.store).context("open")
     }
 
+    /// A cheaper snapshot for [`EventView::admit`]. It has all effects, but its queries may miss the
+    /// latest events that have none.
+    pub fn admission_view(&self) -> Result<EventView, EventDbError> {
+        self.db.shared_view(&self.store).context("open")
+    }
+
     /// The new events of a durable entry, for live delivery (`NOS-101`). Returns `None` if the
     /// entry is unknown or has no events. May be called more than once.
     pub fn fresh(
@@ -60,8 +66,14 @@ impl EventIndex {
     }
 
     fn read_fresh(&self, id: TopicId, lsn: Lsn, now: Seconds) -> Result<Option<Fresh>, Cause> {
-        let view = EventView::open(&self.db, &self.store)?;
+        let view = self.db.shared_view(&self.store)?;
         let snapshot = view.snapshot();
+        if let Some(mut fresh) = snapshot.deferred.lock().entries.get(&(id, lsn)).cloned() {
+            fresh
+                .events
+                .retain(|event| !Expires::of(event).is_expired(now));
+            return Ok(Some(fresh));
+        }
         let Some(topic) = self.store.topic_number(&snapshot.txn, &id)? else {
             return Ok(None);
         };

@@ -31,7 +31,7 @@
 //! | `effect` | stored replacements, deletions and vanish requests |
 //! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
-//! | `apply`, `purge` | the write path, dropping hidden bodies |
+//! | `apply`, `deferred`, `purge` | the write path, dropping hidden bodies |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
 //! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
@@ -50,6 +50,7 @@ mod count;
 mod covered;
 mod cursor;
 mod db;
+mod deferred;
 mod effect;
 mod error;
 mod expired;

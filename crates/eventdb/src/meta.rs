@@ -70,8 +70,11 @@ pub(crate) fn commit(meta: &impl ReadableTable<Text, Bytes>) -> Result<Commit, r
 }
 
 /// Allocates the next commit number.
-pub(crate) fn next_commit(meta: &mut MetaTable<'_>) -> Result<Commit, redb::Error> {
-    let next = commit(meta)?.0 + 1;
+pub(crate) fn next_commit(
+    meta: &mut MetaTable<'_>,
+    at_least: Commit,
+) -> Result<Commit, redb::Error> {
+    let next = at_least.0.max(commit(meta)?.0 + 1);
     meta.insert(COMMIT, next.to_be_bytes().as_slice())?;
     Ok(Commit(next))
 }

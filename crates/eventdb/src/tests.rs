@@ -3,6 +3,7 @@
 mod case;
 mod covered;
 mod crash;
+mod deferred;
 mod drop;
 mod generate;
 mod postdated;

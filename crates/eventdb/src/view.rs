@@ -7,6 +7,7 @@ use osier_nostr::{
     nip::nip17::Viewer,
 };
 use osier_store::{ItemReader, RangeSet, Store};
+use parking_lot::Mutex;
 use redb::ReadTransaction;
 
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
     collect::RecordCollector,
     count::Count,
     db::EventDb,
+    deferred::Deferred,
     error::{Cause, Context, EventDbError},
     meta,
     records::Records,
@@ -35,6 +37,8 @@ pub(crate) struct Snapshot {
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
     pub(crate) commit: Commit,
+    /// Later events, up to the next transaction.
+    pub(crate) deferred: Arc<Mutex<Deferred>>,
     /// Whether the index is up to date with the log.
     pub(crate) is_caught_up: bool,
 }
@@ -63,6 +67,15 @@ impl Admission {
 
 impl EventView {
     pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, Cause> {
+        store.apply_deferred()?;
+        db.shared_view(store)
+    }
+
+    pub(crate) fn read(
+        db: &Arc<EventDb>,
+        store: &Store,
+        deferred: Arc<Mutex<Deferred>>,
+    ) -> Result<Self, Cause> {
         let txn = store.begin_read()?;
         let tables = ReadTables::open(&txn)?;
         let snapshot = Arc::new(Snapshot {
@@ -70,6 +83,7 @@ impl EventView {
             items: ItemReader::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
+            deferred,
             tables,
             txn,
         });
@@ -96,6 +110,9 @@ impl EventView {
         let doing = "look an event up in";
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
+        }
+        if self.snapshot.deferred.lock().ids.contains(&event.id()) {
+            return Ok(Admission::Duplicate);
         }
         let row = self.snapshot.row(&event.id()).context(doing)?;
         Ok(row.map_or(Admission::New, |_| Admission::Duplicate))

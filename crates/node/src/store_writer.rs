@@ -65,6 +65,11 @@ impl Writer for StoreWriter {
     }
 
     fn maintain(&mut self) -> Option<RingReport> {
+        if self.store.has_long_backlog()
+            && let Err(error) = self.store.apply_deferred()
+        {
+            tracing::warn!(%error, "cannot write to the store");
+        }
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
             return self.continue_prune(topic, unreplicated);
         }

@@ -19,7 +19,7 @@ impl<'i> BatchAdmission<'i> {
     pub(crate) fn new(index: &'i EventIndex, now: Seconds) -> Result<Self, EventDbError> {
         Ok(Self {
             index,
-            view: index.view()?,
+            view: index.admission_view()?,
             now,
             admitted: BTreeSet::new(),
             effects: Ledger::default(),

@@ -23,6 +23,10 @@ impl Job for LogRange {
     fn owner(&self) -> u64 {
         0
     }
+
+    fn is_quick(&self) -> bool {
+        self.upto.get() == self.after.get() + 1
+    }
 }
 
 #[derive(Debug)]

@@ -1,9 +1,12 @@
 //! A fixed thread pool that serves job owners round-robin.
 
 use std::{
-    io,
+    fmt, io,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     thread::{self, JoinHandle},
 };
 
@@ -14,6 +17,11 @@ use crate::fair_queue::FairQueue;
 pub(crate) trait Job: Send + 'static {
     /// The unit of fairness, usually a connection id.
     fn owner(&self) -> u64;
+
+    /// Whether it takes less time than waking a thread. If the pool is idle, the caller runs it.
+    fn is_quick(&self) -> bool {
+        false
+    }
 }
 
 /// Callers bound the queue by pausing clients that have too many jobs.
@@ -23,10 +31,18 @@ pub(crate) struct Workers<J> {
     threads: Vec<JoinHandle<()>>,
 }
 
-#[derive(Debug)]
 struct Queue<J> {
     state: Mutex<State<J>>,
     changed: Condvar,
+    /// Jobs that are queued or running.
+    unfinished: AtomicUsize,
+    run: Box<dyn Fn(J) -> Option<J> + Send + Sync>,
+}
+
+impl<J> fmt::Debug for Queue<J> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Queue({:?} jobs)", self.unfinished)
+    }
 }
 
 #[derive(Debug)]
@@ -49,21 +65,19 @@ impl<J: Job> Workers<J> {
                 closed: false,
             }),
             changed: Condvar::new(),
+            unfinished: AtomicUsize::new(0),
+            run: Box::new(run),
         });
-        let run = Arc::new(run);
         let mut workers = Self {
             queue,
             threads: Vec::new(),
         };
         for _ in 0..count.max(1) {
-            let (queue, run) = (Arc::clone(&workers.queue), Arc::clone(&run));
+            let queue = Arc::clone(&workers.queue);
             let work = move || {
                 while let Some(jobs) = queue.take(batch) {
                     for job in jobs {
-                        // A panic loses its job, but must not kill the thread.
-                        if let Ok(Some(rest)) = catch_unwind(AssertUnwindSafe(|| run(job))) {
-                            queue.push(rest);
-                        }
+                        queue.run(job);
                     }
                 }
             };
@@ -74,11 +88,24 @@ impl<J: Job> Workers<J> {
     }
 
     pub(crate) fn submit(&self, job: J) {
-        self.queue.push(job);
+        if self.queue.unfinished.fetch_add(1, Ordering::SeqCst) == 0 && job.is_quick() {
+            self.queue.run(job);
+        } else {
+            self.queue.push(job);
+        }
     }
 }
 
 impl<J: Job> Queue<J> {
+    fn run(&self, job: J) {
+        // A panic loses its job, but must not kill the thread.
+        if let Ok(Some(rest)) = catch_unwind(AssertUnwindSafe(|| (self.run)(job))) {
+            self.push(rest);
+        } else {
+            self.unfinished.fetch_sub(1, Ordering::SeqCst);
+        }
+    }
+
     fn push(&self, job: J) {
         let mut state = self.state.lock();
         if state.closed {
@@ -123,10 +150,7 @@ impl<J> Drop for Workers<J> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        atomic::{AtomicUsize, Ordering},
-        mpsc,
-    };
+    use std::sync::mpsc;
 
     use super::*;
 

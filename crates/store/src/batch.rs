@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, TopicId, Verified};
-use osier_proto::{Lsn, StorePoint, Summary, Token};
+use osier_proto::{Lsn, StoreId, StorePoint, Summary, Token};
 
-use crate::{control::ControlRow, trust::TrustRow};
+use crate::{control::ControlRow, row::TopicStats, trust::TrustRow};
 
 /// Entries and metadata for any number of topics, written in one transaction with one sync.
 ///
@@ -27,16 +27,17 @@ pub(crate) struct TopicBatch {
 }
 
 impl TopicBatch {
-    pub(crate) fn has_metadata(&self) -> bool {
+    /// Whether it has more than the entries and notes that the write-ahead log can hold.
+    pub(crate) fn needs_checkpoint(&self) -> bool {
         // Exhaustive, so that the write-ahead log cannot lose a field added later.
         let Self {
             entries: _,
+            notes: _,
             tokens,
             controls,
             trust,
-            notes,
         } = self;
-        !(tokens.is_empty() && controls.is_empty() && trust.is_empty() && notes.is_empty())
+        !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
     }
 }
 
@@ -111,6 +112,13 @@ impl Batch {
         self.topics.get(topic).map_or(&[], |topic| &topic.entries)
     }
 
+    /// The entries, if they are of one topic and the batch has nothing else.
+    pub(crate) fn only_entries(&self) -> Option<&[Verified<Entry>]> {
+        let part = self.topics.values().next()?;
+        (self.topics.len() == 1 && part.notes.is_empty() && !part.needs_checkpoint())
+            .then_some(&part.entries)
+    }
+
     fn topic(&mut self, id: TopicId) -> &mut TopicBatch {
         self.topics.entry(id).or_default()
     }
@@ -157,6 +165,28 @@ pub struct CommittedTopic {
     /// Write access changed after the quarantine had overflowed, so permitted entries may need
     /// fetching again.
     pub missed: bool,
+}
+
+impl CommittedTopic {
+    /// The result of a batch that did nothing but add entries.
+    pub(crate) fn new(
+        entries: Vec<(EntryHash, InsertOutcome)>,
+        stats: &TopicStats,
+        store: StoreId,
+    ) -> Self {
+        Self {
+            entries,
+            forked: Vec::new(),
+            opened: Vec::new(),
+            closed: Vec::new(),
+            summary: stats.summary(),
+            point: stats.point(store),
+            hole_count: stats.holes,
+            released: Vec::new(),
+            removed: Vec::new(),
+            missed: false,
+        }
+    }
 }
 
 /// The result of a commit for one entry.

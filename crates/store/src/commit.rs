@@ -77,16 +77,10 @@ pub(crate) fn insert(
     topic.remove_entries(&pending.evicted)?;
     topic.save()?;
     Ok(CommittedTopic {
-        entries: pending.outcomes,
         forked,
         opened,
         closed,
-        summary: topic.stats.summary(),
-        point: topic.stats.point(topic.store.id()),
-        hole_count: topic.stats.holes,
-        released: Vec::new(),
-        removed: Vec::new(),
-        missed: false,
+        ..CommittedTopic::new(pending.outcomes, &topic.stats, topic.store.id())
     })
 }
 

@@ -20,7 +20,7 @@ use crate::{
 impl Store {
     /// Drops the items that `choose` returns, in one transaction, and returns how many were
     /// dropped. Missing items are skipped. Entry hashes, chains and sums do not change (`ENT-1`).
-    /// On error nothing changes.
+    /// On error, all or none are dropped.
     pub fn drop_items(
         &self,
         doing: &'static str,
@@ -29,8 +29,8 @@ impl Store {
             &LogItems<'_>,
         ) -> Result<Vec<(ItemLocation, DropReason)>, redb::Error>,
     ) -> Result<u64, StoreError> {
-        self.write(doing, |txn| {
-            let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let dropped = self.write(doing, |txn| {
             for (ItemLocation { topic, lsn, item }, reason) in
                 choose(txn.inner, &LogItems::of(&txn.tables))?
             {
@@ -40,10 +40,12 @@ impl Store {
                     .insert(item, reason);
             }
             entries
-                .into_iter()
-                .map(|((no, lsn), reasons)| drop_from_entry(&mut txn.tables, no, lsn, &reasons))
+                .iter()
+                .map(|(&(no, lsn), reasons)| drop_from_entry(&mut txn.tables, no, lsn, reasons))
                 .sum()
-        })
+        })?;
+        self.rebuild_pages(entries.into_keys())?;
+        Ok(dropped)
     }
 }
 

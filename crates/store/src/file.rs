@@ -99,6 +99,27 @@ pub(crate) fn sync_directory(path: &Path) -> Result<()> {
     }
 }
 
+/// Implements the locking methods of a redb backend through its field `file`.
+macro_rules! forward_locks {
+    () => {
+        fn close(&self) -> std::io::Result<()> {
+            self.file.close()
+        }
+        forward_locks!(bool: try_lock_range try_lock_shared_range query_lock_range);
+        forward_locks!((): lock_range lock_shared_range unlock_range);
+    };
+    ($value:ty: $($method:ident)+) => {$(
+        fn $method(
+            &self,
+            start: std::ops::Bound<u64>,
+            end: std::ops::Bound<u64>,
+        ) -> Result<$value, redb::BackendError> {
+            self.file.$method(start, end)
+        }
+    )+};
+}
+pub(crate) use forward_locks;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,7 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
-//! Version 2 is version 1 with a write-ahead log in use. Releases that would overlook the log
-//! refuse it (`STO-23`). Any other migration must first copy the file.
+//! Versions 2 and 3 are version 1 with a write-ahead log in use. Releases that would overlook the
+//! log refuse them (`STO-23`). Any other migration must first copy the file.
 
 use osier_proto::StoreId;
 use redb::{
@@ -19,7 +19,7 @@ use crate::{
 };
 
 const SELF_CONTAINED: u32 = 1;
-pub(crate) const VERSION: u32 = 2;
+pub(crate) const VERSION: u32 = 3;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
@@ -56,23 +56,25 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     if found > known {
         return Err(StoreFault::Newer { found, known }.into());
     }
-    ensure(found == version(meta.get(WAL)?.is_some()), FORMAT)?;
+    ensure(
+        found > 0 && (found > SELF_CONTAINED) == meta.get(WAL)?.is_some(),
+        FORMAT,
+    )?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
 }
 
-fn version(has_wal: bool) -> u32 {
-    if has_wal { VERSION } else { SELF_CONTAINED }
-}
-
-/// Where the write-ahead log continues this state, if one is in use.
-pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
-    let row = txn.open_table(schema::meta)?.get(WAL)?;
-    row.map(|row| Position::decode(row.value())).transpose()
+/// Where the write-ahead log continues this state, and its version, if one is in use.
+pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<(Position, u32)>> {
+    let meta = txn.open_table(schema::meta)?;
+    let row = meta.get(WAL)?;
+    row.map(|row| Ok((Position::decode(row.value())?, read(&meta, FORMAT)?)))
+        .transpose()
 }
 
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    meta.insert(FORMAT, version(at.is_some()).to_be_bytes().as_slice())?;
+    let version = at.map_or(SELF_CONTAINED, |_| VERSION);
+    meta.insert(FORMAT, version.to_be_bytes().as_slice())?;
     match at {
         Some(at) => meta.insert(WAL, at.encode().as_slice())?,
         None => meta.remove(WAL)?,

@@ -14,6 +14,7 @@ use crate::{
     key,
     key::TopicNo,
     row::HeadRow,
+    schema::Blob,
     table::{Scan, remove_range},
     topic_txn::TopicTxn,
 };
@@ -98,6 +99,30 @@ impl Field for Branch {
 
 impl Row for Branch {
     const NAME: &'static str = "frontier row";
+}
+
+/// The branches from the root to one author's leaf, each with the child to follow.
+pub(crate) struct MerklePath(Vec<(Branch, usize)>);
+
+impl MerklePath {
+    pub(crate) fn load(table: &impl Scan<37, Blob>, no: TopicNo, author: &NodeId) -> Result<Self> {
+        let branches = (0..=DEPTH_MAX).map_while(|depth| {
+            let branch = table
+                .row(&key::frontier(no, depth, &prefix(author, depth)))
+                .transpose()?;
+            Some(branch.map(|branch| (branch, nibble(author, depth))))
+        });
+        branches.collect::<Result<_>>().map(Self)
+    }
+
+    /// The root's hash if the leaf had this one.
+    pub(crate) fn root(&self, leaf: [u8; 32]) -> [u8; 32] {
+        self.0.iter().rfold(leaf, |hash, (branch, child)| {
+            let mut children = branch.0.map(Subtree::hash);
+            children[*child] = hash;
+            frontier_branch(&children)
+        })
+    }
 }
 
 /// Updates the tree, author count and state hash from the changed tips. Must run before the authors

@@ -6,7 +6,7 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `commit` | the write path, [`Store::commit`]: **start here** |
-//! | `wal` | makes small commits durable cheaply |
+//! | `wal`, `deferred` | make small commits durable cheaply |
 //! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
 //! | `retention`, `acl` | optional per topic: pruning, write access |
 //! | `snapshot`, `lookup` | the read path |
@@ -14,7 +14,7 @@
 //! | `topic`, `token`, `trust`, `control`, `note` | topic metadata |
 //! | `projection`, `item`, `range_set`, `drop_items` | support for other crates' indexes |
 //! | `open`, `probe`, `format`, `file`, `disk_space` | the file |
-//! | `backup`, `restore`, `check`, `remove_topic` | maintenance |
+//! | `backup`, `restore`, `check`, `remove_topic`, `scrub` | maintenance |
 //!
 //! The crate uses no clock, randomness or threads. Opening a store reads nothing that grows with
 //! history.
@@ -27,6 +27,7 @@ mod check;
 mod codec;
 mod commit;
 mod control;
+mod deferred;
 mod disk_space;
 mod drop_items;
 mod error;
@@ -50,6 +51,7 @@ mod restore;
 mod retention;
 mod row;
 mod schema;
+mod scrub;
 mod snapshot;
 mod store;
 mod table;

@@ -18,6 +18,7 @@ use crate::{
     format,
     probe::Probe,
     projection::Projection,
+    scrub::TrackedFile,
     store::Store,
     wal,
     wal::{Location, Wal},
@@ -83,9 +84,12 @@ impl StoreOptions {
             if !created {
                 Probe::validate(path)?;
             }
-            let db = catch_corruption(|| Ok(self.builder().open(path)?))?;
+            let file = TrackedFile::open(path)?;
+            let db = catch_corruption(|| Ok(self.builder().create_with_backend(file.clone())?))?;
             let wal = wal::path_of(&std::path::absolute(path)?);
-            self.finish(db, Location::File(wal), path.to_owned())
+            let store = self.finish(db, Location::File(wal), path.to_owned())?;
+            *store.inner.file.lock() = Some(file);
+            Ok(store)
         };
         run().map_err(|cause: Cause| StoreError::new("open", path, cause))
     }

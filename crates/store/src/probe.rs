@@ -1,14 +1,14 @@
 //! Inspects a store file without modifying it. redb writes on open, for example to repair after a
 //! crash; those writes go to memory.
 
-use std::{collections::BTreeMap, fs::File, io, ops::Bound, path::Path};
+use std::{collections::BTreeMap, fs::File, io, path::Path};
 
 use parking_lot::Mutex;
-use redb::{BackendError, Builder, Database, StorageBackend, backends::FileBackend};
+use redb::{Builder, Database, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Result, catch_corruption},
-    file::{check_kind, private},
+    file::{check_kind, forward_locks, private},
     format,
 };
 
@@ -144,35 +144,5 @@ impl StorageBackend for CopyOnWrite {
         Ok(())
     }
 
-    fn close(&self) -> io::Result<()> {
-        self.file.close()
-    }
-
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.try_lock_range(start, end)
-    }
-
-    fn try_lock_shared_range(
-        &self,
-        start: Bound<u64>,
-        end: Bound<u64>,
-    ) -> Result<bool, BackendError> {
-        self.file.try_lock_shared_range(start, end)
-    }
-
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.lock_range(start, end)
-    }
-
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.lock_shared_range(start, end)
-    }
-
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.file.unlock_range(start, end)
-    }
-
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.file.query_lock_range(start, end)
-    }
+    forward_locks!();
 }

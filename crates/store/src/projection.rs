@@ -47,6 +47,26 @@ pub trait Projection: Send + Sync {
         false
     }
 
+    /// Called before every write transaction, and when the store closes. A read transaction that
+    /// began after [`Projection::ended`] stays current until then, except for deferred entries.
+    fn invalidate(&self) {}
+
+    /// Agrees that these entries are acknowledged before [`Projection::stored`] gets them, which it
+    /// will before the next read. If that call fails, the store closes. Only a projection that
+    /// [catches up](Projection::catches_up) is asked.
+    ///
+    /// Returns what to do once they are durable, which must not use the store. That is dropped if
+    /// the commit fails or is not deferred after all.
+    fn defer(
+        &self,
+        store: &Store,
+        topic: (TopicId, TopicNo),
+        entries: &[(Lsn, &Verified<Entry>)],
+    ) -> Option<Box<dyn FnOnce() + '_>> {
+        let _ = (store, topic, entries);
+        None
+    }
+
     /// Copies any rows that cannot be rebuilt from the log into a backup, and returns their number.
     /// An error aborts the backup.
     fn back_up(&self, from: &ReadTransaction, to: &WriteTransaction) -> Result<u64, redb::Error> {

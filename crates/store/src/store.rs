@@ -17,48 +17,68 @@ use redb::{
 
 use crate::{
     batch::{Batch, Committed},
-    commit, disk_space,
-    error::{Cause, Result, StoreError, StoreFault, catch_corruption},
+    commit,
+    deferred::{Backlog, ChainEnd},
+    disk_space,
+    error::{Cause, Result, StoreError, StoreFault},
     format,
     key::TopicNo,
     open::StoreOptions,
     order::cache::IndexCache,
     projection::Projection,
     schema::{ReadTables, Tables},
+    scrub::TrackedFile,
     snapshot::Snapshot,
     wal,
     wal::Wal,
 };
 
-/// A handle to a node's store; clones share it. Reads use snapshots and never wait for writes.
+/// A handle to a node's store; clones share it. Reads use snapshots and never wait for a sync.
 /// Writes are serialised.
 #[derive(Clone)]
 pub struct Store {
-    inner: Arc<Inner>,
+    pub(crate) inner: Arc<Inner>,
+    /// `None` only in the guard's own handle.
+    _guard: Option<Arc<CloseGuard>>,
 }
 
-struct Inner {
-    db: Database,
+pub(crate) struct Inner {
+    pub(crate) db: Database,
+    /// The file under `db`, unless it has another backend.
+    pub(crate) file: Mutex<Option<TrackedFile>>,
     path: PathBuf,
     id: StoreId,
     options: StoreOptions,
     /// Held until a transaction has ended and the projections have been notified.
-    writer: Mutex<Wal>,
+    writer: Mutex<Writer>,
     /// Held while waiting for `writer`, so that a multi-step job cannot starve other writers.
     next: Mutex<()>,
+    /// Filled only under `writer`, which empties it before it begins a transaction.
+    pub(crate) backlog: Mutex<Option<Backlog>>,
     indexes: IndexCache,
     /// Destinations of running backups.
     backups: Mutex<BTreeSet<PathBuf>>,
     /// The first disk failure. All writes are refused after it.
-    failure: OnceLock<String>,
+    pub(crate) failure: OnceLock<String>,
 }
 
-impl Drop for Inner {
+pub(crate) struct Writer {
+    pub(crate) wal: Wal,
+    /// Set while the last write was a deferred commit.
+    pub(crate) chain: Option<ChainEnd>,
+}
+
+/// Closes the store with its last handle.
+struct CloseGuard(Store);
+
+impl Drop for CloseGuard {
     fn drop(&mut self) {
+        let store = &self.0;
         // If this is skipped or fails, the next open recovers as after a crash.
         if !std::thread::panicking() {
-            let _ = catch_corruption(|| self.writer.get_mut().close(&self.db));
+            let _ = store.close_wal(&mut store.wait_for_writer());
         }
+        store.projections().iter().for_each(|it| it.invalidate());
     }
 }
 
@@ -70,41 +90,55 @@ impl Store {
         id: StoreId,
         options: StoreOptions,
     ) -> Self {
-        let inner = Inner {
+        let inner = Arc::new(Inner {
             db,
+            file: Mutex::new(None),
             path,
             id,
             options,
-            writer: Mutex::new(wal),
+            writer: Mutex::new(Writer { wal, chain: None }),
             next: Mutex::new(()),
+            backlog: Mutex::new(None),
             indexes: IndexCache::new(),
             backups: Mutex::new(BTreeSet::new()),
             failure: OnceLock::new(),
-        };
+        });
+        let guard = CloseGuard(Self {
+            inner: Arc::clone(&inner),
+            _guard: None,
+        });
         Self {
-            inner: Arc::new(inner),
+            inner,
+            _guard: Some(Arc::new(guard)),
         }
     }
 
     /// Replays the write-ahead log after a crash, in one transaction.
     pub(crate) fn recover(&self) -> Result<()> {
-        let wal = self.wait_for_writer();
+        let wal = &self.wait_for_writer().wal;
         let position = format::wal_position(&self.inner.db.begin_read()?)?;
-        if let Some(at) = position {
-            let batches = wal.read(at)?;
-            self.guarded(|| {
-                transact(&self.inner.db, |inner| {
-                    format::set_wal_position(inner, None)?;
-                    let txn = &mut WriteTxn::open(self, inner)?;
-                    // One by one: merging batches could change log positions.
+        if let Some((at, version)) = position {
+            let batches = wal.read(at, version)?;
+            self.transaction(
+                |txn| {
                     batches
                         .iter()
                         .try_for_each(|batch| commit::run(txn, batch).map(drop))
-                })
-            })?;
+                },
+                |txn, _| wal::detach(txn),
+            )?;
         }
         wal.discard();
         Ok(())
+    }
+
+    /// Leaves the store as one self-contained file.
+    pub(crate) fn close_wal(&self, writer: &mut Writer) -> Result<()> {
+        if !writer.wal.is_active() {
+            return Ok(());
+        }
+        self.apply_backlog()?;
+        self.transaction(|_| Ok(()), |txn, _| writer.wal.close(txn))
     }
 
     /// The id assigned when the store was created.
@@ -139,15 +173,23 @@ impl Store {
     /// On error nothing is written, unless [`Store::failure`] is set: then the whole batch may
     /// appear after reopening.
     pub fn commit(&self, batch: &Batch) -> Result<Committed, StoreError> {
-        const DOING: &str = "commit entries to";
-        disk_space::check(&self.inner.path, self.inner.options.leaves_free)
-            .map_err(|fault| self.error(DOING, fault.into()))?;
-        self.write(DOING, |txn| {
-            if self.projections().iter().all(|it| it.catches_up()) {
-                txn.redo = wal::record::encode(batch);
+        let run = || {
+            let writer = &mut *self.writer()?;
+            let is_logged = self.projections().iter().all(|it| it.catches_up());
+            if is_logged && let Some(committed) = catch_panic(|| self.defer(writer, batch))? {
+                return Ok(committed);
             }
-            commit::run(txn, batch)
-        })
+            self.check_disk_space()?;
+            self.write_with(writer, |txn| {
+                txn.redo = wal::record::encode(batch, false).filter(|_| is_logged);
+                commit::run(txn, batch)
+            })
+        };
+        run().map_err(|cause| self.error("commit entries to", cause))
+    }
+
+    pub(crate) fn check_disk_space(&self) -> Result<(), StoreFault> {
+        disk_space::check(&self.inner.path, self.inner.options.leaves_free)
     }
 
     /// A snapshot of a topic as of the last durable batch. An unknown topic is an empty one.
@@ -157,7 +199,11 @@ impl Store {
 
     /// A read transaction over the whole file, for projections and backups.
     pub fn begin_read(&self) -> Result<ReadTransaction, StoreError> {
-        self.read("read", |_| Ok(self.inner.db.begin_read()?))
+        self.apply_deferred()?;
+        self.inner
+            .db
+            .begin_read()
+            .map_err(|error| self.error("read", error.into()))
     }
 
     pub(crate) fn read<T>(
@@ -165,7 +211,10 @@ impl Store {
         doing: &'static str,
         read: impl FnOnce(&ReadTransaction) -> Result<T>,
     ) -> Result<T, StoreError> {
-        let run = || read(&self.inner.db.begin_read()?);
+        let run = || {
+            self.apply_backlog()?;
+            read(&self.inner.db.begin_read()?)
+        };
         run().map_err(|cause| self.error(doing, cause))
     }
 
@@ -188,34 +237,57 @@ impl Store {
         doing: &'static str,
         write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
     ) -> Result<T, StoreError> {
-        let mut wal = self.wait_for_writer();
-        self.guarded(|| {
-            if let Some(why) = self.failure() {
-                return Err(StoreFault::Closed(why.to_owned()).into());
-            }
-            let inner = self.inner.db.begin_write()?;
-            let (value, redo) = {
-                let mut txn = WriteTxn::open(self, &inner)?;
-                (write(&mut txn)?, txn.redo)
-            };
-            wal.commit(inner, redo.as_deref())?;
-            Ok(value)
-        })
-        .map_err(|cause| self.error(doing, cause))
+        let run = || self.write_with(&mut *self.writer()?, write);
+        run().map_err(|cause| self.error(doing, cause))
     }
 
-    /// Runs a transaction and notifies the projections of its end, even after a panic.
-    fn guarded<T>(&self, run: impl FnOnce() -> Result<T>) -> Result<T> {
-        // A panic must not kill the disk thread, which other tasks are waiting on.
-        let done = catch_unwind(AssertUnwindSafe(run));
-        let done = done.unwrap_or_else(|_| Err(StoreFault::Panicked.into()));
-        for projection in self.projections() {
-            projection.ended(done.is_ok());
-        }
+    pub(crate) fn write_with<T>(
+        &self,
+        writer: &mut Writer,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+    ) -> Result<T> {
+        writer.chain = None;
+        self.apply_backlog()?;
+        self.transaction(write, |txn, redo| writer.wal.commit(txn, redo))
+    }
+
+    /// Runs a transaction and notifies the projections of its end, even after a panic. `commit`
+    /// gets [`WriteTxn::redo`].
+    pub(crate) fn transaction<T>(
+        &self,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+        commit: impl FnOnce(WriteTransaction, Option<&[u8]>) -> Result<()>,
+    ) -> Result<T> {
+        self.projections().iter().for_each(|it| it.invalidate());
+        let done = catch_panic(|| {
+            let inner = self.inner.db.begin_write()?;
+            let (value, redo) = {
+                let mut txn = WriteTxn {
+                    store: self,
+                    inner: &inner,
+                    tables: Tables::open(&inner)?,
+                    redo: None,
+                };
+                (write(&mut txn)?, txn.redo)
+            };
+            commit(inner, redo.as_deref()).map(|()| value)
+        });
+        self.projections()
+            .iter()
+            .for_each(|it| it.ended(done.is_ok()));
         done
     }
 
-    fn wait_for_writer(&self) -> MutexGuard<'_, Wal> {
+    /// The right to write, unless the store has failed.
+    pub(crate) fn writer(&self) -> Result<MutexGuard<'_, Writer>> {
+        let writer = self.wait_for_writer();
+        match self.failure() {
+            Some(why) => Err(StoreFault::Closed(why.to_owned()).into()),
+            None => Ok(writer),
+        }
+    }
+
+    fn wait_for_writer(&self) -> MutexGuard<'_, Writer> {
         let _next = self.inner.next.lock();
         self.inner.writer.lock()
     }
@@ -261,15 +333,9 @@ pub(crate) struct WriteTxn<'txn> {
     pub(crate) redo: Option<Vec<u8>>,
 }
 
-impl<'txn> WriteTxn<'txn> {
-    fn open(store: &'txn Store, inner: &'txn WriteTransaction) -> Result<Self> {
-        Ok(Self {
-            store,
-            inner,
-            tables: Tables::open(inner)?,
-            redo: None,
-        })
-    }
+/// A panic must not kill the disk thread, which other tasks are waiting on.
+fn catch_panic<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err(StoreFault::Panicked.into()))
 }
 
 /// Runs and commits a redb transaction.

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Small, so that short tests fill the write-ahead log.
-const WAL_BYTES: usize = 8 * BLOCK;
+const WAL_BYTES: usize = 64 * BLOCK;
 
 /// The unit of atomic writes, in bytes.
 const SECTOR: usize = 512;
@@ -255,13 +255,6 @@ fn to_index(offset: u64) -> usize {
 pub(crate) struct SimBackend {
     disk: SimDisk,
     start: u64,
-}
-
-impl SimBackend {
-    pub(crate) fn erased(&self) -> io::Result<Self> {
-        self.write(0, &vec![0; to_index(self.len()?)])?;
-        Ok(self.clone())
-    }
 }
 
 impl StorageBackend for SimBackend {

@@ -2,6 +2,7 @@
 
 mod backup;
 mod crash;
+mod deferred;
 mod failure;
 mod file;
 mod forget;

@@ -13,23 +13,31 @@ use std::{
     fs::File,
     io::ErrorKind,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use osier_proto::StoreId;
-use redb::{Database, Durability, StorageBackend, WriteTransaction, backends::FileBackend};
+use redb::{Durability, StorageBackend, WriteTransaction, backends::FileBackend};
 
-use self::record::{BLOCK, Position};
+use self::record::Position;
 use crate::{
     batch::Batch,
     error::{Cause, Result, StoreFault},
     file::{private, remove_if_exists, sync_directory, with_suffix},
     format,
-    store::{commit_durably, transact},
+    format::VERSION,
+    store::commit_durably,
 };
 
 /// The file's size. It bounds the pause for a checkpoint, and the replay after a crash.
-const FILE_BYTES: u64 = 256 * BLOCK as u64;
+const FILE_BYTES: u64 = 4 * 1024 * 1024;
+
+/// A new file is filled with zeros in steps of this size, ahead of its records. A sync that has to
+/// allocate disk blocks also waits for the file system's journal.
+const ZERO_STEP: usize = 128 * 1024;
+
+/// The zeros are written page by page. Linux would cache a longer write as one unit, and dirty
+/// all of it with every later record.
+const PAGE: usize = 4096;
 
 pub(crate) fn path_of(store: &Path) -> PathBuf {
     with_suffix(store, ".wal")
@@ -47,7 +55,14 @@ pub(crate) struct Wal {
     location: Location,
     store: StoreId,
     /// Set from the first small batch on.
-    active: Option<(Arc<dyn StorageBackend>, Position)>,
+    active: Option<Active>,
+}
+
+struct Active {
+    file: Box<dyn StorageBackend>,
+    next: Position,
+    /// Bytes that have been written at least once.
+    allocated: usize,
 }
 
 impl Wal {
@@ -59,53 +74,71 @@ impl Wal {
         }
     }
 
+    pub(crate) fn is_active(&self) -> bool {
+        self.active.is_some()
+    }
+
+    /// Makes a record durable and returns the position after it, or `None` if there is no room.
+    pub(crate) fn append(&mut self, redo: &[u8]) -> Result<Option<Position>> {
+        self.active
+            .as_mut()
+            .map_or(Ok(None), |active| active.append(redo))
+    }
+
     /// Commits a transaction so that it survives a crash. `redo` is a record that reproduces it.
-    pub(crate) fn commit(&mut self, mut txn: WriteTransaction, redo: Option<&[u8]>) -> Result<()> {
-        if let (Some((file, at)), Some(redo)) = (&mut self.active, redo)
-            && let Some(next) = at.after(redo)
+    pub(crate) fn commit(&mut self, txn: WriteTransaction, redo: Option<&[u8]>) -> Result<()> {
+        // Readers see the batch as soon as it commits, so the sync comes first.
+        if let Some(redo) = redo
+            && let Some(next) = self.append(redo)?
         {
-            format::set_wal_position(&txn, Some(next))?;
-            txn.set_durability(Durability::None)?;
-            // Readers see the batch as soon as it commits, so the sync comes first.
-            append(&**file, *at, redo)?;
-            txn.commit()?;
-            *at = next;
-            return Ok(());
+            return commit_logged(txn, next);
         }
-        let active = match &self.active {
-            Some((file, at)) => Some((Arc::clone(file), at.rewound())),
-            // Failing to create the file, say for lack of descriptors, only costs speed.
-            None => redo.and_then(|redo| self.create(redo).ok().flatten()),
+        // Failing to create the file, say for lack of descriptors, only costs speed.
+        let created = redo
+            .filter(|_| !self.is_active())
+            .and_then(|redo| self.create(redo).ok()?);
+        let Some(next) = created
+            .as_ref()
+            .or(self.active.as_ref())
+            .map(|it| it.next.rewound())
+        else {
+            return commit_durably(txn);
         };
-        if let Some((_, at)) = active {
-            format::set_wal_position(&txn, Some(at))?;
-        }
+        format::set_wal_position(&txn, Some(next))?;
         commit_durably(txn)?;
-        self.active = active;
+        self.active = self
+            .active
+            .take()
+            .or(created)
+            .map(|active| Active { next, ..active });
         Ok(())
     }
 
     /// Creates an empty WAL. It must be durable before the store refers to it.
-    fn create(&self, seed: &[u8]) -> Result<Option<(Arc<dyn StorageBackend>, Position)>> {
-        let file: Arc<dyn StorageBackend> = match &self.location {
+    fn create(&self, seed: &[u8]) -> Result<Option<Active>> {
+        let file: Box<dyn StorageBackend> = match &self.location {
             Location::Nowhere => return Ok(None),
             Location::File(path) => {
                 remove_if_exists(path)?;
                 let file = private().create_new(true).open(path)?;
                 file.set_len(FILE_BYTES)?;
                 sync_directory(path)?;
-                Arc::new(FileBackend::new(file)?)
+                Box::new(FileBackend::new(file)?)
             }
             #[cfg(any(test, feature = "testing"))]
-            Location::Simulated(backend) => Arc::new(backend.erased()?),
+            Location::Simulated(backend) => Box::new(backend.clone()),
         };
-        let header = Position::new(self.store, seed, file.len()?);
-        append(&*file, header, &[])?;
-        Ok(Some((file, header.rewound())))
+        let next = Position::new(self.store, seed, file.len()?);
+        let mut active = Active {
+            file,
+            next,
+            allocated: 0,
+        };
+        Ok(active.append(&[])?.map(|_| active))
     }
 
     /// The batches from `at` on, in commit order.
-    pub(crate) fn read(&self, at: Position) -> Result<Vec<Batch>> {
+    pub(crate) fn read(&self, at: Position, version: u32) -> Result<Vec<Batch>> {
         let file: Box<dyn StorageBackend> = match &self.location {
             Location::Nowhere => return Err(unusable("is missing")),
             Location::File(path) => match File::open(path) {
@@ -117,21 +150,22 @@ impl Wal {
             #[cfg(any(test, feature = "testing"))]
             Location::Simulated(backend) => Box::new(backend.clone()),
         };
-        if file.len()? != at.file_bytes() as u64 {
+        let mut bytes = vec![0; at.file_bytes(version)];
+        if file.len()? != bytes.len() as u64 {
             return Err(unusable("has the wrong size"));
         }
-        let mut bytes = vec![0; at.file_bytes()];
         file.read(0, &mut bytes)?;
-        let records = record::scan(&bytes, at).map_err(unusable)?;
-        records.iter().map(|redo| record::decode(redo)).collect()
+        record::decode(
+            record::scan(&bytes, at, version).map_err(unusable)?,
+            version,
+        )
     }
 
-    /// Leaves the store as one self-contained file.
-    pub(crate) fn close(&mut self, db: &Database) -> Result<()> {
-        if self.active.take().is_some() {
-            transact(db, |txn| format::set_wal_position(txn, None))?;
-            self.discard();
-        }
+    /// Commits a last checkpoint and deletes the file.
+    pub(crate) fn close(&mut self, txn: WriteTransaction) -> Result<()> {
+        detach(txn)?;
+        self.active = None;
+        self.discard();
         Ok(())
     }
 
@@ -143,9 +177,40 @@ impl Wal {
     }
 }
 
-fn append(file: &dyn StorageBackend, at: Position, payload: &[u8]) -> Result<()> {
-    file.write(at.offset() as u64, &record::frame(at, payload))?;
-    Ok(file.sync_data()?)
+impl Active {
+    fn append(&mut self, payload: &[u8]) -> Result<Option<Position>> {
+        let Some(end) = self.next.after(payload, VERSION) else {
+            return Ok(None);
+        };
+        let needed = end
+            .offset(VERSION)
+            .next_multiple_of(ZERO_STEP)
+            .min(end.file_bytes(VERSION));
+        while self.allocated < needed {
+            self.file.write(self.allocated as u64, &[0; PAGE])?;
+            self.allocated += PAGE;
+        }
+        self.file.write(
+            self.next.offset(VERSION) as u64,
+            &record::frame(self.next, payload),
+        )?;
+        self.file.sync_data()?;
+        self.next = end;
+        Ok(Some(end))
+    }
+}
+
+/// Commits, in memory, a transaction that the records before `next` reproduce.
+pub(crate) fn commit_logged(mut txn: WriteTransaction, next: Position) -> Result<()> {
+    format::set_wal_position(&txn, Some(next))?;
+    txn.set_durability(Durability::None)?;
+    Ok(txn.commit()?)
+}
+
+/// Commits a checkpoint after which the store needs no WAL.
+pub(crate) fn detach(txn: WriteTransaction) -> Result<()> {
+    format::set_wal_position(&txn, None)?;
+    commit_durably(txn)
 }
 
 fn unusable(why: &str) -> Cause {

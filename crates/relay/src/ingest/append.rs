@@ -103,7 +103,11 @@ impl Appender {
     }
 
     async fn append(&self, batch: Vec<Pending>) {
-        let fresh = tokio::task::block_in_place(|| self.admit_batch(batch));
+        // Moving the other tasks to another thread costs more than looking up one event.
+        let fresh = match batch.len() {
+            1 => self.admit_batch(batch),
+            _ => tokio::task::block_in_place(|| self.admit_batch(batch)),
+        };
         for (topic, events) in fresh {
             self.write(topic, events).await;
         }

@@ -2,7 +2,7 @@
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
@@ -13,6 +13,9 @@ use crate::{
     peer::{ConnectionEvent, Peer},
     workers::Job,
 };
+
+/// Hashing this much takes about as long as checking the signature.
+const QUICK_BYTES_MAX: usize = 16 * 1024;
 
 #[derive(Debug)]
 pub(super) struct VerifyJob {
@@ -25,6 +28,12 @@ pub(super) struct VerifyJob {
 impl Job for VerifyJob {
     fn owner(&self) -> u64 {
         self.peer.id.0
+    }
+
+    /// A small event from a client that has no other under way.
+    fn is_quick(&self) -> bool {
+        let size = self.event.size();
+        size <= QUICK_BYTES_MAX && self.peer.ingest_bytes.load(Ordering::SeqCst) == size
     }
 }
 

@@ -202,7 +202,7 @@ fn rows() -> Value {
 fn wal() -> Value {
     let mut batch = Batch::new();
     batch.push(Chain::new(1).next(b"body"));
-    let payload = record::encode(&batch).unwrap();
+    let payload = record::encode(&batch, true).unwrap();
     let at = record::Position::new(StoreId::from_bytes([7; 16]), &payload, 1 << 20).rewound();
     let block = record::frame(at, &payload);
     json!({

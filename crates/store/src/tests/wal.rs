@@ -7,7 +7,8 @@ use std::{
 };
 
 use osier_core::{
-    Entry, Role, TopicId, Verified, WireEntry,
+    CompletenessRecord, Entry, Note, Role, Timestamp, TopicId, Verified, WireEntry,
+    encode_canonical,
     testing::{Chain, secret, topic},
 };
 use osier_proto::{Lsn, StoreId, Token, View};
@@ -15,11 +16,16 @@ use redb::{Database, ReadableDatabase};
 
 use super::history::chain;
 use crate::{
-    Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord, compact,
+    Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord,
+    codec::Row,
+    compact,
     format::FORMAT,
     restore, schema,
     testing::{DiskFault, SimDisk},
-    wal::{path_of, record::BLOCK},
+    wal::{
+        path_of,
+        record::{BLOCK, Position, frame},
+    },
 };
 
 const ID: StoreId = StoreId::from_bytes([7; 16]);
@@ -49,8 +55,8 @@ fn single(entry: Verified<Entry>) -> Batch {
     batch
 }
 
-/// Records of one to three blocks, and a batch with metadata. One chain arrives backwards, so its
-/// positions depend on the batching.
+/// Short and long records, a checkpoint, and at the end deferred commits. One chain arrives
+/// backwards, so its positions depend on the batching.
 fn batches() -> Vec<Batch> {
     let mut second = Chain::in_topic(2, SECOND);
     let mut batches: Vec<_> = chain(1, topic(), 16)
@@ -62,6 +68,7 @@ fn batches() -> Vec<Batch> {
         batch.push(second.next(&vec![1; [9, 9, 5_000, 9, 9_000][at % 5]]));
     }
     batches[9].keep_token(topic(), secret(1).node_id(), Token(vec![1]));
+    batches.extend((0..6).map(|at| single(second.next(&vec![2; 9 + at % 2 * 11_000]))));
     batches
 }
 
@@ -75,13 +82,15 @@ fn cost(disk: &SimDisk, store: &Store, entry: Verified<Entry>) -> (u64, usize) {
 #[test]
 fn every_crash_image_has_the_acknowledged_positions() {
     let disk = SimDisk::recording();
+    // Reading the store under test would apply its backlog.
+    let direct = Store::in_memory(ID).unwrap();
     let mut states = Vec::new();
     for run in batches().chunks(13) {
         let store = open(&disk);
-        states.push((disk.syncs(), logs(&store)));
+        states.push((disk.syncs(), logs(&direct)));
         for batch in run {
-            store.commit(batch).unwrap();
-            states.push((disk.syncs(), logs(&store)));
+            assert_eq!(store.commit(batch).unwrap(), direct.commit(batch).unwrap());
+            states.push((disk.syncs(), logs(&direct)));
         }
     }
     for sync in states[0].0..=disk.syncs() {
@@ -201,7 +210,7 @@ fn format_of(path: &Path) -> u8 {
 }
 
 #[test]
-fn only_a_store_that_needs_its_wal_has_format_2() {
+fn only_a_store_that_needs_its_wal_has_format_3() {
     let folder = tempfile::tempdir().unwrap();
     let (store, path) = killed(folder.path(), ID);
     let (live, backup) = (store.path().to_owned(), folder.path().join("backup"));
@@ -209,7 +218,7 @@ fn only_a_store_that_needs_its_wal_has_format_2() {
     store.backup(&backup).unwrap();
     drop(store);
     compact(&path).unwrap();
-    assert_eq!(format_of(&path), 2);
+    assert_eq!(format_of(&path), 3);
     assert_eq!(logs_at(&path), expected);
     for path in [path, live, backup] {
         assert_eq!(format_of(&path), 1);
@@ -274,4 +283,46 @@ fn commits_are_durable_if_the_wal_cannot_be_created() {
     }
     fs::copy(&live, &copy).unwrap();
     assert_eq!(logs_at(&copy), logs(&store));
+}
+
+#[test]
+fn a_note_needs_no_checkpoint() {
+    let disk = SimDisk::new();
+    let store = open(&disk);
+    store.commit(&Batch::new()).unwrap();
+    let (mut batch, syncs) = (single(Chain::new(1).next(b"x")), disk.syncs());
+    let record = CompletenessRecord::new(true, Timestamp::from_millis(9));
+    batch.keep_note(topic(), Note::Completeness(record));
+    let writes = disk.writes();
+    store.commit(&batch).unwrap();
+    assert!(disk.writes() == writes + 1 && disk.syncs() > syncs);
+    assert_eq!(
+        open(&disk.crash(0)).notes(topic()).unwrap().completeness,
+        Some(record)
+    );
+}
+
+#[test]
+fn a_wal_of_format_2_is_replayed() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("store");
+    drop(Store::open(&path, ID).unwrap());
+    let entry = Chain::new(1).next(b"x").to_wire();
+    let header = Position::new(ID, &[], 2 * BLOCK as u64);
+    let mut blocks = [
+        frame(header, &[]),
+        frame(header.rewound(), &encode_canonical(&vec![&entry])),
+    ];
+    for block in &mut blocks {
+        block.resize(4096, 0);
+    }
+    fs::write(path_of(&path), blocks.concat()).unwrap();
+    crate::store::transact(&Database::open(&path).unwrap(), |txn| {
+        let mut meta = txn.open_table(schema::meta)?;
+        meta.insert(FORMAT, &[0, 0, 0, 2][..])?;
+        meta.insert("wal", &*header.rewound().encode())?;
+        Ok(())
+    })
+    .unwrap();
+    assert_eq!(logs_at(&path)[0], [(Lsn::new(1), entry)]);
 }

@@ -1,20 +1,25 @@
 //! The bytes of the write-ahead log (`STO-23`).
 
-use osier_core::{WireEntry, decode_canonical, encode_canonical};
+use osier_core::{NodeId, Note, TopicId, WireEntry, decode_canonical, encode_canonical};
 use osier_proto::StoreId;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     batch::{Batch, TopicBatch},
     codec::{Field, Row, struct_fields},
     error::{Cause, Result},
-    log,
+    log, note,
 };
 
-/// Records start at multiples of this, so a torn write cannot harm an earlier record.
-pub(crate) const BLOCK: usize = 4096;
+/// A disk sector. Records start at multiples of this, so a torn write cannot harm an earlier one.
+pub(crate) const BLOCK: usize = 512;
+
+const fn block_bytes(version: u32) -> usize {
+    if version == 2 { 4096 } else { BLOCK }
+}
 
 /// Larger batches amortise a checkpoint well enough, and are not worth writing twice.
-const BATCH_BYTES_MAX: usize = 64 * 1024;
+const BATCH_BYTES_MAX: usize = 1024 * 1024;
 
 // The first byte of each block. Without it, a peer could craft an entry that looks like a record
 // where it crosses into the next block.
@@ -60,39 +65,84 @@ impl Position {
     }
 
     /// The position after a record here, or `None` if it does not fit.
-    pub(super) fn after(self, payload: &[u8]) -> Option<Self> {
-        let blocks = (PREFIX_BYTES + payload.len()).div_ceil(BLOCK - 1);
+    pub(super) fn after(self, payload: &[u8], version: u32) -> Option<Self> {
+        let blocks = (PREFIX_BYTES + payload.len()).div_ceil(block_bytes(version) - 1);
         let block = u16::try_from(usize::from(self.block) + blocks).ok()?;
         (block <= self.file_blocks).then_some(Self { block, ..self })
     }
 
-    pub(super) fn offset(self) -> usize {
-        usize::from(self.block) * BLOCK
+    pub(super) fn offset(self, version: u32) -> usize {
+        usize::from(self.block) * block_bytes(version)
     }
 
-    pub(super) fn file_bytes(self) -> usize {
-        usize::from(self.file_blocks) * BLOCK
+    pub(super) fn file_bytes(self, version: u32) -> usize {
+        usize::from(self.file_blocks) * block_bytes(version)
     }
 }
 
-/// The payload for a batch, if it is small and has nothing but entries.
-pub(crate) fn encode(batch: &Batch) -> Option<Vec<u8>> {
-    if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::has_metadata) {
+#[derive(Default, Serialize, Deserialize)]
+struct Payload {
+    entries: Vec<WireEntry>,
+    notes: Vec<(TopicId, NoteRow)>,
+    deferred: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+enum NoteRow {
+    Completeness([u8; 17]),
+    Peer(NodeId, Vec<u8>),
+}
+
+/// The payload for a batch, if it is small and has nothing but entries and notes.
+pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
+    if batch.bytes() > BATCH_BYTES_MAX || batch.topics.values().any(TopicBatch::needs_checkpoint) {
         return None;
     }
-    let entries = batch.topics.values().flat_map(|topic| &topic.entries);
-    let entries: Vec<WireEntry> = entries.map(|entry| entry.to_wire()).collect();
-    Some(encode_canonical(&entries))
+    let mut payload = Payload {
+        deferred,
+        ..Payload::default()
+    };
+    for (&topic, part) in &batch.topics {
+        payload
+            .entries
+            .extend(part.entries.iter().map(|entry| entry.to_wire()));
+        payload
+            .notes
+            .extend(part.notes.iter().map(|note| match note {
+                Note::Completeness(record) => (topic, NoteRow::Completeness(note::encode(record))),
+                Note::Peer(peer) => (topic, NoteRow::Peer(peer.node, note::encode_peer(peer))),
+            }));
+    }
+    Some(encode_canonical(&payload))
 }
 
-pub(super) fn decode(payload: &[u8]) -> Result<Batch> {
-    let entries: Vec<WireEntry> =
-        decode_canonical("WAL record", payload, payload.len()).map_err(Cause::invalid)?;
-    let mut batch = Batch::new();
-    for wire in entries {
-        batch.push(log::trusted(wire)?);
+/// The batches to replay. Only deferred ones are merged: others could get different log positions.
+pub(super) fn decode(payloads: Vec<Vec<u8>>, version: u32) -> Result<Vec<Batch>> {
+    let (mut batches, mut was_deferred) = (Vec::<Batch>::new(), false);
+    for mut bytes in payloads {
+        if version == 2 {
+            // No notes, and not deferred.
+            bytes.extend([0, 0]);
+        }
+        let payload: Payload =
+            decode_canonical("WAL record", &bytes, bytes.len()).map_err(Cause::invalid)?;
+        let mut batch = batches
+            .pop_if(|_| was_deferred && payload.deferred)
+            .unwrap_or_default();
+        was_deferred = payload.deferred;
+        for wire in payload.entries {
+            batch.push(log::trusted(wire)?);
+        }
+        for (topic, row) in payload.notes {
+            let note = match row {
+                NoteRow::Completeness(row) => Note::Completeness(note::decode(row)?),
+                NoteRow::Peer(node, row) => Note::Peer(note::decode_peer(node, &row)?),
+            };
+            batch.keep_note(topic, note);
+        }
+        batches.push(batch);
     }
-    Ok(batch)
+    Ok(batches)
 }
 
 /// The blocks of a record.
@@ -104,7 +154,7 @@ pub(crate) fn frame(at: Position, payload: &[u8]) -> Vec<u8> {
         payload,
     ]
     .concat();
-    let mut blocks = Vec::with_capacity(BLOCK);
+    let mut blocks = Vec::with_capacity(record.len().div_ceil(BLOCK - 1) * BLOCK);
     for part in record.chunks(BLOCK - 1) {
         blocks.push(if blocks.is_empty() { FIRST } else { CONTINUED });
         blocks.extend_from_slice(part);
@@ -114,29 +164,37 @@ pub(crate) fn frame(at: Position, payload: &[u8]) -> Vec<u8> {
 }
 
 /// The payloads from `at` on, or what is wrong with the file.
-pub(super) fn scan(file: &[u8], mut at: Position) -> Result<Vec<Vec<u8>>, &'static str> {
+pub(super) fn scan(
+    file: &[u8],
+    mut at: Position,
+    version: u32,
+) -> Result<Vec<Vec<u8>>, &'static str> {
+    let read = |at| unframe(file, at, version);
     let header = Position {
         epoch: 0,
         block: 0,
         ..at
     };
-    unframe(file, header).ok_or("is corrupt or belongs to another store")?;
+    read(header).ok_or("is corrupt or belongs to another store")?;
     let mut payloads = Vec::new();
-    while let Some(payload) = unframe(file, at) {
-        at = at.after(&payload).ok_or("is corrupt")?;
+    while let Some(payload) = read(at) {
+        at = at.after(&payload, version).ok_or("is corrupt")?;
         payloads.push(payload);
     }
     // Each record is synced before the next is written, so a crash can tear only the last.
-    if (at.block..at.file_blocks).any(|block| unframe(file, Position { block, ..at }).is_some()) {
+    if (at.block..at.file_blocks).any(|block| read(Position { block, ..at }).is_some()) {
         return Err("is corrupt");
     }
     Ok(payloads)
 }
 
-fn unframe(file: &[u8], at: Position) -> Option<Vec<u8>> {
-    let blocks = file.get(at.offset()..)?;
+fn unframe(file: &[u8], at: Position, version: u32) -> Option<Vec<u8>> {
+    let blocks = file.get(at.offset(version)..)?;
     let (checksum, length): ([u8; 32], u32) = Field::read(&mut blocks.strip_prefix(&[FIRST])?)?;
-    let record = blocks.chunks(BLOCK).flat_map(|block| &block[1..]).copied();
+    let record = blocks
+        .chunks(block_bytes(version))
+        .flat_map(|block| &block[1..])
+        .copied();
     let payload: Vec<u8> = record.skip(PREFIX_BYTES).take(length as usize).collect();
     (hash(&at.encode(), &payload) == checksum).then_some(payload)
 }
