@@ -83,7 +83,7 @@ proptest! {
         }
         for store in [open(&disk.crash(0)), store] {
             prop_assert_eq!(log(&store), log(&direct));
-            prop_assert!(store.check(&mut |_, _| {}).unwrap().is_clean());
+            prop_assert_eq!(store.check(&mut |_, _| {}).unwrap().findings, []);
         }
     }
 }
