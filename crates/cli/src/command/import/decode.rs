@@ -1,13 +1,13 @@
 //! Undoes compression and text encoding. Both are recognised by content, so pipes work like files.
 
-use std::io::{self, BufReader, Cursor, Read};
+use std::io::{self, Cursor, Read};
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use infer::archive;
 
-use super::zstd::MultiFrameDecoder;
+use super::zstd::ZstdReader;
 
 /// Enough for every signature below; tar's is at offset 257.
 const HEAD_BYTES: u64 = 512;
@@ -19,7 +19,7 @@ pub(super) fn decode(input: impl Read + 'static) -> io::Result<impl Read> {
     let input: Box<dyn Read> = if archive::is_gz(&head) {
         Box::new(MultiGzDecoder::new(input))
     } else if archive::is_zst(&head) {
-        Box::new(MultiFrameDecoder::new(BufReader::new(input)))
+        Box::new(ZstdReader::new(input)?)
     } else {
         Box::new(input)
     };
@@ -69,7 +69,6 @@ mod tests {
     use std::io::Write;
 
     use flate2::{Compression, write::GzEncoder};
-    use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 
     use super::*;
 
@@ -88,7 +87,10 @@ mod tests {
     }
 
     fn zstd(bytes: &[u8]) -> Vec<u8> {
-        compress_to_vec(bytes, CompressionLevel::Uncompressed)
+        let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
+        encoder.include_checksum(true).unwrap();
+        encoder.write_all(bytes).unwrap();
+        encoder.finish().unwrap()
     }
 
     #[test]
@@ -117,9 +119,12 @@ mod tests {
 
     #[test]
     fn truncation_and_corruption_are_errors() {
-        for mut file in [gzip(&[b'x'; 2000]), zstd(&[b'x'; 2000])] {
-            assert!(read(&file[..1500]).is_err());
-            file[1500] = b'y';
+        // No byte repeats, so they are stored as they are and only the checksum notices a change.
+        let bytes: Vec<u8> = (0..=255).collect();
+        for mut file in [gzip(&bytes), zstd(&bytes)] {
+            assert_eq!(read(&file).unwrap(), bytes);
+            assert!(read(&file[..150]).is_err());
+            file[150] ^= 1;
             assert!(read(&file).is_err());
         }
     }

@@ -1,57 +1,22 @@
-//! Reads a whole zstd file. `ruzstd`'s own reader stops after one frame and ignores its checksum.
+//! Reads a zstd file, and names the format in errors, which libzstd does not.
 
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufReader, Read};
 
-use ruzstd::decoding::{
-    BlockDecodingStrategy, FrameDecoder,
-    errors::{FrameDecoderError, ReadFrameHeaderError},
-};
+pub(super) struct ZstdReader<R: Read>(zstd::Decoder<'static, BufReader<R>>);
 
-pub(super) struct MultiFrameDecoder<R> {
-    input: R,
-    frame: FrameDecoder,
-}
-
-impl<R: BufRead> MultiFrameDecoder<R> {
-    pub(super) fn new(input: R) -> Self {
-        let frame = FrameDecoder::new();
-        Self { input, frame }
-    }
-
-    /// Checks the finished frame and starts the next one. Returns false at the end of the input.
-    fn next_frame(&mut self) -> io::Result<bool> {
-        let stated = self.frame.get_checksum_from_data();
-        if stated.is_some() && stated != self.frame.get_calculated_checksum() {
-            return Err(damaged("wrong checksum"));
-        }
-        while !self.input.fill_buf()?.is_empty() {
-            match self.frame.reset(&mut self.input) {
-                Ok(()) => return Ok(true),
-                Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
-                    length,
-                    ..
-                })) => io::copy(&mut (&mut self.input).take(length.into()), &mut io::sink())?,
-                Err(error) => return Err(damaged(error)),
-            };
-        }
-        Ok(false)
+impl<R: Read> ZstdReader<R> {
+    pub(super) fn new(input: R) -> io::Result<Self> {
+        zstd::Decoder::new(input).map(Self)
     }
 }
 
-impl<R: BufRead> Read for MultiFrameDecoder<R> {
+impl<R: Read> Read for ZstdReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.frame.can_collect() == 0 {
-            if self.frame.is_finished() && !self.next_frame()? {
-                return Ok(0);
-            }
-            self.frame
-                .decode_blocks(&mut self.input, BlockDecodingStrategy::UptoBlocks(1))
-                .map_err(damaged)?;
-        }
-        self.frame.read(buffer)
+        self.0
+            .read(buffer)
+            .map_err(|cause| match cause.raw_os_error() {
+                Some(_) => cause,
+                None => io::Error::other(format!("the zstd data is damaged or cut off ({cause})")),
+            })
     }
-}
-
-fn damaged(cause: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("the zstd data is damaged or cut off ({cause})"))
 }
