@@ -1,31 +1,54 @@
-//! A WebSocket with an output queue.
+//! A WebSocket with an output queue and optional compression. It holds no buffer while idle.
+
+mod compress;
+mod inflate;
+mod negotiation;
+mod receiver;
 
 use std::{
     collections::VecDeque,
+    io,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
-use futures_util::{Sink, SinkExt, Stream};
-use osier_nostr::{Frame, limit as nostr_limit};
-use tokio::{io::AsyncReadExt, net::TcpStream};
-use tokio_tungstenite::{
-    WebSocketStream,
-    tungstenite::{
-        Error, Message, Utf8Bytes,
-        error::{CapacityError, ProtocolError},
-        protocol::{CloseFrame, Role, WebSocketConfig, frame::coding::CloseCode},
+use bytes::Bytes;
+use osier_nostr::Frame;
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
+    net::TcpStream,
+};
+use tokio_tungstenite::tungstenite::{
+    Error, Message, Utf8Bytes,
+    error::{CapacityError, ProtocolError},
+    protocol::{
+        CloseFrame,
+        frame::{
+            Frame as WireFrame, FrameHeader,
+            coding::{CloseCode, Data, OpCode},
+        },
     },
 };
 
-use crate::{limit, write_coalescer::WriteCoalescer};
+pub(crate) use self::negotiation::{Deflate, negotiate};
+use self::{compress::Burst, receiver::Receiver};
+use crate::limit;
 
 pub(crate) struct Socket {
-    stream: WebSocketStream<WriteCoalescer<TcpStream>>,
+    stream: TcpStream,
+    /// Input that arrived with the handshake.
+    early: VecDeque<u8>,
+    deflate: Option<Deflate>,
+    message_bytes_max: usize,
+    /// Dropped between messages, because tungstenite never shrinks its buffers.
+    receiver: Option<Box<Receiver>>,
+    /// Bytes of messages read since the last forced yield.
+    received: usize,
     queue: VecDeque<Frame>,
     queued_bytes: usize,
     ping: bool,
-    unflushed: bool,
+    /// Encoded frames, coalesced into one write.
+    output: Vec<u8>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +74,8 @@ pub(crate) enum CloseReason {
     NotUtf8,
     #[strum(to_string = "a frame breaks the WebSocket protocol")]
     Protocol,
+    #[strum(to_string = "a compressed message cannot be inflated")]
+    NotDeflate,
 }
 
 impl CloseReason {
@@ -61,6 +86,7 @@ impl CloseReason {
             Error::Utf8(_) => Some(Self::NotUtf8),
             Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => None,
             Error::Protocol(_) => Some(Self::Protocol),
+            Error::Io(it) if it.kind() == io::ErrorKind::InvalidData => Some(Self::NotDeflate),
             _ => None,
         }
     }
@@ -71,7 +97,7 @@ impl CloseReason {
             Self::Idle | Self::Stalled => CloseCode::Policy,
             Self::Overflow => CloseCode::Again,
             Self::TooLong => CloseCode::Size,
-            Self::NotUtf8 => CloseCode::Invalid,
+            Self::NotUtf8 | Self::NotDeflate => CloseCode::Invalid,
             Self::Protocol => CloseCode::Protocol,
         };
         let reason = Utf8Bytes::from_static(self.into());
@@ -81,24 +107,23 @@ impl CloseReason {
 
 impl Socket {
     /// `read` holds the bytes received after the handshake.
-    pub(crate) async fn new(stream: TcpStream, read: Vec<u8>) -> Self {
-        let config = WebSocketConfig::default()
-            .read_buffer_size(limit::READ_BYTES)
-            // `WriteCoalescer` buffers instead, because it frees its buffer when idle.
-            .write_buffer_size(0)
-            // Pongs accumulate there while the client does not read.
-            .max_write_buffer_size(2 * nostr_limit::MESSAGE_BYTES_MAX)
-            .max_message_size(Some(nostr_limit::MESSAGE_BYTES_MAX))
-            .max_frame_size(Some(nostr_limit::MESSAGE_BYTES_MAX));
-        let stream = WriteCoalescer::new(stream);
-        let stream =
-            WebSocketStream::from_partially_read(stream, read, Role::Server, Some(config)).await;
+    pub(crate) fn new(
+        stream: TcpStream,
+        read: Vec<u8>,
+        message_bytes_max: usize,
+        deflate: Option<Deflate>,
+    ) -> Self {
         Self {
             stream,
+            early: read.into(),
+            deflate,
+            message_bytes_max,
+            receiver: None,
+            received: 0,
             queue: VecDeque::new(),
             queued_bytes: 0,
             ping: false,
-            unflushed: false,
+            output: Vec::new(),
         }
     }
 
@@ -112,92 +137,134 @@ impl Socket {
         self.ping = true;
     }
 
+    /// Includes pongs, so that a client that only pings meets backpressure too.
     pub(crate) fn queued_bytes(&self) -> usize {
-        self.queued_bytes
+        self.queued_bytes + self.output.len()
     }
 
     /// Writes until the queue is empty or the socket would block.
     pub(crate) fn write(&mut self, cx: &mut Context<'_>) -> Result<WriteProgress, Error> {
         let mut some = false;
-        while (self.ping || !self.queue.is_empty()) && self.stream.poll_ready_unpin(cx)?.is_ready()
-        {
-            let Some(message) = self.next() else { break };
-            Pin::new(&mut self.stream).start_send(message)?;
-            self.unflushed = true;
+        while self.ping || self.queued_bytes() > 0 {
+            if self.output.is_empty() {
+                self.encode_burst()?;
+            }
+            match Pin::new(&mut self.stream).poll_write(cx, &self.output)? {
+                Poll::Pending => return Ok(WriteProgress { some, all: false }),
+                Poll::Ready(0) => return Err(Error::Io(io::ErrorKind::WriteZero.into())),
+                Poll::Ready(count) => drop(self.output.drain(..count)),
+            }
             some = true;
         }
-        if self.unflushed && self.stream.poll_flush_unpin(cx)?.is_ready() {
-            self.unflushed = false;
-        }
-        let all = !self.unflushed && self.queue.is_empty();
-        Ok(WriteProgress { some, all })
+        self.output = Vec::new();
+        self.queue = VecDeque::new();
+        Ok(WriteProgress { some, all: true })
     }
 
-    fn next(&mut self) -> Option<Message> {
+    fn encode_burst(&mut self) -> Result<(), Error> {
+        let out = &mut self.output;
         if std::mem::take(&mut self.ping) {
-            return Some(Message::Ping(bytes::Bytes::new()));
+            WireFrame::ping(Bytes::new()).format(out)?;
         }
-        let frame = self.queue.pop_front()?;
-        self.queued_bytes -= frame.bytes();
-        if self.queue.is_empty() {
-            self.queue = VecDeque::new();
+        out.reserve((self.queued_bytes + 4 * self.queue.len()).min(limit::WRITE_BYTES));
+        let mut burst = self.deflate.map(Burst::new);
+        let is_alone = self.queue.len() == 1;
+        while out.len() < limit::WRITE_BYTES
+            && let Some(frame) = self.queue.pop_front()
+        {
+            self.queued_bytes -= frame.bytes();
+            let pays = frame.bytes() >= limit::COMPRESS_BYTES_MIN;
+            match (burst.as_mut().filter(|_| pays), &frame) {
+                (None, _) => encode_text(&parts(&frame), false, out)?,
+                (Some(burst), Frame::Event { head, json }) if is_alone => {
+                    encode_text(&[&burst.compress_shared(head, json)?], true, out)?;
+                }
+                (Some(burst), _) => {
+                    encode_text(&[&burst.compress(&parts(&frame).concat())?], true, out)?;
+                }
+            }
         }
-        Some(message(frame))
+        Ok(())
     }
 
+    /// `None` once the client has sent a close frame.
     pub(crate) fn read(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Message, Error>>> {
-        let read = Pin::new(&mut self.stream).poll_next(cx);
-        // The pong is output like any other, so it counts towards the stall timeout.
-        self.unflushed |= matches!(read, Poll::Ready(Some(Ok(Message::Ping(_)))));
-        read
+        // tokio's own budget counts reads, and one read can inflate to megabytes.
+        if self.received >= limit::READ_TURN_BYTES {
+            self.received = 0;
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        if self.receiver.is_none() && self.early.is_empty() {
+            ready!(self.stream.poll_read_ready(cx))?;
+        }
+        let receiver = self.receiver.get_or_insert_with(|| {
+            let (max, deflate) = (self.message_bytes_max, self.deflate.is_some());
+            Box::new(Receiver::new(limit::READ_BYTES, max, deflate))
+        });
+        let mut input = io::Read::chain(&mut self.early, NonBlocking(&mut self.stream, cx));
+        match receiver.read(&mut input, &mut self.output) {
+            Err(Error::Io(error)) if error.kind() == io::ErrorKind::WouldBlock => {
+                self.receiver.take_if(|it| it.is_between_messages());
+                self.early = VecDeque::new();
+                Poll::Pending
+            }
+            Err(Error::ConnectionClosed) => Poll::Ready(None),
+            read => {
+                self.received += read.as_ref().map_or(0, Message::len);
+                Poll::Ready(Some(read))
+            }
+        }
     }
 
     /// Sends a close frame or, without a reason, the reply to the client's (`NOS-40`).
     pub(crate) async fn close(mut self, reason: Option<CloseReason>) {
         let closing = async {
-            match reason.map(CloseReason::frame) {
-                Some(frame) => self.stream.send(Message::Close(Some(frame))).await.ok()?,
-                // Fails with "connection closed" once the reply is written.
-                None => drop(self.stream.flush().await),
+            if let Some(reason) = reason {
+                WireFrame::close(Some(reason.frame())).format(&mut self.output)?;
             }
-            linger(self.stream.get_mut()).await
+            self.stream.write_all(&self.output).await?;
+            self.stream.shutdown().await?;
+            // Closing with unread input would reset the connection and destroy the close frame.
+            let mut unread = (&mut self.stream).take(limit::CLOSE_BYTES_MAX as u64);
+            Ok::<_, Error>(tokio::io::copy(&mut unread, &mut tokio::io::sink()).await?)
         };
         let _ = tokio::time::timeout(limit::CLOSE_TIMEOUT, closing).await;
     }
 }
 
-/// Flushes, shuts down our side and drains the input. Closing with unread input would reset the
-/// connection and destroy the close frame.
-async fn linger(socket: &mut WriteCoalescer<TcpStream>) -> Option<()> {
-    use tokio::io::AsyncWriteExt;
-    socket.shutdown().await.ok()?;
-    let mut left = limit::CLOSE_BYTES_MAX;
-    let mut dropped = vec![0; limit::READ_BYTES];
-    while left > 0 {
-        let count = socket.read(&mut dropped).await.ok()?;
-        if count == 0 {
-            break;
-        }
-        left = left.saturating_sub(count);
+fn parts(frame: &Frame) -> [&[u8]; 3] {
+    match frame {
+        Frame::Text(text) | Frame::Answer { text, .. } => [text.as_bytes(), b"", b""],
+        Frame::Event { head, json } => [head.as_bytes(), json.as_bytes(), b"]"],
     }
-    Some(())
 }
 
-fn message(frame: Frame) -> Message {
-    match frame {
-        Frame::Text(text) | Frame::Answer { text, .. } => Message::Text(text.into()),
-        Frame::Event { .. } => Message::Text(frame.to_text().into()),
+fn encode_text(parts: &[&[u8]], is_compressed: bool, out: &mut Vec<u8>) -> Result<(), Error> {
+    let header = FrameHeader {
+        opcode: OpCode::Data(Data::Text),
+        rsv1: is_compressed,
+        ..FrameHeader::default()
+    };
+    header.format(parts.iter().map(|part| part.len() as u64).sum(), out)?;
+    for part in parts {
+        out.extend_from_slice(part);
+    }
+    Ok(())
+}
+
+/// Turns `Pending` into the `WouldBlock` that tungstenite expects.
+struct NonBlocking<'a, 'cx>(&'a mut TcpStream, &'a mut Context<'cx>);
+
+impl io::Read for NonBlocking<'_, '_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut buffer = ReadBuf::new(buffer);
+        match Pin::new(&mut *self.0).poll_read(self.1, &mut buffer)? {
+            Poll::Ready(()) => Ok(buffer.filled().len()),
+            Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use strum::VariantNames;
-
-    use super::*;
-
-    #[test]
-    fn close_reasons_fit_a_close_frame() {
-        assert!(CloseReason::VARIANTS.iter().all(|text| text.len() <= 123));
-    }
-}
+mod tests;
