@@ -302,6 +302,7 @@ impl<'a> Writer<'a> {
         if added.is_empty() && removed.is_empty() {
             return Ok(());
         }
+        self.journal(added, removed)?;
         let mut sketches = SketchChanges::default();
         self.event_rows(added, removed)?;
         self.facet_rows(added, removed, &mut sketches)?;

@@ -170,6 +170,7 @@ fn clear(
             txn.delete_table(table)?;
         }
     }
+    index.db.journal.record_gap();
     // New versions invalidate the sets cached in memory.
     let mut tables = Tables::open(txn)?;
     let mut versions = Vec::new();

@@ -23,6 +23,7 @@ use crate::{
     effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
+    journal::Recorder,
     key, limit, meta,
     postdated::is_postdated,
     row::EntryRow,
@@ -41,6 +42,7 @@ pub struct EventDb {
     pub(crate) sets: RangeSets,
     pub(crate) cache: EventCache,
     pub(crate) verifier: Verifier,
+    pub(crate) journal: Recorder,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
@@ -58,6 +60,7 @@ impl EventDb {
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
             cache: EventCache::new(settings.cache_bytes),
             verifier: Verifier::new(),
+            journal: Recorder::default(),
             fresh: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
@@ -188,6 +191,7 @@ impl Projection for EventDb {
     }
 
     fn ended(&self, committed: bool) {
+        self.journal.end_transaction();
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);

@@ -37,6 +37,7 @@
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
 //! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
 //! | `covered` | mirror progress |
+//! | `journal` | recent changes, for the search index |
 //! | `check` | comparing the index with the log |
 //!
 //! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
@@ -55,6 +56,7 @@ mod error;
 mod expired;
 mod facet;
 mod index;
+mod journal;
 mod key;
 pub mod limit;
 mod merge;
@@ -88,6 +90,7 @@ pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
+pub use journal::{Changes, Journal};
 pub use outbox::OutboxBatch;
 pub use records::Records;
 pub use scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome};

@@ -7,7 +7,7 @@
 mod bucket;
 mod update;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
 
 use self::bucket::{Bucket, Slot, cost, values_of};
 pub use self::update::FanoutUpdate;
@@ -192,7 +192,8 @@ impl<K: Ord + Copy> Fanout<K> {
         let tags = IndexedTags::of(event.tags());
         let slots = self.slots_for(event, &tags);
         let candidates = slots.iter().filter_map(|slot| self.slots.get(slot));
-        let matching = candidates.filter(|it| it.filter.matches_tagged(event, &tags));
+        let text = OnceCell::new();
+        let matching = candidates.filter(|it| it.filter.matches_prepared(event, &tags, &text));
         let mut keys: Vec<K> = matching.map(|it| it.key).collect();
         // Several filters of one subscription may match.
         keys.sort_unstable();

@@ -3,9 +3,14 @@
 //! All conditions must hold (`NOS-10`). An empty list matches nothing.
 
 mod parse;
+mod search;
+mod words;
 mod write;
 
+use std::{cell::OnceCell, sync::Arc};
+
 pub use parse::FilterInvalid;
+pub use search::{SearchQuery, SearchText};
 
 use crate::{
     event::Event,
@@ -30,6 +35,7 @@ pub struct Filter {
     since: Option<Seconds>,
     until: Option<Seconds>,
     limit: Option<u64>,
+    search: Option<Arc<SearchQuery>>,
 }
 
 /// An event must have a tag with this letter and one of these values.
@@ -113,6 +119,17 @@ impl Filter {
         self
     }
 
+    #[must_use]
+    pub fn with_search(mut self, query: &str) -> Self {
+        self.search = SearchQuery::parse(query).map(Arc::new);
+        self
+    }
+
+    /// Only the search index can find the stored matches of a filter that has one.
+    pub fn search(&self) -> Option<&SearchQuery> {
+        self.search.as_deref()
+    }
+
     pub fn ids(&self) -> Option<&[EventId]> {
         self.ids.as_deref()
     }
@@ -155,12 +172,13 @@ impl Filter {
     }
 
     /// Estimates memory use in values: one for the filter, one per value, and one more per
-    /// [`limit::VALUE_BYTES`] of a tag value.
+    /// [`limit::VALUE_BYTES`] of a tag value. A search counts as many values.
     pub fn weight(&self) -> usize {
         let tags = self.tags.iter().flat_map(|condition| &condition.values);
         let texts = tags.map(|value| 1 + value.len() / limit::VALUE_BYTES);
         let ids = self.ids().map_or(0, <[_]>::len) + self.authors().map_or(0, <[_]>::len);
-        1 + ids + self.kinds().map_or(0, <[_]>::len) + texts.sum::<usize>()
+        let search = self.search().map_or(0, SearchQuery::weight);
+        1 + ids + search + self.kinds().map_or(0, <[_]>::len) + texts.sum::<usize>()
     }
 
     /// Whether no event at all can match (`NOS-10`).
@@ -169,21 +187,28 @@ impl Filter {
             || self.authors() == Some(&[])
             || self.kinds() == Some(&[])
             || self.tags.iter().any(|tag| tag.values.is_empty())
+            || self.search().is_some_and(|it| it.phrases().is_empty())
             || matches!((self.since, self.until), (Some(since), Some(until)) if since > until)
     }
 
     /// Whether events of this kind can match.
     pub fn reaches(&self, kind: EventKind) -> bool {
-        allows(self.kinds(), &kind)
+        allows(self.kinds(), &kind) && (self.search.is_none() || SearchText::covers(kind))
     }
 
     /// The predicate for both stored and live events (`NOS-10`). Ignores the limit and visibility.
     pub fn matches(&self, event: &Event) -> bool {
-        self.matches_tagged(event, &IndexedTags::of(event.tags()))
+        self.matches_prepared(event, &IndexedTags::of(event.tags()), &OnceCell::new())
     }
 
-    /// Like [`Self::matches`], with the event's tags sorted once for many filters.
-    pub(crate) fn matches_tagged(&self, event: &Event, tags: &IndexedTags<'_>) -> bool {
+    /// Like [`Self::matches`], with the event's tags and text prepared once for many filters.
+    pub(crate) fn matches_prepared(
+        &self,
+        event: &Event,
+        tags: &IndexedTags<'_>,
+        text: &OnceCell<SearchText>,
+    ) -> bool {
+        let text = || text.get_or_init(|| SearchText::of(event));
         let has = |it: &TagCondition| tags.contains_any(it.letter, &it.values);
         self.since.is_none_or(|since| since <= event.created_at())
             && self.until.is_none_or(|until| event.created_at() <= until)
@@ -191,6 +216,7 @@ impl Filter {
             && allows(self.authors(), &event.pubkey())
             && allows(self.ids(), &event.id())
             && self.tags.iter().all(has)
+            && self.search().is_none_or(|query| query.matches(text()))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads the index for clients: scans, counts and negentropy.
+//! Reads the index for clients: scans, searches, counts and negentropy.
 //!
 //! Work runs in bounded steps, so a client that reads the whole history cannot starve one that asks
 //! for a profile. Cancellation takes effect between steps (`NOS-47`).
@@ -19,6 +19,7 @@ use osier_nostr::{
         nip77::{NegEnd, NegSession},
     },
 };
+use osier_search::{Search, SearchCount, SearchError, SearchIndex};
 
 use crate::{
     clock::Clock,
@@ -53,6 +54,7 @@ pub(crate) enum Work {
     Scan(Box<Cursor>),
     StartCount(Vec<Filter>, Viewer),
     Count(Box<Count>),
+    SearchCount(Box<SearchCount>),
     NegOpen(Filter, Viewer, NegFrame),
     /// Collects the records needed to answer the opening frame.
     NegCollect(Box<RecordCollector>, Reservation, NegFrame),
@@ -69,10 +71,12 @@ pub(crate) enum Reply {
     Neg(Result<(Box<Session>, NegFrame), NegEnd>),
 }
 
-type Step = Result<ControlFlow<Reply, Work>, EventDbError>;
+type Step = Result<ControlFlow<Reply, Work>, SearchError>;
 
 #[derive(Debug)]
 pub(crate) struct Cursor {
+    /// The search filters, which are answered first.
+    search: Option<Box<Search>>,
     scan: Scan,
     /// Whether all topics were complete when the snapshot was taken.
     synced: bool,
@@ -89,6 +93,7 @@ pub(crate) struct Session {
 #[derive(Debug)]
 pub(crate) struct Reader {
     pub(crate) index: EventIndex,
+    pub(crate) search: Option<SearchIndex>,
     pub(crate) completion: Arc<Completion>,
     pub(crate) clock: Clock,
     /// Records that one negentropy session may collect.
@@ -131,7 +136,7 @@ impl Work {
             Self::StartScan(..) | Self::Scan(_) => {
                 |why| Reply::Scan(Vec::new(), Break(ScanEnd::Failed(why)))
             }
-            Self::StartCount(..) | Self::Count(_) => |why| Reply::Count(Err(why)),
+            Self::StartCount(..) | Self::Count(_) | Self::SearchCount(_) => |why| Reply::Count(Err(why)),
             Self::NegOpen(..) | Self::NegCollect(..) | Self::NegAnswer(..) => {
                 |why| neg_end(NegEnd::because(why))
             }
@@ -150,7 +155,7 @@ impl Reader {
         let reply = match catch_unwind(AssertUnwindSafe(|| self.step(peer, work))) {
             Ok(Ok(Continue(work))) => return Some(Read { requester, work }),
             Ok(Ok(Break(reply))) => reply,
-            Ok(Err(error)) => failure(index_failure(&error)),
+            Ok(Err(error)) => failure(read_failure(&error)),
             Err(_) => failure(Reason::new(Prefix::Error, "internal error; this is a bug")),
         };
         peer.post(ConnectionEvent::Read(requester.generation, Box::new(reply)));
@@ -160,18 +165,31 @@ impl Reader {
     fn step(&self, peer: &Peer, work: Work) -> Step {
         let now = self.clock.now().wall;
         match work {
-            Work::StartScan(pages, viewer) => {
+            Work::StartScan(mut pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete.
                 let synced = self.completion.is_complete();
-                let scan = self.index.view()?.scan(pages, &viewer, now);
-                scan_step(Box::new(Cursor { scan, synced }))
-            }
-            Work::Scan(cursor) => scan_step(cursor),
-            Work::StartCount(filters, viewer) => {
-                let count = self.index.view()?.start_count(filters, &viewer, now);
-                count_step(Box::new(count))
-            }
-            Work::Count(count) => count_step(count),
+let view = self.index.view()?;
+let search = self.search_for(pages.iter().map(|it| &it.filter)).map(|index| {
+  let searches = pages.extract_if(.., |page| page.filter.search().is_some());
+  Box::new(Search::new(index, &view, searches.collect(), &viewer, now))
+});
+let scan = view.scan(pages, &viewer, now);
+scan_step(Box::new(Cursor { search, scan, synced }))
+}
+Work::Scan(cursor) => scan_step(cursor),
+Work::StartCount(filters, viewer) => {
+let view = self.index.view()?;
+let Some(index) = self.search_for(filters.iter()) else {
+  return count_step(Box::new(view.start_count(filters, &viewer, now)));
+};
+let count = SearchCount::new(index, &view, filters, &viewer, now);
+Ok(Continue(Work::SearchCount(Box::new(count))))
+}
+Work::Count(count) => count_step(count),
+Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
+  Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
+  None => Continue(Work::SearchCount(count)),
+}),
             Work::NegOpen(filter, viewer, frame) => {
                 let view = self.index.view()?;
                 let collector = view.start_records(filter, &viewer, now, self.neg_items_max);
@@ -181,6 +199,12 @@ impl Reader {
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
     }
+
+/// The search index, if a filter needs it. Connections pass no search on while it is off.
+fn search_for<'a>(&self, mut filters: impl Iterator<Item = &'a Filter>) -> Option<&SearchIndex> {
+let index = self.search.as_ref()?;
+filters.any(|it| it.search().is_some()).then_some(index)
+}
 
     /// Collects records within the session's limit and the shared memory budget (`NOS-80`).
     fn collect(
@@ -217,21 +241,26 @@ impl Reader {
 }
 
 fn scan_step(mut cursor: Box<Cursor>) -> Step {
+if let Some(search) = &mut cursor.search && let Some(events) = search.step()? {
+return Ok(if events.is_empty() { Continue(Work::Scan(cursor)) } else { Break(Reply::Scan(events, Continue(cursor))) });
+}
     let ScanChunk { events, end } = cursor.scan.next(Budget {
         events: limit::SCAN_EVENTS,
         bytes: limit::SCAN_BYTES,
         rows: limit::STEP_ROWS,
     })?;
+let search = cursor.search.as_deref();
+let events = events.iter().filter(|hit| !search.is_some_and(|it| it.has_returned(&hit.id()))).map(|hit| hit.event().clone()).collect();
     let next = match end {
         None => Continue(cursor),
         Some(outcome) => Break(ScanEnd::Done {
-            drained: outcome.drained,
+            drained: outcome.drained && search.is_none_or(Search::is_drained),
+// Never for a search: clients would page by time, and skip lower-ranked matches.
             more: outcome.more,
             synced: cursor.synced,
             commit: cursor.scan.view().commit(),
         }),
     };
-    let events = events.iter().map(|hit| hit.event().clone()).collect();
     Ok(Break(Reply::Scan(events, next)))
 }
 
@@ -256,6 +285,13 @@ fn neg_end(end: NegEnd) -> Reply {
     Reply::Neg(Err(end))
 }
 
+fn read_failure(error: &SearchError) -> Reason {
+match error {
+SearchError::Events(error) => index_failure(error),
+SearchError::TooManyMatches => Reason::new(Prefix::Blocked, &error.to_string()),
+SearchError::Index(_) => { tracing::error!(%error, "a search failed"); Reason::new(Prefix::Error, "the search index cannot be read now") }
+}}
+
 /// The reason to give the client. Logs the details, unless the query was merely too expensive.
 pub(crate) fn index_failure(error: &EventDbError) -> Reason {
     if !error.is_too_expensive() {
@@ -277,7 +313,7 @@ mod tests {
 
     fn reader(fixture: &Fixture, held_max: u64) -> Reader {
         Reader {
-            index: fixture.index.clone(),
+            index: fixture.index.clone(), search: None,
             completion: Arc::new(Completion::new(watch::channel(0).1, 0)),
             clock: fixture.clock,
             neg_items_max: 10_000,

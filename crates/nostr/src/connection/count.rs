@@ -6,7 +6,7 @@ use osier_core::{Duration, Instant};
 
 use super::{Connection, Now, Output, send};
 use crate::{
-    filter::Filter,
+    filter::{Filter, FilterInvalid},
     limit,
     message::{CountAnswer, Refusal, RelayMessage, Target},
     nip::nip17::Access,
@@ -52,6 +52,10 @@ impl Connection {
         if !self.settings.counts {
             let sentence = "events are not counted here";
             return Err(Reason::new(Prefix::Unsupported, sentence));
+        }
+        // One number covers all filters, so none can be skipped.
+        if !self.settings.search && filters.iter().any(|it| it.search().is_some()) {
+            return Err(FilterInvalid::Search.reason());
         }
         if self.counts.len() >= limit::COUNTS_MAX {
             let sentence = "too many counts are being made";

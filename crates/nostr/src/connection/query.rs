@@ -7,7 +7,7 @@ use osier_core::{Duration, Instant};
 use super::{Commit, Connection, Frame, Now, Output, Page, ScanEnd, send};
 use crate::{
     event::Event,
-    filter::Filter,
+    filter::{Filter, FilterInvalid},
     kind::EventKind,
     limit,
     message::{Refusal, RelayMessage, Target},
@@ -74,6 +74,7 @@ impl Connection {
             let sentence = "too many subscriptions are open";
             return Err(refuse(Reason::new(Prefix::RateLimited, sentence)));
         }
+        let filters = self.skip_disabled_searches(filters).map_err(refuse)?;
         let weight = self.weigh(&filters).map_err(refuse)?;
         let access = Access::of_any(filters.iter().map(|filter| self.viewer.access(filter)));
         match (access.refusal(), &mut self.deferred) {
@@ -85,6 +86,19 @@ impl Connection {
             (Some(reason), None) => return Err(refuse(reason)),
         }
         Ok(())
+    }
+
+    /// While search is off, a request is refused only if all its filters search (`NOS-50`).
+    fn skip_disabled_searches(&self, mut filters: Vec<Filter>) -> Result<Vec<Filter>, Reason> {
+        let is_disabled = |filter: &Filter| !self.settings.search && filter.search().is_some();
+        if filters.iter().all(is_disabled) {
+            return Err(FilterInvalid::Search.reason());
+        }
+        for filter in filters.iter_mut().filter(|filter| is_disabled(filter)) {
+            // Matches nothing and counts as unread, which rules out `finish`.
+            *filter = Filter::default().with_ids([]).with_limit(Some(0));
+        }
+        Ok(filters)
     }
 
     /// Serves or refuses the deferred requests. Later ones are decided at once (`NOS-40`).

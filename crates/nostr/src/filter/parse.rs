@@ -17,7 +17,7 @@ pub enum FilterInvalid {
     Json(#[from] Malformed),
     #[error("a filter has the unknown key {0:?}")]
     UnknownKey(String),
-    /// Full-text search (NIP-50). Reported only after the whole filter has been read.
+    /// Only `REQ` and `COUNT` can search (NIP-50), and only where it is enabled.
     #[error("search is not offered here")]
     Search,
     /// Refused because parsers disagree on which value counts.
@@ -52,12 +52,12 @@ struct Parts {
     since: Option<Int>,
     until: Option<Int>,
     limit: Option<Int>,
-    search: bool,
+    search: Option<String>,
     values: usize,
 }
 
 impl Filter {
-    /// Parses a text that contains exactly one filter.
+    /// Parses a text that contains exactly one filter, without a search.
     pub fn parse(text: &str) -> Result<Self, FilterInvalid> {
         let mut reader = Reader::new(text);
         let filter = Self::read(&mut reader)?;
@@ -65,8 +65,16 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Parses a filter embedded in a message.
+    /// Parses a filter embedded in a message, without a search.
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, FilterInvalid> {
+        let filter = Self::read_with_search(reader)?;
+        match filter.search {
+            Some(_) => Err(FilterInvalid::Search),
+            None => Ok(filter),
+        }
+    }
+
+    pub(crate) fn read_with_search(reader: &mut Reader<'_>) -> Result<Self, FilterInvalid> {
         let mut parts = Parts::default();
         reader.object(|reader, key| parts.field(reader, key))?;
         parts.finish()
@@ -91,10 +99,7 @@ impl Parts {
             "since" => self.since.replace(reader.integer()?).is_some(),
             "until" => self.until.replace(reader.integer()?).is_some(),
             "limit" => self.limit.replace(reader.integer()?).is_some(),
-            "search" => {
-                reader.skip()?;
-                std::mem::replace(&mut self.search, true)
-            }
+            "search" => self.search.replace(reader.string()?.into()).is_some(),
             _ => self.tag(reader, key)?,
         };
         if twice {
@@ -160,9 +165,6 @@ impl Parts {
     }
 
     fn finish(self) -> Result<Filter, FilterInvalid> {
-        if self.search {
-            return Err(FilterInvalid::Search);
-        }
         let mut filter = Filter {
             ids: self.ids.map(sorted),
             authors: self.authors.map(sorted),
@@ -177,7 +179,10 @@ impl Parts {
         };
         filter.set_time(self.since, self.until);
         filter.set_tags(self.tags);
-        Ok(filter)
+        Ok(match self.search {
+            Some(query) => filter.with_search(&query),
+            None => filter,
+        })
     }
 }
 

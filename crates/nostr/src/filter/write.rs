@@ -6,9 +6,9 @@ use super::{Filter, TagCondition};
 use crate::{escape, time::Seconds};
 
 impl Filter {
-    /// Its canonical JSON: `ids`, `authors`, `kinds`, tags, `since`, `until`, `limit`, without
-    /// spaces. Lists are sorted, but the first tag and its first value stay first, since NIP-45
-    /// derives an offset from them. Reading it gives the same filter.
+    /// Its canonical JSON: `ids`, `authors`, `kinds`, tags, `since`, `until`, `limit`, `search`,
+    /// without spaces. Lists are sorted, but the first tag and its first value stay first, since
+    /// NIP-45 derives an offset from them. Reading it gives the same filter.
     pub fn to_json(&self) -> String {
         let mut out = String::from("{");
         let list = |out: &mut String, key: &str, hexes: Option<Vec<String>>| {
@@ -39,6 +39,10 @@ impl Filter {
                 push_key(&mut out, key);
                 escape::push_number(&mut out, number);
             }
+        }
+        if let Some(query) = self.search() {
+            push_key(&mut out, "search");
+            escape::push_string(&mut out, query.source());
         }
         out.push('}');
         out

@@ -1,0 +1,134 @@
+//! The handle for queries, and the thread that keeps it current.
+
+use std::{
+    convert::Infallible,
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
+
+use osier_eventdb::{EventIndex, Journal};
+use osier_nostr::SearchText;
+use parking_lot::Mutex;
+use tantivy::Searcher;
+
+use crate::{error::Result, follower::Follower, limit};
+
+/// A shared handle for [`crate::Search`] and [`crate::SearchCount`].
+#[derive(Debug, Clone)]
+pub struct SearchIndex(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    journal: Journal,
+    /// `None` until the files are open.
+    snapshot: Mutex<Option<Snapshot>>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Snapshot {
+    pub(crate) searcher: Searcher,
+    /// Whether it lacks nothing but the journal's backlog.
+    pub(crate) is_swept: bool,
+}
+
+/// The indexing thread. Dropping this stops it after its current commit, without waiting.
+#[derive(Debug)]
+pub struct Indexer {
+    index: SearchIndex,
+    running: SyncSender<Infallible>,
+    thread: JoinHandle<()>,
+}
+
+impl Indexer {
+    /// Opens or builds the index in the background. Until then, searches report themselves partial.
+    pub fn start(dir: PathBuf, events: EventIndex) -> Result<Self> {
+        fs::create_dir_all(&dir)?;
+        let index = SearchIndex::new(&events)?;
+        let (running, stopped) = sync_channel(0);
+        let followed = index.clone();
+        let run = move || {
+            while let Err(error) = follow(&dir, &events, &followed, &stopped) {
+                tracing::error!(%error, "the search index is not being updated; will retry");
+                if !pause(&stopped, limit::RETRY_AFTER) {
+                    break;
+                }
+            }
+        };
+        let thread = thread::Builder::new().name("osier-search".to_owned());
+        Ok(Self {
+            index,
+            running,
+            thread: thread.spawn(run)?,
+        })
+    }
+
+    pub fn index(&self) -> SearchIndex {
+        self.index.clone()
+    }
+
+    /// Blocks until the thread has released the store and the files.
+    pub fn stop(self) {
+        drop(self.running);
+        // The panic hook has already printed a panic.
+        let _ = self.thread.join();
+    }
+}
+
+fn follow(
+    dir: &Path,
+    events: &EventIndex,
+    index: &SearchIndex,
+    stopped: &Receiver<Infallible>,
+) -> Result<()> {
+    let mut follower = Follower::open(dir, events.clone(), index.clone())?;
+    loop {
+        let time = if follower.step(Instant::now())? {
+            Duration::ZERO
+        } else {
+            limit::COMMIT_EVERY
+        };
+        if !pause(stopped, time) {
+            return Ok(());
+        }
+    }
+}
+
+/// Returns whether to go on.
+fn pause(stopped: &Receiver<Infallible>, time: Duration) -> bool {
+    stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
+}
+
+/// Deletes the index in a directory, if there is one.
+pub fn remove(dir: &Path) -> Result<()> {
+    match fs::remove_dir_all(dir) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+impl SearchIndex {
+    pub(crate) fn new(events: &EventIndex) -> Result<Self> {
+        Ok(Self(Arc::new(Shared {
+            journal: events.journal(SearchText::covers)?,
+            snapshot: Mutex::default(),
+        })))
+    }
+
+    pub(crate) fn journal(&self) -> &Journal {
+        &self.0.journal
+    }
+
+    pub(crate) fn snapshot(&self) -> Option<Snapshot> {
+        self.0.snapshot.lock().clone()
+    }
+
+    pub(crate) fn publish(&self, snapshot: Snapshot) {
+        *self.0.snapshot.lock() = Some(snapshot);
+    }
+}
