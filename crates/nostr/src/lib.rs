@@ -10,7 +10,7 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `event`, `key`, `kind`, `tag`, `time` | events and their fields |
-//! | `filter` | filters and matching |
+//! | `filter` | filters, search queries and matching |
 //! | `json`, `escape` | strict, bounded JSON parsing and writing |
 //! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
 //! | [`nip`] | one file per NIP |
@@ -63,7 +63,7 @@ pub use coverage::{Coverage, Span};
 pub use effect::{Effect, Effects, Ledger, effects};
 pub use event::{Event, EventDraft, EventForged, EventKey, EventMalformed, UnverifiedEvent};
 pub use fanout::{Fanout, FanoutUpdate};
-pub use filter::{Filter, FilterInvalid, TagCondition};
+pub use filter::{Filter, FilterInvalid, SearchQuery, SearchText, TagCondition};
 pub use json::{Malformed, SyntaxError};
 pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};

@@ -18,5 +18,7 @@ pub enum RelayError {
     #[error(transparent)]
     Index(#[from] osier_eventdb::EventDbError),
     #[error(transparent)]
+    Search(#[from] osier_search::SearchError),
+    #[error(transparent)]
     Node(#[from] osier::Error),
 }

@@ -8,7 +8,8 @@ use hyper::{
     Method, Request, Response, StatusCode,
     body::Incoming,
     header::{
-        ACCEPT, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_VERSION, UPGRADE,
+        ACCEPT, CONNECTION, CONTENT_TYPE, HeaderMap, HeaderValue, SEC_WEBSOCKET_EXTENSIONS,
+        SEC_WEBSOCKET_VERSION, UPGRADE,
     },
     server::conn::http1,
     service::service_fn,
@@ -26,7 +27,7 @@ use crate::{
     keepalive, limit,
     quota::ClientAddr,
     server::Frontend,
-    socket::Socket,
+    socket::{self, Deflate, Socket},
 };
 
 pub(crate) type HttpResponse = Response<Full<Bytes>>;
@@ -172,7 +173,7 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
     let is_plain = is_plain(request.uri().path());
     let upgraded = hyper::upgrade::on(&mut request);
     let head = request.map(|_| ());
-    let switched = match create_response(&head) {
+    let mut switched = match create_response(&head) {
         Ok(switched) => switched,
         Err(error) => {
             tracing::debug!(%error, %ip, "a handshake is not one of a WebSocket");
@@ -182,10 +183,18 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
             );
         }
     };
+    let (deflate, accepted) = socket::negotiate(head.headers())
+        .filter(|_| frontend.relay.settings().server.compression)
+        .unzip();
+    if let Some(accepted) = accepted {
+        switched
+            .headers_mut()
+            .insert(SEC_WEBSOCKET_EXTENSIONS, accepted);
+    }
     let opened = Arc::clone(frontend);
     frontend.tasks.spawn(async move {
         match upgraded.await {
-            Ok(upgraded) => open(&opened, ip, is_plain, upgraded, permit).await,
+            Ok(upgraded) => open(&opened, ip, is_plain, deflate, upgraded, permit).await,
             Err(error) => tracing::debug!(%error, %ip, "an upgrade failed"),
         }
     });
@@ -197,6 +206,7 @@ async fn open(
     frontend: &Frontend,
     ip: IpAddr,
     is_plain: bool,
+    deflate: Option<Deflate>,
     upgraded: Upgraded,
     permit: ConnectionPermit,
 ) {
@@ -209,7 +219,13 @@ async fn open(
         return;
     };
     let challenge = data_encoding::HEXLOWER.encode(&challenge);
-    let socket = Socket::new(parts.io.into_inner(), parts.read_buf.to_vec()).await;
+    let bytes_max = frontend.relay.settings().nostr.message_bytes_max;
+    let socket = Socket::new(
+        parts.io.into_inner(),
+        parts.read_buf.to_vec(),
+        bytes_max,
+        deflate,
+    );
     let relay = Arc::clone(&frontend.relay);
     let connection = Connection::open(relay, ip, is_plain, &challenge, socket);
     frontend.tasks.spawn(async move {

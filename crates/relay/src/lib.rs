@@ -14,13 +14,13 @@
 //! | --- | --- |
 //! | `server`, `settings`, `handle`, `relay`, `clock` | startup, reload, shutdown and shared state |
 //! | `accept`, `http`, `connection_limiter`, `proxies` | everything before the upgrade |
-//! | `connection`, `socket`, `write_coalescer` | the per-client task and its WebSocket |
+//! | `connection`, `socket` | the per-client task and its WebSocket |
 //! | `peer`, `hub`, `observers`, `keepalive` | bounded inboxes, live fan-out, pings |
 //! | `write_policy`, `plugin` | who may publish what |
 //! | `membership`, `signer`, `stored` | members, and the events that the relay signs |
 //! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
 //! | `quota`, `rate_limiter` | rate limits per key and address |
-//! | `scan`, `memory_budget` | scans, counts and negentropy, in bounded steps |
+//! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
 //! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
 //! | `import`, `mirror` | events from files, and the client for other relays |
 //! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
@@ -60,6 +60,7 @@ mod quota;
 mod rate_limiter;
 mod relay;
 mod scan;
+mod search;
 mod server;
 mod settings;
 mod signer;
@@ -70,7 +71,6 @@ mod target;
 mod testing;
 mod topics;
 mod workers;
-mod write_coalescer;
 mod write_policy;
 
 pub use error::RelayError;

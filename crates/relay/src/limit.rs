@@ -25,8 +25,14 @@ pub const HANDSHAKES_PER_IP_MAX: usize = 128;
 /// Beyond it: HTTP 431.
 pub const REQUEST_HEAD_BYTES_MAX: usize = 16 * 1024;
 
-/// The read buffer, which even idle connections keep: a few events per system call.
+/// The read buffer: a few events per system call.
 pub const READ_BYTES: usize = 2 * 1024;
+
+/// Bytes of messages after which a connection lets other tasks run.
+pub const READ_TURN_BYTES: usize = 256 * 1024;
+
+/// Shorter messages, such as `OK` and `EOSE`, are not compressed: it would save a few bytes.
+pub const COMPRESS_BYTES_MIN: usize = 256;
 
 /// Bytes coalesced into one socket write.
 pub const WRITE_BYTES: usize = 64 * 1024;

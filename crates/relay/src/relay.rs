@@ -12,6 +12,7 @@ use std::{
 use osier::Osier;
 use osier_eventdb::{EventDbError, EventIndex};
 use osier_nostr::{Audience, ConnectionId, PublicKey};
+use osier_search::SearchIndex;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -63,6 +64,7 @@ impl Relay {
         hub: Arc<Hub>,
         ephemeral: Arc<Ephemeral>,
         completion: Arc<Completion>,
+        search: Option<SearchIndex>,
     ) -> io::Result<Self> {
         let signer = Signer::new(attached.importer(), target.clone());
         let Attached {
@@ -76,6 +78,7 @@ impl Relay {
         ephemeral.keep_for(settings.ephemeral_lifetime_s);
         let reader = Reader {
             index: index.clone(),
+            search,
             completion,
             clock,
             neg_items_max: settings.nostr.neg_items_max,

@@ -136,7 +136,9 @@ impl Work {
             Self::StartScan(..) | Self::Scan(_) => {
                 |why| Reply::Scan(Vec::new(), Break(ScanEnd::Failed(why)))
             }
-            Self::StartCount(..) | Self::Count(_) | Self::SearchCount(_) => |why| Reply::Count(Err(why)),
+            Self::StartCount(..) | Self::Count(_) | Self::SearchCount(_) => {
+                |why| Reply::Count(Err(why))
+            }
             Self::NegOpen(..) | Self::NegCollect(..) | Self::NegAnswer(..) => {
                 |why| neg_end(NegEnd::because(why))
             }
@@ -168,28 +170,34 @@ impl Reader {
             Work::StartScan(mut pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete.
                 let synced = self.completion.is_complete();
-let view = self.index.view()?;
-let search = self.search_for(pages.iter().map(|it| &it.filter)).map(|index| {
-  let searches = pages.extract_if(.., |page| page.filter.search().is_some());
-  Box::new(Search::new(index, &view, searches.collect(), &viewer, now))
-});
-let scan = view.scan(pages, &viewer, now);
-scan_step(Box::new(Cursor { search, scan, synced }))
-}
-Work::Scan(cursor) => scan_step(cursor),
-Work::StartCount(filters, viewer) => {
-let view = self.index.view()?;
-let Some(index) = self.search_for(filters.iter()) else {
-  return count_step(Box::new(view.start_count(filters, &viewer, now)));
-};
-let count = SearchCount::new(index, &view, filters, &viewer, now);
-Ok(Continue(Work::SearchCount(Box::new(count))))
-}
-Work::Count(count) => count_step(count),
-Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
-  Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
-  None => Continue(Work::SearchCount(count)),
-}),
+                let view = self.index.view()?;
+                let search = self
+                    .search_for(pages.iter().map(|it| &it.filter))
+                    .map(|index| {
+                        let searches = pages.extract_if(.., |page| page.filter.search().is_some());
+                        Box::new(Search::new(index, &view, searches.collect(), &viewer, now))
+                    });
+                let scan = view.scan(pages, &viewer, now);
+                scan_step(Box::new(Cursor {
+                    search,
+                    scan,
+                    synced,
+                }))
+            }
+            Work::Scan(cursor) => scan_step(cursor),
+            Work::StartCount(filters, viewer) => {
+                let view = self.index.view()?;
+                let Some(index) = self.search_for(filters.iter()) else {
+                    return count_step(Box::new(view.start_count(filters, &viewer, now)));
+                };
+                let count = SearchCount::new(index, &view, filters, &viewer, now);
+                Ok(Continue(Work::SearchCount(Box::new(count))))
+            }
+            Work::Count(count) => count_step(count),
+            Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
+                Some(answer) => Break(Reply::Count(Ok(Box::new(answer)))),
+                None => Continue(Work::SearchCount(count)),
+            }),
             Work::NegOpen(filter, viewer, frame) => {
                 let view = self.index.view()?;
                 let collector = view.start_records(filter, &viewer, now, self.neg_items_max);
@@ -200,11 +208,14 @@ Work::SearchCount(mut count) => Ok(match count.next(limit::STEP_ROWS)? {
         }
     }
 
-/// The search index, if a filter needs it. Connections pass no search on while it is off.
-fn search_for<'a>(&self, mut filters: impl Iterator<Item = &'a Filter>) -> Option<&SearchIndex> {
-let index = self.search.as_ref()?;
-filters.any(|it| it.search().is_some()).then_some(index)
-}
+    /// The search index, if a filter needs it. Connections pass no search on while it is off.
+    fn search_for<'a>(
+        &self,
+        mut filters: impl Iterator<Item = &'a Filter>,
+    ) -> Option<&SearchIndex> {
+        let index = self.search.as_ref()?;
+        filters.any(|it| it.search().is_some()).then_some(index)
+    }
 
     /// Collects records within the session's limit and the shared memory budget (`NOS-80`).
     fn collect(
@@ -241,21 +252,31 @@ filters.any(|it| it.search().is_some()).then_some(index)
 }
 
 fn scan_step(mut cursor: Box<Cursor>) -> Step {
-if let Some(search) = &mut cursor.search && let Some(events) = search.step()? {
-return Ok(if events.is_empty() { Continue(Work::Scan(cursor)) } else { Break(Reply::Scan(events, Continue(cursor))) });
-}
+    if let Some(search) = &mut cursor.search
+        && let Some(events) = search.step()?
+    {
+        return Ok(if events.is_empty() {
+            Continue(Work::Scan(cursor))
+        } else {
+            Break(Reply::Scan(events, Continue(cursor)))
+        });
+    }
     let ScanChunk { events, end } = cursor.scan.next(Budget {
         events: limit::SCAN_EVENTS,
         bytes: limit::SCAN_BYTES,
         rows: limit::STEP_ROWS,
     })?;
-let search = cursor.search.as_deref();
-let events = events.iter().filter(|hit| !search.is_some_and(|it| it.has_returned(&hit.id()))).map(|hit| hit.event().clone()).collect();
+    let search = cursor.search.as_deref();
+    let events = events
+        .iter()
+        .filter(|hit| !search.is_some_and(|it| it.has_returned(&hit.id())))
+        .map(|hit| hit.event().clone())
+        .collect();
     let next = match end {
         None => Continue(cursor),
         Some(outcome) => Break(ScanEnd::Done {
             drained: outcome.drained && search.is_none_or(Search::is_drained),
-// Never for a search: clients would page by time, and skip lower-ranked matches.
+            // Never for a search: clients would page by time, and skip lower-ranked matches.
             more: outcome.more,
             synced: cursor.synced,
             commit: cursor.scan.view().commit(),
@@ -286,11 +307,15 @@ fn neg_end(end: NegEnd) -> Reply {
 }
 
 fn read_failure(error: &SearchError) -> Reason {
-match error {
-SearchError::Events(error) => index_failure(error),
-SearchError::TooManyMatches => Reason::new(Prefix::Blocked, &error.to_string()),
-SearchError::Index(_) => { tracing::error!(%error, "a search failed"); Reason::new(Prefix::Error, "the search index cannot be read now") }
-}}
+    match error {
+        SearchError::Events(error) => index_failure(error),
+        SearchError::TooManyMatches => Reason::new(Prefix::Blocked, &error.to_string()),
+        SearchError::Index(_) => {
+            tracing::error!(%error, "a search failed");
+            Reason::new(Prefix::Error, "the search index cannot be read now")
+        }
+    }
+}
 
 /// The reason to give the client. Logs the details, unless the query was merely too expensive.
 pub(crate) fn index_failure(error: &EventDbError) -> Reason {
@@ -313,7 +338,8 @@ mod tests {
 
     fn reader(fixture: &Fixture, held_max: u64) -> Reader {
         Reader {
-            index: fixture.index.clone(), search: None,
+            index: fixture.index.clone(),
+            search: None,
             completion: Arc::new(Completion::new(watch::channel(0).1, 0)),
             clock: fixture.clock,
             neg_items_max: 10_000,

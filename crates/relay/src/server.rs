@@ -5,6 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_nostr::nip::nip11::{self, Retention};
+use osier_search::Indexer;
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -26,6 +27,7 @@ use crate::{
     plugin::Plugin,
     purge,
     relay::{Relay, cores},
+    search,
     settings::Settings,
     target::Target,
     topics::{Completion, Feed, TopicWatcher},
@@ -57,6 +59,7 @@ pub struct Server {
     address: SocketAddr,
     frontend: Arc<Frontend>,
     tasks: JoinSet<()>,
+    indexer: Option<Indexer>,
 }
 
 /// State of the listener and the HTTP handshake.
@@ -192,7 +195,16 @@ impl Attached {
             TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let (retarget, target) = watch::channel(target.into());
         let completion = watcher.completion();
-        let relay = Relay::start(self, target, hub, Arc::clone(&ephemeral), completion);
+        let indexer = search::start(&self)?;
+        let search = indexer.as_ref().map(Indexer::index);
+        let relay = Relay::start(
+            self,
+            target,
+            hub,
+            Arc::clone(&ephemeral),
+            completion,
+            search,
+        );
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         tokio::task::block_in_place(|| relay.load_members(&settings))?;
         let purging = purge::run(
@@ -242,6 +254,7 @@ impl Attached {
             address,
             frontend,
             tasks,
+            indexer,
         })
     }
 }
@@ -280,6 +293,9 @@ impl Server {
         let patience = limit::CLOSE_TIMEOUT * 2;
         let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
         self.tasks.shutdown().await;
+        if let Some(indexer) = self.indexer.take() {
+            tokio::task::block_in_place(|| indexer.stop());
+        }
     }
 
     fn end(&self) {

@@ -51,7 +51,7 @@ impl Fixture {
         let hub = Arc::new(Hub::new(1));
         let ephemeral = Arc::new(Ephemeral::new(index.clone(), Arc::clone(&hub), clock));
         let target = watch::channel(Target::default()).1;
-        let relay = Relay::start(attached, target, hub, ephemeral, completion);
+        let relay = Relay::start(attached, target, hub, ephemeral, completion, None);
         Self {
             relay: Arc::new(relay.expect("threads")),
             index,
@@ -72,7 +72,12 @@ impl Fixture {
         let client = TcpStream::connect(listener.local_addr().expect("an address"));
         let (client, server) = tokio::join!(client, listener.accept());
         let (server, _) = server.expect("a client");
-        let socket = Socket::new(server, Vec::new()).await;
+        let socket = Socket::new(
+            server,
+            Vec::new(),
+            osier_nostr::limit::MESSAGE_BYTES_MAX,
+            None,
+        );
         let connection = Connection::open(
             Arc::clone(&self.relay),
             [127, 0, 0, 1].into(),

@@ -177,6 +177,13 @@ impl Connection {
             .limit()
             .filter(|limit| *limit < cap || filter.until().is_none());
         let asked = limit.unwrap_or(u64::MAX);
+        // The scan itself knows only the hard bound on finishing a second.
+        let extended = self.settings.extended_page_events_max;
+        let limit = if extended < limit::PAGE_EVENTS_HARD_MAX {
+            Some(asked.min(extended))
+        } else {
+            limit
+        };
         Page {
             filter: filter.clone().with_limit(limit),
             events_max: cap.min(asked),

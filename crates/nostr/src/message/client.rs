@@ -5,7 +5,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use super::{ClientMessage, RelayMessage, Writer, next};
 use crate::{
     event::{EventMalformed, UnverifiedEvent, recover_id},
-    filter::{Filter, FilterInvalid},
+    filter::Filter,
     json::{Malformed, Reader},
     key::EventId,
     limit,
@@ -88,23 +88,11 @@ impl ClientMessage {
             "REQ" => {
                 let id = subscription_id(&mut reader, Target::Request)?;
                 let filters = filters(&mut reader, &id)?;
-                if filters.iter().all(Option::is_none) {
-                    return Err(no_search(&id));
-                }
-                // A search matches nothing and counts as unread, which rules out `finish`.
-                let unread = || Filter::default().with_ids([]).with_limit(Some(0));
-                let filters = filters
-                    .into_iter()
-                    .map(|it| it.unwrap_or_else(unread))
-                    .collect();
                 Ok(Self::Req { id, filters })
             }
             "COUNT" => {
                 let id = subscription_id(&mut reader, Target::Request)?;
-                let filters = filters(&mut reader, &id)?
-                    .into_iter()
-                    .collect::<Option<_>>()
-                    .ok_or_else(|| no_search(&id))?;
+                let filters = filters(&mut reader, &id)?;
                 Ok(Self::Count { id, filters })
             }
             "CLOSE" => {
@@ -182,12 +170,8 @@ fn subscription_id(
     })
 }
 
-fn no_search(id: &SubscriptionId) -> Refusal {
-    Target::Request(id.clone()).refuse(FilterInvalid::Search.reason())
-}
-
-/// The remaining elements: 1 to [`limit::FILTERS_HARD_MAX`] filters, with `None` for a search.
-fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Option<Filter>>, Refusal> {
+/// The remaining elements: 1 to [`limit::FILTERS_HARD_MAX`] filters.
+fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Filter>, Refusal> {
     let target = || Target::Request(id.clone());
     let mut filters = Vec::new();
     while reader.take(b',') {
@@ -195,11 +179,8 @@ fn filters(reader: &mut Reader<'_>, id: &SubscriptionId) -> Result<Vec<Option<Fi
             let why = format!("more than {} filters", limit::FILTERS_HARD_MAX);
             return Err(Refusal::invalid(target(), &why));
         }
-        filters.push(match Filter::read(reader) {
-            Ok(filter) => Some(filter),
-            Err(FilterInvalid::Search) => None,
-            Err(why) => return Err(target().refuse(why.reason())),
-        });
+        let filter = Filter::read_with_search(reader);
+        filters.push(filter.map_err(|why| target().refuse(why.reason()))?);
     }
     end(reader, target())?;
     if filters.is_empty() {

@@ -52,8 +52,8 @@ fn a_refusal_carries_the_id_that_it_refuses() {
             "[\"CLOSED\",\"\",\"invalid: ".to_owned(),
         ),
         (
-            r#"["COUNT","s",{"search":"x"}]"#.to_owned(),
-            "[\"CLOSED\",\"s\",\"unsupported: ".to_owned(),
+            r#"["NEG-OPEN","n",{"search":"x"},"61"]"#.to_owned(),
+            "[\"NEG-ERR\",\"n\",\"unsupported: ".to_owned(),
         ),
         (
             r#"["NEG-OPEN","n",{},"6"]"#.to_owned(),

@@ -4,11 +4,7 @@
 //! for a *burst* of messages, which may refer back to each other. Forgetting the earlier bursts
 //! needs no agreement: the client merely keeps history that we don't use.
 
-use std::{
-    cell::Cell,
-    io,
-    sync::Arc,
-};
+use std::{cell::Cell, io, sync::Arc};
 
 use flate2::{Compress, Compression, FlushCompress};
 

@@ -80,8 +80,14 @@ fn the_first_valid_offer_is_accepted() {
         ("", ""),
         ("; client_max_window_bits", ""),
         (";client_max_window_bits=8;client_no_context_takeover", ""),
-        ("; server_no_context_takeover", "; server_no_context_takeover"),
-        ("; server_max_window_bits = \"9\"", "; server_max_window_bits=9"),
+        (
+            "; server_no_context_takeover",
+            "; server_no_context_takeover",
+        ),
+        (
+            "; server_max_window_bits = \"9\"",
+            "; server_max_window_bits=9",
+        ),
         ("; server_max_window_bits=8, permessage-deflate", ""),
     ] {
         let expected = format!("permessage-deflate; client_no_context_takeover{added}");
@@ -193,7 +199,10 @@ async fn small_frames_are_coalesced_up_to_a_limit() {
         socket.push(Frame::Text("x".repeat(98)));
     }
     socket.encode_burst().unwrap();
-    assert_eq!(socket.output.len(), limit::WRITE_BYTES.next_multiple_of(100));
+    assert_eq!(
+        socket.output.len(),
+        limit::WRITE_BYTES.next_multiple_of(100)
+    );
 }
 
 #[tokio::test]
