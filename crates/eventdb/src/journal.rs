@@ -28,7 +28,9 @@ pub struct Changes {
     pub added: Vec<EventId>,
     /// Replaced, expired or pruned events.
     pub outdated: Vec<EventId>,
-    /// Events that somebody asked to remove.
+    /// Events that their authors deleted.
+    pub deleted: Vec<EventId>,
+    /// Events that moderators removed.
     pub removed: Vec<EventId>,
     /// Other events may have changed too.
     pub has_gap: bool,
@@ -104,6 +106,7 @@ impl Changes {
         for (list, more) in [
             (&mut self.added, other.added),
             (&mut self.outdated, other.outdated),
+            (&mut self.deleted, other.deleted),
             (&mut self.removed, other.removed),
         ] {
             let room = IDS_MAX - list.len();
@@ -145,6 +148,7 @@ impl Writer<'_> {
         for event in removed.iter().filter(|event| follows(event.kind())) {
             let list = match self.hidden(event)? {
                 None | Some(Hidden::Replaced | Hidden::Expired) => &mut changes.outdated,
+                Some(Hidden::Deleted | Hidden::Vanished) => &mut changes.deleted,
                 Some(_) => &mut changes.removed,
             };
             list.push(event.id());

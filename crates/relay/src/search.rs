@@ -1,15 +1,27 @@
 //! Starts the search index, or deletes it while search is off.
 
-use osier_search::{Indexer, SearchError};
+use std::path::PathBuf;
 
-use crate::server::Attached;
+use osier_search::Indexer;
 
-pub(crate) fn start(attached: &Attached) -> Result<Option<Indexer>, SearchError> {
-    let dir = attached.osier.home().dir().join("search-index");
-    if !attached.settings.nostr.search {
-        // An index that is not updated would keep the words of removed events.
-        osier_search::remove(&dir)?;
-        return Ok(None);
+use crate::{error::RelayError, server::Attached};
+
+impl Attached {
+    pub(crate) fn start_search(&self) -> Result<Option<Indexer>, RelayError> {
+        if !self.settings.nostr.search {
+            self.remove_search_index()?;
+            return Ok(None);
+        }
+        let start = || Indexer::start(self.search_dir(), self.index.clone());
+        Ok(Some(tokio::task::block_in_place(start)?))
     }
-    tokio::task::block_in_place(|| Indexer::start(dir, attached.index.clone())).map(Some)
+
+    /// For a node that runs without search: a stale index would keep the words of removed events.
+    pub fn remove_search_index(&self) -> Result<(), RelayError> {
+        Ok(osier_search::remove(&self.search_dir())?)
+    }
+
+    fn search_dir(&self) -> PathBuf {
+        self.osier.home().dir().join("search-index")
+    }
 }

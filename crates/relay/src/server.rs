@@ -27,7 +27,6 @@ use crate::{
     plugin::Plugin,
     purge,
     relay::{Relay, cores},
-    search,
     settings::Settings,
     target::Target,
     topics::{Completion, Feed, TopicWatcher},
@@ -195,7 +194,7 @@ impl Attached {
             TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let (retarget, target) = watch::channel(target.into());
         let completion = watcher.completion();
-        let indexer = search::start(&self)?;
+        let indexer = self.start_search()?;
         let search = indexer.as_ref().map(Indexer::index);
         let relay = Relay::start(
             self,

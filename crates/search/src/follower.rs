@@ -58,6 +58,13 @@ impl Follower {
         let later = Erase::After(now + limit::OUTDATED_KEPT);
         let routine = changes.added.into_iter().chain(changes.outdated);
         let mut batch: BTreeMap<_, _> = routine.map(|id| (id, later)).collect();
+        // Anybody can delete, so those rewrites queue up instead of delaying a moderator's.
+        batch.extend(
+            changes
+                .deleted
+                .into_iter()
+                .map(|id| (id, Erase::After(now))),
+        );
         // A sweep cannot tell why an event is gone.
         let urgent = changes.removed.into_iter().chain(self.sweep(&view)?);
         batch.extend(urgent.map(|id| (id, Erase::Now)));

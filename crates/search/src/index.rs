@@ -3,6 +3,7 @@
 use std::{
     convert::Infallible,
     fs, io,
+    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -48,12 +49,15 @@ pub struct Indexer {
 impl Indexer {
     /// Opens or builds the index in the background. Until then, searches report themselves partial.
     pub fn start(dir: PathBuf, events: EventIndex) -> Result<Self> {
-        fs::create_dir_all(&dir)?;
+        create_dir(&dir)?;
         let index = SearchIndex::new(&events)?;
         let (running, stopped) = sync_channel(0);
         let followed = index.clone();
         let run = move || {
-            while let Err(error) = follow(&dir, &events, &followed, &stopped) {
+            let attempt = || follow(&dir, &events, &followed, &stopped);
+            let panicked = |_| Err(io::Error::other("the indexer panicked").into());
+            while let Err(error) = catch_unwind(AssertUnwindSafe(attempt)).unwrap_or_else(panicked)
+            {
                 tracing::error!(%error, "the search index is not being updated; will retry");
                 if !pause(&stopped, limit::RETRY_AFTER) {
                     break;
@@ -75,7 +79,6 @@ impl Indexer {
     /// Blocks until the thread has released the store and the files.
     pub fn stop(self) {
         drop(self.running);
-        // The panic hook has already printed a panic.
         let _ = self.thread.join();
     }
 }
@@ -102,6 +105,14 @@ fn follow(
 /// Returns whether to go on.
 fn pause(stopped: &Receiver<Infallible>, time: Duration) -> bool {
     stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
+}
+
+/// Only for its owner, since the index holds the words of private groups.
+pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
+    let mut builder = fs::DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(dir)
 }
 
 /// Deletes the index in a directory, if there is one.

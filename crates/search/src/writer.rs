@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     mem::take,
     path::Path,
     time::Instant,
@@ -14,7 +13,7 @@ use std::{
 use osier_nostr::{Event, EventId};
 use tantivy::{
     Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, TantivyError,
-    directory::MmapDirectory,
+    directory::{MmapDirectory, error::OpenReadError},
     error::DataCorruption,
     index::SegmentId,
     indexer::{IndexWriterOptions, LogMergePolicy, MergePolicy, NoMergePolicy},
@@ -44,6 +43,9 @@ impl Writer {
     /// Opens the index, or starts an empty one if it is missing, damaged or of another format.
     pub(crate) fn open(dir: &Path, now: Instant) -> Result<Self> {
         Self::try_open(dir, now).or_else(|error| {
+            if is_environmental(&error) {
+                return Err(error.into());
+            }
             tracing::warn!(%error, "rebuilding the search index");
             index::remove(dir)?;
             Ok(Self::try_open(dir, now)?)
@@ -51,7 +53,7 @@ impl Writer {
     }
 
     fn try_open(dir: &Path, now: Instant) -> tantivy::Result<Self> {
-        fs::create_dir_all(dir)?;
+        index::create_dir(dir)?;
         let index = Index::open_or_create(MmapDirectory::open(dir)?, schema::schema())?;
         if let Some(file) = index.validate_checksum()?.into_iter().next() {
             let damage = DataCorruption::new(file, "wrong checksum".to_owned());
@@ -110,9 +112,11 @@ impl Writer {
             self.inner.delete_term(key.clone());
             self.has_uncommitted = true;
             if let Erase::After(deadline) = erase {
-                self.erase_later
+                let due = self
+                    .erase_later
                     .entry(segment.segment_id())
                     .or_insert(deadline);
+                *due = deadline.min(*due);
             } else {
                 self.erase_now.insert(segment.segment_id());
             }
@@ -122,15 +126,15 @@ impl Writer {
 
     /// Makes the changes durable and erases what is due. Touches no file if there is nothing to do.
     pub(crate) fn commit(&mut self, now: Instant) -> Result<()> {
-        let due = self.erase_later.iter().find(|(_, at)| **at <= now);
-        self.erase_now.extend(due.map(|(segment, _)| *segment));
-        if !take(&mut self.has_uncommitted) && self.erase_now.is_empty() {
+        if !take(&mut self.has_uncommitted) && self.most_overdue(now).is_none() {
             return Ok(());
         }
         self.inner.commit()?;
         self.uncommitted_bytes = 0;
         // The commit has dropped the segments without a live document.
         let segments = self.inner.index().searchable_segment_ids()?;
+        self.erase_later.retain(|id, _| segments.contains(id));
+        self.erase_now.extend(self.most_overdue(now));
         for segment in take(&mut self.erase_now) {
             if segments.contains(&segment) {
                 self.inner.merge(&[segment]).wait()?;
@@ -141,6 +145,11 @@ impl Writer {
         let segments = self.inner.index().searchable_segment_ids()?;
         self.erase_later.retain(|id, _| segments.contains(id));
         Ok(self.reader.reload()?)
+    }
+
+    fn most_overdue(&self, now: Instant) -> Option<SegmentId> {
+        let (segment, deadline) = self.erase_later.iter().min_by_key(|(_, at)| **at)?;
+        (*deadline <= now).then_some(*segment)
     }
 
     fn merge_small_segments(&mut self) -> Result<()> {
@@ -154,5 +163,17 @@ impl Writer {
             self.inner.merge(&candidate.0).wait()?;
         }
         Ok(())
+    }
+}
+
+/// Whether the cause lies outside the files, as with a full disk, so that a rebuild would not help.
+fn is_environmental(error: &TantivyError) -> bool {
+    match error {
+        TantivyError::IoError(io_error)
+        | TantivyError::OpenReadError(OpenReadError::IoError { io_error, .. }) => {
+            io_error.raw_os_error().is_some()
+        }
+        TantivyError::LockFailure(..) | TantivyError::SystemError(_) => true,
+        _ => false,
     }
 }

@@ -64,6 +64,11 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
     let attached = bridge::attach(context.out, bridge, osier)?;
     let mut topic_changes = osier.topic_changes();
     let target = bridge::target(context.out, osier, config)?;
+    if config.listen_relay.is_none()
+        && let Err(error) = attached.remove_search_index()
+    {
+        tracing::warn!(%error, "the unused search index was not deleted");
+    }
     let relay = match config.listen_relay {
         Some(_) => {
             Some(bridge::serve(context.out, config, attached.clone(), target.clone()).await?)

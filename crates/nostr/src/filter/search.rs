@@ -27,7 +27,7 @@ pub struct SearchText {
 }
 
 impl SearchQuery {
-    /// `None` if the text is blank or has only extensions, and so restricts nothing.
+    /// `None` if the text is blank or has only NIP-50's extensions, and so restricts nothing.
     pub(super) fn parse(source: &str) -> Option<Self> {
         let mut terms = Vec::new();
         let start = &source[..source.floor_char_boundary(QUERY_BYTES_MAX)];
@@ -38,6 +38,11 @@ impl SearchQuery {
             } else {
                 terms.extend(part.split_whitespace().filter(|it| !is_extension(it)));
             }
+        }
+        if terms.is_empty() {
+            // On its own, "error:timeout" is more likely text than an unknown extension.
+            let is_standard = |term: &str| EXTENSIONS.iter().any(|key| term.starts_with(key));
+            terms.extend(start.split_whitespace().filter(|it| !is_standard(it)));
         }
         if terms.is_empty() {
             return None;
@@ -165,6 +170,8 @@ const TAGS: &[&str] = &[
     "t",
 ];
 
+const EXTENSIONS: &[&str] = &["include:", "domain:", "language:", "sentiment:", "nsfw:"];
+
 // These bound the work for one query or profile. What lies beyond is ignored.
 const QUERY_BYTES_MAX: usize = 512;
 const PHRASE_BYTES_MAX: usize = 256;
@@ -199,6 +206,7 @@ mod tests {
                 "(https://a.example/b)",
                 "b.example/a",
             ),
+            ("error:timeout", "error: timeout", "error"),
             ("12:30", "at 12:30", "30 of 12"),
             ("creme strasse", "CRÈME Straße", "cream strasse"),
             ("οδος", "ΟΔΌΣ", "οδο"),
