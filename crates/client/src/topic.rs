@@ -123,8 +123,8 @@ impl Topic {
         self.role
     }
 
-    /// A ticket that lets its holder join and read. It lists this node and the known archives, so
-    /// it also works while this node is away.
+    /// A ticket that lets its holder join and read. It lists this node, the known archives and
+    /// their buckets, so it also works while this node is away.
     ///
     /// # Errors
     /// If the store cannot be read.
@@ -139,6 +139,7 @@ impl Topic {
             bare = bare.with_kind(kind);
         }
         let me = self.inner.id();
+        let bare = self.with_buckets(bare)?;
         let own = self.inner.running().map(Node::addresses);
         let own = own.unwrap_or_default().into_iter();
         let mut known: Vec<(NodeId, String)> = own.map(|address| (me, address)).collect();
@@ -206,7 +207,7 @@ impl Topic {
             coverage: summary.coverage,
             end: Position::new(point.last),
             own_seq,
-            state,
+            state: state.map(|state| self.with_upload_failure(state)),
         })
     }
 

@@ -1,5 +1,7 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
+mod bucket;
+pub(crate) mod control;
 mod entry;
 mod event;
 mod extract;
@@ -40,12 +42,19 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(health::check))
         .routes(routes!(health::backup))
         .routes(routes!(health::relay))
+        .routes(routes!(control::reload))
+        .routes(routes!(control::members))
+        .routes(routes!(control::add, control::remove))
+        .routes(routes!(control::invite))
         .routes(routes!(topic::list, topic::add))
         .routes(routes!(topic::show, topic::leave))
         .routes(routes!(topic::ticket))
         .routes(routes!(ticket_qr::ticket_qr))
         .routes(routes!(topic::rule))
         .routes(routes!(topic::declare_complete))
+        .routes(routes!(bucket::archive, bucket::stop_archiving))
+        .routes(routes!(bucket::check_archive))
+        .routes(routes!(bucket::name_bucket))
         .routes(routes!(entry::page, entry::publish))
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))
