@@ -87,6 +87,7 @@ impl EventDb {
             store: store.clone(),
         };
         index.catch_up(false, progress).context("build")?;
+        index.load_groups()?;
         // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
@@ -141,6 +142,12 @@ impl EventDb {
         let lsns: BTreeSet<Lsn> = batch.iter().map(|logged| logged.position.lsn).collect();
         let postdated = self.take_postdated(&mut batch, entries);
         let visible = writer.insert_batch(batch, &postdated)?;
+        // Before the commit, so that no snapshot is newer than the rules for reading it (`GRP-4`).
+        if let Some(groups) = self.settings.gate.groups() {
+            for logged in &visible {
+                groups.observe(&logged.event);
+            }
+        }
         let commit = meta::next_commit(&mut writer.tables.meta)?;
         self.pending.store(commit.0, Ordering::SeqCst);
         let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();

@@ -3,20 +3,21 @@
 use osier_nostr::{Event, Letter, PublicKey, Tag};
 
 use crate::{
+    group,
     key::{self, Facet},
     row::{Expires, FacetRow},
     settings::Settings,
 };
 
-/// Whether only the signer and recipients may see the event.
+/// Whether it depends on the viewer if the event is shown.
 pub(crate) fn is_gated(settings: &Settings, event: &Event) -> bool {
-    settings.gate.covers(event.kind())
+    settings.gate.covers(event.kind()) || settings.gate.is_group_event(event)
 }
 
 /// An event's facets and their rows, sorted and deduplicated.
 ///
-/// Gated events are indexed only under the keys involved, so other queries never meet them
-/// (`NOS-27`).
+/// Gated events are indexed only under the keys involved or the facets of [`group`] events, so
+/// other queries never meet them (`NOS-27`).
 pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
     let plain = FacetRow {
         kind: event.kind(),
@@ -24,12 +25,14 @@ pub(crate) fn of(settings: &Settings, event: &Event) -> Vec<(Facet, FacetRow)> {
         register: 0,
         rank: 0,
     };
-    let mut facets = if is_gated(settings, event) {
+    let mut facets = if settings.gate.covers(event.kind()) {
         let named = event.values("p").filter_map(PublicKey::from_hex);
         let involved = std::iter::once(event.pubkey()).chain(named);
         involved
             .map(|pubkey| (key::involved(&pubkey), plain))
             .collect()
+    } else if settings.gate.is_group_event(event) {
+        group::facets(event).map(|facet| (facet, plain)).collect()
     } else {
         let mut facets = vec![
             (key::author(&event.pubkey()), plain),

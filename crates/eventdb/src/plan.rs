@@ -8,6 +8,7 @@
 //! | one of them | its facet rows |
 //! | only times | the set of all events |
 //! | may match gated kinds | also the facets of the viewer's keys |
+//! | any, if groups are on | also the facets of [`group`] events |
 //!
 //! Conditions that the rows cannot decide, such as a second tag, are checked on the loaded event.
 
@@ -20,7 +21,7 @@ use osier_nostr::{
 
 use crate::{
     cursor::{Candidate, Cursor, FacetCursor, Kinds, SetCursor, Window, looked_up},
-    facet,
+    facet, group,
     key::{self, Facet},
     limit, sets, sketch,
     view::Snapshot,
@@ -102,9 +103,11 @@ impl Plan {
             budget.charge_rows(ids.len());
             return by_id(snapshot, filter, ids, viewer);
         }
+        let mut gated = gated(snapshot, filter, viewer);
+        gated.extend(group::cursors(snapshot, filter, budget)?);
         Ok(Self {
             open: open(snapshot, filter, budget)?,
-            gated: gated(snapshot, filter, viewer),
+            gated,
         })
     }
 
@@ -194,7 +197,8 @@ fn by_id(
     viewer: &Viewer,
 ) -> Result<Plan, redb::Error> {
     let gate = &snapshot.db.settings().gate;
-    let is_certain = filter.authors().is_none() && filter.tags().is_empty();
+    // An event row does not say whether the event is in a group.
+    let is_certain = filter.authors().is_none() && filter.tags().is_empty() && gate.groups().is_none();
     let (mut open, mut gated) = (Vec::new(), Vec::new());
     for id in ids {
         let Some(row) = snapshot.row(id)? else {
@@ -222,7 +226,7 @@ fn by_address(
     authors: &[PublicKey],
     kinds: &[EventKind],
 ) -> Result<AccessPath, redb::Error> {
-    let is_certain = filter.tags().is_empty();
+    let is_certain = filter.tags().is_empty() && snapshot.db.settings().gate.groups().is_none();
     let mut found = Vec::new();
     for pubkey in authors {
         for kind in kinds {
@@ -326,7 +330,7 @@ fn choose(
 }
 
 /// Estimates the number of events with any of these facets.
-fn probe(
+pub(crate) fn probe(
     snapshot: &Snapshot,
     facets: &[Facet],
     window: Window,

@@ -3,8 +3,8 @@
 //! <https://github.com/nostr-protocol/nips/blob/master/59.md>,
 //! <https://github.com/nostr-protocol/nips/blob/master/04.md>.
 //!
-//! Refusals and hints depend only on the filter and the client's keys, so they reveal nothing about
-//! stored events (`NOS-27`).
+//! The gate also applies the read rules of [groups](nip29). Refusals and hints depend only on the
+//! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-27`).
 
 use std::collections::BTreeSet;
 
@@ -13,13 +13,18 @@ use crate::{
     filter::Filter,
     key::PublicKey,
     kind::EventKind,
+    nip::nip29::{self, Groups},
     reason::{Prefix, Reason},
     tag::Letter,
 };
 
-/// The kinds that only their signer and recipients may see.
+/// The events that not every client may see.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Gate(BTreeSet<EventKind>);
+pub struct Gate {
+    /// Shown only to their signer and recipients.
+    kinds: BTreeSet<EventKind>,
+    groups: Option<Groups>,
+}
 
 impl Default for Gate {
     /// Direct messages of NIP-04 and both kinds of gift wrap.
@@ -29,22 +34,37 @@ impl Default for Gate {
             EventKind::GIFT_WRAP,
             EventKind::EPHEMERAL_GIFT_WRAP,
         ];
-        Self(kinds.into())
+        Self { kinds: kinds.into(), groups: None }
     }
 }
 
 impl Gate {
     /// Gates nothing, for a relay that trusts all its clients.
     pub fn open() -> Self {
-        Self(BTreeSet::new())
+        Self { kinds: BTreeSet::new(), groups: None }
+    }
+
+    #[must_use]
+    pub fn with_groups(mut self, groups: Groups) -> Self {
+        self.groups = Some(groups);
+        self
+    }
+
+    pub fn groups(&self) -> Option<&Groups> {
+        self.groups.as_ref()
+    }
+
+    /// Whether groups are on and the event is subject to their rules.
+    pub fn is_group_event(&self, event: &Event) -> bool {
+        self.groups.is_some() && nip29::is_group_event(event)
     }
 
     pub fn covers(&self, kind: EventKind) -> bool {
-        self.0.contains(&kind)
+        self.kinds.contains(&kind)
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = EventKind> + '_ {
-        self.0.iter().copied()
+        self.kinds.iter().copied()
     }
 }
 
@@ -62,8 +82,12 @@ pub enum Access {
     Served,
     /// Every kind in the filter is gated, and no key is authenticated.
     AuthRequired,
+    /// The filter is confined to what only members of groups read, and no key is authenticated.
+    GroupAuthRequired,
     /// The filter only matches other people's gated events.
     Restricted,
+    /// The filter is confined to groups in which the keys lack the role to read it.
+    GroupRestricted,
 }
 
 impl Viewer {
@@ -83,10 +107,12 @@ impl Viewer {
         &self.keys
     }
 
-    /// Whether this viewer may see the event: it is not gated, or one of the keys signed it or
-    /// is named in a `p` tag (`NOS-27`).
+    /// Whether this viewer may see the event. For a gated kind, one of the keys must have signed it
+    /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
-        !self.gate.covers(event.kind()) || self.is_involved(event)
+        let groups = self.gate.groups().filter(|_| nip29::is_group_event(event));
+        (!self.gate.covers(event.kind()) || self.is_involved(event))
+            && groups.is_none_or(|groups| groups.shows(event, &self.keys))
     }
 
     fn is_involved(&self, event: &Event) -> bool {
@@ -100,18 +126,28 @@ impl Viewer {
         PublicKey::from_hex(hex).is_some_and(|key| self.keys.contains(&key))
     }
 
-    /// Decides access from the filter and keys alone (`NOS-27`).
+    /// Decides access without looking at stored events (`NOS-27`).
     pub fn access(&self, filter: &Filter) -> Access {
         let kinds = filter.kinds().unwrap_or_default();
         let purely_gated = !kinds.is_empty() && kinds.iter().all(|kind| self.gate.covers(*kind));
         if !purely_gated {
-            Access::Served
+            self.group_access(filter)
         } else if self.keys.is_empty() {
             Access::AuthRequired
         } else if self.asks_for_others(filter, kinds) {
             Access::Restricted
         } else {
             Access::Served
+        }
+    }
+
+    fn group_access(&self, filter: &Filter) -> Access {
+        if !self.gate.groups().is_some_and(|it| it.refuses(filter, &self.keys)) {
+            Access::Served
+        } else if self.keys.is_empty() {
+            Access::GroupAuthRequired
+        } else {
+            Access::GroupRestricted
         }
     }
 
@@ -124,7 +160,8 @@ impl Viewer {
             .tag(Letter::P)
             .is_some_and(|tag| tag.values().iter().all(|hex| self.has_key(hex)));
         let reaches = self.gate.kinds().any(|kind| filter.reaches(kind));
-        reaches && !own_authors && !own_named && !filter.matches_nothing()
+        let in_groups = self.gate.groups().is_some_and(|it| it.may_withhold(filter, &self.keys));
+(in_groups || (reaches && !own_authors && !own_named)) && !filter.matches_nothing()
     }
 
     /// Whether the viewer can be neither recipient nor signer of a match. Gift wraps are signed by
@@ -150,6 +187,8 @@ impl Access {
                 Prefix::AuthRequired,
                 "direct messages are shown to those involved only",
             )),
+            Self::GroupAuthRequired => Some(Reason::new(Prefix::AuthRequired, "the group shows this to its members only")),
+            Self::GroupRestricted => Some(Reason::new(Prefix::Restricted, "you are not a member of the group, or lack the role to read this")),
             Self::Restricted => Some(Reason::new(
                 Prefix::Restricted,
                 "these are other people's direct messages",

@@ -1,0 +1,159 @@
+//! NIP-29, relay-based groups: <https://github.com/nostr-protocol/nips/blob/master/29.md>.
+//!
+//! ```text
+//!  client's event -> decide -> records, signed by the relay -> log -> observe -> state
+//!                       ^                                (on every node)           |
+//!                       '------------- who may write and read; lists <-------------'
+//! ```
+//!
+//! The state comes from the relay's records and not from the moderation events, which their authors
+//! can backdate or delete. The rules are in `specs/11-groups.md`.
+
+mod decide;
+mod group;
+pub mod kind;
+pub mod limit;
+mod list;
+mod read;
+mod record;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
+
+pub use decide::{Facts, Policy, references};
+pub use list::ListUpdate;
+pub use record::Removal;
+
+use self::{group::Group, record::Record};
+use crate::{
+    event::Event,
+    filter::Filter,
+    key::PublicKey,
+    tag::{Letter, Tag},
+};
+
+const D: Letter = Letter::new(b'd').expect("a letter");
+const H: Letter = Letter::new(b'h').expect("a letter");
+
+/// The groups of one relay. Clones share the state, so a removed member's open subscriptions lose
+/// access at once.
+#[derive(Debug, Clone)]
+pub struct Groups(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    relay: PublicKey,
+    state: RwLock<State>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq)]
+struct State {
+    groups: BTreeMap<Box<str>, Group>,
+    /// The sum of [`Group::records`].
+    records: usize,
+    changed: BTreeSet<Box<str>>,
+    removals: BTreeSet<Removal>,
+}
+
+impl Groups {
+    /// Starts without groups, and so hides all group events.
+    pub fn new(relay: PublicKey) -> Self {
+        let state = RwLock::default();
+        Self(Arc::new(Shared { relay, state }))
+    }
+
+    pub fn relay(&self) -> PublicKey {
+        self.0.relay
+    }
+
+    /// Matches the stored events that rebuild the state.
+    pub fn record_filter(&self) -> Filter {
+        let own = Filter::default().with_authors([self.relay()]);
+        own.with_kinds([kind::RECORD])
+    }
+
+    pub fn is_record(&self, event: &Event) -> bool {
+        event.kind() == kind::RECORD && event.pubkey() == self.relay()
+    }
+
+    /// Applies an event if it is a record. Order and repetition do not matter (`GRP-1`).
+    pub fn observe(&self, event: &Event) {
+        if !self.is_record(event) {
+            return;
+        }
+        if let Some(removal) = Removal::parse(event) {
+            self.write().removals.insert(removal);
+        } else if let Some(record) = Record::parse(event) {
+            let state = &mut *self.write();
+            let group = state.groups.entry(record.group.into());
+            let group = group.or_insert_with(|| Group::new(record.origin));
+            state.records -= group.records();
+            if group.merge(&record) {
+                state.changed.insert(record.group.into());
+            }
+            state.records += group.records();
+        }
+    }
+
+    /// The ids of the groups that changed since the last call.
+    pub fn take_changed(&self) -> BTreeSet<Box<str>> {
+        std::mem::take(&mut self.write().changed)
+    }
+
+    /// The removals observed since the last call, for the driver to carry out.
+    pub fn take_removals(&self) -> BTreeSet<Removal> {
+        std::mem::take(&mut self.write().removals)
+    }
+
+    pub fn is_deleted(&self, id: &str) -> bool {
+        self.read().groups.get(id).is_some_and(Group::is_deleted)
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, State> {
+        self.0.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, State> {
+        self.0.state.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Compares identity, as part of the settings.
+impl PartialEq for Groups {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Groups {}
+
+/// Whether the rules of groups apply to an event. Depends on no state, so an index can rely on it.
+pub fn is_group_event(event: &Event) -> bool {
+    let kind = event.kind();
+    kind::is_list(kind) || kind::is_management(kind) || event.values("h").next().is_some()
+}
+
+/// The id of the event's group, if it names exactly one.
+pub fn group_of(event: &Event) -> Option<&str> {
+    let is_list = kind::is_list(event.kind());
+    let mut ids = event.values(if is_list { "d" } else { "h" });
+    ids.next().filter(|first| ids.all(|id| id == *first))
+}
+
+/// Matches a group's events, except its lists.
+pub fn timeline_filter(id: &str) -> Filter {
+    Filter::default().with_tag(H, [id])
+}
+
+fn group_tag(id: &str) -> Tag {
+    tag("h", &[id])
+}
+
+fn tag(name: &str, values: &[&str]) -> Tag {
+    Tag::new([name].iter().chain(values).copied()).expect("it has a name")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,348 @@
+//! Decides on an event that a client sends to a group (`GRP-2`, `GRP-3`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use data_encoding::HEXLOWER;
+
+use super::{
+    Groups, State,
+    group::{Flag, Group, Role},
+    group_of, group_tag, kind, limit,
+    record::{self, Removal, Slot},
+    tag,
+};
+use crate::{
+    event::{Event, EventDraft},
+    key::{EventId, PublicKey},
+    reason::{
+        Prefix::{self, Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported},
+        Reason,
+    },
+    tag::Tag,
+    time::Seconds,
+};
+
+/// The operator's choices.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Policy {
+    /// Who may create groups. Empty allows everyone.
+    pub creators: BTreeSet<PublicKey>,
+    /// The maximum age of an event, in seconds.
+    pub late_s: u64,
+}
+
+impl Default for Policy {
+    fn default() -> Self {
+        Self {
+            creators: BTreeSet::new(),
+            late_s: limit::LATE_S,
+        }
+    }
+}
+
+/// What the driver has looked up for one event.
+#[derive(Debug, Default)]
+pub struct Facts {
+    pub now: Seconds,
+    /// The stored events among [`Groups::lookups`].
+    pub found: Vec<Event>,
+    /// One of the [`references`] that no stored id starts with.
+    pub unknown_reference: Option<[u8; 4]>,
+    /// Whether events of the group are stored. Only needed for its creation.
+    pub has_history: bool,
+    /// Whether this node has yet to catch up with the others for the first time.
+    pub is_syncing: bool,
+}
+
+impl Groups {
+    /// The stored events that the decision depends on: the targets of a deletion, or an invite.
+    pub fn lookups(&self, event: &Event) -> Vec<EventId> {
+        let invite = || self.read().groups.get(group_of(event)?)?.invite(&Slot::invite(event)?);
+        match event.kind() {
+            _ if is_oversized(event) => Vec::new(),
+            kind::DELETE_EVENT => event.values("e").filter_map(EventId::from_hex).collect(),
+            kind::JOIN => invite().into_iter().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Accepts or refuses an event. Returns what the relay must sign and store with it, which is
+    /// nothing for a message. The state changes once that is [observed](Self::observe).
+    pub fn decide(&self, event: &Event, policy: &Policy, facts: &Facts) -> Result<Vec<EventDraft>, Reason> {
+        let is_reserved = kind::is_list(event.kind()) || self.is_record(event);
+        ensure(!is_reserved, Blocked, "only the relay describes its groups")?;
+        let id = group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
+        ensure(!is_oversized(event), Invalid, "too large for a moderation event")?;
+        let is_recent = event.created_at() >= facts.now.before(policy.late_s);
+        ensure(is_recent, Invalid, "too old for a group; check your clock")?;
+
+        let state = self.read();
+        let created;
+        let group = match state.groups.get(id) {
+            _ if event.kind() == kind::CREATE_GROUP => {
+                created = Group::new(&record::origin(event, facts.now));
+                &created
+            }
+            Some(group) => group,
+            None if facts.is_syncing => return Err(Reason::new(Prefix::Error, SYNCING)),
+            None => return Err(Reason::new(Invalid, "this relay has no such group")),
+        };
+        ensure(!group.is_deleted(), Blocked, "the group has been deleted")?;
+        let mut request = Request {
+            groups: self,
+            state: &state,
+            id,
+            group,
+            event,
+            facts,
+            drafts: Vec::new(),
+        };
+        request.run(policy)?;
+        if let Some(prefix) = facts.unknown_reference {
+            let sentence = format!("previous event {} is not on this relay", HEXLOWER.encode(&prefix));
+            return Err(Reason::new(Invalid, &sentence));
+        }
+        Ok(request.drafts)
+    }
+}
+
+/// The id prefixes in an event's `previous` tags.
+pub fn references(event: &Event) -> Result<Vec<[u8; 4]>, Reason> {
+    let tags = event.tags().iter().filter(|tag| tag.name() == "previous");
+    let values = tags.flat_map(|tag| tag.strings().skip(1));
+    let is_few = values.clone().count() <= limit::REFERENCES_MAX;
+    ensure(is_few, Invalid, "too many references to previous events")?;
+    let parse = |hex: &str| HEXLOWER.decode(hex.as_bytes()).ok()?.try_into().ok();
+    let prefixes: Option<_> = values.map(parse).collect();
+    prefixes.ok_or_else(|| Reason::new(Invalid, "a previous tag holds the first 8 digits of ids"))
+}
+
+struct Request<'a> {
+    groups: &'a Groups,
+    state: &'a State,
+    id: &'a str,
+    group: &'a Group,
+    event: &'a Event,
+    facts: &'a Facts,
+    drafts: Vec<EventDraft>,
+}
+
+impl Request<'_> {
+    fn run(&mut self, policy: &Policy) -> Result<(), Reason> {
+        match self.event.kind() {
+            kind::CREATE_GROUP => self.create(policy),
+            kind::JOIN => self.join(),
+            kind::LEAVE => self.leave(),
+            kind::PUT_USER => self.put_users(),
+            kind::REMOVE_USER => self.remove_users(),
+            kind::DELETE_EVENT => self.delete_events(),
+            kind::EDIT_METADATA => {
+                self.require(Role::Admin)?;
+                self.set(&Slot::Metadata, metadata(self.event.tags())?)
+            }
+            kind::CREATE_INVITE => {
+                self.require(Role::Admin)?;
+                let slot = Slot::invite(self.event);
+                let slot = slot.ok_or_else(|| Reason::new(Invalid, "an invite needs a code tag"))?;
+                self.set(&slot, vec![tag("invite", &[&self.event.id().to_string()])])
+            }
+            kind::UPDATE_PINS => {
+                self.require(Role::Moderator)?;
+                let is_pin = |tag: &&Tag| matches!(tag.name(), "e" | "a");
+                self.set(&Slot::Pins, self.event.tags().iter().filter(is_pin).cloned().collect())
+            }
+            kind::DELETE_GROUP => {
+                self.require(Role::Admin)?;
+                self.set(&Slot::Deleted, Vec::new())?;
+                // Replacing the record takes the name and description off the disk.
+                self.set(&Slot::Metadata, vec![tag(Flag::Private.as_ref(), &[])])
+            }
+            kind if kind::is_management(kind) => {
+                Err(Reason::new(Unsupported, "NIP-29 has no such moderation action"))
+            }
+            _ => self.message(),
+        }
+    }
+
+    fn message(&self) -> Result<(), Reason> {
+        let (kind, author) = (self.event.kind(), Slot::Member(self.event.pubkey()));
+        // Former members may still delete what they wrote.
+        let is_exempt = kind.is_removal() && self.group.value(&author).is_some();
+        if self.group.is(Flag::Restricted) && !is_exempt {
+            self.require(Role::Member)?;
+        }
+        let is_supported = kind.is_removal() || self.group.supports(kind);
+        ensure(is_supported, Blocked, "the group does not accept this kind")
+    }
+
+    fn create(&mut self, policy: &Policy) -> Result<(), Reason> {
+        let (author, groups) = (self.event.pubkey(), &self.state.groups);
+        let is_listed = policy.creators.contains(&author) || author == self.groups.relay();
+        let may_create = is_listed || policy.creators.is_empty();
+        ensure(may_create, Restricted, "ask the relay's operator to create a group")?;
+        let fits = (1..=limit::ID_BYTES_MAX).contains(&self.id.len());
+        ensure(fits, Invalid, "the group id is empty or too long")?;
+        ensure(!groups.contains_key(self.id), Duplicate, "this group id is taken")?;
+        // The creator gets to read all events under the id, such as an imported private group.
+        ensure(!self.facts.is_syncing, Prefix::Error, SYNCING)?;
+        let may_adopt = !self.facts.has_history || author == self.groups.relay();
+        ensure(may_adopt, Restricted, "this id has events; only the relay's key can adopt them")?;
+        ensure(groups.len() < limit::GROUPS_MAX, Blocked, "the relay has too many groups")?;
+
+        let tags = [self.event.tags(), &[tag(Flag::Restricted.as_ref(), &[])]].concat();
+        self.set(&Slot::Metadata, metadata(&tags)?)?;
+        self.set_own_role(Some(Role::Admin))
+    }
+
+    fn join(&mut self) -> Result<(), Reason> {
+        let is_new = self.group.role(self.event.pubkey()).is_none();
+        ensure(is_new, Duplicate, "you are a member already")?;
+        // An invite lasts as long as its event is stored, so it can be deleted or expire.
+        let may_join = !self.group.is(Flag::Closed) || !self.facts.found.is_empty();
+        let sentence = "the group is closed and requests are not reviewed; ask for a valid invite";
+        ensure(may_join, Restricted, sentence)?;
+        self.set_own_role(Some(Role::Member))
+    }
+
+    fn leave(&mut self) -> Result<(), Reason> {
+        self.require(Role::Member)?;
+        self.set_own_role(None)
+    }
+
+    fn put_users(&mut self) -> Result<(), Reason> {
+        self.require(Role::Admin)?;
+        let roles = users(self.event)?.into_iter().map(|(key, role)| (key, Some(role)));
+        self.set_roles(&roles.collect())
+    }
+
+    fn remove_users(&mut self) -> Result<(), Reason> {
+        self.require(Role::Moderator)?;
+        let mut removed = BTreeMap::new();
+        for key in users(self.event)?.into_keys() {
+            if self.group.role(key) > Some(Role::Member) {
+                self.require(Role::Admin)?;
+            }
+            removed.insert(key, None);
+        }
+        self.set_roles(&removed)
+    }
+
+    fn delete_events(&mut self) -> Result<(), Reason> {
+        self.require(Role::Moderator)?;
+        let is_target = |it: &&Event| group_of(it) == Some(self.id) && it.pubkey() != self.groups.relay();
+        let mut targets = self.facts.found.iter().filter(is_target);
+        let named = self.event.values("e").count();
+        let are_all_here = named > 0 && targets.clone().count() == named;
+        ensure(are_all_here, Invalid, "the e tags must name users' events in this group")?;
+        if targets.any(|it| kind::is_management(it.kind())) {
+            self.require(Role::Admin)?;
+        }
+        self.drafts.push(Removal::draft(self.id, self.event, self.facts.now));
+        Ok(())
+    }
+
+    fn require(&self, role: Role) -> Result<(), Reason> {
+        let author = self.event.pubkey();
+        if author == self.groups.relay() || self.group.role(author) >= Some(role) {
+            return Ok(());
+        }
+        let sentence = format!("only the group's {}s may do this", role.as_ref());
+        Err(Reason::new(Restricted, &sentence))
+    }
+
+    /// Also issues the moderation event from which clients learn of their membership.
+    fn set_own_role(&mut self, role: Option<Role>) -> Result<(), Reason> {
+        let author = self.event.pubkey();
+        self.set_roles(&[(author, role)].into())?;
+        let hex = author.to_string();
+        let (kind, user) = match role {
+            None => (kind::REMOVE_USER, tag("p", &[&hex])),
+            Some(Role::Member) => (kind::PUT_USER, tag("p", &[&hex])),
+            Some(role) => (kind::PUT_USER, tag("p", &[&hex, role.as_ref()])),
+        };
+        let created_at = self.next_time(&Slot::Member(author))?;
+        self.drafts.push(EventDraft {
+            created_at,
+            kind,
+            tags: vec![group_tag(self.id), user],
+            content: String::new(),
+        });
+        Ok(())
+    }
+
+    fn set_roles(&mut self, roles: &BTreeMap<PublicKey, Option<Role>>) -> Result<(), Reason> {
+        let (group, admin) = (self.group, Some(Role::Admin));
+        let stays_admin = |(key, role)| role == Role::Admin && !roles.contains_key(&key);
+        let keeps_admin = roles.keys().all(|key| group.role(*key) != admin)
+            || roles.values().any(|role| *role == admin)
+            || group.members().any(stays_admin);
+        ensure(keeps_admin, Blocked, "appoint another admin first, or delete the group")?;
+        for (key, role) in roles {
+            let value = role.iter().map(|role| tag("role", &[role.as_ref()]));
+            self.set(&Slot::Member(*key), value.collect())?;
+        }
+        Ok(())
+    }
+
+    fn set(&mut self, slot: &Slot, value: Vec<Tag>) -> Result<(), Reason> {
+        let grows = matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
+        let has_room = !grows || self.state.records < limit::RECORDS_MAX;
+        ensure(has_room, Blocked, "the relay's groups have too many members and invites")?;
+        let draft = record::draft(self.id, self.group.origin(), slot, self.next_time(slot)?, value);
+        self.drafts.push(draft);
+        Ok(())
+    }
+
+    /// A time that beats the slot's version, so that changes within one second keep their order.
+    fn next_time(&self, slot: &Slot) -> Result<Seconds, Reason> {
+        let now = self.facts.now;
+        let next = self.group.written_at(slot).map_or(now, |last| now.max(last.after(1)));
+        let lead_s = match self.event.kind() {
+            kind::JOIN => limit::JOIN_LEAD_S,
+            _ => limit::RECORD_LEAD_S,
+        };
+        ensure(next <= now.after(lead_s), RateLimited, "this changes too often; try again later")?;
+        Ok(next)
+    }
+}
+
+/// The keys in `p` tags, each with its highest role. NIP-29 lets a relay ignore unknown roles.
+fn users(event: &Event) -> Result<BTreeMap<PublicKey, Role>, Reason> {
+    let user = |tag: &Tag| {
+        let roles = tag.strings().skip(2).filter_map(|name| name.parse().ok());
+        Some((PublicKey::from_hex(tag.value()?)?, roles.max().unwrap_or(Role::Member)))
+    };
+    let tags = event.tags().iter().filter(|tag| tag.name() == "p");
+    let users: Option<BTreeMap<_, _>> = tags.map(user).collect();
+    let users = users.filter(|users| !users.is_empty());
+    users.ok_or_else(|| Reason::new(Invalid, "name each user in a p tag, by key in hex"))
+}
+
+/// The first tag of each metadata field. Others, such as `expiration`, must not reach an event that
+/// the relay signs.
+fn metadata(tags: &[Tag]) -> Result<Vec<Tag>, Reason> {
+    let mut fields: Vec<Tag> = Vec::new();
+    for tag in tags {
+        let is_field = match tag.name() {
+            "parent" | "child" | "livekit" => {
+                return Err(Reason::new(Unsupported, "this relay has no subgroups or live audio"));
+            }
+            "name" | "picture" | "banner" | "about" | "supported_kinds" => true,
+            name => name.parse::<Flag>().is_ok(),
+        };
+        if is_field && fields.iter().all(|field| field.name() != tag.name()) {
+            fields.push(tag.clone());
+        }
+    }
+    Ok(fields)
+}
+
+fn is_oversized(event: &Event) -> bool {
+    kind::is_management(event.kind()) && event.json().len() > limit::MANAGEMENT_BYTES_MAX
+}
+
+fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
+    holds.then_some(()).ok_or_else(|| Reason::new(prefix, sentence))
+}
+
+const SYNCING: &str = "this node is still syncing and may not know all groups; try again later";

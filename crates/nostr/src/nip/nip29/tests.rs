@@ -1,0 +1,317 @@
+use proptest::prelude::*;
+
+use super::*;
+use crate::{
+    nip::nip17::{Access, Gate, Viewer},
+    reason::Prefix::{self, Blocked, Duplicate, Invalid, RateLimited, Restricted, Unsupported},
+    testing,
+    time::Seconds,
+};
+
+const ADMIN: u8 = 1;
+const MODERATOR: u8 = 2;
+const MEMBER: u8 = 3;
+const STRANGER: u8 = 4;
+const RELAY: u8 = 9;
+const NOW: u64 = 10_000;
+
+type Tags<'a> = &'a [&'a [&'a str]];
+
+struct Node {
+    groups: Groups,
+    log: Vec<Event>,
+    now: Seconds,
+}
+
+impl Node {
+    fn new() -> Self {
+        Self {
+            groups: Groups::new(testing::pubkey(RELAY)),
+            log: Vec::new(),
+            now: Seconds::ZERO.after(NOW),
+        }
+    }
+
+    /// Has the group `g`, with one user in each role.
+    fn with_group(metadata: Tags<'_>) -> Self {
+        let mut node = Self::new();
+        node.send(ADMIN, 9007, metadata).unwrap();
+        let users: Tags<'_> = &[&["p", &hex(MODERATOR), "cook", "moderator"], &["p", &hex(MEMBER)]];
+        node.send(ADMIN, 9000, users).unwrap();
+        node
+    }
+
+    fn send(&mut self, user: u8, kind: u16, tags: Tags<'_>) -> Result<String, Prefix> {
+        let event = event(user, kind, tags);
+        let ids = self.groups.lookups(&event);
+        let found = ids.iter().filter_map(|id| self.log.iter().find(|it| it.id() == *id));
+        let facts = Facts { now: self.now, found: found.cloned().collect(), ..Facts::default() };
+        let drafts = self.groups.decide(&event, &Policy::default(), &facts);
+        for draft in drafts.map_err(|reason| reason.prefix().unwrap())? {
+            self.receive(&[draft.unsigned(&self.groups.relay())]);
+        }
+        for removal in self.groups.take_removals() {
+            self.log.retain(|it| !removal.ids.contains(&it.id()));
+        }
+        self.log.push(event.clone());
+        Ok(event.id().to_string())
+    }
+
+    fn receive(&mut self, events: &[Event]) {
+        for event in events {
+            self.groups.observe(event);
+            self.log.push(event.clone());
+        }
+    }
+
+    fn viewer(&self, users: &[u8]) -> Viewer {
+        let mut viewer = Viewer::new(Gate::default().with_groups(self.groups.clone()));
+        for user in users {
+            viewer.authenticate(testing::pubkey(*user));
+        }
+        viewer
+    }
+
+    fn lists(&self, stored: &[Event]) -> Vec<Event> {
+        let drafts = self.groups.update_lists("g", stored, self.now).drafts;
+        drafts.iter().map(|it| it.unsigned(&self.groups.relay())).collect()
+    }
+
+    fn visible_kinds(&self, users: &[u8]) -> Vec<u16> {
+        let (viewer, lists) = (self.viewer(users), self.lists(&[]));
+        let visible = self.log.iter().chain(&lists).filter(|it| viewer.sees(it));
+        let kinds: BTreeSet<u16> = visible.map(|it| it.kind().get()).collect();
+        kinds.into_iter().collect()
+    }
+}
+
+fn event(user: u8, kind: u16, tags: Tags<'_>) -> Event {
+    let mut draft = testing::draft(NOW, kind, tags, "");
+    draft.tags.push(group_tag("g"));
+    draft.unsigned(&testing::pubkey(user))
+}
+
+fn hex(user: u8) -> String {
+    testing::pubkey(user).to_string()
+}
+
+/// GRP-3.
+#[test]
+fn each_action_needs_its_role() {
+    let message = event(MEMBER, 9, &[]).id().to_string();
+    let creation = event(ADMIN, 9007, &[]).id().to_string();
+    let actions: [(u16, &[&str], u8); 10] = [
+        (9, &["t"], MEMBER),
+        (9000, &["p", &hex(STRANGER)], ADMIN),
+        (9001, &["p", &hex(MEMBER)], MODERATOR),
+        (9001, &["p", &hex(MODERATOR)], ADMIN),
+        (9002, &["name", "x"], ADMIN),
+        (9005, &["e", &message], MODERATOR),
+        (9005, &["e", &creation], ADMIN),
+        (9008, &["t"], ADMIN),
+        (9009, &["code", "x"], ADMIN),
+        (9010, &["e", &message], MODERATOR),
+    ];
+    for (kind, tag, weakest) in actions {
+        for user in [ADMIN, MODERATOR, MEMBER, STRANGER, RELAY] {
+            let mut node = Node::with_group(&[]);
+            node.send(MEMBER, 9, &[]).unwrap();
+            let refusal = (user > weakest && user != RELAY).then_some(Restricted);
+            assert_eq!(node.send(user, kind, &[tag]).err(), refusal, "{kind} by {user}");
+        }
+    }
+}
+
+/// GRP-2, GRP-3.
+#[test]
+fn admins_are_bound_by_the_rules_too() {
+    let mut node = Node::with_group(&[&["supported_kinds", "9"]]);
+    let elsewhere = testing::event(MEMBER, NOW, 9, &[&["h", "other"]], "");
+    node.log.push(elsewhere.clone());
+    let refused: [(u16, &[&str], Prefix); 14] = [
+        (11, &["t"], Blocked),
+        (9, &["h", "other"], Invalid),
+        (39_000, &["d", "g"], Blocked),
+        (9007, &["t"], Duplicate),
+        (9021, &["t"], Duplicate),
+        (9022, &["t"], Blocked),
+        (9000, &["p", &hex(ADMIN)], Blocked),
+        (9000, &["p", "npub"], Invalid),
+        (9002, &["parent", "other"], Unsupported),
+        (9002, &["about", &"x".repeat(limit::MANAGEMENT_BYTES_MAX)], Invalid),
+        (9003, &["t"], Unsupported),
+        (9005, &["e", &elsewhere.id().to_string()], Invalid),
+        (9005, &["e", &node.log[0].id().to_string()], Invalid),
+        (9009, &["code", ""], Invalid),
+    ];
+    for (kind, tag, prefix) in refused {
+        assert_eq!(node.send(ADMIN, kind, &[tag]), Err(prefix), "{kind} {}", tag[0]);
+    }
+    node.now = node.now.after(limit::LATE_S);
+    node.send(ADMIN, 9, &[]).unwrap();
+    node.now = node.now.after(1);
+    assert_eq!(node.send(ADMIN, 9, &[]), Err(Invalid));
+}
+
+/// GRP-3.
+#[test]
+fn creation_cannot_claim_the_events_of_others() {
+    let refusal = |user, creators: &[u8], has_history, is_syncing| {
+        let creators = creators.iter().map(|it| testing::pubkey(*it)).collect();
+        let policy = Policy { creators, ..Policy::default() };
+        let facts = Facts { has_history, is_syncing, ..Facts::default() };
+        Node::new().groups.decide(&event(user, 9007, &[]), &policy, &facts).err()?.prefix()
+    };
+    assert_eq!(refusal(ADMIN, &[ADMIN], false, false), None);
+    assert_eq!(refusal(MEMBER, &[ADMIN], false, false), Some(Restricted));
+    assert_eq!(refusal(ADMIN, &[], true, false), Some(Restricted));
+    assert_eq!(refusal(ADMIN, &[], false, true), Some(Prefix::Error));
+    assert_eq!(refusal(RELAY, &[ADMIN], true, false), None);
+}
+
+/// GRP-3.
+#[test]
+fn an_invite_opens_a_closed_group_until_it_is_deleted() {
+    let mut node = Node::with_group(&[&["closed"]]);
+    let code: Tags<'_> = &[&["code", "sesame"]];
+    let invite = node.send(ADMIN, 9009, code).unwrap();
+    assert_eq!(node.send(STRANGER, 9021, &[]), Err(Restricted));
+    assert_eq!(node.send(STRANGER, 9021, &[&["code", "barley"]]), Err(Restricted));
+    node.send(STRANGER, 9021, code).unwrap();
+    let message = node.send(STRANGER, 9, &[]).unwrap();
+    node.send(STRANGER, 9022, &[]).unwrap();
+    assert_eq!(node.send(STRANGER, 9, &[]), Err(Restricted));
+    node.send(STRANGER, 5, &[&["e", &message]]).unwrap();
+    node.send(ADMIN, 9005, &[&["e", &invite]]).unwrap();
+    assert_eq!(node.send(STRANGER, 9021, code), Err(Restricted));
+}
+
+#[test]
+fn joining_and_leaving_cannot_block_a_removal() {
+    let mut node = Node::with_group(&[]);
+    let mut kinds = [9021, 9022].into_iter().cycle().take(1_000);
+    assert_eq!(kinds.find_map(|kind| node.send(STRANGER, kind, &[]).err()), Some(RateLimited));
+    node.send(ADMIN, 9001, &[&["p", &hex(STRANGER)]]).unwrap();
+}
+
+/// GRP-4.
+#[test]
+fn flags_decide_what_outsiders_see() {
+    let for_members = [9, 9000, 9007, 39_000, 39_001, 39_002, 39_003];
+    let cases: [(Tags<'_>, &[u16]); 4] = [
+        (&[], &for_members),
+        (&[&["private"]], &[39_000, 39_001, 39_003]),
+        (&[&["hidden"]], &[9]),
+        (&[&["private"], &["hidden"]], &[]),
+    ];
+    for (flags, for_outsiders) in cases {
+        let mut node = Node::with_group(flags);
+        node.send(MEMBER, 9, &[]).unwrap();
+        node.send(ADMIN, 9009, &[&["code", "x"]]).unwrap();
+        node.send(5, 9021, &[&["code", "x"]]).unwrap();
+        // Imports pass no admission.
+        node.receive(&[
+            event(ADMIN, 39_005, &[&["d", "g"]]),
+            event(ADMIN, 11, &[&["h", "unknown"]]),
+            testing::event(ADMIN, NOW, 12, &[&["h", "unknown"]], ""),
+        ]);
+        assert_eq!(node.visible_kinds(&[]), for_outsiders);
+        assert_eq!(node.visible_kinds(&[STRANGER]), for_outsiders);
+        assert_eq!(node.visible_kinds(&[STRANGER, MODERATOR]), for_members);
+        assert!(node.visible_kinds(&[ADMIN]).contains(&9009));
+        node.send(ADMIN, 9008, &[]).unwrap();
+        assert_eq!(node.visible_kinds(&[MEMBER]), [9008]);
+        assert_eq!(node.send(MEMBER, 9, &[]), Err(Blocked));
+    }
+}
+
+/// GRP-4.
+#[test]
+fn outsiders_are_told_why_and_may_ask_about_themselves() {
+    let mut node = Node::with_group(&[&["private"], &["hidden"]]);
+    let removed = node.viewer(&[MEMBER]);
+    node.send(ADMIN, 9001, &[&["p", &hex(MEMBER)]]).unwrap();
+    for text in [r##"{"#h":["g"],"kinds":[9]}"##, r##"{"#d":["g"],"kinds":[39000]}"##] {
+        let filter = Filter::parse(text).unwrap();
+        assert_eq!(node.viewer(&[]).access(&filter), Access::GroupAuthRequired);
+        assert_eq!(removed.access(&filter), Access::GroupRestricted);
+        assert_eq!(node.viewer(&[ADMIN]).access(&filter), Access::Served);
+        assert!(removed.may_miss(&filter) && !node.viewer(&[ADMIN]).may_miss(&filter));
+    }
+    let own = Filter::parse(&format!(r##"{{"#h":["g"],"#p":["{}"]}}"##, hex(MEMBER)));
+    assert_eq!(removed.access(&own.unwrap()), Access::Served);
+    assert_eq!(node.visible_kinds(&[MEMBER]), [9000, 9001]);
+}
+
+/// GRP-5.
+#[test]
+fn only_outdated_lists_are_replaced() {
+    let mut node = Node::with_group(&[]);
+    let stored = node.lists(&[]);
+    assert_eq!(node.lists(&stored), []);
+    node.send(ADMIN, 9002, &[&["name", "x"], &["expiration", "1"]]).unwrap();
+    let expected = testing::draft(NOW + 1, 39_000, &[&["d", "g"], &["name", "x"]], "");
+    assert_eq!(node.groups.update_lists("g", &stored, node.now).drafts, [expected]);
+    let early = node.groups.update_lists("g", &stored, node.now.before(limit::LIST_LEAD_S));
+    assert!(early.is_partial && early.drafts.is_empty());
+}
+
+/// GRP-1: the stored format, which counts only with the relay's signature.
+#[test]
+fn a_record_grants_a_role() {
+    let mut node = Node::with_group(&[]);
+    let (creation, key) = (event(ADMIN, 9007, &[]).id(), hex(STRANGER));
+    let address = format!("osier/group/0000000000002710{creation}/member/{key}");
+    let tags: Tags<'_> = &[&["d", &address], &["h", "g"], &["role", "admin"]];
+    for (signer, refusal) in [(ADMIN, Some(Restricted)), (RELAY, None)] {
+        node.receive(&[testing::event(signer, NOW, 30_078, tags, "")]);
+        assert_eq!(node.send(STRANGER, 9002, &[]).err(), refusal);
+    }
+}
+
+/// GRP-1.
+#[test]
+fn a_later_creation_on_another_node_gains_nothing() {
+    let (mut first, mut second) = (Node::with_group(&[&["private"]]), Node::new());
+    second.now = second.now.after(1);
+    second.send(STRANGER, 9007, &[]).unwrap();
+    first.receive(&second.log);
+    second.receive(&first.log);
+    for mut node in [first, second] {
+        node.send(MEMBER, 9, &[]).unwrap();
+        assert!(!node.visible_kinds(&[STRANGER]).contains(&9));
+    }
+}
+
+proptest! {
+    /// GRP-1: three nodes with skewed clocks, between which events are delayed and reordered.
+    #[test]
+    fn partitioned_nodes_converge(steps in prop::collection::vec((0..3_usize, 0..9_u8, 1..4_u8, 1..4_u8), 0..40)) {
+        let mut nodes = [0, 0, 2].map(|skew| Node { now: Seconds::ZERO.after(NOW + skew), ..Node::new() });
+        for (at, action, user, other) in steps {
+            let delivered: Vec<_> = nodes[(at + 1) % 3].log.iter().rev().step_by(other.into()).take(20).cloned().collect();
+            let (node, other) = (&mut nodes[at], hex(other));
+            let (kind, tag): (u16, &[&str]) = match action {
+                0 => (9007, &["private"]),
+                1 => (9000, &["p", &other, "admin"]),
+                2 => (9001, &["p", &other]),
+                3 => (9002, &["name", &other]),
+                4 => (9021, &["t"]),
+                5 => (9022, &["t"]),
+                _ => {
+                    node.receive(&delivered);
+                    continue;
+                }
+            };
+            node.send(user, kind, &[tag]).ok();
+        }
+        let mut all: Vec<_> = nodes.iter().flat_map(|node| node.log.clone()).collect();
+        let mut rebuilt = Node::new();
+        rebuilt.receive(&all);
+        all.reverse();
+        for node in &mut nodes {
+            node.receive(&all);
+            prop_assert_eq!(&*node.groups.read(), &*rebuilt.groups.read());
+        }
+    }
+}
