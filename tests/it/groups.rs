@@ -1,1 +1,200 @@
-//! End-to-end tests of groups.
+//! NIP-29 groups over real sockets.
+
+use std::{
+    collections::BTreeSet,
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use osier_nostr::{Event, testing};
+use osier_reconcile::FrameLimit;
+use serde_json::{Value, json};
+
+use crate::support::{
+    PATIENCE,
+    client::{Client, ids, now},
+    compare::compare,
+    node::{Folder, Node, is_complete},
+    ok,
+};
+
+const ADMIN: u8 = 1;
+const MEMBER: u8 = 2;
+const STRANGER: u8 = 3;
+
+fn start(folder: Folder) -> Node {
+    Node::start_with(folder, &[("OSIER_RELAY_GROUPS", "true")])
+}
+
+fn login(node: &Node, user: u8) -> Client {
+    let mut client = Client::connect(node);
+    assert!(client.authenticate(user).0);
+    client
+}
+
+fn event(user: u8, kind: u16, tags: &[&[&str]]) -> Event {
+    testing::event(user, now(), kind, &[&[&["h", "g"][..]], tags].concat(), "")
+}
+
+fn hex(user: u8) -> String {
+    testing::pubkey(user).to_string()
+}
+
+fn create(node: &Node, flags: &[&[&str]]) -> Client {
+    node.until_status("lobby", is_complete);
+    let mut admin = login(node, ADMIN);
+    admin.publish_all(&[event(ADMIN, 9007, flags), event(MEMBER, 9021, &[])]);
+    admin
+}
+
+fn refusal(client: &mut Client, event: &Event) -> String {
+    let (accepted, reason) = client.publish(event);
+    assert!(!accepted, "{event:?}");
+    reason
+}
+
+/// The ids that match, on which `REQ`, `COUNT` and negentropy must agree.
+fn found(client: &mut Client, filter: &Value) -> BTreeSet<String> {
+    let filters = std::slice::from_ref(filter);
+    let stored = BTreeSet::from_iter(client.req("found", filters).ids);
+    client.send(&json!(["CLOSE", "found"]));
+    assert_eq!(client.count(filters)["count"], stored.len(), "{filter}");
+    let compared = compare(client, filter, &[], FrameLimit::new(60_000).unwrap());
+    assert_eq!(BTreeSet::from_iter(compared.need), stored, "{filter}");
+    stored
+}
+
+fn until_count(client: &mut Client, filter: &Value, count: usize) {
+    let limit = Instant::now() + PATIENCE;
+    while client.count(std::slice::from_ref(filter))["count"] != count {
+        assert!(Instant::now() < limit, "{filter} never has {count} matches");
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
+/// GRP-4: one filter for each access path of the index.
+#[test]
+fn a_private_group_leaks_through_no_query() {
+    let node = start(Folder::new());
+    let mut outsiders = [Client::connect(&node), login(&node, STRANGER)];
+    let mut listener = login(&node, STRANGER);
+    listener.req("live", &[json!({})]);
+    let mut admin = create(&node, &[&["private"], &["hidden"]]);
+    let target = "ab".repeat(32);
+    let secrets = [7, 10_001].map(|kind| event(MEMBER, kind, &[&["e", &target]]));
+    admin.publish_all(&secrets);
+    let reactions = json!({ "kinds": [7], "#e": [target] });
+    for filter in [
+        json!({}),
+        json!({ "limit": 1 }),
+        json!({ "ids": ids(&secrets) }),
+        json!({ "kinds": [7] }),
+        json!({ "kinds": [39_000, 39_002] }),
+        json!({ "authors": [hex(MEMBER)] }),
+        json!({ "authors": [hex(MEMBER)], "kinds": [10_001] }),
+        json!({ "#h": ["g", "other"] }),
+        json!({ "#d": ["g"] }),
+        json!({ "#p": [hex(MEMBER)] }),
+        reactions.clone(),
+    ] {
+        assert!(!found(&mut admin, &filter).is_empty(), "{filter}");
+        for outsider in &mut outsiders {
+            assert_eq!(found(outsider, &filter), BTreeSet::new(), "{filter}");
+        }
+    }
+    let [anonymous, stranger] = &mut outsiders;
+    let nothing = stranger.count(&[json!({ "kinds": [7], "#e": ["cd".repeat(32)] })]);
+    assert_eq!(stranger.count(&[reactions]), nothing, "nor does the sketch");
+    let group = [json!({ "#h": ["g"] })];
+    assert!(anonymous.refused("COUNT", "g", &group).starts_with("auth-required:"));
+    assert!(stranger.refused("REQ", "g", &group).starts_with("restricted:"));
+
+    let mut member = login(&node, MEMBER);
+    member.req("live", &[json!({ "#h": ["g"], "kinds": [9, 20_009] })]);
+    for kind in [9, 20_009] {
+        admin.publish_all(&[event(ADMIN, kind, &[])]);
+        assert_eq!(member.expect("EVENT", "live")[2]["kind"], kind);
+    }
+    admin.publish_all(&[event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]), event(ADMIN, 9, &[&["t", "later"]])]);
+    assert_eq!(member.drain(), [Value::Null; 0]);
+    assert_eq!(listener.drain(), [Value::Null; 0]);
+    assert!(listener.req("kept", &[json!({ "kinds": [20_009] })]).ids.is_empty());
+}
+
+/// GRP-2, GRP-3.
+#[test]
+fn events_out_of_context_are_refused() {
+    let node = start(Folder::new());
+    let mut client = create(&node, &[]);
+    let put = event(ADMIN, 9000, &[&["p", &hex(STRANGER)]]);
+    let seen = put.id().to_string();
+    client.publish_all([&put, &event(MEMBER, 9, &[&["previous", &seen[..8]]])]);
+    for invalid in [
+        event(MEMBER, 9, &[&["previous", &seen[..8], "00000000"]]),
+        event(MEMBER, 9, &[&["previous", "é"]]),
+        testing::event(MEMBER, now() - 7_200, 9, &[&["h", "g"]], ""),
+        testing::event(MEMBER, now(), 9, &[&["h", "other"]], ""),
+    ] {
+        assert!(refusal(&mut client, &invalid).starts_with("invalid:"));
+    }
+    client.publish_all(&[event(ADMIN, 9001, &[&["p", &hex(STRANGER)]])]);
+    assert!(client.publish(&put).1.starts_with("duplicate:"));
+    assert!(refusal(&mut client, &event(STRANGER, 9, &[])).starts_with("restricted:"));
+}
+
+/// GRP-1, GRP-3: turning groups on, and an admin who vanishes.
+#[test]
+fn the_state_does_not_come_from_users_events() {
+    let node = Node::start();
+    let old = |kind| testing::event(STRANGER, now(), kind, &[&["h", "old"]], "");
+    Client::connect(&node).publish_all(&[old(9)]);
+    let node = start(node.stop());
+    let mut admin = create(&node, &[&["private"]]);
+    assert!(refusal(&mut admin, &old(9007)).starts_with("restricted:"));
+    let message = event(MEMBER, 9, &[]);
+    let vanish = testing::event(ADMIN, now(), 62, &[&["relay", "ALL_RELAYS"]], "");
+    admin.publish_all([&message, &vanish]);
+
+    let node = start(node.kill());
+    let filter = json!({ "kinds": [9, 9007] });
+    assert_eq!(found(&mut login(&node, MEMBER), &filter), [message.id().to_string()].into());
+    assert_eq!(found(&mut login(&node, STRANGER), &filter), BTreeSet::new());
+    node.ok(&["check"]);
+}
+
+/// GRP-1, GRP-5, GRP-6.
+#[test]
+fn nodes_converge_after_a_partition() {
+    let first = start(Folder::new());
+    let spam = event(MEMBER, 9, &[]);
+    create(&first, &[]).publish_all([&spam, &event(ADMIN, 9, &[])]);
+    let folder = Folder::new();
+    ok(&folder.path(), &["topic", "join", &first.ticket("lobby"), "--role", "archive"]);
+    fs::copy(first.data().join("relay.key"), folder.path().join("relay.key")).unwrap();
+    let second = start(folder);
+    second.until_status("lobby", is_complete);
+
+    let first = first.stop();
+    let deletion = event(ADMIN, 9005, &[&["e", &spam.id().to_string()]]);
+    Client::connect(&second).publish_all(&[event(4, 9021, &[]), deletion]);
+    let second = second.stop();
+    let first = start(first);
+    Client::connect(&first).publish_all(&[event(5, 9021, &[])]);
+    let second = start(second);
+    second.join_as(&first.ticket("lobby"), "archive");
+
+    let mut clients = [&first, &second].map(Client::connect);
+    for client in &mut clients {
+        until_count(client, &json!({ "kinds": [9] }), 1);
+        // Each list from the partition lacks one of them.
+        for user in [4, 5, 4] {
+            until_count(client, &json!({ "kinds": [39_002], "#p": [hex(user)] }), 1);
+        }
+        assert!(refusal(client, &spam).starts_with("blocked:"));
+    }
+    clients[0].publish_all(&[event(ADMIN, 9008, &[])]);
+    until_count(&mut clients[1], &json!({}), 0);
+    // With groups off, only removal can hide them.
+    let plain = Node::start_in(first.stop());
+    assert_eq!(found(&mut Client::connect(&plain), &json!({ "kinds": [9, 39_000] })), BTreeSet::new());
+}

@@ -3,16 +3,18 @@
 //! ```text
 //!  connection -> verifiers -> connection (admission) -> appender -> node -> OK
 //!                                         (ephemeral) -> forwarder -> node, hub -> OK
+//!                                        (in a group) -> group host -> one of the above
 //! ```
 
 mod append;
 mod budget;
 mod forward;
+mod group;
 mod verify;
 
-use std::{io, sync::Arc};
+use std::{io, sync::{Arc, OnceLock}};
 
-use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent};
+use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, nip::nip29};
 
 use self::{
     append::PendingQueue,
@@ -22,6 +24,7 @@ use self::{
 pub(crate) use self::{
     append::{Appender, no_topic},
     forward::EphemeralForwarder,
+    group::GroupHost,
 };
 use crate::{limit, peer::Peer, workers::Workers};
 
@@ -31,6 +34,8 @@ pub(crate) struct Ingest {
     verifiers: Workers<VerifyJob>,
     pub(crate) to_append: Arc<PendingQueue>,
     pub(crate) to_forward: Arc<PendingQueue>,
+    /// Set if groups are on.
+    to_groups: OnceLock<Arc<PendingQueue>>,
 }
 
 impl Ingest {
@@ -49,6 +54,7 @@ impl Ingest {
             verifiers: Workers::start("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
             to_append: Arc::default(),
             to_forward: Arc::default(),
+            to_groups: OnceLock::new(),
             budget: Arc::new(budget),
         })
     }
@@ -77,10 +83,14 @@ impl Ingest {
 
     pub(crate) fn publish(&self, peer: &Arc<Peer>, event: Event) {
         let permit = self.budget.reserve(peer, event.json().len());
-        if event.kind().is_ephemeral() {
-            self.to_forward.push(peer, event, permit);
-        } else {
-            self.to_append.push(peer, event, permit);
-        }
+        let queue = match self.to_groups.get() {
+            Some(queue) if nip29::is_group_event(&event) => queue,
+            _ => self.queue_for(&event),
+        };
+        queue.push(peer, event, permit);
+    }
+
+    fn queue_for(&self, event: &Event) -> &PendingQueue {
+        if event.kind().is_ephemeral() { &self.to_forward } else { &self.to_append }
     }
 }

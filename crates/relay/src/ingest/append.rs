@@ -54,12 +54,16 @@ type NewEvents = BTreeMap<TopicId, Vec<(Pending, Vec<Pending>)>>;
 
 impl PendingQueue {
     pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
-        self.queue.lock().push_back(Pending {
+        self.enqueue(Pending {
             peer: Arc::clone(peer),
             event,
             answered: false,
             _permit: permit,
         });
+    }
+
+    pub(super) fn enqueue(&self, pending: Pending) {
+        self.queue.lock().push_back(pending);
         self.notify.notify_one();
     }
 
@@ -220,7 +224,7 @@ pub(crate) fn no_topic() -> Reason {
 }
 
 /// Logs a storage error and returns the reason to give the client.
-fn refusal(error: &osier::Error) -> Reason {
+pub(super) fn refusal(error: &osier::Error) -> Reason {
     if error.fault() == Fault::Busy {
         let message = "too much waits to be stored; try again";
         return Reason::new(Prefix::RateLimited, message);

@@ -23,21 +23,12 @@ use crate::{
 };
 
 /// The operator's choices.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Policy {
+#[derive(Debug, Clone, Copy)]
+pub struct Policy<'a> {
     /// Who may create groups. Empty allows everyone.
-    pub creators: BTreeSet<PublicKey>,
+    pub creators: &'a BTreeSet<PublicKey>,
     /// The maximum age of an event, in seconds.
     pub late_s: u64,
-}
-
-impl Default for Policy {
-    fn default() -> Self {
-        Self {
-            creators: BTreeSet::new(),
-            late_s: limit::LATE_S,
-        }
-    }
 }
 
 /// What the driver has looked up for one event.
@@ -68,7 +59,7 @@ impl Groups {
 
     /// Accepts or refuses an event. Returns what the relay must sign and store with it, which is
     /// nothing for a message. The state changes once that is [observed](Self::observe).
-    pub fn decide(&self, event: &Event, policy: &Policy, facts: &Facts) -> Result<Vec<EventDraft>, Reason> {
+    pub fn decide(&self, event: &Event, policy: Policy<'_>, facts: &Facts) -> Result<Vec<EventDraft>, Reason> {
         let is_reserved = kind::is_list(event.kind()) || self.is_record(event);
         ensure(!is_reserved, Blocked, "only the relay describes its groups")?;
         let id = group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
@@ -128,7 +119,7 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    fn run(&mut self, policy: &Policy) -> Result<(), Reason> {
+    fn run(&mut self, policy: Policy<'_>) -> Result<(), Reason> {
         match self.event.kind() {
             kind::CREATE_GROUP => self.create(policy),
             kind::JOIN => self.join(),
@@ -175,7 +166,7 @@ impl Request<'_> {
         ensure(is_supported, Blocked, "the group does not accept this kind")
     }
 
-    fn create(&mut self, policy: &Policy) -> Result<(), Reason> {
+    fn create(&mut self, policy: Policy<'_>) -> Result<(), Reason> {
         let (author, groups) = (self.event.pubkey(), &self.state.groups);
         let is_listed = policy.creators.contains(&author) || author == self.groups.relay();
         let may_create = is_listed || policy.creators.is_empty();

@@ -20,9 +20,6 @@ pub const REFERENCES_MAX: usize = 50;
 /// as NIP-29 allows for members.
 pub const LISTED_KEYS_MAX: usize = 2_000;
 
-/// Age in seconds of an event sent to a group, by default. Over it: `invalid:`.
-pub const LATE_S: u64 = 3_600;
-
 /// Seconds that a record may be ahead of the clock. Each version is dated after the one before, so
 /// a burst of changes runs ahead. Over it: `rate-limited:`.
 pub const RECORD_LEAD_S: u64 = 300;

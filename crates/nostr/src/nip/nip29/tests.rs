@@ -14,6 +14,7 @@ const MEMBER: u8 = 3;
 const STRANGER: u8 = 4;
 const RELAY: u8 = 9;
 const NOW: u64 = 10_000;
+const POLICY: Policy<'_> = Policy { creators: &BTreeSet::new(), late_s: 60 };
 
 type Tags<'a> = &'a [&'a [&'a str]];
 
@@ -46,7 +47,7 @@ impl Node {
         let ids = self.groups.lookups(&event);
         let found = ids.iter().filter_map(|id| self.log.iter().find(|it| it.id() == *id));
         let facts = Facts { now: self.now, found: found.cloned().collect(), ..Facts::default() };
-        let drafts = self.groups.decide(&event, &Policy::default(), &facts);
+        let drafts = self.groups.decide(&event, POLICY, &facts);
         for draft in drafts.map_err(|reason| reason.prefix().unwrap())? {
             self.receive(&[draft.unsigned(&self.groups.relay())]);
         }
@@ -147,7 +148,7 @@ fn admins_are_bound_by_the_rules_too() {
     for (kind, tag, prefix) in refused {
         assert_eq!(node.send(ADMIN, kind, &[tag]), Err(prefix), "{kind} {}", tag[0]);
     }
-    node.now = node.now.after(limit::LATE_S);
+    node.now = node.now.after(POLICY.late_s);
     node.send(ADMIN, 9, &[]).unwrap();
     node.now = node.now.after(1);
     assert_eq!(node.send(ADMIN, 9, &[]), Err(Invalid));
@@ -158,9 +159,9 @@ fn admins_are_bound_by_the_rules_too() {
 fn creation_cannot_claim_the_events_of_others() {
     let refusal = |user, creators: &[u8], has_history, is_syncing| {
         let creators = creators.iter().map(|it| testing::pubkey(*it)).collect();
-        let policy = Policy { creators, ..Policy::default() };
+        let policy = Policy { creators: &creators, ..POLICY };
         let facts = Facts { has_history, is_syncing, ..Facts::default() };
-        Node::new().groups.decide(&event(user, 9007, &[]), &policy, &facts).err()?.prefix()
+        Node::new().groups.decide(&event(user, 9007, &[]), policy, &facts).err()?.prefix()
     };
     assert_eq!(refusal(ADMIN, &[ADMIN], false, false), None);
     assert_eq!(refusal(MEMBER, &[ADMIN], false, false), Some(Restricted));
