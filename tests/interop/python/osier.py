@@ -14,13 +14,15 @@ PATIENCE_S = 30
 
 
 class Osier:
-    def __init__(self):
+    def __init__(self, **relay):
+        """`relay` holds keys of the `[relay]` section."""
+        env = os.environ | {f"OSIER_RELAY_{key.upper()}": value for key, value in relay.items()}
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="osier-interop-"))
         listen = ["--listen-p2p", "127.0.0.1:0", "--listen-api", "127.0.0.1:0"]
         listen += ["--listen-relay", "127.0.0.1:0"]
         quiet = subprocess.DEVNULL
         self.process = subprocess.Popen(
-            [BINARY, "--data-dir", self.folder, "run", *listen], stdout=quiet, stderr=quiet
+            [BINARY, "--data-dir", self.folder, "run", *listen], stdout=quiet, stderr=quiet, env=env
         )
         run = self.folder / "run.json"
         until = time.monotonic() + PATIENCE_S

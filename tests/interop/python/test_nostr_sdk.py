@@ -30,12 +30,14 @@ def note(keys, content, kind=1, tags=(), at=None):
     return builder.finalize(keys)
 
 
-class NostrSdk(unittest.IsolatedAsyncioTestCase):
+class Session(unittest.IsolatedAsyncioTestCase):
+    settings = {}
+
     async def asyncSetUp(self):
         # The library calls back from threads of its own.
         uniffi_set_event_loop(asyncio.get_running_loop())
         asyncio.get_running_loop().set_debug(False)
-        self.osier = Osier()
+        self.osier = Osier(**self.settings)
         self.keys = Keys.generate()
         self.client = await self.connect(ClientBuilder())
 
@@ -59,6 +61,8 @@ class NostrSdk(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(all(event.verify() for event in events))
         return [event.id().to_hex() for event in events]
 
+
+class NostrSdk(Session):
     async def test_publish_and_fetch(self):
         events = [note(self.keys, f"note {n}", at=1_000 + n) for n in range(30)]
         for event in events:
@@ -109,6 +113,32 @@ class NostrSdk(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(sorted(id.to_hex() for id in done.report.sent), ids(events[:10]))
         self.assertEqual(len(await self.ids(self.client, filter)), 100)
         await other.shutdown()
+
+
+class AuthenticatedRelay(Session):
+    settings = {"read": "authenticated", "write": "authenticated", "groups": "true", "search": "true"}
+
+    async def login(self, keys):
+        client = await self.connect(ClientBuilder().authenticator(SignerAuthenticator(keys)))
+        self.addAsyncCleanup(client.shutdown)
+        return client
+
+    async def test_anonymous_writes_are_refused(self):
+        sent = await self.client.send_event(note(self.keys, "anonymous"))
+        self.assertRegex("".join(sent.failed.values()), "auth-required: ")
+
+    async def test_search_and_sync_respect_a_private_group(self):
+        member, stranger = await self.login(self.keys), await self.login(Keys.generate())
+        await self.send(member, note(self.keys, "", 9007, [["h", "g"], ["private"]]))
+        public = note(self.keys, "public recipe")
+        secret = note(self.keys, "secret recipe", tags=[["h", "g"]])
+        for event in public, secret:
+            await self.send(member, event)
+        for client, visible in (member, [public, secret]), (stranger, [public]):
+            expected = [event.id().to_hex() for event in visible]
+            self.assertCountEqual(await self.ids(client, Filter().search("recipe")), expected)
+            done = await client.sync(Filter().kind(Kind(1)), opts=SyncOptions().dry_run())
+            self.assertCountEqual([id.to_hex() for id in done.report.remote], expected)
 
 
 if __name__ == "__main__":

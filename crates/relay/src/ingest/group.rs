@@ -135,10 +135,10 @@ impl GroupHost {
     /// Signs drafts and stores them with the event that caused them, in one commit per topic.
     async fn store(&self, drafts: &[EventDraft], cause: Option<&Event>) -> Result<(), Reason> {
         let target = self.relay.target.borrow().clone();
-        let signed = drafts.iter().map(|draft| self.relay.signer.sign(draft));
+        let key = self.relay.signer.key()?;
+let signed = drafts.iter().map(|draft| draft.sign(key));
         let mut by_topic: BTreeMap<TopicId, Vec<Event>> = BTreeMap::new();
-        for event in signed.chain(cause.cloned().map(Ok)) {
-            let event = event?;
+        for event in signed.chain(cause.cloned()) {
             self.relay.index.db().mark_verified(&event);
             let topic = target.of(&event).ok_or_else(no_topic)?;
             by_topic.entry(topic).or_default().push(event);

@@ -63,7 +63,7 @@ impl GroupHost {
     }
 
     async fn update_lists(&self, id: &str) -> Result<bool, Reason> {
-        if self.relay.settings().server.key.is_none() {
+        if self.relay.signer.key().is_err() {
             return Ok(true);
         }
         let (filter, now) = (self.groups.list_filter(id), self.relay.clock.now().wall);
