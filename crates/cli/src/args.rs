@@ -1,5 +1,7 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod member;
+mod moderate;
 mod nostr;
 mod space;
 mod topic;
@@ -10,6 +12,8 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    member::MemberCommand,
+    moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -138,6 +142,9 @@ pub(crate) enum Command {
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
+    /// Remove events from the relay, ban keys, kinds and addresses, and review reports
+    #[command(subcommand)]
+    Moderate(ModerateCommand),
     /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
     /// Revoke a grant on every member
@@ -175,6 +182,11 @@ pub(crate) enum Command {
     },
     /// Give free pages of the store back to the file system; the node must not be running
     Compact,
+    /// Apply changed settings to the running node, and name those that need a restart
+    Reload,
+    /// List, add, remove and invite members of the relay (NIP-43)
+    #[command(subcommand)]
+    Member(MemberCommand),
 }
 
 #[derive(Debug, Args)]

@@ -1,10 +1,12 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
+pub(crate) mod control;
 mod entry;
 mod event;
 mod extract;
 mod health;
 mod link;
+pub(crate) mod moderation;
 mod nostr;
 mod page;
 mod provider;
@@ -40,6 +42,10 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(health::check))
         .routes(routes!(health::backup))
         .routes(routes!(health::relay))
+        .routes(routes!(control::reload))
+        .routes(routes!(control::members))
+        .routes(routes!(control::add, control::remove))
+        .routes(routes!(control::invite))
         .routes(routes!(topic::list, topic::add))
         .routes(routes!(topic::show, topic::leave))
         .routes(routes!(topic::ticket))
@@ -50,6 +56,9 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))
         .routes(routes!(nostr::mirror))
+        .routes(routes!(moderation::rules, moderation::act))
+        .routes(routes!(moderation::log))
+        .routes(routes!(moderation::reports))
         .routes(routes!(trust::list))
         .routes(routes!(trust::add, trust::show, trust::remove))
         .routes(routes!(trust::grant, trust::revoke))
