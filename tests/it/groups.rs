@@ -106,8 +106,16 @@ fn a_private_group_leaks_through_no_query() {
     let nothing = stranger.count(&[json!({ "kinds": [7], "#e": ["cd".repeat(32)] })]);
     assert_eq!(stranger.count(&[reactions]), nothing, "nor does the sketch");
     let group = [json!({ "#h": ["g"] })];
-    assert!(anonymous.refused("COUNT", "g", &group).starts_with("auth-required:"));
-    assert!(stranger.refused("REQ", "g", &group).starts_with("restricted:"));
+    assert!(
+        anonymous
+            .refused("COUNT", "g", &group)
+            .starts_with("auth-required:")
+    );
+    assert!(
+        stranger
+            .refused("REQ", "g", &group)
+            .starts_with("restricted:")
+    );
 
     let mut member = login(&node, MEMBER);
     member.req("live", &[json!({ "#h": ["g"], "kinds": [9, 20_009] })]);
@@ -115,10 +123,18 @@ fn a_private_group_leaks_through_no_query() {
         admin.publish_all(&[event(ADMIN, kind, &[])]);
         assert_eq!(member.expect("EVENT", "live")[2]["kind"], kind);
     }
-    admin.publish_all(&[event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]), event(ADMIN, 9, &[&["t", "later"]])]);
+    admin.publish_all(&[
+        event(ADMIN, 9001, &[&["p", &hex(MEMBER)]]),
+        event(ADMIN, 9, &[&["t", "later"]]),
+    ]);
     assert_eq!(member.drain(), [Value::Null; 0]);
     assert_eq!(listener.drain(), [Value::Null; 0]);
-    assert!(listener.req("kept", &[json!({ "kinds": [20_009] })]).ids.is_empty());
+    assert!(
+        listener
+            .req("kept", &[json!({ "kinds": [20_009] })])
+            .ids
+            .is_empty()
+    );
 }
 
 /// GRP-2, GRP-3.
@@ -157,7 +173,10 @@ fn the_state_does_not_come_from_users_events() {
 
     let node = start(node.kill());
     let filter = json!({ "kinds": [9, 9007] });
-    assert_eq!(found(&mut login(&node, MEMBER), &filter), [message.id().to_string()].into());
+    assert_eq!(
+        found(&mut login(&node, MEMBER), &filter),
+        [message.id().to_string()].into()
+    );
     assert_eq!(found(&mut login(&node, STRANGER), &filter), BTreeSet::new());
     node.ok(&["check"]);
 }
@@ -169,8 +188,15 @@ fn nodes_converge_after_a_partition() {
     let spam = event(MEMBER, 9, &[]);
     create(&first, &[]).publish_all([&spam, &event(ADMIN, 9, &[])]);
     let folder = Folder::new();
-    ok(&folder.path(), &["topic", "join", &first.ticket("lobby"), "--role", "archive"]);
-    fs::copy(first.data().join("relay.key"), folder.path().join("relay.key")).unwrap();
+    ok(
+        &folder.path(),
+        &["topic", "join", &first.ticket("lobby"), "--role", "archive"],
+    );
+    fs::copy(
+        first.data().join("relay.key"),
+        folder.path().join("relay.key"),
+    )
+    .unwrap();
     let second = start(folder);
     second.until_status("lobby", is_complete);
 
@@ -196,5 +222,11 @@ fn nodes_converge_after_a_partition() {
     until_count(&mut clients[1], &json!({}), 0);
     // With groups off, only removal can hide them.
     let plain = Node::start_in(first.stop());
-    assert_eq!(found(&mut Client::connect(&plain), &json!({ "kinds": [9, 39_000] })), BTreeSet::new());
+    assert_eq!(
+        found(
+            &mut Client::connect(&plain),
+            &json!({ "kinds": [9, 39_000] })
+        ),
+        BTreeSet::new()
+    );
 }

@@ -3,15 +3,19 @@
 //! Who may read them changes over time, so they are gated: they have facets of their own, are in no
 //! cached count or set, and are always loaded and checked against the viewer.
 
-use osier_nostr::{Event, Filter, Page, Seconds, Tag, nip::{nip09, nip17::Viewer}};
+use osier_nostr::{
+    Event, Filter, Page, Seconds, Tag,
+    nip::{nip09, nip17::Viewer},
+};
 
 use crate::{
     cursor::{Cursor, FacetCursor, Kinds},
     error::{Context, EventDbError},
     facet,
+    index::EventIndex,
     key::{self, Facet},
     plan,
-    index::EventIndex, scan::Budget,
+    scan::Budget,
     view::{EventView, Snapshot},
     work_budget::WorkBudget,
 };
@@ -63,9 +67,18 @@ pub(crate) fn cursors(
 fn conditions(filter: &Filter) -> Vec<Vec<Facet>> {
     let mut conditions: Vec<Vec<Facet>> = Vec::new();
     for tag in filter.tags() {
-        conditions.push(tag.values().iter().map(|it| key::tag(tag.letter(), it)).collect());
+        conditions.push(
+            tag.values()
+                .iter()
+                .map(|it| key::tag(tag.letter(), it))
+                .collect(),
+        );
     }
-    conditions.extend(filter.authors().map(|keys| keys.iter().map(key::author).collect()));
+    conditions.extend(
+        filter
+            .authors()
+            .map(|keys| keys.iter().map(key::author).collect()),
+    );
     if let Some(kinds) = filter.kinds().filter(|_| conditions.is_empty()) {
         conditions.push(kinds.iter().copied().map(key::kind).collect());
     }
@@ -76,7 +89,10 @@ impl EventIndex {
     /// Rebuilds the state of the groups from their records (`GRP-1`).
     pub(crate) fn load_groups(&self) -> Result<(), EventDbError> {
         if let Some(groups) = self.db.settings().gate.groups() {
-            for record in self.view()?.scan_as_relay(groups.record_filter(), Seconds::ZERO) {
+            for record in self
+                .view()?
+                .scan_as_relay(groups.record_filter(), Seconds::ZERO)
+            {
                 groups.observe(&record?);
             }
         }
@@ -86,13 +102,21 @@ impl EventIndex {
 
 impl EventView {
     /// All matches, newest first, with the rights of the relay's key, which reads every group.
-    pub fn scan_as_relay(&self, filter: Filter, now: Seconds) -> impl Iterator<Item = Result<Event, EventDbError>> + use<> {
+    pub fn scan_as_relay(
+        &self,
+        filter: Filter,
+        now: Seconds,
+    ) -> impl Iterator<Item = Result<Event, EventDbError>> + use<> {
         let gate = &self.snapshot().db.settings().gate;
         let mut viewer = Viewer::new(gate.clone());
         if let Some(groups) = gate.groups() {
             viewer.authenticate(groups.relay());
         }
-        let page = Page { filter, events_max: u64::MAX, whole_second: false };
+        let page = Page {
+            filter,
+            events_max: u64::MAX,
+            whole_second: false,
+        };
         let mut scan = Some(self.scan(vec![page], &viewer, now));
         let chunks = std::iter::from_fn(move || {
             let chunk = scan.as_mut()?.next(Budget::default());
@@ -100,7 +124,11 @@ impl EventView {
             Some(chunk)
         });
         chunks.flat_map(|chunk| match chunk {
-            Ok(chunk) => chunk.events.iter().map(|hit| Ok(hit.event().clone())).collect(),
+            Ok(chunk) => chunk
+                .events
+                .iter()
+                .map(|hit| Ok(hit.event().clone()))
+                .collect(),
             Err(error) => vec![Err(error)],
         })
     }
@@ -109,7 +137,11 @@ impl EventView {
     pub fn has_id_prefix(&self, prefix: [u8; 4]) -> Result<bool, EventDbError> {
         let [from, to]: [[u8; 32]; 2] = [0, 0xff].map(|fill| key::concat(&[&prefix, &[fill; 28]]));
         let find = || -> Result<bool, redb::Error> {
-            let mut rows = self.snapshot().tables.event.range::<&[u8; 32]>(&from..=&to)?;
+            let mut rows = self
+                .snapshot()
+                .tables
+                .event
+                .range::<&[u8; 32]>(&from..=&to)?;
             Ok(rows.next().transpose()?.is_some())
         };
         find().context("look an event up in")

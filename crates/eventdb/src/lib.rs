@@ -57,6 +57,7 @@ mod error;
 mod expired;
 mod facet;
 mod grace;
+mod group;
 mod index;
 mod key;
 pub mod limit;

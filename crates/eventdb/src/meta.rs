@@ -33,6 +33,9 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     for kind in settings.gate.kinds() {
         add("gate", &kind.get().to_string());
     }
+    if settings.gate.groups().is_some() {
+        add("gate", "groups");
+    }
     let rule = match settings.hll_rule {
         HllRule::Merged => "merged",
         HllRule::Draft => "draft",

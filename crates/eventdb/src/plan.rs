@@ -198,7 +198,8 @@ fn by_id(
 ) -> Result<Plan, redb::Error> {
     let gate = &snapshot.db.settings().gate;
     // An event row does not say whether the event is in a group.
-    let is_certain = filter.authors().is_none() && filter.tags().is_empty() && gate.groups().is_none();
+    let is_certain =
+        filter.authors().is_none() && filter.tags().is_empty() && gate.groups().is_none();
     let (mut open, mut gated) = (Vec::new(), Vec::new());
     for id in ids {
         let Some(row) = snapshot.row(id)? else {

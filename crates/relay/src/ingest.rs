@@ -12,7 +12,10 @@ mod forward;
 mod group;
 mod verify;
 
-use std::{io, sync::{Arc, OnceLock}};
+use std::{
+    io,
+    sync::{Arc, OnceLock},
+};
 
 use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, nip::nip29};
 
@@ -91,6 +94,10 @@ impl Ingest {
     }
 
     fn queue_for(&self, event: &Event) -> &PendingQueue {
-        if event.kind().is_ephemeral() { &self.to_forward } else { &self.to_append }
+        if event.kind().is_ephemeral() {
+            &self.to_forward
+        } else {
+            &self.to_append
+        }
     }
 }

@@ -4,7 +4,13 @@ use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
-use osier_nostr::nip::nip11::{self, Retention};
+use osier_nostr::{
+    PublicKey,
+    nip::{
+        nip11::{self, Retention},
+        nip29::Groups,
+    },
+};
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -19,7 +25,7 @@ use crate::{
     handle::Handle,
     hub::Hub,
     import::Importer,
-    ingest::{Appender, EphemeralForwarder},
+    ingest::{Appender, EphemeralForwarder, GroupHost},
     keepalive, limit,
     management::Replays,
     membership,
@@ -96,7 +102,15 @@ impl Frontend {
 }
 
 impl Bridge {
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(mut settings: Settings) -> Self {
+        if settings.nostr.groups {
+            // Before the first run there is no key yet. Zero signs nothing, so all groups are hidden.
+            let key = settings
+                .identity
+                .relay_key
+                .unwrap_or(PublicKey::from_bytes([0; 32]));
+            settings.nostr.gate = settings.nostr.gate.with_groups(Groups::new(key));
+        }
         let db = EventDb::new(settings.index());
         Self { settings, db }
     }
@@ -236,6 +250,9 @@ impl Attached {
             completion: watcher.completion(),
         });
         let mut tasks = JoinSet::new();
+        if let Some(host) = GroupHost::new(&relay, watcher.completion()) {
+            tasks.spawn(host.run());
+        }
         tasks.spawn(accept::run(
             listener,
             Arc::clone(&frontend),

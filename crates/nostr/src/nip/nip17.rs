@@ -34,14 +34,20 @@ impl Default for Gate {
             EventKind::GIFT_WRAP,
             EventKind::EPHEMERAL_GIFT_WRAP,
         ];
-        Self { kinds: kinds.into(), groups: None }
+        Self {
+            kinds: kinds.into(),
+            groups: None,
+        }
     }
 }
 
 impl Gate {
     /// Gates nothing, for a relay that trusts all its clients.
     pub fn open() -> Self {
-        Self { kinds: BTreeSet::new(), groups: None }
+        Self {
+            kinds: BTreeSet::new(),
+            groups: None,
+        }
     }
 
     #[must_use]
@@ -142,7 +148,11 @@ impl Viewer {
     }
 
     fn group_access(&self, filter: &Filter) -> Access {
-        if !self.gate.groups().is_some_and(|it| it.refuses(filter, &self.keys)) {
+        if !self
+            .gate
+            .groups()
+            .is_some_and(|it| it.refuses(filter, &self.keys))
+        {
             Access::Served
         } else if self.keys.is_empty() {
             Access::GroupAuthRequired
@@ -160,8 +170,11 @@ impl Viewer {
             .tag(Letter::P)
             .is_some_and(|tag| tag.values().iter().all(|hex| self.has_key(hex)));
         let reaches = self.gate.kinds().any(|kind| filter.reaches(kind));
-        let in_groups = self.gate.groups().is_some_and(|it| it.may_withhold(filter, &self.keys));
-(in_groups || (reaches && !own_authors && !own_named)) && !filter.matches_nothing()
+        let in_groups = self
+            .gate
+            .groups()
+            .is_some_and(|it| it.may_withhold(filter, &self.keys));
+        (in_groups || (reaches && !own_authors && !own_named)) && !filter.matches_nothing()
     }
 
     /// Whether the viewer can be neither recipient nor signer of a match. Gift wraps are signed by
@@ -187,8 +200,14 @@ impl Access {
                 Prefix::AuthRequired,
                 "direct messages are shown to those involved only",
             )),
-            Self::GroupAuthRequired => Some(Reason::new(Prefix::AuthRequired, "the group shows this to its members only")),
-            Self::GroupRestricted => Some(Reason::new(Prefix::Restricted, "you are not a member of the group, or lack the role to read this")),
+            Self::GroupAuthRequired => Some(Reason::new(
+                Prefix::AuthRequired,
+                "the group shows this to its members only",
+            )),
+            Self::GroupRestricted => Some(Reason::new(
+                Prefix::Restricted,
+                "you are not a member of the group, or lack the role to read this",
+            )),
             Self::Restricted => Some(Reason::new(
                 Prefix::Restricted,
                 "these are other people's direct messages",

@@ -33,7 +33,9 @@ impl GroupHost {
     pub(crate) fn new(relay: &Arc<Relay>, completion: Arc<Completion>) -> Option<Self> {
         let groups = relay.index.db().settings().gate.groups()?.clone();
         if !completion.keeps_everything() {
-            tracing::warn!("groups lose members and settings when old entries are pruned; serve them from topics that keep everything");
+            tracing::warn!(
+                "groups lose members and settings when old entries are pruned; serve them from topics that keep everything"
+            );
         }
         Some(Self {
             relay: Arc::clone(relay),
@@ -116,7 +118,12 @@ impl GroupHost {
         self.groups.decide(event, policy, &facts)
     }
 
-    fn look_up(&self, event: &Event, references: &[[u8; 4]], facts: &mut Facts) -> Result<(), EventDbError> {
+    fn look_up(
+        &self,
+        event: &Event,
+        references: &[[u8; 4]],
+        facts: &mut Facts,
+    ) -> Result<(), EventDbError> {
         let view = self.relay.index.view()?;
         for &prefix in references {
             if !view.has_id_prefix(prefix)? {
@@ -124,7 +131,9 @@ impl GroupHost {
             }
         }
         let named = Filter::default().with_ids(self.groups.lookups(event));
-        facts.found = view.scan_as_relay(named, facts.now).collect::<Result<_, _>>()?;
+        facts.found = view
+            .scan_as_relay(named, facts.now)
+            .collect::<Result<_, _>>()?;
         if let Some(id) = nip29::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
             let mut history = view.scan_as_relay(nip29::timeline_filter(id), facts.now);
             facts.has_history = history.next().transpose()?.is_some();
@@ -136,7 +145,7 @@ impl GroupHost {
     async fn store(&self, drafts: &[EventDraft], cause: Option<&Event>) -> Result<(), Reason> {
         let target = self.relay.target.borrow().clone();
         let key = self.relay.signer.key()?;
-let signed = drafts.iter().map(|draft| draft.sign(key));
+        let signed = drafts.iter().map(|draft| draft.sign(key));
         let mut by_topic: BTreeMap<TopicId, Vec<Event>> = BTreeMap::new();
         for event in signed.chain(cause.cloned()) {
             self.relay.index.db().mark_verified(&event);

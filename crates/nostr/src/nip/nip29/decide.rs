@@ -48,7 +48,12 @@ pub struct Facts {
 impl Groups {
     /// The stored events that the decision depends on: the targets of a deletion, or an invite.
     pub fn lookups(&self, event: &Event) -> Vec<EventId> {
-        let invite = || self.read().groups.get(group_of(event)?)?.invite(&Slot::invite(event)?);
+        let invite = || {
+            self.read()
+                .groups
+                .get(group_of(event)?)?
+                .invite(&Slot::invite(event)?)
+        };
         match event.kind() {
             _ if is_oversized(event) => Vec::new(),
             kind::DELETE_EVENT => event.values("e").filter_map(EventId::from_hex).collect(),
@@ -59,11 +64,21 @@ impl Groups {
 
     /// Accepts or refuses an event. Returns what the relay must sign and store with it, which is
     /// nothing for a message. The state changes once that is [observed](Self::observe).
-    pub fn decide(&self, event: &Event, policy: Policy<'_>, facts: &Facts) -> Result<Vec<EventDraft>, Reason> {
+    pub fn decide(
+        &self,
+        event: &Event,
+        policy: Policy<'_>,
+        facts: &Facts,
+    ) -> Result<Vec<EventDraft>, Reason> {
         let is_reserved = kind::is_list(event.kind()) || self.is_record(event);
         ensure(!is_reserved, Blocked, "only the relay describes its groups")?;
-        let id = group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
-        ensure(!is_oversized(event), Invalid, "too large for a moderation event")?;
+        let id =
+            group_of(event).ok_or_else(|| Reason::new(Invalid, "name one group in an h tag"))?;
+        ensure(
+            !is_oversized(event),
+            Invalid,
+            "too large for a moderation event",
+        )?;
         let is_recent = event.created_at() >= facts.now.before(policy.late_s);
         ensure(is_recent, Invalid, "too old for a group; check your clock")?;
 
@@ -90,7 +105,10 @@ impl Groups {
         };
         request.run(policy)?;
         if let Some(prefix) = facts.unknown_reference {
-            let sentence = format!("previous event {} is not on this relay", HEXLOWER.encode(&prefix));
+            let sentence = format!(
+                "previous event {} is not on this relay",
+                HEXLOWER.encode(&prefix)
+            );
             return Err(Reason::new(Invalid, &sentence));
         }
         Ok(request.drafts)
@@ -134,13 +152,17 @@ impl Request<'_> {
             kind::CREATE_INVITE => {
                 self.require(Role::Admin)?;
                 let slot = Slot::invite(self.event);
-                let slot = slot.ok_or_else(|| Reason::new(Invalid, "an invite needs a code tag"))?;
+                let slot =
+                    slot.ok_or_else(|| Reason::new(Invalid, "an invite needs a code tag"))?;
                 self.set(&slot, vec![tag("invite", &[&self.event.id().to_string()])])
             }
             kind::UPDATE_PINS => {
                 self.require(Role::Moderator)?;
                 let is_pin = |tag: &&Tag| matches!(tag.name(), "e" | "a");
-                self.set(&Slot::Pins, self.event.tags().iter().filter(is_pin).cloned().collect())
+                self.set(
+                    &Slot::Pins,
+                    self.event.tags().iter().filter(is_pin).cloned().collect(),
+                )
             }
             kind::DELETE_GROUP => {
                 self.require(Role::Admin)?;
@@ -148,9 +170,10 @@ impl Request<'_> {
                 // Replacing the record takes the name and description off the disk.
                 self.set(&Slot::Metadata, vec![tag(Flag::Private.as_ref(), &[])])
             }
-            kind if kind::is_management(kind) => {
-                Err(Reason::new(Unsupported, "NIP-29 has no such moderation action"))
-            }
+            kind if kind::is_management(kind) => Err(Reason::new(
+                Unsupported,
+                "NIP-29 has no such moderation action",
+            )),
             _ => self.message(),
         }
     }
@@ -170,15 +193,31 @@ impl Request<'_> {
         let (author, groups) = (self.event.pubkey(), &self.state.groups);
         let is_listed = policy.creators.contains(&author) || author == self.groups.relay();
         let may_create = is_listed || policy.creators.is_empty();
-        ensure(may_create, Restricted, "ask the relay's operator to create a group")?;
+        ensure(
+            may_create,
+            Restricted,
+            "ask the relay's operator to create a group",
+        )?;
         let fits = (1..=limit::ID_BYTES_MAX).contains(&self.id.len());
         ensure(fits, Invalid, "the group id is empty or too long")?;
-        ensure(!groups.contains_key(self.id), Duplicate, "this group id is taken")?;
+        ensure(
+            !groups.contains_key(self.id),
+            Duplicate,
+            "this group id is taken",
+        )?;
         // The creator gets to read all events under the id, such as an imported private group.
         ensure(!self.facts.is_syncing, Prefix::Error, SYNCING)?;
         let may_adopt = !self.facts.has_history || author == self.groups.relay();
-        ensure(may_adopt, Restricted, "this id has events; only the relay's key can adopt them")?;
-        ensure(groups.len() < limit::GROUPS_MAX, Blocked, "the relay has too many groups")?;
+        ensure(
+            may_adopt,
+            Restricted,
+            "this id has events; only the relay's key can adopt them",
+        )?;
+        ensure(
+            groups.len() < limit::GROUPS_MAX,
+            Blocked,
+            "the relay has too many groups",
+        )?;
 
         let tags = [self.event.tags(), &[tag(Flag::Restricted.as_ref(), &[])]].concat();
         self.set(&Slot::Metadata, metadata(&tags)?)?;
@@ -202,7 +241,9 @@ impl Request<'_> {
 
     fn put_users(&mut self) -> Result<(), Reason> {
         self.require(Role::Admin)?;
-        let roles = users(self.event)?.into_iter().map(|(key, role)| (key, Some(role)));
+        let roles = users(self.event)?
+            .into_iter()
+            .map(|(key, role)| (key, Some(role)));
         self.set_roles(&roles.collect())
     }
 
@@ -220,15 +261,21 @@ impl Request<'_> {
 
     fn delete_events(&mut self) -> Result<(), Reason> {
         self.require(Role::Moderator)?;
-        let is_target = |it: &&Event| group_of(it) == Some(self.id) && it.pubkey() != self.groups.relay();
+        let is_target =
+            |it: &&Event| group_of(it) == Some(self.id) && it.pubkey() != self.groups.relay();
         let mut targets = self.facts.found.iter().filter(is_target);
         let named = self.event.values("e").count();
         let are_all_here = named > 0 && targets.clone().count() == named;
-        ensure(are_all_here, Invalid, "the e tags must name users' events in this group")?;
+        ensure(
+            are_all_here,
+            Invalid,
+            "the e tags must name users' events in this group",
+        )?;
         if targets.any(|it| kind::is_management(it.kind())) {
             self.require(Role::Admin)?;
         }
-        self.drafts.push(Removal::draft(self.id, self.event, self.facts.now));
+        self.drafts
+            .push(Removal::draft(self.id, self.event, self.facts.now));
         Ok(())
     }
 
@@ -267,7 +314,11 @@ impl Request<'_> {
         let keeps_admin = roles.keys().all(|key| group.role(*key) != admin)
             || roles.values().any(|role| *role == admin)
             || group.members().any(stays_admin);
-        ensure(keeps_admin, Blocked, "appoint another admin first, or delete the group")?;
+        ensure(
+            keeps_admin,
+            Blocked,
+            "appoint another admin first, or delete the group",
+        )?;
         for (key, role) in roles {
             let value = role.iter().map(|role| tag("role", &[role.as_ref()]));
             self.set(&Slot::Member(*key), value.collect())?;
@@ -276,10 +327,21 @@ impl Request<'_> {
     }
 
     fn set(&mut self, slot: &Slot, value: Vec<Tag>) -> Result<(), Reason> {
-        let grows = matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
+        let grows =
+            matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
         let has_room = !grows || self.state.records < limit::RECORDS_MAX;
-        ensure(has_room, Blocked, "the relay's groups have too many members and invites")?;
-        let draft = record::draft(self.id, self.group.origin(), slot, self.next_time(slot)?, value);
+        ensure(
+            has_room,
+            Blocked,
+            "the relay's groups have too many members and invites",
+        )?;
+        let draft = record::draft(
+            self.id,
+            self.group.origin(),
+            slot,
+            self.next_time(slot)?,
+            value,
+        );
         self.drafts.push(draft);
         Ok(())
     }
@@ -287,12 +349,19 @@ impl Request<'_> {
     /// A time that beats the slot's version, so that changes within one second keep their order.
     fn next_time(&self, slot: &Slot) -> Result<Seconds, Reason> {
         let now = self.facts.now;
-        let next = self.group.written_at(slot).map_or(now, |last| now.max(last.after(1)));
+        let next = self
+            .group
+            .written_at(slot)
+            .map_or(now, |last| now.max(last.after(1)));
         let lead_s = match self.event.kind() {
             kind::JOIN => limit::JOIN_LEAD_S,
             _ => limit::RECORD_LEAD_S,
         };
-        ensure(next <= now.after(lead_s), RateLimited, "this changes too often; try again later")?;
+        ensure(
+            next <= now.after(lead_s),
+            RateLimited,
+            "this changes too often; try again later",
+        )?;
         Ok(next)
     }
 }
@@ -301,7 +370,10 @@ impl Request<'_> {
 fn users(event: &Event) -> Result<BTreeMap<PublicKey, Role>, Reason> {
     let user = |tag: &Tag| {
         let roles = tag.strings().skip(2).filter_map(|name| name.parse().ok());
-        Some((PublicKey::from_hex(tag.value()?)?, roles.max().unwrap_or(Role::Member)))
+        Some((
+            PublicKey::from_hex(tag.value()?)?,
+            roles.max().unwrap_or(Role::Member),
+        ))
     };
     let tags = event.tags().iter().filter(|tag| tag.name() == "p");
     let users: Option<BTreeMap<_, _>> = tags.map(user).collect();
@@ -316,7 +388,10 @@ fn metadata(tags: &[Tag]) -> Result<Vec<Tag>, Reason> {
     for tag in tags {
         let is_field = match tag.name() {
             "parent" | "child" | "livekit" => {
-                return Err(Reason::new(Unsupported, "this relay has no subgroups or live audio"));
+                return Err(Reason::new(
+                    Unsupported,
+                    "this relay has no subgroups or live audio",
+                ));
             }
             "name" | "picture" | "banner" | "about" | "supported_kinds" => true,
             name => name.parse::<Flag>().is_ok(),
@@ -333,7 +408,9 @@ fn is_oversized(event: &Event) -> bool {
 }
 
 fn ensure(holds: bool, prefix: Prefix, sentence: &str) -> Result<(), Reason> {
-    holds.then_some(()).ok_or_else(|| Reason::new(prefix, sentence))
+    holds
+        .then_some(())
+        .ok_or_else(|| Reason::new(prefix, sentence))
 }
 
 const SYNCING: &str = "this node is still syncing and may not know all groups; try again later";

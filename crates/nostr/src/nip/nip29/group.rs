@@ -103,10 +103,12 @@ impl Group {
     }
 
     pub(super) fn members(&self) -> impl Iterator<Item = (PublicKey, Role)> {
-        self.slots.iter().filter_map(|(slot, (_, value))| match slot {
-            Slot::Member(key) => Some((*key, first_value(value)?.parse().ok()?)),
-            _ => None,
-        })
+        self.slots
+            .iter()
+            .filter_map(|(slot, (_, value))| match slot {
+                Slot::Member(key) => Some((*key, first_value(value)?.parse().ok()?)),
+                _ => None,
+            })
     }
 
     /// The event that created an invite.

@@ -25,7 +25,13 @@ pub struct ListUpdate {
 impl Groups {
     /// Matches the lists of a group.
     pub fn list_filter(&self, id: &str) -> Filter {
-        let kinds = [kind::METADATA, kind::ADMINS, kind::MEMBERS, kind::ROLES, kind::PINS];
+        let kinds = [
+            kind::METADATA,
+            kind::ADMINS,
+            kind::MEMBERS,
+            kind::ROLES,
+            kind::PINS,
+        ];
         let own = Filter::default().with_authors([self.relay()]);
         own.with_kinds(kinds).with_tag(D, [id])
     }
@@ -46,7 +52,12 @@ impl Groups {
                 continue;
             }
             let content = String::new();
-            update.drafts.push(EventDraft { created_at, kind, tags, content });
+            update.drafts.push(EventDraft {
+                created_at,
+                kind,
+                tags,
+                content,
+            });
         }
         update
     }
@@ -58,19 +69,34 @@ fn lists(group: &Group) -> Vec<(EventKind, Vec<Tag>)> {
     };
     let admins = group.members().filter(|(_, role)| *role > Role::Member);
     let admins = admins.map(|(key, role)| tag("p", &[&key.to_string(), role.as_ref()]));
-    let members = group.members().map(|(key, _)| tag("p", &[&key.to_string()]));
+    let members = group
+        .members()
+        .map(|(key, _)| tag("p", &[&key.to_string()]));
     let roles = ROLES.map(|(role, rights)| tag("role", &[role.as_ref(), rights]));
     let mut lists = vec![
         (kind::METADATA, metadata.to_vec()),
         (kind::ADMINS, admins.take(limit::LISTED_KEYS_MAX).collect()),
-        (kind::MEMBERS, members.take(limit::LISTED_KEYS_MAX).collect()),
+        (
+            kind::MEMBERS,
+            members.take(limit::LISTED_KEYS_MAX).collect(),
+        ),
         (kind::ROLES, roles.into()),
     ];
-    lists.extend(group.value(&Slot::Pins).map(|pins| (kind::PINS, pins.to_vec())));
+    lists.extend(
+        group
+            .value(&Slot::Pins)
+            .map(|pins| (kind::PINS, pins.to_vec())),
+    );
     lists
 }
 
 const ROLES: [(Role, &str); 2] = [
-    (Role::Admin, "Manages the group, its members and their roles"),
-    (Role::Moderator, "Deletes and pins messages, and removes members who have no role"),
+    (
+        Role::Admin,
+        "Manages the group, its members and their roles",
+    ),
+    (
+        Role::Moderator,
+        "Deletes and pins messages, and removes members who have no role",
+    ),
 ];

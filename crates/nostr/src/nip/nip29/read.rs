@@ -7,7 +7,13 @@ use super::{
     group::{Flag, Group, Role},
     group_of, kind, limit,
 };
-use crate::{event::Event, filter::{Filter, TagCondition}, key::PublicKey, kind::EventKind, tag::Letter};
+use crate::{
+    event::Event,
+    filter::{Filter, TagCondition},
+    key::PublicKey,
+    kind::EventKind,
+    tag::Letter,
+};
 
 type Keys = BTreeSet<PublicKey>;
 
@@ -46,7 +52,8 @@ impl Groups {
         let kinds = filter.kinds().unwrap_or(&[EventKind::TEXT]);
         let is_shut = |group: &Group| !readable(group, kinds, keys).any(|it| it);
         let state = self.read();
-        ids.iter().all(|id| state.groups.get(id).is_some_and(is_shut))
+        ids.iter()
+            .all(|id| state.groups.get(id).is_some_and(is_shut))
     }
 
     /// Whether the filter could match group events that other keys may read.
@@ -91,7 +98,10 @@ fn named_groups(filter: &Filter) -> Option<&[Box<str>]> {
 /// Whether the filter asks about the client's own membership, which non-members may do.
 fn asks_for_own(filter: &Filter, keys: &Keys) -> bool {
     let reaches = |kinds: [EventKind; 2]| kinds.into_iter().any(|kind| filter.reaches(kind));
-    let mut named = filter.tag(Letter::P).into_iter().flat_map(TagCondition::values);
+    let mut named = filter
+        .tag(Letter::P)
+        .into_iter()
+        .flat_map(TagCondition::values);
     let mut authors = filter.authors().into_iter().flatten();
     (reaches([kind::PUT_USER, kind::REMOVE_USER]) && named.any(|hex| has(keys, hex)))
         || (reaches([kind::JOIN, kind::LEAVE]) && authors.any(|key| keys.contains(key)))

@@ -63,7 +63,10 @@ pub(super) fn draft(
     EventDraft {
         created_at,
         kind: kind::RECORD,
-        tags: [address, group_tag(group)].into_iter().chain(value).collect(),
+        tags: [address, group_tag(group)]
+            .into_iter()
+            .chain(value)
+            .collect(),
         content: String::new(),
     }
 }
@@ -122,7 +125,12 @@ impl Removal {
             tag("moderator", &[&request.pubkey().to_string()]),
         ];
         tags.extend(request.values("e").map(|id| tag("remove", &[id])));
-        EventDraft { created_at: now, kind: kind::RECORD, tags, content: String::new() }
+        EventDraft {
+            created_at: now,
+            kind: kind::RECORD,
+            tags,
+            content: String::new(),
+        }
     }
 
     pub(super) fn parse(event: &Event) -> Option<Self> {
@@ -130,7 +138,10 @@ impl Removal {
         Some(Self {
             group: event.values("h").next()?.into(),
             moderator: event.values("moderator").find_map(PublicKey::from_hex)?,
-            ids: event.values("remove").filter_map(EventId::from_hex).collect(),
+            ids: event
+                .values("remove")
+                .filter_map(EventId::from_hex)
+                .collect(),
         })
     }
 }

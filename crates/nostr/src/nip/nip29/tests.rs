@@ -14,7 +14,10 @@ const MEMBER: u8 = 3;
 const STRANGER: u8 = 4;
 const RELAY: u8 = 9;
 const NOW: u64 = 10_000;
-const POLICY: Policy<'_> = Policy { creators: &BTreeSet::new(), late_s: 60 };
+const POLICY: Policy<'_> = Policy {
+    creators: &BTreeSet::new(),
+    late_s: 60,
+};
 
 type Tags<'a> = &'a [&'a [&'a str]];
 
@@ -37,7 +40,10 @@ impl Node {
     fn with_group(metadata: Tags<'_>) -> Self {
         let mut node = Self::new();
         node.send(ADMIN, 9007, metadata).unwrap();
-        let users: Tags<'_> = &[&["p", &hex(MODERATOR), "cook", "moderator"], &["p", &hex(MEMBER)]];
+        let users: Tags<'_> = &[
+            &["p", &hex(MODERATOR), "cook", "moderator"],
+            &["p", &hex(MEMBER)],
+        ];
         node.send(ADMIN, 9000, users).unwrap();
         node
     }
@@ -45,8 +51,14 @@ impl Node {
     fn send(&mut self, user: u8, kind: u16, tags: Tags<'_>) -> Result<String, Prefix> {
         let event = event(user, kind, tags);
         let ids = self.groups.lookups(&event);
-        let found = ids.iter().filter_map(|id| self.log.iter().find(|it| it.id() == *id));
-        let facts = Facts { now: self.now, found: found.cloned().collect(), ..Facts::default() };
+        let found = ids
+            .iter()
+            .filter_map(|id| self.log.iter().find(|it| it.id() == *id));
+        let facts = Facts {
+            now: self.now,
+            found: found.cloned().collect(),
+            ..Facts::default()
+        };
         let drafts = self.groups.decide(&event, POLICY, &facts);
         for draft in drafts.map_err(|reason| reason.prefix().unwrap())? {
             self.receive(&[draft.unsigned(&self.groups.relay())]);
@@ -75,7 +87,10 @@ impl Node {
 
     fn lists(&self, stored: &[Event]) -> Vec<Event> {
         let drafts = self.groups.update_lists("g", stored, self.now).drafts;
-        drafts.iter().map(|it| it.unsigned(&self.groups.relay())).collect()
+        drafts
+            .iter()
+            .map(|it| it.unsigned(&self.groups.relay()))
+            .collect()
     }
 
     fn visible_kinds(&self, users: &[u8]) -> Vec<u16> {
@@ -118,7 +133,11 @@ fn each_action_needs_its_role() {
             let mut node = Node::with_group(&[]);
             node.send(MEMBER, 9, &[]).unwrap();
             let refusal = (user > weakest && user != RELAY).then_some(Restricted);
-            assert_eq!(node.send(user, kind, &[tag]).err(), refusal, "{kind} by {user}");
+            assert_eq!(
+                node.send(user, kind, &[tag]).err(),
+                refusal,
+                "{kind} by {user}"
+            );
         }
     }
 }
@@ -139,14 +158,23 @@ fn admins_are_bound_by_the_rules_too() {
         (9000, &["p", &hex(ADMIN)], Blocked),
         (9000, &["p", "npub"], Invalid),
         (9002, &["parent", "other"], Unsupported),
-        (9002, &["about", &"x".repeat(limit::MANAGEMENT_BYTES_MAX)], Invalid),
+        (
+            9002,
+            &["about", &"x".repeat(limit::MANAGEMENT_BYTES_MAX)],
+            Invalid,
+        ),
         (9003, &["t"], Unsupported),
         (9005, &["e", &elsewhere.id().to_string()], Invalid),
         (9005, &["e", &node.log[0].id().to_string()], Invalid),
         (9009, &["code", ""], Invalid),
     ];
     for (kind, tag, prefix) in refused {
-        assert_eq!(node.send(ADMIN, kind, &[tag]), Err(prefix), "{kind} {}", tag[0]);
+        assert_eq!(
+            node.send(ADMIN, kind, &[tag]),
+            Err(prefix),
+            "{kind} {}",
+            tag[0]
+        );
     }
     node.now = node.now.after(POLICY.late_s);
     node.send(ADMIN, 9, &[]).unwrap();
@@ -159,9 +187,20 @@ fn admins_are_bound_by_the_rules_too() {
 fn creation_cannot_claim_the_events_of_others() {
     let refusal = |user, creators: &[u8], has_history, is_syncing| {
         let creators = creators.iter().map(|it| testing::pubkey(*it)).collect();
-        let policy = Policy { creators: &creators, ..POLICY };
-        let facts = Facts { has_history, is_syncing, ..Facts::default() };
-        Node::new().groups.decide(&event(user, 9007, &[]), policy, &facts).err()?.prefix()
+        let policy = Policy {
+            creators: &creators,
+            ..POLICY
+        };
+        let facts = Facts {
+            has_history,
+            is_syncing,
+            ..Facts::default()
+        };
+        Node::new()
+            .groups
+            .decide(&event(user, 9007, &[]), policy, &facts)
+            .err()?
+            .prefix()
     };
     assert_eq!(refusal(ADMIN, &[ADMIN], false, false), None);
     assert_eq!(refusal(MEMBER, &[ADMIN], false, false), Some(Restricted));
@@ -177,7 +216,10 @@ fn an_invite_opens_a_closed_group_until_it_is_deleted() {
     let code: Tags<'_> = &[&["code", "sesame"]];
     let invite = node.send(ADMIN, 9009, code).unwrap();
     assert_eq!(node.send(STRANGER, 9021, &[]), Err(Restricted));
-    assert_eq!(node.send(STRANGER, 9021, &[&["code", "barley"]]), Err(Restricted));
+    assert_eq!(
+        node.send(STRANGER, 9021, &[&["code", "barley"]]),
+        Err(Restricted)
+    );
     node.send(STRANGER, 9021, code).unwrap();
     let message = node.send(STRANGER, 9, &[]).unwrap();
     node.send(STRANGER, 9022, &[]).unwrap();
@@ -191,7 +233,10 @@ fn an_invite_opens_a_closed_group_until_it_is_deleted() {
 fn joining_and_leaving_cannot_block_a_removal() {
     let mut node = Node::with_group(&[]);
     let mut kinds = [9021, 9022].into_iter().cycle().take(1_000);
-    assert_eq!(kinds.find_map(|kind| node.send(STRANGER, kind, &[]).err()), Some(RateLimited));
+    assert_eq!(
+        kinds.find_map(|kind| node.send(STRANGER, kind, &[]).err()),
+        Some(RateLimited)
+    );
     node.send(ADMIN, 9001, &[&["p", &hex(STRANGER)]]).unwrap();
 }
 
@@ -232,7 +277,10 @@ fn outsiders_are_told_why_and_may_ask_about_themselves() {
     let mut node = Node::with_group(&[&["private"], &["hidden"]]);
     let removed = node.viewer(&[MEMBER]);
     node.send(ADMIN, 9001, &[&["p", &hex(MEMBER)]]).unwrap();
-    for text in [r##"{"#h":["g"],"kinds":[9]}"##, r##"{"#d":["g"],"kinds":[39000]}"##] {
+    for text in [
+        r##"{"#h":["g"],"kinds":[9]}"##,
+        r##"{"#d":["g"],"kinds":[39000]}"##,
+    ] {
         let filter = Filter::parse(text).unwrap();
         assert_eq!(node.viewer(&[]).access(&filter), Access::GroupAuthRequired);
         assert_eq!(removed.access(&filter), Access::GroupRestricted);
@@ -250,10 +298,16 @@ fn only_outdated_lists_are_replaced() {
     let mut node = Node::with_group(&[]);
     let stored = node.lists(&[]);
     assert_eq!(node.lists(&stored), []);
-    node.send(ADMIN, 9002, &[&["name", "x"], &["expiration", "1"]]).unwrap();
+    node.send(ADMIN, 9002, &[&["name", "x"], &["expiration", "1"]])
+        .unwrap();
     let expected = testing::draft(NOW + 1, 39_000, &[&["d", "g"], &["name", "x"]], "");
-    assert_eq!(node.groups.update_lists("g", &stored, node.now).drafts, [expected]);
-    let early = node.groups.update_lists("g", &stored, node.now.before(limit::LIST_LEAD_S));
+    assert_eq!(
+        node.groups.update_lists("g", &stored, node.now).drafts,
+        [expected]
+    );
+    let early = node
+        .groups
+        .update_lists("g", &stored, node.now.before(limit::LIST_LEAD_S));
     assert!(early.is_partial && early.drafts.is_empty());
 }
 

@@ -25,7 +25,8 @@ impl GroupHost {
         self.remove_events();
         self.backlog.changed.extend(self.groups.take_changed());
         for id in take(&mut self.backlog.changed) {
-            let is_due = self.has_synced || self.backlog.own.contains(&id) || self.groups.is_deleted(&id);
+            let is_due =
+                self.has_synced || self.backlog.own.contains(&id) || self.groups.is_deleted(&id);
             if !(is_due && self.refresh(&id).await) {
                 self.backlog.changed.insert(id);
             }
@@ -42,10 +43,16 @@ impl GroupHost {
     fn remove_events(&mut self) {
         let (index, now) = (&self.relay.index, self.relay.clock.now().wall);
         self.backlog.removals.extend(self.groups.take_removals());
-        self.backlog.removals.retain(|Removal { group, moderator, ids }| {
-            let reason = format!("deleted from group {group}");
-            on_index(|| index.remove_events(ids, *moderator, &reason, now)).is_err()
-        });
+        self.backlog.removals.retain(
+            |Removal {
+                 group,
+                 moderator,
+                 ids,
+             }| {
+                let reason = format!("deleted from group {group}");
+                on_index(|| index.remove_events(ids, *moderator, &reason, now)).is_err()
+            },
+        );
     }
 
     /// Returns whether the group needs no more work.
@@ -67,7 +74,13 @@ impl GroupHost {
             return Ok(true);
         }
         let (filter, now) = (self.groups.list_filter(id), self.relay.clock.now().wall);
-        let stored: Vec<Event> = on_index(|| self.relay.index.view()?.scan_as_relay(filter, now).collect())?;
+        let stored: Vec<Event> = on_index(|| {
+            self.relay
+                .index
+                .view()?
+                .scan_as_relay(filter, now)
+                .collect()
+        })?;
         let update = self.groups.update_lists(id, &stored, now);
         match self.store(&update.drafts, None).await {
             Err(busy) if busy.prefix() == Some(Prefix::RateLimited) => Ok(false),
@@ -88,7 +101,9 @@ impl GroupHost {
             .collect::<Result<Vec<_>, _>>()?;
         if !ids.is_empty() {
             let reason = format!("group {id} was deleted");
-            self.relay.index.remove_events(&ids, self.groups.relay(), &reason, now)?;
+            self.relay
+                .index
+                .remove_events(&ids, self.groups.relay(), &reason, now)?;
         }
         Ok(ids.len() < PURGE_EVENTS)
     }
