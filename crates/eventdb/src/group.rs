@@ -101,7 +101,7 @@ impl EventIndex {
 }
 
 impl EventView {
-    /// All matches, newest first, with the rights of the relay's key, which reads every group.
+    /// The matches, newest first, with the rights of the relay's key, which reads every group.
     pub fn scan_as_relay(
         &self,
         filter: Filter,
@@ -113,8 +113,7 @@ impl EventView {
             viewer.authenticate(groups.relay());
         }
         let page = Page {
-            filter,
-            events_max: u64::MAX,
+            events_max: filter.limit().unwrap_or(u64::MAX), filter,
             whole_second: false,
         };
         let mut scan = Some(self.scan(vec![page], &viewer, now));

@@ -26,7 +26,7 @@ pub use decide::{Facts, Policy, references};
 pub use list::ListUpdate;
 pub use record::Removal;
 
-use self::{group::Group, record::Record};
+use self::{group::{Flag, Group}, record::Record};
 use crate::{
     event::Event,
     filter::Filter,
@@ -53,6 +53,8 @@ struct State {
     groups: BTreeMap<Box<str>, Group>,
     /// The sum of [`Group::records`].
     records: usize,
+    /// The groups that are private or hidden.
+    confidential: BTreeSet<Box<str>>,
     changed: BTreeSet<Box<str>>,
     removals: BTreeSet<Removal>,
 }
@@ -94,6 +96,7 @@ impl Groups {
                 state.changed.insert(record.group.into());
             }
             state.records += group.records();
+if group.is(Flag::Private) || group.is(Flag::Hidden) { state.confidential.insert(record.group.into()); } else { state.confidential.remove(record.group); }
         }
     }
 

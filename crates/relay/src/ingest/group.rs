@@ -31,7 +31,12 @@ pub(crate) struct GroupHost {
 impl GroupHost {
     /// Diverts group events to the new host. Returns `None` if groups are off.
     pub(crate) fn new(relay: &Arc<Relay>, completion: Arc<Completion>) -> Option<Self> {
-        let groups = relay.index.db().settings().gate.groups()?.clone();
+        let Some(groups) = relay.index.db().settings().gate.groups().cloned() else {
+            if on_index(|| holds_groups(relay)) == Ok(true) {
+                tracing::warn!("relay.groups is off, so every client can read the stored groups, even private ones");
+            }
+            return None;
+        };
         if !completion.keeps_everything() {
             tracing::warn!(
                 "groups lose members and settings when old entries are pruned; serve them from topics that keep everything"
@@ -135,7 +140,7 @@ impl GroupHost {
             .scan_as_relay(named, facts.now)
             .collect::<Result<_, _>>()?;
         if let Some(id) = nip29::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
-            let mut history = view.scan_as_relay(nip29::timeline_filter(id), facts.now);
+            let mut history = view.scan_as_relay(nip29::timeline_filter(id).with_limit(Some(1)), facts.now);
             facts.has_history = history.next().transpose()?.is_some();
         }
         Ok(())
@@ -159,6 +164,12 @@ impl GroupHost {
         }
         Ok(())
     }
+}
+
+fn holds_groups(relay: &Relay) -> Result<bool, EventDbError> {
+    let filter = Filter::default().with_kinds([kind::METADATA]).with_limit(Some(1));
+    let mut stored = relay.index.view()?.scan_as_relay(filter, relay.clock.now().wall);
+    Ok(stored.next().transpose()?.is_some())
 }
 
 fn on_index<T>(work: impl FnOnce() -> Result<T, EventDbError>) -> Result<T, Reason> {

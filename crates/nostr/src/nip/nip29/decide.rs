@@ -329,11 +329,11 @@ impl Request<'_> {
     fn set(&mut self, slot: &Slot, value: Vec<Tag>) -> Result<(), Reason> {
         let grows =
             matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
-        let has_room = !grows || self.state.records < limit::RECORDS_MAX;
+        let has_room = !grows || (self.state.records < limit::RECORDS_MAX && self.group.records() < limit::GROUP_RECORDS_MAX);
         ensure(
             has_room,
             Blocked,
-            "the relay's groups have too many members and invites",
+            "the group or the relay has too many members and invites",
         )?;
         let draft = record::draft(
             self.id,

@@ -7,6 +7,9 @@ pub const GROUPS_MAX: usize = 10_000;
 /// and invites are `blocked:`.
 pub const RECORDS_MAX: usize = 1_000_000;
 
+/// The same for one group, so that flooding an open one leaves room for the others.
+pub const GROUP_RECORDS_MAX: usize = 100_000;
+
 /// Bytes of a group id. Twice a key in hex. Over it: `invalid:`.
 pub const ID_BYTES_MAX: usize = 128;
 

@@ -292,6 +292,15 @@ fn outsiders_are_told_why_and_may_ask_about_themselves() {
     assert_eq!(node.visible_kinds(&[MEMBER]), [9000, 9001]);
 }
 
+#[test]
+fn public_groups_give_no_reason_to_authenticate() {
+    let mut node = Node::with_group(&[&["private"]]);
+    let notes = Filter::parse(r#"{"kinds":[1]}"#).unwrap();
+    assert!(node.viewer(&[]).may_miss(&notes));
+    node.send(ADMIN, 9002, &[]).unwrap();
+    assert!(!node.viewer(&[]).may_miss(&notes));
+}
+
 /// GRP-5.
 #[test]
 fn only_outdated_lists_are_replaced() {
