@@ -118,11 +118,11 @@ impl Groups {
 /// The id prefixes in an event's `previous` tags.
 pub fn references(event: &Event) -> Result<Vec<[u8; 4]>, Reason> {
     let tags = event.tags().iter().filter(|tag| tag.name() == "previous");
-    let values = tags.flat_map(|tag| tag.strings().skip(1));
-    let is_few = values.clone().count() <= limit::REFERENCES_MAX;
+    let values: Vec<&str> = tags.flat_map(|tag| tag.strings().skip(1)).collect();
+    let is_few = values.len() <= limit::REFERENCES_MAX;
     ensure(is_few, Invalid, "too many references to previous events")?;
     let parse = |hex: &str| HEXLOWER.decode(hex.as_bytes()).ok()?.try_into().ok();
-    let prefixes: Option<_> = values.map(parse).collect();
+    let prefixes: Option<_> = values.into_iter().map(parse).collect();
     prefixes.ok_or_else(|| Reason::new(Invalid, "a previous tag holds the first 8 digits of ids"))
 }
 
