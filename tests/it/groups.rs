@@ -179,7 +179,11 @@ fn the_state_does_not_come_from_users_events() {
     );
     assert_eq!(found(&mut login(&node, STRANGER), &filter), BTreeSet::new());
     node.ok(&["check"]);
-    assert!(Node::start_in(node.stop()).log().contains("relay.groups is off"));
+    assert!(
+        Node::start_in(node.stop())
+            .log()
+            .contains("relay.groups is off")
+    );
 }
 
 /// GRP-1, GRP-5, GRP-6.

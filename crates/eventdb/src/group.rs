@@ -113,7 +113,8 @@ impl EventView {
             viewer.authenticate(groups.relay());
         }
         let page = Page {
-            events_max: filter.limit().unwrap_or(u64::MAX), filter,
+            events_max: filter.limit().unwrap_or(u64::MAX),
+            filter,
             whole_second: false,
         };
         let mut scan = Some(self.scan(vec![page], &viewer, now));

@@ -26,7 +26,10 @@ pub use decide::{Facts, Policy, references};
 pub use list::ListUpdate;
 pub use record::Removal;
 
-use self::{group::{Flag, Group}, record::Record};
+use self::{
+    group::{Flag, Group},
+    record::Record,
+};
 use crate::{
     event::Event,
     filter::Filter,
@@ -96,7 +99,11 @@ impl Groups {
                 state.changed.insert(record.group.into());
             }
             state.records += group.records();
-if group.is(Flag::Private) || group.is(Flag::Hidden) { state.confidential.insert(record.group.into()); } else { state.confidential.remove(record.group); }
+            if group.is(Flag::Private) || group.is(Flag::Hidden) {
+                state.confidential.insert(record.group.into());
+            } else {
+                state.confidential.remove(record.group);
+            }
         }
     }
 

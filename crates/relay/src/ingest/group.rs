@@ -33,7 +33,9 @@ impl GroupHost {
     pub(crate) fn new(relay: &Arc<Relay>, completion: Arc<Completion>) -> Option<Self> {
         let Some(groups) = relay.index.db().settings().gate.groups().cloned() else {
             if on_index(|| holds_groups(relay)) == Ok(true) {
-                tracing::warn!("relay.groups is off, so every client can read the stored groups, even private ones");
+                tracing::warn!(
+                    "relay.groups is off, so every client can read the stored groups, even private ones"
+                );
             }
             return None;
         };
@@ -140,7 +142,8 @@ impl GroupHost {
             .scan_as_relay(named, facts.now)
             .collect::<Result<_, _>>()?;
         if let Some(id) = nip29::group_of(event).filter(|_| event.kind() == kind::CREATE_GROUP) {
-            let mut history = view.scan_as_relay(nip29::timeline_filter(id).with_limit(Some(1)), facts.now);
+            let mut history =
+                view.scan_as_relay(nip29::timeline_filter(id).with_limit(Some(1)), facts.now);
             facts.has_history = history.next().transpose()?.is_some();
         }
         Ok(())
@@ -167,8 +170,13 @@ impl GroupHost {
 }
 
 fn holds_groups(relay: &Relay) -> Result<bool, EventDbError> {
-    let filter = Filter::default().with_kinds([kind::METADATA]).with_limit(Some(1));
-    let mut stored = relay.index.view()?.scan_as_relay(filter, relay.clock.now().wall);
+    let filter = Filter::default()
+        .with_kinds([kind::METADATA])
+        .with_limit(Some(1));
+    let mut stored = relay
+        .index
+        .view()?
+        .scan_as_relay(filter, relay.clock.now().wall);
     Ok(stored.next().transpose()?.is_some())
 }
 

@@ -329,7 +329,9 @@ impl Request<'_> {
     fn set(&mut self, slot: &Slot, value: Vec<Tag>) -> Result<(), Reason> {
         let grows =
             matches!(slot, Slot::Member(_) | Slot::Invite(_)) && self.group.value(slot).is_none();
-        let has_room = !grows || (self.state.records < limit::RECORDS_MAX && self.group.records() < limit::GROUP_RECORDS_MAX);
+        let has_room = !grows
+            || (self.state.records < limit::RECORDS_MAX
+                && self.group.records() < limit::GROUP_RECORDS_MAX);
         ensure(
             has_room,
             Blocked,

@@ -59,7 +59,7 @@ impl Groups {
     /// Whether the filter could match group events that other keys may read.
     pub(crate) fn may_withhold(&self, filter: &Filter, keys: &Keys) -> bool {
         let state = self.read();
-let (Some(ids), Some(kinds)) = (named_groups(filter), filter.kinds()) else {
+        let (Some(ids), Some(kinds)) = (named_groups(filter), filter.kinds()) else {
             let for_admins = filter.reaches(kind::CREATE_INVITE) || filter.reaches(kind::JOIN);
             return for_admins || !state.confidential.is_empty();
         };
