@@ -5,6 +5,8 @@
 
 mod access;
 mod behind;
+mod bucket;
+mod checkpoint;
 mod claim;
 mod compare;
 mod completeness;
@@ -19,6 +21,7 @@ mod outbound;
 mod peer;
 mod replicated;
 mod session_result;
+mod split;
 mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,8 +36,8 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use self::{
-    compare::Comparisons, completion::Completion, inbound::InboundSession, ingest::Batch,
-    peer::Peer,
+    bucket::RemoteBucket, compare::Comparisons, completion::Completion, inbound::InboundSession,
+    ingest::Batch, peer::Peer, split::Split,
 };
 use crate::{
     context::Context,
@@ -75,10 +78,16 @@ pub(crate) struct Topic {
     trust: TrustList,
     access: AccessList,
     tokens: BTreeMap<NodeId, Token>,
-    peers: BTreeMap<NodeId, Peer>,
+    /// Boxed, because a map allocates for 11 values at once and most topics have few peers.
+    peers: BTreeMap<NodeId, Box<Peer>>,
+    /// By writer.
+    buckets: BTreeMap<NodeId, RemoteBucket>,
+    /// The time of the newest checkpoint seen from each writer. An older one is a rollback.
+    checkpoints: BTreeMap<NodeId, Timestamp>,
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
     inbound: BTreeMap<SessionKey, InboundSession>,
+    split: Option<Split>,
     /// Commits in flight.
     batches: BTreeMap<BatchId, Batch>,
     held: StoreState,
@@ -126,8 +135,11 @@ impl Topic {
             rule: setup.rule,
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
+            buckets: BTreeMap::new(),
+            checkpoints: BTreeMap::new(),
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
+            split: None,
             batches: BTreeMap::new(),
             held: StoreState {
                 summary: setup.summary,
@@ -170,6 +182,7 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
             TopicEvent::Timer(TopicTimer::Silence(peer)) => self.on_session_timeout(peer, cx),
+            TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
         }
         if std::mem::take(&mut self.facts_changed) && !self.stopping {
             self.evaluate_completion(cx);
@@ -226,6 +239,7 @@ impl Topic {
 
     fn start(&mut self, cx: &mut Context<'_>) {
         self.pace_restart(cx);
+        self.update_buckets(cx);
         cx.push(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
@@ -241,6 +255,7 @@ impl Topic {
         if std::mem::replace(&mut self.stopping, true) {
             return;
         }
+        self.cancel_reads(cx);
         // If gossip lost our last writes, peers must not conclude that they were in sync.
         self.broadcast_watermark(cx);
         self.save_notes(cx);
@@ -273,16 +288,17 @@ impl Topic {
     /// one without an address: gossip signers are free to create.
     fn peer_mut(&mut self, node: NodeId, now: Instant) -> &mut Peer {
         if !self.peers.contains_key(&node) && self.peers.len() >= PEERS_PER_TOPIC_MAX {
-            let is_idle = |(id, peer): &(&NodeId, &Peer)| {
+            let idle = self.peers.iter().filter(|(id, peer)| {
                 !peer.is_reached() && peer.session.is_none() && self.trust.trusted(**id).is_none()
-            };
-            let idle = self.peers.iter().filter(is_idle);
+            });
             let oldest = idle.min_by_key(|(_, peer)| (!peer.addresses.is_empty(), peer.heard));
             if let Some(oldest) = oldest.map(|(id, _)| *id) {
                 self.peers.remove(&oldest);
             }
         }
-        self.peers.entry(node).or_insert_with(|| Peer::new(now))
+        self.peers
+            .entry(node)
+            .or_insert_with(|| Box::new(Peer::new(now)))
     }
 
     /// The timestamp for local entries, normally `wall` (`STO-12`). A ring with a slow clock would

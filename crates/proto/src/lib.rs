@@ -29,6 +29,8 @@
 //! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
+//! | `slice` | a client that fetches only part of the history |
+//! | `checkpoint` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
 //! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
@@ -36,6 +38,7 @@
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
 mod channel;
+mod checkpoint;
 mod client;
 mod fault;
 mod frame;
@@ -51,6 +54,7 @@ mod peer_address;
 mod proof;
 mod provider;
 mod session;
+mod slice;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
@@ -62,6 +66,10 @@ mod view;
 mod watermark;
 mod window;
 
+pub use checkpoint::{
+    BucketFault, BucketReader, Checkpoint, CheckpointEvidence, LastCheckpoint, Part, ReadEnd,
+    ReadEvent,
+};
 pub use client::{ClientConfig, ClientSession, Evidence};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
@@ -79,6 +87,7 @@ pub use peer_address::PeerAddress;
 pub use proof::find_topic;
 pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
+pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
 pub use version::{WIRE_VERSION, WIRE_VERSION_1};
 pub use view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item};
