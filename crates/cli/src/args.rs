@@ -2,6 +2,7 @@
 
 mod archive;
 mod member;
+mod moderate;
 mod nostr;
 mod space;
 mod topic;
@@ -14,6 +15,7 @@ use clap_complete::Shell;
 pub(crate) use self::{
     archive::ArchiveArgs,
     member::MemberCommand,
+    moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -142,6 +144,9 @@ pub(crate) enum Command {
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
+    /// Remove events from the relay, ban keys, kinds and addresses, and review reports
+    #[command(subcommand)]
+    Moderate(ModerateCommand),
     /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
     /// Revoke a grant on every member

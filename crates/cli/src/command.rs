@@ -11,6 +11,7 @@ pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;
 pub(crate) mod member;
+pub(crate) mod moderate;
 pub(crate) mod nostr;
 pub(crate) mod print_config;
 pub(crate) mod publish;

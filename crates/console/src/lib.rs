@@ -13,6 +13,9 @@ mod metric;
 mod openapi;
 mod server;
 
-pub use api::control::Control;
+pub use api::{
+    control::Control,
+    moderation::{Moderation, ModerationError},
+};
 pub use in_process::InProcess;
 pub use server::{Console, ConsoleError, Nostr, RelayFigures, Settings};

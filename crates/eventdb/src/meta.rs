@@ -10,7 +10,7 @@ type Bytes = &'static [u8];
 type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
 /// An index of another format is rebuilt (`NOS-101`).
-pub(crate) const FORMAT: u32 = 3;
+pub(crate) const FORMAT: u32 = 4;
 
 const STATE: &str = "state";
 const COMMIT: &str = "commit";
@@ -32,6 +32,9 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     }
     for kind in settings.gate.kinds() {
         add("gate", &kind.get().to_string());
+    }
+    if settings.gate.groups().is_some() {
+        add("gate", "groups");
     }
     let rule = match settings.hll_rule {
         HllRule::Merged => "merged",

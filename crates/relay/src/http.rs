@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::handshake::server::create_response;
 use crate::{
     connection::Connection,
     connection_limiter::{ConnectionPermit, LimitReached},
-    keepalive, limit,
+    keepalive, limit, management,
     quota::ClientAddr,
     server::Frontend,
     socket::{self, Deflate, Socket},
@@ -40,7 +40,7 @@ pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAd
     }
     let answer = |request| {
         let frontend = Arc::clone(&frontend);
-        async move { Ok::<_, Infallible>(answer(&frontend, request, from)) }
+        async move { Ok::<_, Infallible>(answer(&frontend, request, from).await) }
     };
     let patience = frontend.relay.settings().server.handshake_timeout;
     let served = http1::Builder::new()
@@ -49,25 +49,33 @@ pub(crate) async fn serve(frontend: Arc<Frontend>, stream: TcpStream, from: IpAd
         .max_buf_size(limit::REQUEST_HEAD_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service_fn(answer))
         .with_upgrades();
-    // Request bodies are never read, so the same timeout can cover the response.
+    // Request bodies are small, so the same timeout can cover the response.
     match tokio::time::timeout(patience, served).await {
         Ok(Ok(())) | Err(_) => {}
         Ok(Err(error)) => tracing::debug!(%error, %from, "a request failed"),
     }
 }
 
-fn answer(frontend: &Arc<Frontend>, request: Request<Incoming>, from: IpAddr) -> HttpResponse {
-    let mut answer = if !asks_for_websocket(request.headers()) {
+async fn answer(
+    frontend: &Arc<Frontend>,
+    request: Request<Incoming>,
+    from: IpAddr,
+) -> HttpResponse {
+    let settings = frontend.relay.settings();
+    let ip = settings.server.proxies.client(from, request.headers());
+    // Management ignores address bans, so that an admin can undo a mistake.
+    let mut answer = if management::is_request(&request) {
+        with_cors(Box::pin(management::answer(frontend, request)).await)
+    } else if !asks_for_websocket(request.headers()) {
         describe(frontend, &request)
+    } else if frontend.relay.index.lists().bans_address(ip) {
+        plain(
+            StatusCode::FORBIDDEN,
+            "your address is banned from this relay\n",
+        )
     } else if let Some(refusal) = refuse_upgrade(frontend, &request) {
         refusal
     } else {
-        let ip = frontend
-            .relay
-            .settings()
-            .server
-            .proxies
-            .client(from, request.headers());
         return upgrade(frontend, request, ip);
     };
     // No keep-alive: an idle connection would hold a handshake permit.

@@ -22,6 +22,7 @@
 //! | `quota`, `rate_limiter` | rate limits per key and address |
 //! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
 //! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
+//! | `moderator`, `management` | removals and bans, and NIP-86 |
 //! | `import`, `mirror` | events from files, and the client for other relays |
 //! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
 //! | `metric`, [`limit`] | counters, and every limit with its reason |
@@ -46,10 +47,12 @@ mod import;
 mod ingest;
 mod keepalive;
 pub mod limit;
+mod management;
 mod membership;
 mod memory_budget;
 mod metric;
 mod mirror;
+mod moderator;
 mod observers;
 mod peer;
 mod plugin;
@@ -81,9 +84,11 @@ pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
+pub use moderator::{Acted, Moderator};
+pub use osier_eventdb::Decision;
 pub use osier_nostr::{
     Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
-    limit as nostr_limit,
+    limit as nostr_limit, moderation,
     nip::{
         nip11::Identity,
         nip17::Gate,

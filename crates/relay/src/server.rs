@@ -4,8 +4,14 @@ use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
-use osier_nostr::nip::nip11::{self, Retention};
 use osier_search::Indexer;
+use osier_nostr::{
+    PublicKey,
+    nip::{
+        nip11::{self, Retention},
+        nip29::Groups,
+    },
+};
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -20,10 +26,13 @@ use crate::{
     handle::Handle,
     hub::Hub,
     import::Importer,
-    ingest::{Appender, EphemeralForwarder},
-    keepalive, limit, membership,
+    ingest::{Appender, EphemeralForwarder, GroupHost},
+    keepalive, limit,
+    management::Replays,
+    membership,
     metric::Metrics,
     mirror::Mirror,
+    moderator::{self, Moderator},
     plugin::Plugin,
     purge,
     relay::{Relay, cores},
@@ -70,6 +79,7 @@ pub(crate) struct Frontend {
     pub(crate) handshakes: Arc<ConnectionLimiter>,
     /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
+    pub(crate) replays: Replays,
     completion: Arc<Completion>,
 }
 
@@ -94,7 +104,15 @@ impl Frontend {
 }
 
 impl Bridge {
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(mut settings: Settings) -> Self {
+        if settings.nostr.groups {
+            // Before the first run there is no key yet. Zero signs nothing, so all groups are hidden.
+            let key = settings
+                .identity
+                .relay_key
+                .unwrap_or(PublicKey::from_bytes([0; 32]));
+            settings.nostr.gate = settings.nostr.gate.with_groups(Groups::new(key));
+        }
         let db = EventDb::new(settings.index());
         Self { settings, db }
     }
@@ -115,6 +133,7 @@ impl Bridge {
         let store = osier.store()?;
         let attach = || db.attach(&store, progress);
         let index = tokio::task::block_in_place(attach)?;
+        tokio::task::block_in_place(|| index.identify(osier.id()))?;
         let checked = index.clone();
         osier.check_also(move || check(&checked));
         Ok(Attached {
@@ -170,6 +189,10 @@ impl Attached {
             index: self.index.clone(),
             clock: self.clock,
         }
+    }
+
+    pub fn moderator(&self) -> Moderator {
+        Moderator::new(&self.osier, &self.index, &self.settings)
     }
 
     pub fn mirror(&self) -> Mirror {
@@ -234,9 +257,13 @@ impl Attached {
                 settings.handshakes_per_ip_max,
             ),
             tasks: TaskTracker::new(),
+            replays: Replays::default(),
             completion: watcher.completion(),
         });
         let mut tasks = JoinSet::new();
+        if let Some(host) = GroupHost::new(&relay, watcher.completion()) {
+            tasks.spawn(host.run());
+        }
         tasks.spawn(accept::run(
             listener,
             Arc::clone(&frontend),
@@ -246,6 +273,7 @@ impl Attached {
         tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
+        tasks.spawn(moderator::refresh_clients(Arc::clone(&relay)));
         tasks.spawn(membership::publish_lists(Arc::clone(&relay)));
         tasks.spawn(keepalive::run(relay));
         Ok(Server {

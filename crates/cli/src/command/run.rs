@@ -75,6 +75,8 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
         }
         None => None,
     };
+    // A node without a relay must erase removed events too.
+    let erasing = tokio::spawn(attached.moderator().run());
     let handle = relay.as_ref().map(Server::handle);
     let running = Running::start(context.out, osier, layers, attached, target, handle)?;
     let hangups = reload_on_hangup(&running);
@@ -113,6 +115,9 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
         process::exit(Exit::Failure as i32);
     });
     reports.abort();
+    erasing.abort();
+    // It holds the store, which must close cleanly.
+    let _ = erasing.await;
     running.stop_mirrors().await;
     if let Some(relay) = relay {
         relay.shutdown().await;

@@ -74,8 +74,10 @@ impl Connection {
                 .collect();
             matches.sort_unstable_by_key(|event| order(event));
             for event in matches {
-                // It may have been deleted or have expired since it arrived.
-                if view.admit(event, now)? != Admission::New {
+                // It may have been deleted or banned, or have expired, since it arrived.
+                if view.admit(event, now)? != Admission::New
+                    || self.relay.index.lists().refusal(event).is_some()
+                {
                     continue;
                 }
                 if room == 0 {

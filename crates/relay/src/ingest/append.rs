@@ -54,12 +54,16 @@ type NewEvents = BTreeMap<TopicId, Vec<(Pending, Vec<Pending>)>>;
 
 impl PendingQueue {
     pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
-        self.queue.lock().push_back(Pending {
+        self.enqueue(Pending {
             peer: Arc::clone(peer),
             event,
             answered: false,
             _permit: permit,
         });
+    }
+
+    pub(super) fn enqueue(&self, pending: Pending) {
+        self.queue.lock().push_back(pending);
         self.notify.notify_one();
     }
 
@@ -146,17 +150,17 @@ impl Appender {
         fresh
     }
 
-    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) -> osier::Result<()> {
+    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) {
         let events = events.iter().map(|(first, _)| &first.event);
         let removals: Vec<Event> = events
             .filter(|it| it.kind().is_removal())
             .cloned()
             .collect();
         if removals.is_empty() {
-            return Ok(());
+            return;
         }
         let target = self.target.borrow().clone();
-        propagate::to_routes(&target, &removals).await
+        propagate::to_routes(&self.index, &target, &removals).await;
     }
 
     async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
@@ -169,12 +173,11 @@ impl Appender {
             Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
             None => Err(osier::Error::UnknownTopic(topic)),
         };
-        let written = match written {
-            Ok(_) => self.copy_removals(&events).await,
-            Err(error) => Err(error),
-        };
+        if written.is_ok() {
+            self.copy_removals(&events).await;
+        }
         let outcome = match &written {
-            Ok(()) => Published::Stored,
+            Ok(_) => Published::Stored,
             Err(error) => Published::Refused(refusal(error)),
         };
         for (first, duplicates) in events {
@@ -220,7 +223,7 @@ pub(crate) fn no_topic() -> Reason {
 }
 
 /// Logs a storage error and returns the reason to give the client.
-fn refusal(error: &osier::Error) -> Reason {
+pub(super) fn refusal(error: &osier::Error) -> Reason {
     if error.fault() == Fault::Busy {
         let message = "too much waits to be stored; try again";
         return Reason::new(Prefix::RateLimited, message);
