@@ -4,7 +4,6 @@ use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
-use osier_search::Indexer;
 use osier_nostr::{
     PublicKey,
     nip::{
@@ -12,6 +11,7 @@ use osier_nostr::{
         nip29::Groups,
     },
 };
+use osier_search::Indexer;
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 

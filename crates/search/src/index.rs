@@ -27,6 +27,7 @@ pub struct SearchIndex(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     journal: Journal,
+    has_groups: bool,
     /// `None` until the files are open.
     snapshot: Mutex<Option<Snapshot>>,
 }
@@ -127,12 +128,17 @@ impl SearchIndex {
     pub(crate) fn new(events: &EventIndex) -> Result<Self> {
         Ok(Self(Arc::new(Shared {
             journal: events.journal(SearchText::covers)?,
+            has_groups: events.db().settings().gate.groups().is_some(),
             snapshot: Mutex::default(),
         })))
     }
 
     pub(crate) fn journal(&self) -> &Journal {
         &self.0.journal
+    }
+
+    pub(crate) fn has_groups(&self) -> bool {
+        self.0.has_groups
     }
 
     pub(crate) fn snapshot(&self) -> Option<Snapshot> {

@@ -4,9 +4,9 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use osier_nostr::{Event, EventId, Filter, SearchText, Seconds};
 use tantivy::{
-    Score, SegmentReader,
+    DocSet, Score, SegmentReader, TERMINATED,
     fieldnorm::FieldNormReader,
-    query::{Bm25Weight, EmptyWeight, EnableScoring, Query, Weight},
+    query::{Bm25Weight, EmptyWeight, EnableScoring, Query, Scorer, Weight},
 };
 
 use crate::{
@@ -77,9 +77,9 @@ impl Ranking {
     }
 
     /// Ranks one segment and part of the backlog. Returns whether everything is ranked.
-    pub(crate) fn step(&mut self, filter: &Filter, loader: &Loader) -> Result<bool> {
+    pub(crate) fn step(&mut self, filter: &Filter, loader: &mut Loader) -> Result<bool> {
         if let Some(segment) = self.segments.pop() {
-            self.rank_segment(filter, &segment)?;
+            self.rank_segment(filter, &segment, loader)?;
         }
         let mut budget = StepBudget::default();
         while budget.has_room()
@@ -103,16 +103,27 @@ impl Ranking {
         self.is_caught_up && !self.best.is_truncated
     }
 
-    fn rank_segment(&mut self, filter: &Filter, segment: &SegmentReader) -> Result<()> {
+    fn rank_segment(
+        &mut self,
+        filter: &Filter,
+        segment: &SegmentReader,
+        loader: &mut Loader,
+    ) -> Result<()> {
         let columns = Columns::open(segment)?;
         let since = filter.since().map_or(0, Seconds::get);
         let until = filter.until().map_or(u64::MAX, Seconds::get);
-        Ok(self.weight.for_each(segment, &mut |doc, score| {
-            let time = columns.time(doc);
-            if (since..=until).contains(&time) && !segment.is_deleted(doc) {
-                self.best.offer(score, time, || columns.id(doc));
+        let mut scorer = self.weight.scorer(segment, 1.0)?;
+        while let doc @ ..TERMINATED = scorer.doc() {
+            let (time, id) = (columns.time(doc), || columns.id(doc));
+            if (since..=until).contains(&time)
+                && !segment.is_deleted(doc)
+                && loader.is_in_audience(columns.audience(doc), id)?
+            {
+                self.best.offer(scorer.score(), time, id);
             }
-        })?)
+            scorer.advance();
+        }
+        Ok(())
     }
 
     fn score(&self, filter: &Filter, event: &Event) -> Score {

@@ -1,6 +1,8 @@
 //! Events as tantivy documents, and filters as tantivy queries.
 
-use osier_nostr::{Event, EventId, EventKind, Filter, Letter, PublicKey, SearchText, Tag};
+use osier_nostr::{
+    Event, EventId, EventKind, Filter, Letter, PublicKey, SearchText, Tag, nip::nip29,
+};
 use tantivy::{
     TantivyDocument, Term,
     query::{BooleanQuery, ConstScoreQuery, PhraseQuery, Query, TermQuery, TermSetQuery},
@@ -18,6 +20,8 @@ const FACET: Field = Field::from_field_id(2);
 const FIRST_COLUMN: u32 = 3;
 
 pub(crate) const TIME_COLUMN: &str = "time";
+/// Equal for group events that have the same readers, and 0 for all other events.
+pub(crate) const AUDIENCE_COLUMN: &str = "audience";
 /// As numbers, because a column of bytes would need a dictionary.
 pub(crate) const ID_COLUMNS: [&str; 4] = ["id0", "id1", "id2", "id3"];
 
@@ -34,7 +38,7 @@ pub(crate) fn schema() -> Schema {
     assert_eq!(schema.add_text_field(&format!("text{FORMAT}"), text), TEXT);
     assert_eq!(schema.add_bytes_field("key", INDEXED), KEY);
     assert_eq!(schema.add_bytes_field("facet", INDEXED), FACET);
-    for name in ID_COLUMNS.into_iter().chain([TIME_COLUMN]) {
+    for name in ID_COLUMNS.into_iter().chain([TIME_COLUMN, AUDIENCE_COLUMN]) {
         schema.add_u64_field(name, FAST);
     }
     schema.build()
@@ -51,10 +55,22 @@ pub(crate) fn document(event: &Event) -> TantivyDocument {
         document.add_bytes(FACET, &tag(letter, value));
     }
     let id = id.as_chunks().0.iter().map(|it| u64::from_be_bytes(*it));
-    for (value, field) in id.chain([event.created_at().get()]).zip(FIRST_COLUMN..) {
+    let columns = id.chain([event.created_at().get(), audience(event)]);
+    for (value, field) in columns.zip(FIRST_COLUMN..) {
         document.add_u64(Field::from_field_id(field), value);
     }
     document
+}
+
+fn audience(event: &Event) -> u64 {
+    if !nip29::is_group_event(event) {
+        return 0;
+    }
+    u64::from_be_bytes(match nip29::group_of(event) {
+        // The searchable kinds of a group are all messages, apart from its metadata.
+        Some(group) if !nip29::kind::is_list(event.kind()) => hash(2, group.as_bytes()),
+        _ => hash(3, event.id().as_bytes()),
+    })
 }
 
 /// All conditions but those on time. Only the phrases contribute to the score.

@@ -1,7 +1,7 @@
 //! The stored matches of a request's search filters.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fmt,
 };
 
@@ -27,6 +27,8 @@ pub(crate) struct Loader {
     view: EventView,
     viewer: Viewer,
     now: Seconds,
+    /// Whether the viewer belongs to each audience seen so far. `None` while groups are off.
+    audiences: Option<BTreeMap<u64, bool>>,
 }
 
 /// Bytes loaded in one step.
@@ -49,6 +51,7 @@ impl Search {
                 view: view.clone(),
                 viewer: viewer.clone(),
                 now,
+                audiences: index.has_groups().then(BTreeMap::new),
             },
             pages: pages.into(),
             current: None,
@@ -73,7 +76,7 @@ impl Search {
             }
         };
         let (mut events, mut budget) = (Vec::new(), StepBudget::default());
-        if !ranking.step(&page.filter, &self.loader)? {
+        if !ranking.step(&page.filter, &mut self.loader)? {
             return Ok(Some(events));
         }
         loop {
@@ -125,6 +128,24 @@ impl fmt::Debug for Search {
 }
 
 impl Loader {
+    /// Checks one event per group. Ranking the messages of other people's groups would let them
+    /// displace visible matches, and the missing `finish` would betray their words.
+    pub(crate) fn is_in_audience(
+        &mut self,
+        audience: u64,
+        sample: impl FnOnce() -> EventId,
+    ) -> Result<bool> {
+        let Some(known) = self.audiences.as_mut().filter(|_| audience != 0) else {
+            return Ok(true);
+        };
+        if !known.contains_key(&audience)
+            && let Some(event) = self.view.get_ungated(&sample())?
+        {
+            known.insert(audience, self.viewer.sees(&event));
+        }
+        Ok(known.get(&audience) == Some(&true))
+    }
+
     /// The event, if it is visible and matches.
     pub(crate) fn load(
         &self,

@@ -10,6 +10,7 @@ use crate::{error::Result, schema};
 pub(crate) struct Columns {
     id: [Column<u64>; 4],
     time: Column<u64>,
+    audience: Column<u64>,
 }
 
 impl Columns {
@@ -18,6 +19,7 @@ impl Columns {
         Ok(Self {
             id: [a?, b?, c?, d?],
             time: segment.fast_fields().u64(schema::TIME_COLUMN)?,
+            audience: segment.fast_fields().u64(schema::AUDIENCE_COLUMN)?,
         })
     }
 
@@ -27,6 +29,10 @@ impl Columns {
             *part = column.values.get_val(doc).to_be_bytes();
         }
         EventId::from_bytes(id)
+    }
+
+    pub(crate) fn audience(&self, doc: DocId) -> u64 {
+        self.audience.values.get_val(doc)
     }
 
     pub(crate) fn time(&self, doc: DocId) -> u64 {

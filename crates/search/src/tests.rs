@@ -13,14 +13,18 @@ use osier_core::{
 use osier_eventdb::{EventDb, EventIndex, Settings};
 use osier_nostr::{
     CountAnswer, ENTRY_KIND, Event, Filter, Page, Seconds,
-    nip::nip17::Viewer,
-    testing::{event, note, pubkey},
+    nip::{
+        nip17::{Gate, Viewer},
+        nip29::Groups,
+    },
+    testing::{draft, event, note, pubkey},
 };
 use osier_store::{Batch, Projection, StoreId, StoreOptions, testing::SimDisk};
 use tempfile::TempDir;
 
 use crate::{Search, SearchCount, SearchIndex, follower::Follower, limit, schema};
 
+const RELAY: u8 = 99;
 const NOW: Seconds = Seconds::ZERO.after(1_000);
 
 /// Both indexes, with a follower that runs only when told to.
@@ -28,13 +32,18 @@ struct Fixture {
     events: EventIndex,
     index: SearchIndex,
     follower: Follower,
+    viewer: Viewer,
     entries: u64,
     dir: TempDir,
 }
 
 impl Fixture {
     fn new() -> Self {
-        let db = EventDb::new(Settings::default());
+        let gate = Gate::default().with_groups(Groups::new(pubkey(RELAY)));
+        let db = EventDb::new(Settings {
+            gate,
+            ..Settings::default()
+        });
         let options = StoreOptions::new().projection(Arc::clone(&db) as Arc<dyn Projection>);
         let store = SimDisk::new().open(options, StoreId::from_bytes([5; 16]));
         let events = db.attach(&store.unwrap(), &mut |_, _| {}).unwrap();
@@ -47,6 +56,7 @@ impl Fixture {
         let index = SearchIndex::new(&events).unwrap();
         let follower = Follower::open(dir.path(), events.clone(), index.clone()).unwrap();
         Self {
+            viewer: Viewer::new(events.db().settings().gate.clone()),
             events,
             index,
             follower,
@@ -62,6 +72,9 @@ impl Fixture {
     }
 
     fn store(&mut self, events: &[Event]) {
+        for event in events {
+            self.events.db().mark_verified(event);
+        }
         self.entries += 1;
         let draft = EntryDraft {
             topic: topic(),
@@ -93,7 +106,7 @@ impl Fixture {
             whole_second: false,
         });
         let view = self.events.view().unwrap();
-        let mut search = Search::new(&self.index, &view, pages.collect(), &Viewer::default(), NOW);
+        let mut search = Search::new(&self.index, &view, pages.collect(), &self.viewer, NOW);
         let mut times = Vec::new();
         while let Some(events) = search.step().unwrap() {
             times.extend(events.iter().map(|it| it.created_at().get()));
@@ -103,7 +116,7 @@ impl Fixture {
 
     fn count(&self, filters: Vec<Filter>) -> CountAnswer {
         let view = self.events.view().unwrap();
-        let mut count = SearchCount::new(&self.index, &view, filters, &Viewer::default(), NOW);
+        let mut count = SearchCount::new(&self.index, &view, filters, &self.viewer, NOW);
         (0..100).find_map(|_| count.next(100).unwrap()).unwrap()
     }
 
@@ -287,4 +300,41 @@ fn a_count_covers_the_union() {
     ] {
         assert_eq!(fixture.count(filters), CountAnswer::exact(count));
     }
+}
+
+/// GRP-4: they neither displace a visible match nor cost its `finish`.
+#[test]
+fn unreadable_group_messages_are_not_ranked() {
+    let mut fixture = Fixture::new();
+    let message = |at| draft(at, 9, &[&["h", "closed"]], "fox").unsigned(&pubkey(1));
+    let messages: Vec<_> = (2..limit::SPARE_CANDIDATES as u64 + 9)
+        .map(message)
+        .collect();
+    messages.chunks(256).for_each(|batch| fixture.store(batch));
+    fixture.store(&[note(1, 1, "a fox")]);
+    fixture.follow();
+    let best = [query("fox").with_limit(Some(1))];
+    assert_eq!(fixture.search(&best), (vec![1], true));
+    fixture.viewer.authenticate(pubkey(RELAY));
+    let newest = messages.last().unwrap().created_at().get();
+    assert_eq!(fixture.search(&best), (vec![newest], false));
+}
+
+/// NOS-50: unlike deletions, which rewrite one segment per commit.
+#[test]
+fn all_removals_by_moderators_are_erased_in_one_commit() {
+    let mut fixture = Fixture::new();
+    let ids = [1, 2].map(|at| {
+        let illegal = note(1, at, "illegal");
+        fixture.store(&[illegal.clone(), note(1, at, "kept")]);
+        fixture.follow();
+        illegal.id()
+    });
+    fixture.events.identify(secret(1).node_id()).unwrap();
+    fixture
+        .events
+        .remove_events(&ids, pubkey(RELAY), "", NOW)
+        .unwrap();
+    fixture.follow();
+    assert!(!fixture.files_have("illegal") && fixture.files_have("kept"));
 }
