@@ -202,7 +202,7 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
     let opened = Arc::clone(frontend);
     frontend.tasks.spawn(async move {
         match upgraded.await {
-            Ok(upgraded) => open(&opened, ip, is_plain, deflate, upgraded, permit).await,
+            Ok(upgraded) => open(&opened, ip, is_plain, deflate, upgraded, permit),
             Err(error) => tracing::debug!(%error, %ip, "an upgrade failed"),
         }
     });
@@ -210,7 +210,7 @@ fn upgrade(frontend: &Arc<Frontend>, mut request: Request<Incoming>, ip: IpAddr)
 }
 
 /// Spawns a separate task for the connection, to keep the long-lived future small.
-async fn open(
+fn open(
     frontend: &Frontend,
     ip: IpAddr,
     is_plain: bool,
