@@ -105,12 +105,19 @@ fn an_ephemeral_event_is_held_to_rate_and_visibility() {
     let node = Node::start();
     let mut client = Client::connect(&node);
     client.req("live", &[json!({ "kinds": [20_001] })]);
-    let outcomes: Vec<(bool, String)> = (0..300)
-        .map(|n| client.publish(&testing::event(1, n, 20_001, &[], "flood")))
+    let flood: Vec<_> = (0..500)
+        .map(|n| testing::event(1, n, 20_001, &[], "flood"))
         .collect();
-    let refused = |it: &&(bool, String)| !it.0 && it.1.starts_with("rate-limited: ");
-    assert!(outcomes[..100].iter().all(|it| it.0), "a burst is fine");
-    assert!(outcomes.iter().find(refused).is_some(), "{outcomes:?}");
+    let (burst, excess) = flood.split_at(100);
+    client.publish_all(burst);
+    // Pipelined, because round trips on a busy machine can stay below the rate.
+    for event in excess {
+        client.text(&format!("[\"EVENT\",{}]", event.json()));
+    }
+    assert!(excess.iter().any(|event| {
+        let ok = client.expect("OK", &event.id().to_string());
+        ok[2] == false && ok[3].as_str().unwrap().starts_with("rate-limited: ")
+    }));
     let other = testing::event(2, 1, 20_001, &[], "another key");
     assert_eq!(client.publish(&other), (true, String::new()));
 
