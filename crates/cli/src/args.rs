@@ -1,5 +1,8 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
+mod archive;
+mod member;
+mod moderate;
 mod nostr;
 mod space;
 mod topic;
@@ -10,6 +13,9 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub(crate) use self::{
+    archive::ArchiveArgs,
+    member::MemberCommand,
+    moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -138,6 +144,9 @@ pub(crate) enum Command {
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
+    /// Remove events from the relay, ban keys, kinds and addresses, and review reports
+    #[command(subcommand)]
+    Moderate(ModerateCommand),
     /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
     /// Revoke a grant on every member
@@ -165,16 +174,26 @@ pub(crate) enum Command {
         /// Destination; must not exist
         file: PathBuf,
     },
-    /// Restore the store from a backup; the node must not be running
+    /// Keep a topic's history in object storage, or verify it there
+    Archive(Box<ArchiveArgs>),
+    /// Restore a node from a backup or a bucket; the node must not be running
     Restore {
-        /// A file that `osier backup` wrote
+        /// A file that `osier backup` wrote, or the URL that `osier archive` was given
         file: PathBuf,
+        /// For a bucket: a copy of the node's key file [default: the data directory's]
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
         /// Replace an existing store, which is kept beside the new one
         #[arg(long)]
         replace: bool,
     },
     /// Give free pages of the store back to the file system; the node must not be running
     Compact,
+    /// Apply changed settings to the running node, and name those that need a restart
+    Reload,
+    /// List, add, remove and invite members of the relay (NIP-43)
+    #[command(subcommand)]
+    Member(MemberCommand),
 }
 
 #[derive(Debug, Args)]

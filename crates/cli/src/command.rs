@@ -1,5 +1,6 @@
 //! The commands, and the context that they share.
 
+pub(crate) mod archive;
 pub(crate) mod completions;
 pub(crate) mod dashboard;
 pub(crate) mod declare_complete;
@@ -9,9 +10,12 @@ pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod log;
 pub(crate) mod man;
+pub(crate) mod member;
+pub(crate) mod moderate;
 pub(crate) mod nostr;
 pub(crate) mod print_config;
 pub(crate) mod publish;
+pub(crate) mod reload;
 pub(crate) mod run;
 pub(crate) mod space;
 pub(crate) mod status;

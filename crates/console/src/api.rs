@@ -1,10 +1,13 @@
 //! The routing table. Routes come from annotated handlers, so `/openapi.json` lists them all.
 
+mod bucket;
+pub(crate) mod control;
 mod entry;
 mod event;
 mod extract;
 mod health;
 mod link;
+pub(crate) mod moderation;
 mod nostr;
 mod page;
 mod provider;
@@ -40,16 +43,26 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(health::check))
         .routes(routes!(health::backup))
         .routes(routes!(health::relay))
+        .routes(routes!(control::reload))
+        .routes(routes!(control::members))
+        .routes(routes!(control::add, control::remove))
+        .routes(routes!(control::invite))
         .routes(routes!(topic::list, topic::add))
         .routes(routes!(topic::show, topic::leave))
         .routes(routes!(topic::ticket))
         .routes(routes!(ticket_qr::ticket_qr))
         .routes(routes!(topic::rule))
         .routes(routes!(topic::declare_complete))
+        .routes(routes!(bucket::archive, bucket::stop_archiving))
+        .routes(routes!(bucket::check_archive))
+        .routes(routes!(bucket::name_bucket))
         .routes(routes!(entry::page, entry::publish))
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))
         .routes(routes!(nostr::mirror))
+        .routes(routes!(moderation::rules, moderation::act))
+        .routes(routes!(moderation::log))
+        .routes(routes!(moderation::reports))
         .routes(routes!(trust::list))
         .routes(routes!(trust::add, trust::show, trust::remove))
         .routes(routes!(trust::grant, trust::revoke))

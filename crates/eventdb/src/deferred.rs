@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier_core::{Entry, TopicId, Verified};
-use osier_nostr::{Class, Commit, EventId, effects};
+use osier_nostr::{Class, Commit, EventId, effects, moderation};
 use osier_store::{Lsn, Store, TopicNo};
 use parking_lot::Mutex;
 
@@ -68,6 +68,9 @@ impl EventDb {
         topic: TopicNo,
         entries: &[(Lsn, &Verified<Entry>)],
     ) -> Option<Vec<LoggedEvent>> {
+        if entries.iter().any(|(_, entry)| entry.header().kind() == moderation::ENTRY_KIND) {
+            return None;
+        }
         let events = self.verified_events(topic, entries);
         if events.is_empty() {
             return Some(events);

@@ -10,11 +10,13 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `event`, `key`, `kind`, `tag`, `time` | events and their fields |
-//! | `filter` | filters and matching |
+//! | `filter` | filters, search queries and matching |
 //! | `json`, `escape` | strict, bounded JSON parsing and writing |
 //! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
 //! | [`nip`] | one file per NIP |
 //! | `effect`, `visible` | replacement, deletion and vanishing; the visibility rule |
+//! | `audience` | who may read and write |
+//! | [`moderation`] | moderation records, ban and allow lists |
 //! | `sketch` | `HyperLogLog` sketches for counts |
 //! | `fanout` | the index of live subscriptions |
 //! | `connection` | the state machine of a client connection |
@@ -28,6 +30,7 @@
 //!
 //! Rules are numbered in `specs/07-nostr.md`, choices are explained in `docs/reference/nips.md`.
 
+mod audience;
 mod connection;
 mod coverage;
 mod effect;
@@ -41,6 +44,7 @@ mod kind;
 pub mod limit;
 mod mapping;
 mod message;
+pub mod moderation;
 pub mod nip;
 mod outgoing;
 mod reason;
@@ -52,6 +56,7 @@ pub mod testing;
 mod time;
 mod visible;
 
+pub use audience::Audience;
 pub use connection::{
     Commit, Connection, Forwarding, Frame, Input, Now, Output, Page, Published, Purpose, Quotas,
     ScanEnd, Settings, Verdict,
@@ -60,7 +65,7 @@ pub use coverage::{Coverage, Span};
 pub use effect::{Effect, Effects, Ledger, effects};
 pub use event::{Event, EventDraft, EventForged, EventKey, EventMalformed, UnverifiedEvent};
 pub use fanout::{Fanout, FanoutUpdate};
-pub use filter::{Filter, FilterInvalid, TagCondition};
+pub use filter::{Filter, FilterInvalid, SearchQuery, SearchText, TagCondition};
 pub use json::{Malformed, SyntaxError};
 pub use key::{EventId, PublicKey, Signature};
 pub use kind::{Class, EventKind};

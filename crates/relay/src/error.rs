@@ -13,8 +13,14 @@ pub enum RelayError {
     },
     #[error("cannot start the relay's threads: {0}; check the limit of processes (ulimit -u)")]
     Thread(#[source] io::Error),
+    #[error("relay.plugin failed: {0}")]
+    Plugin(#[from] crate::PluginError),
+    #[error("the relay's own key and events must stay: they hold its members and groups")]
+    OwnKey,
     #[error(transparent)]
     Index(#[from] osier_eventdb::EventDbError),
+    #[error(transparent)]
+    Search(#[from] osier_search::SearchError),
     #[error(transparent)]
     Node(#[from] osier::Error),
 }

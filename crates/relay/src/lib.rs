@@ -12,14 +12,17 @@
 //!
 //! | module | purpose |
 //! | --- | --- |
-//! | `server`, `settings`, `relay`, `clock` | startup, shutdown and shared state |
+//! | `server`, `settings`, `handle`, `relay`, `clock` | startup, reload, shutdown and shared state |
 //! | `accept`, `http`, `connection_limiter`, `proxies` | everything before the upgrade |
-//! | `connection`, `socket`, `write_coalescer` | the per-client task and its WebSocket |
-//! | `peer`, `hub` | bounded inboxes and live fan-out |
+//! | `connection`, `socket` | the per-client task and its WebSocket |
+//! | `peer`, `hub`, `observers`, `keepalive` | bounded inboxes, live fan-out, pings |
+//! | `write_policy`, `plugin` | who may publish what |
+//! | `membership`, `signer`, `stored` | members, and the events that the relay signs |
 //! | `ingest`, `admission`, `target`, `ephemeral` | verifying, admitting and routing events |
 //! | `quota`, `rate_limiter` | rate limits per key and address |
-//! | `scan`, `memory_budget` | scans, counts and negentropy, in bounded steps |
+//! | `scan`, `search`, `memory_budget` | scans, searches, counts and negentropy, in bounded steps |
 //! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
+//! | `moderator`, `management` | removals and bans, and NIP-86 |
 //! | `import`, `mirror` | events from files, and the client for other relays |
 //! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
 //! | `metric`, [`limit`] | counters, and every limit with its reason |
@@ -37,15 +40,22 @@ mod error;
 mod export;
 mod fair_queue;
 mod feed;
+mod handle;
 mod http;
 mod hub;
 mod import;
 mod ingest;
+mod keepalive;
 pub mod limit;
+mod management;
+mod membership;
 mod memory_budget;
 mod metric;
 mod mirror;
+mod moderator;
+mod observers;
 mod peer;
+mod plugin;
 mod propagate;
 mod proxies;
 mod purge;
@@ -53,25 +63,32 @@ mod quota;
 mod rate_limiter;
 mod relay;
 mod scan;
+mod search;
 mod server;
 mod settings;
+mod signer;
 mod socket;
+mod stored;
 mod target;
 #[cfg(test)]
 mod testing;
 mod topics;
 mod workers;
-mod write_coalescer;
+mod write_policy;
 
 pub use error::RelayError;
 pub use export::Exporter;
+pub use handle::Handle;
 pub use import::{EventSource, Imported, Importer, is_authentic};
 pub use metric::{Metrics, Refusals};
 pub use mirror::{
     Answer, Counted, Direction, Extent, Mirror, MirrorError, TransferOptions, TransferReport, count,
 };
+pub use moderator::{Acted, Moderator};
+pub use osier_eventdb::Decision;
 pub use osier_nostr::{
-    EventKey, Filter, PublicKey, Quotas, Settings as NostrSettings,
+    Audience, EventKey, Filter, PublicKey, Quotas, Reason, Settings as NostrSettings,
+    limit as nostr_limit, moderation,
     nip::{
         nip11::Identity,
         nip17::Gate,
@@ -79,6 +96,7 @@ pub use osier_nostr::{
         nip45::HllRule,
     },
 };
+pub use plugin::{PluginError, PluginSettings};
 pub use proxies::{Network, NotANetwork, Proxies};
 pub use server::{Attached, Bridge, Server};
 pub use settings::Settings;

@@ -30,7 +30,7 @@ impl Store {
         ) -> Result<Vec<(ItemLocation, DropReason)>, redb::Error>,
     ) -> Result<u64, StoreError> {
         let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-        let dropped = self.write(doing, |txn| {
+        let dropped: u64 = self.write(doing, |txn| {
             for (ItemLocation { topic, lsn, item }, reason) in
                 choose(txn.inner, &LogItems::of(&txn.tables))?
             {
@@ -44,7 +44,7 @@ impl Store {
                 .map(|(&(no, lsn), reasons)| drop_from_entry(&mut txn.tables, no, lsn, reasons))
                 .sum()
         })?;
-        self.rebuild_pages(entries.into_keys())?;
+        if dropped > 0 { self.rebuild_pages(entries.into_keys())?; }
         Ok(dropped)
     }
 }

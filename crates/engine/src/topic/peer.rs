@@ -59,8 +59,12 @@ pub(crate) struct Peer {
     pub(crate) reached_saved: Timestamp,
     /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
     pub(crate) in_sync_until: Option<Timestamp>,
+    /// How many entries it last said that it holds.
+    pub(crate) entries: u64,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub(crate) may_be_ahead: bool,
+    /// Whether it was asked for a slice since we last served it.
+    pub(crate) has_helped: bool,
     /// Whether it is a gossip neighbour.
     pub(crate) neighbor: bool,
     pub(crate) link: Link,
@@ -92,7 +96,9 @@ impl Peer {
             reached: Timestamp::default(),
             reached_saved: Timestamp::default(),
             in_sync_until: None,
+            entries: 0,
             may_be_ahead: false,
+            has_helped: false,
             neighbor: false,
             link: Link::Untried,
             outcome: Outcome::Unasked,

@@ -1,6 +1,7 @@
 //! Scripted simulator runs.
 
 mod audit;
+mod bucket;
 mod canary;
 mod case;
 mod complete;
@@ -17,6 +18,7 @@ mod restart;
 mod ring;
 mod scale;
 mod slow;
+mod split;
 mod stays_synced;
 mod storm;
 mod support;
