@@ -68,7 +68,10 @@ impl EventDb {
         topic: TopicNo,
         entries: &[(Lsn, &Verified<Entry>)],
     ) -> Option<Vec<LoggedEvent>> {
-        if entries.iter().any(|(_, entry)| entry.header().kind() == moderation::ENTRY_KIND) {
+        if entries
+            .iter()
+            .any(|(_, entry)| entry.header().kind() == moderation::ENTRY_KIND)
+        {
             return None;
         }
         let events = self.verified_events(topic, entries);

@@ -100,7 +100,7 @@ impl Ephemeral {
         }
         let admission = self
             .index
-            .view()
+            .admission_view()
             .and_then(|view| view.admit(event, now.wall));
         match admission {
             Ok(Admission::Hidden(hidden)) => Some(Published::Refused(hidden.reason())),

@@ -167,6 +167,7 @@ impl Moderator {
     /// Does now what [`Self::run`] would do shortly.
     pub fn erase(&self) -> Result<(), RelayError> {
         block_in_place(|| self.index.erase_removed())?;
+        block_in_place(|| self.index.store().scrub()).map_err(osier::Error::from)?;
         Ok(())
     }
 }

@@ -44,7 +44,9 @@ impl Store {
                 .map(|(&(no, lsn), reasons)| drop_from_entry(&mut txn.tables, no, lsn, reasons))
                 .sum()
         })?;
-        if dropped > 0 { self.rebuild_pages(entries.into_keys())?; }
+        if dropped > 0 {
+            self.rebuild_pages(entries.into_keys())?;
+        }
         Ok(dropped)
     }
 }
