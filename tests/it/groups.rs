@@ -59,7 +59,12 @@ fn found(client: &mut Client, filter: &Value) -> BTreeSet<String> {
     let stored = BTreeSet::from_iter(client.req("found", filters).ids);
     client.send(&json!(["CLOSE", "found"]));
     assert_eq!(client.count(filters)["count"], stored.len(), "{filter}");
-    let compared = compare(client, filter, &[], FrameLimit::new(60_000).unwrap());
+    let compared = compare(
+        client,
+        filter,
+        &[],
+        FrameLimit::new(60_000).expect("a limit"),
+    );
     assert_eq!(BTreeSet::from_iter(compared.need), stored, "{filter}");
     stored
 }
