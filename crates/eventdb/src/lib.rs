@@ -39,6 +39,7 @@
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
 //! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
 //! | `covered` | mirror progress |
+//! | `journal` | recent changes, for the search index |
 //! | `check` | comparing the index with the log |
 //!
 //! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
@@ -59,6 +60,7 @@ mod facet;
 mod grace;
 mod group;
 mod index;
+mod journal;
 mod key;
 pub mod limit;
 mod merge;
@@ -94,6 +96,7 @@ pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
+pub use journal::{Changes, Journal};
 pub use moderation::{Decision, LogCursor, Moderated, Reported, Reports};
 pub use outbox::OutboxBatch;
 pub use records::Records;

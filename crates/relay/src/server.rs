@@ -11,6 +11,7 @@ use osier_nostr::{
         nip29::Groups,
     },
 };
+use osier_search::Indexer;
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -66,6 +67,7 @@ pub struct Server {
     address: SocketAddr,
     frontend: Arc<Frontend>,
     tasks: JoinSet<()>,
+    indexer: Option<Indexer>,
 }
 
 /// State of the listener and the HTTP handshake.
@@ -215,7 +217,16 @@ impl Attached {
             TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let (retarget, target) = watch::channel(target.into());
         let completion = watcher.completion();
-        let relay = Relay::start(self, target, hub, Arc::clone(&ephemeral), completion);
+        let indexer = self.start_search()?;
+        let search = indexer.as_ref().map(Indexer::index);
+        let relay = Relay::start(
+            self,
+            target,
+            hub,
+            Arc::clone(&ephemeral),
+            completion,
+            search,
+        );
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         tokio::task::block_in_place(|| relay.load_members(&settings))?;
         let purging = purge::run(
@@ -270,6 +281,7 @@ impl Attached {
             address,
             frontend,
             tasks,
+            indexer,
         })
     }
 }
@@ -308,6 +320,9 @@ impl Server {
         let patience = limit::CLOSE_TIMEOUT * 2;
         let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
         self.tasks.shutdown().await;
+        if let Some(indexer) = self.indexer.take() {
+            tokio::task::block_in_place(|| indexer.stop());
+        }
     }
 
     fn end(&self) {
