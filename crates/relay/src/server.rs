@@ -4,7 +4,14 @@ use std::{net::SocketAddr, sync::Arc};
 
 use osier::{Osier, Projection};
 use osier_eventdb::{EventDb, EventIndex};
-use osier_nostr::nip::nip11::{self, Retention};
+use osier_nostr::{
+    PublicKey,
+    nip::{
+        nip11::{self, Retention},
+        nip29::Groups,
+    },
+};
+use osier_search::Indexer;
 use tokio::{net::TcpListener, sync::watch, task::JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -19,7 +26,7 @@ use crate::{
     handle::Handle,
     hub::Hub,
     import::Importer,
-    ingest::{Appender, EphemeralForwarder},
+    ingest::{Appender, EphemeralForwarder, GroupHost},
     keepalive, limit,
     management::Replays,
     membership,
@@ -60,6 +67,7 @@ pub struct Server {
     address: SocketAddr,
     frontend: Arc<Frontend>,
     tasks: JoinSet<()>,
+    indexer: Option<Indexer>,
 }
 
 /// State of the listener and the HTTP handshake.
@@ -96,7 +104,15 @@ impl Frontend {
 }
 
 impl Bridge {
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(mut settings: Settings) -> Self {
+        if settings.nostr.groups {
+            // Before the first run there is no key yet. Zero signs nothing, so all groups are hidden.
+            let key = settings
+                .identity
+                .relay_key
+                .unwrap_or(PublicKey::from_bytes([0; 32]));
+            settings.nostr.gate = settings.nostr.gate.with_groups(Groups::new(key));
+        }
         let db = EventDb::new(settings.index());
         Self { settings, db }
     }
@@ -201,7 +217,16 @@ impl Attached {
             TopicWatcher::start(self.osier.clone(), served, feed, Arc::clone(&ephemeral)).await?;
         let (retarget, target) = watch::channel(target.into());
         let completion = watcher.completion();
-        let relay = Relay::start(self, target, hub, Arc::clone(&ephemeral), completion);
+        let indexer = self.start_search()?;
+        let search = indexer.as_ref().map(Indexer::index);
+        let relay = Relay::start(
+            self,
+            target,
+            hub,
+            Arc::clone(&ephemeral),
+            completion,
+            search,
+        );
         let relay = Arc::new(relay.map_err(RelayError::Thread)?);
         tokio::task::block_in_place(|| relay.load_members(&settings))?;
         let purging = purge::run(
@@ -236,6 +261,9 @@ impl Attached {
             completion: watcher.completion(),
         });
         let mut tasks = JoinSet::new();
+        if let Some(host) = GroupHost::new(&relay, watcher.completion()) {
+            tasks.spawn(host.run());
+        }
         tasks.spawn(accept::run(
             listener,
             Arc::clone(&frontend),
@@ -253,6 +281,7 @@ impl Attached {
             address,
             frontend,
             tasks,
+            indexer,
         })
     }
 }
@@ -291,6 +320,9 @@ impl Server {
         let patience = limit::CLOSE_TIMEOUT * 2;
         let _ = tokio::time::timeout(patience, self.frontend.tasks.wait()).await;
         self.tasks.shutdown().await;
+        if let Some(indexer) = self.indexer.take() {
+            tokio::task::block_in_place(|| indexer.stop());
+        }
     }
 
     fn end(&self) {
