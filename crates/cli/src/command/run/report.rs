@@ -8,13 +8,14 @@ use tokio::{task::JoinSet, time::sleep};
 
 use crate::{output::Output, text};
 
-/// How often to look for topics that were created or joined through the API.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause before the topics are listed again, which also batches many changes.
+const RELIST_DELAY: Duration = Duration::from_secs(1);
 
 /// Follows all current and future topics until dropped.
 pub(super) async fn follow_all(out: Output, osier: Osier) {
     let mut followed = BTreeSet::new();
     let mut tasks = JoinSet::new();
+    let mut changes = osier.topic_changes();
     loop {
         for topic in osier.topics().unwrap_or_default() {
             if followed.insert(topic.id()) {
@@ -26,13 +27,12 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
             }
         }
         tokio::select! {
-            () = sleep(POLL_INTERVAL) => {}
+            Ok(()) = changes.changed() => {}
             // Rejoining in another role ends the watch, so the topic must be picked up again.
-            Some(Ok(id)) = tasks.join_next() => {
-                followed.remove(&id);
-                sleep(POLL_INTERVAL).await;
-            }
+            Some(Ok(id)) = tasks.join_next() => _ = followed.remove(&id),
+            else => return,
         }
+        sleep(RELIST_DELAY).await;
     }
 }
 
