@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use osier_core::{
-    Entry, EntryHash, Instant, KeyCache, NodeId, OrderKey, SetSum, SignedEntry, TopicId, Verified,
-    WireEntry, authenticate,
+    Duration, Entry, EntryHash, Instant, KeyCache, NodeId, OrderKey, SetSum, SignedEntry, TopicId,
+    Verified, WireEntry, authenticate,
 };
 
 use crate::{
     fault::{Fault, Rule},
     limit::{
-        BATCH_ENTRIES_MAX, FLUSH_AFTER, FLUSH_BYTES, FLUSH_ENTRIES, INGEST_BATCHES_IN_FLIGHT_MAX,
-        INGEST_BYTES_IN_FLIGHT_MAX, TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
+        BATCH_ENTRIES_MAX, FLUSH_AFTER, FLUSH_AFTER_MAX, FLUSH_BYTES, FLUSH_ENTRIES,
+        FLUSH_ENTRIES_PER_MS, INGEST_BATCHES_IN_FLIGHT_MAX, INGEST_BYTES_IN_FLIGHT_MAX,
+        TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
     },
     output::Ingest,
     token::Token,
@@ -89,7 +90,8 @@ impl Intake {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let is_disk_free = self.in_flight.batches.is_empty();
         let since = self.buffered.since.filter(|_| is_disk_free)?;
-        Some(since.after(FLUSH_AFTER))
+        let wait = Duration::from_millis(self.arrived.count() / FLUSH_ENTRIES_PER_MS);
+        Some(since.after(wait.clamp(FLUSH_AFTER, FLUSH_AFTER_MAX)))
     }
 
     /// Whether the buffer is large or old enough to flush.

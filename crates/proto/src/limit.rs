@@ -93,14 +93,21 @@ pub const INGEST_BYTES_IN_FLIGHT_MAX: usize = 16 * 1024 * 1024;
 pub const SLICE_BATCHES_IN_FLIGHT_MAX: usize = 2;
 
 /// Buffer size that triggers authentication, which costs one signature per author. With 1,000
-/// interleaved authors, 4 MiB is five times cheaper than 256 KiB.
-pub const FLUSH_BYTES: usize = 4 * 1024 * 1024;
+/// interleaved authors, that is one signature in 16 entries.
+pub const FLUSH_BYTES: usize = 8 * 1024 * 1024;
 
 /// The same threshold in entries.
 pub const FLUSH_ENTRIES: usize = 16 * 1024;
 
-/// The longest that entries are buffered: too short to notice. The final batch does not wait.
+/// How long a short transfer is buffered: too short to notice. The final batch does not wait.
 pub const FLUSH_AFTER: Duration = Duration::from_millis(20);
+
+/// The wait grows by a millisecond for this many entries received. Otherwise a fast disk would keep
+/// the batches of a long transfer small, and their signatures would dominate.
+pub const FLUSH_ENTRIES_PER_MS: u64 = 16;
+
+/// The longest wait.
+pub const FLUSH_AFTER_MAX: Duration = Duration::from_millis(500);
 
 /// Idle time before a keep-alive is sent.
 pub const ALIVE_EVERY: Duration = Duration::from_millis(1000);
@@ -153,7 +160,7 @@ const _: () = assert!(HEADS_MAX * 128 < FRAME_BYTES_MAX);
 const _: () =
     assert!(BATCH_BYTES_TARGET + osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096 < FRAME_BYTES_MAX);
 const _: () = assert!(FLUSH_BYTES < INGEST_BYTES_IN_FLIGHT_MAX);
-const _: () = assert!(FLUSH_AFTER.as_millis() < MARKER_PARKED.as_millis());
+const _: () = assert!(FLUSH_AFTER_MAX.as_millis() < MARKER_PARKED.as_millis());
 const _: () = assert!(EPHEMERAL_BYTES_MAX + 200 <= GOSSIP_PAYLOAD_BYTES_MAX);
 const _: () = assert!(MARKER_PARKED.as_millis() < PEER_SILENT.as_millis());
 const _: () = assert!(PEER_SILENT.as_millis() < PEER_STALLED.as_millis());

@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// The default size of the page cache.
-pub const CACHE_BYTES_DEFAULT: usize = 128 * 1024 * 1024;
+pub const CACHE_BYTES_DEFAULT: usize = 64 * 1024 * 1024;
 
 #[derive(Clone)]
 pub struct StoreOptions {
