@@ -27,15 +27,18 @@ use crate::{
 
 /// An event whose id and signature have been checked, or that comes from our own store.
 ///
-/// Clones share the tags, content and JSON.
+/// Clones share one allocation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Event {
+pub struct Event(Arc<Inner>);
+
+#[derive(Debug, PartialEq, Eq)]
+struct Inner {
     id: EventId,
     pubkey: PublicKey,
     created_at: Seconds,
     kind: EventKind,
-    tags: Arc<[Tag]>,
-    content: Arc<str>,
+    tags: Box<[Tag]>,
+    content: Box<str>,
     signature: Signature,
     json: Arc<str>,
 }
@@ -71,7 +74,7 @@ impl UnverifiedEvent {
         signature: Signature,
     ) -> Self {
         let json = draft.fields(&pubkey).json(&id, &signature).into();
-        Self(Event {
+        Self(Event(Arc::new(Inner {
             id,
             pubkey,
             created_at: draft.created_at,
@@ -80,23 +83,23 @@ impl UnverifiedEvent {
             content: draft.content.into(),
             signature,
             json,
-        })
+        })))
     }
 
     pub fn claimed_id(&self) -> EventId {
-        self.0.id
+        self.0.id()
     }
 
     pub fn claimed_kind(&self) -> EventKind {
-        self.0.kind
+        self.0.kind()
     }
 
     pub fn claimed_time(&self) -> Seconds {
-        self.0.created_at
+        self.0.created_at()
     }
 
     pub(crate) fn claimed_tags(&self) -> &[Tag] {
-        &self.0.tags
+        self.0.tags()
     }
 
     /// Whether the unverified fields match the filter.
@@ -106,18 +109,18 @@ impl UnverifiedEvent {
 
     /// The canonical JSON.
     pub fn json(&self) -> &str {
-        &self.0.json
+        self.0.json()
     }
 
     /// Length of the canonical JSON in bytes.
     pub fn size(&self) -> usize {
-        self.0.json.len()
+        self.0.json().len()
     }
 
     /// Checks the id and the BIP-340 signature (`NOS-1`). Takes about 30 microseconds.
     pub fn verify<C: Verification>(self, secp: &Secp256k1<C>) -> Result<Event, EventForged> {
-        let event = &self.0;
-        if event.fields().hash() != event.id {
+        let event = &self.0.0;
+        if self.0.fields().hash() != event.id {
             return Err(EventForged::Id);
         }
         verify_signature(secp, &event.signature, event.id.as_bytes(), &event.pubkey)?;
@@ -151,40 +154,40 @@ impl From<Event> for UnverifiedEvent {
 
 impl Event {
     pub fn id(&self) -> EventId {
-        self.id
+        self.0.id
     }
 
     pub fn pubkey(&self) -> PublicKey {
-        self.pubkey
+        self.0.pubkey
     }
 
     pub fn created_at(&self) -> Seconds {
-        self.created_at
+        self.0.created_at
     }
 
     pub fn kind(&self) -> EventKind {
-        self.kind
+        self.0.kind
     }
 
     pub fn tags(&self) -> &[Tag] {
-        &self.tags
+        &self.0.tags
     }
 
     pub fn content(&self) -> &str {
-        &self.content
+        &self.0.content
     }
 
     pub fn signature(&self) -> Signature {
-        self.signature
+        self.0.signature
     }
 
     /// The canonical JSON, as stored and served (`NOS-1`).
     pub fn json(&self) -> &str {
-        &self.json
+        &self.0.json
     }
 
     pub fn shared_json(&self) -> Arc<str> {
-        Arc::clone(&self.json)
+        Arc::clone(&self.0.json)
     }
 
     /// The canonical JSON as an entry item, without copying.
@@ -194,34 +197,34 @@ impl Event {
 
     /// The values of all tags with this name.
     pub fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        let named = self.tags.iter().filter(move |tag| tag.name() == name);
+        let named = self.0.tags.iter().filter(move |tag| tag.name() == name);
         named.filter_map(Tag::value)
     }
 
     /// The address of a replaceable or addressable event (`NOS-27`).
     pub fn address(&self) -> Option<Address> {
-        let d = match self.kind.class() {
+        let d = match self.0.kind.class() {
             Class::Regular | Class::Ephemeral => return None,
             Class::Replaceable => "",
             Class::Addressable => {
-                let first = self.tags.iter().find(|tag| tag.name() == "d");
+                let first = self.0.tags.iter().find(|tag| tag.name() == "d");
                 first.and_then(Tag::value).unwrap_or_default()
             }
         };
         Some(Address {
-            kind: self.kind,
-            pubkey: self.pubkey,
+            kind: self.0.kind,
+            pubkey: self.0.pubkey,
             d: d.into(),
         })
     }
 
     fn fields(&self) -> Fields<'_> {
         Fields {
-            pubkey: &self.pubkey,
-            created_at: self.created_at,
-            kind: self.kind,
-            tags: &self.tags,
-            content: &self.content,
+            pubkey: &self.0.pubkey,
+            created_at: self.0.created_at,
+            kind: self.0.kind,
+            tags: &self.0.tags,
+            content: &self.0.content,
         }
     }
 }

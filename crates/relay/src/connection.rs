@@ -288,23 +288,28 @@ impl Connection {
         }
         match reply {
             Reply::Scan(events, next) => {
+                let end = next.map_continue(|cursor| {
+                    self.scans.insert(generation, Some(cursor));
+                    // The next chunk is read while this one is sent.
+                    if self.scans.len() == 1 && self.socket.queued_bytes() < limit::OUT_BYTES_LOW {
+                        self.resume();
+                    }
+                });
+                let (now, mut out) = (self.relay.clock.now(), Vec::with_capacity(events.len()));
                 for event in &events {
-                    self.handle(Input::Stored { generation, event });
+                    self.machine
+                        .handle(now, Input::Stored { generation, event }, &mut out);
                 }
-                match next {
-                    ControlFlow::Continue(cursor) => {
-                        self.scans.insert(generation, Some(cursor));
+                self.outputs.extend(out);
+                if let ControlFlow::Break(mut end) = end {
+                    if let Some(shortfall) = self.shortfalls.get(&generation)
+                        && let ScanEnd::Done { drained, more, .. } = &mut end
+                    {
+                        *drained = false;
+                        *more |= *shortfall == Shortfall::More;
                     }
-                    ControlFlow::Break(mut end) => {
-                        if let Some(shortfall) = self.shortfalls.get(&generation)
-                            && let ScanEnd::Done { drained, more, .. } = &mut end
-                        {
-                            *drained = false;
-                            *more |= *shortfall == Shortfall::More;
-                        }
-                        self.finish_request(generation);
-                        self.handle(Input::ScanEnded { generation, end });
-                    }
+                    self.finish_request(generation);
+                    self.handle(Input::ScanEnded { generation, end });
                 }
             }
             Reply::Count(outcome) => {

@@ -176,7 +176,7 @@ pub const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Input discarded while closing, so that no TCP reset destroys the close frame.
 pub const CLOSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-const _: () = assert!(OUT_BYTES_LOW + SCAN_BYTES <= OUT_BYTES_HIGH);
+const _: () = assert!(OUT_BYTES_LOW + 2 * SCAN_BYTES <= OUT_BYTES_HIGH);
 const _: () = assert!(osier_nostr::limit::NEG_ITEMS_MAX <= NEG_ITEMS_HELD_PER_CLIENT_MAX);
 const _: () = assert!(NEG_ITEMS_HELD_PER_CLIENT_MAX < NEG_ITEMS_HELD_MAX);
 const _: () = assert!(WRITE_BYTES <= OUT_BYTES_LOW);

@@ -122,6 +122,25 @@ impl Job for Read {
     fn owner(&self) -> u64 {
         self.requester.peer.id.0
     }
+
+    /// A count of one tag value, such as a note's reactions: one cached row or one short range.
+    fn is_quick(&self) -> bool {
+        let Work::StartCount(filters, viewer) = &self.work else {
+            return false;
+        };
+        let [filter] = &filters[..] else { return false };
+        matches!(filter.tags(), [tag] if tag.values().len() == 1)
+            && matches!(
+                (
+                    filter.ids(),
+                    filter.authors(),
+                    filter.search(),
+                    filter.limit()
+                ),
+                (None, None, None, None)
+            )
+            && !viewer.may_see_gated()
+    }
 }
 
 impl Drop for Requester {

@@ -113,6 +113,11 @@ impl Viewer {
         &self.keys
     }
 
+    /// Whether any gated event could be visible.
+    pub fn may_see_gated(&self) -> bool {
+        !self.keys.is_empty() || self.gate.groups().is_some()
+    }
+
     /// Whether this viewer may see the event. For a gated kind, one of the keys must have signed it
     /// or be named in a `p` tag (`NOS-27`). In a group, its rules apply too (`GRP-4`).
     pub fn sees(&self, event: &Event) -> bool {
