@@ -86,7 +86,8 @@ export function draw() {
   rows(
     at("messages"),
     shown.reverse(),
-    (it) => `${it.entry.hash}/${it.index}`,
+    // An erased item gets a new row, because rows are filled only once.
+    ({ entry, index }) => `${entry.hash}/${index}${entry.items[index].gone ? "/gone" : ""}`,
     (row, it, isNew) => {
       if (isNew) fill(row, it.entry, it.entry.items[it.index]);
     },
