@@ -33,3 +33,8 @@ fn the_corpus_of_nostr_relay_message_holds() {
 fn the_corpus_of_range_holds_at_the_relay() {
     replay("range", nostr::negentropy);
 }
+
+#[test]
+fn the_corpus_of_nostr_moderation_holds() {
+    replay("nostr-moderation", nostr::moderation);
+}

@@ -1,7 +1,10 @@
 //! Readers of `osier-nostr`: what clients and other relays send.
 
 use osier_nostr::{
-    ClientMessage, Filter, RelayMessage, UnverifiedEvent, limit, nip::nip77::NegSession, read_item,
+    ClientMessage, Filter, RelayMessage, Seconds, UnverifiedEvent, limit,
+    moderation::Record,
+    nip::{nip42::RelayUrls, nip77::NegSession, nip86, nip98},
+    read_item,
 };
 use osier_reconcile::{Item, VectorStorage};
 use serde_json::Value;
@@ -99,4 +102,16 @@ pub fn negentropy(bytes: &[u8]) {
     }
     let few = NegSession::open(&records, 63);
     assert!(few.is_err(), "a set beyond the cap is refused, not cut");
+}
+
+/// A moderation record, or the body or authorization of a management call.
+pub fn moderation(bytes: &[u8]) {
+    if let Some(record) = Record::parse(bytes) {
+        assert_eq!(Record::parse(record.to_json().as_bytes()), Some(record));
+    }
+    let _ = nip86::Call::parse(bytes);
+    if let Some(header) = text(bytes) {
+        let token = nip98::verify(header, &RelayUrls::default(), Seconds::ZERO);
+        assert!(token.is_err(), "no token is for a relay without URLs");
+    }
 }
