@@ -6,7 +6,7 @@
 
 pub(crate) mod access;
 pub(crate) mod quarantine;
-mod revoke;
+pub(crate) mod revoke;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,10 +6,10 @@ mod author;
 mod hole;
 mod log;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::{Control, TopicId};
-use osier_proto::View;
+use osier_core::{Control, EntryHash, TopicId};
+use osier_proto::{Lsn, View};
 use osier_reconcile::Summary;
 use redb::{ReadOnlyTable, ReadTransaction, TableHandle, Value};
 
@@ -82,7 +82,7 @@ fn check(
     txn: &ReadTransaction,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<CheckReport> {
-    let tables = ReadTables::open(txn)?;
+    let tables = ReadTables::open(txn)?.with_buckets(store);
     let topics = tables.numbers()?;
     let mut total = 0;
     for (_, no) in &topics {
@@ -115,6 +115,9 @@ struct LogTotals {
     set: osier_core::SetSum,
     body_rows: u64,
     missing: Missing,
+    /// The offloaded entries with an unusual `prev`. Walking the chains would otherwise read the
+    /// bucket once per author.
+    unusual_prevs: BTreeMap<Lsn, Option<EntryHash>>,
 }
 
 struct TopicCheck<'a> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use osier_core::{DropReason, Item, WireEntry};
 use osier_proto::Lsn;
-use redb::{ReadableTable, WriteTransaction};
+use redb::WriteTransaction;
 
 use crate::{
     error::{Result, StoreError},
@@ -14,7 +14,6 @@ use crate::{
     log,
     schema::Tables,
     store::Store,
-    table::remove_range,
 };
 
 impl Store {
@@ -53,11 +52,20 @@ fn drop_from_entry(
     lsn: Lsn,
     reasons: &BTreeMap<u16, DropReason>,
 ) -> Result<u64> {
-    let key = key::log(no, lsn);
-    let entry = match tables.log.get(&key)? {
-        Some(row) => log::trusted(log::read(&tables.body, no, lsn, row.value())?)?,
-        None => return Ok(0),
+    if let Some(mut stub) = tables.stub_at(no, lsn)? {
+        let before = stub.gone.len();
+        for (&number, &reason) in reasons {
+            stub.gone.entry(number).or_insert(reason);
+        }
+        tables
+            .log
+            .insert(&key::log(no, lsn), stub.encode().as_slice())?;
+        return Ok((stub.gone.len() - before) as u64);
+    }
+    let Some(entry) = tables.local_entry_at(no, lsn)? else {
+        return Ok(0);
     };
+    let entry = log::trusted(entry)?;
     let mut items = entry.items().to_vec();
     let mut dropped = 0;
     for (&number, &reason) in reasons {
@@ -73,12 +81,7 @@ fn drop_from_entry(
     // Parsing checks that the remaining body still matches the header.
     let stripped = log::trusted(WireEntry::from_parts(header, &entry.signature(), items))?;
     assert_eq!(stripped.hash(), entry.hash(), "dropping changes no entry");
-    remove_range(&mut tables.body, key::prefix((no, lsn)))?;
-    let mut row = Vec::new();
-    if log::encode(&stripped, &mut row) {
-        log::write_body(&mut tables.body, no, lsn, &stripped)?;
-    }
-    tables.log.insert(&key, row.as_slice())?;
+    log::rewrite(tables, no, lsn, &stripped)?;
     Ok(dropped)
 }
 

@@ -9,6 +9,8 @@ use std::{
 
 use osier_proto::ViewError;
 
+use crate::offload::cold::ColdFault;
+
 pub(crate) type Result<T, E = Cause> = std::result::Result<T, E>;
 
 type Source = Box<dyn Error + Send + Sync>;
@@ -76,6 +78,9 @@ pub enum StoreFault {
     /// A write panicked and was rolled back.
     #[error("internal error or damaged file; run `osier check` to find out which")]
     Panicked,
+    /// An offloaded entry cannot be read.
+    #[error("{0}")]
+    Bucket(ColdFault),
     /// The request was invalid.
     #[error("{0}")]
     Misuse(String),
@@ -196,6 +201,9 @@ pub(crate) fn catch_corruption<T>(run: impl FnOnce() -> Result<T>) -> Result<T> 
 }
 
 fn classify_redb(error: redb::Error) -> (StoreFault, Option<Source>) {
+    if let Some(fault) = ColdFault::of(&error) {
+        return (StoreFault::Bucket(fault.clone()), None);
+    }
     let fault = match error {
         redb::Error::Io(error) => return classify_io(error),
         redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => StoreFault::Locked,
@@ -252,6 +260,7 @@ impl From<Cause> for redb::Error {
             Cause::Redb(error) => *error,
             Cause::Damaged(what) => Self::Corrupted(format!("{what} cannot be read")),
             Cause::Invalid(error) => Self::Corrupted(error.to_string()),
+            Cause::Fault(StoreFault::Bucket(fault)) => Self::Io(io::Error::other(fault)),
             Cause::Fault(fault) => Self::Corrupted(fault.to_string()),
         }
     }

@@ -10,9 +10,11 @@ use crate::{
     key,
     key::TopicNo,
     log,
+    offload::cold::Cold,
     row::TopicStats,
     schema,
     schema::{Blob, Fixed, StatsValue, Tables},
+    store::Store,
     table::Scan,
 };
 
@@ -41,7 +43,7 @@ pub struct ItemLocation {
 /// Reads single items.
 pub trait ItemSource {
     /// Returns an item's bytes if they are stored. Costs one lookup, or two for a large entry, and
-    /// one copy.
+    /// one copy. An offloaded item blocks on the bucket.
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error>;
 }
 
@@ -50,6 +52,7 @@ pub struct LogItems<'a> {
     log: &'a Table<'a, Fixed<12>, Blob>,
     body: &'a Table<'a, Fixed<14>, Blob>,
     point: &'a Table<'a, Fixed<4>, StatsValue>,
+    cold: &'a Cold,
 }
 
 impl<'a> LogItems<'a> {
@@ -58,6 +61,7 @@ impl<'a> LogItems<'a> {
             log: &tables.log,
             body: &tables.body,
             point: &tables.point,
+            cold: &tables.cold,
         }
     }
 
@@ -69,7 +73,20 @@ impl<'a> LogItems<'a> {
         entries_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
-        entries(self.log, self.body, topic, after, entries_max, bytes_max)
+        entries(
+            self.log,
+            self.body,
+            self.cold,
+            topic,
+            after,
+            entries_max,
+            bytes_max,
+        )
+    }
+
+    /// Whether reading this entry needs the bucket.
+    pub fn is_offloaded(&self, topic: TopicNo, lsn: Lsn) -> Result<bool, redb::Error> {
+        Ok(log::stub_at(self.log, topic, lsn)?.is_some())
     }
 
     /// The extent of a topic's log. Stale while that topic is being changed.
@@ -80,7 +97,7 @@ impl<'a> LogItems<'a> {
 
 impl ItemSource for LogItems<'_> {
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(self.log, self.body, location)?)
+        Ok(log::item(self.log, self.body, self.cold, location)?)
     }
 }
 
@@ -95,6 +112,7 @@ pub struct ItemReader {
     log: ReadOnlyTable<Fixed<12>, Blob>,
     body: ReadOnlyTable<Fixed<14>, Blob>,
     point: ReadOnlyTable<Fixed<4>, StatsValue>,
+    cold: Cold,
 }
 
 impl ItemReader {
@@ -103,7 +121,25 @@ impl ItemReader {
             log: txn.open_table(schema::log)?,
             body: txn.open_table(schema::body)?,
             point: txn.open_table(schema::point)?,
+            cold: Cold::default(),
         })
+    }
+
+    /// Lets the reader fetch offloaded entries, which otherwise are errors.
+    #[must_use]
+    pub fn with_buckets(mut self, store: &Store) -> Self {
+        self.cold = store.cold();
+        self
+    }
+
+    /// Whether an item that was once stored still is, on disk or offloaded. Never reads the bucket.
+    pub fn still_holds(&self, location: ItemLocation) -> Result<bool, redb::Error> {
+        Ok(
+            match log::stub_at(&self.log, location.topic, location.lsn)? {
+                Some(stub) => !stub.gone.contains_key(&location.item),
+                None => self.item(location)?.is_some(),
+            },
+        )
     }
 
     /// Up to `entries_max` entries after `after`, ending with the one that reaches `bytes_max`.
@@ -115,7 +151,15 @@ impl ItemReader {
         entries_max: usize,
         bytes_max: usize,
     ) -> Result<Vec<(Lsn, WireEntry)>, redb::Error> {
-        entries(&self.log, &self.body, topic, after, entries_max, bytes_max)
+        entries(
+            &self.log,
+            &self.body,
+            &self.cold,
+            topic,
+            after,
+            entries_max,
+            bytes_max,
+        )
     }
 
     pub fn log_end(&self, topic: TopicNo) -> Result<LogEnd, redb::Error> {
@@ -125,7 +169,7 @@ impl ItemReader {
 
 impl ItemSource for ItemReader {
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error> {
-        Ok(log::item(&self.log, &self.body, location)?)
+        Ok(log::item(&self.log, &self.body, &self.cold, location)?)
     }
 }
 
@@ -138,6 +182,7 @@ impl std::fmt::Debug for ItemReader {
 fn entries(
     log_table: &impl Scan<12, Blob>,
     body: &impl Scan<14, Blob>,
+    cold: &Cold,
     topic: TopicNo,
     after: Lsn,
     entries_max: usize,
@@ -147,7 +192,7 @@ fn entries(
     for row in log_table.scan(log::after(topic, after))?.take(entries_max) {
         let (key, row) = row?;
         let lsn = key::fields(key.value())?;
-        let entry = log::read(body, topic, lsn, row.value())?;
+        let entry = log::read(body, cold, topic, lsn, row.value())?;
         bytes += entry.size();
         entries.push((lsn, entry));
         if bytes >= bytes_max {

@@ -8,7 +8,7 @@
 //! | `commit` | the write path, [`Store::commit`]: **start here** |
 //! | `wal` | makes small commits durable cheaply |
 //! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
-//! | `retention`, `acl` | optional per topic: pruning, write access |
+//! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
 //! | `snapshot`, `lookup` | the read path |
 //! | `schema`, `table`, `codec`, `key`, `row`, `log` | tables and their encoding |
 //! | `topic`, `token`, `trust`, `control`, `note` | topic metadata |
@@ -40,6 +40,7 @@ mod key;
 mod log;
 mod lookup;
 mod note;
+mod offload;
 mod open;
 mod order;
 mod probe;
@@ -75,6 +76,9 @@ pub use fork::FORKS_SHOWN_MAX;
 pub use item::{ItemLocation, ItemReader, ItemSource, LogEnd, LogItems};
 pub use key::TopicNo;
 pub use note::KNOWN_PEERS_MAX;
+pub use offload::cold::{ColdFault, ColdStorage};
+#[cfg(any(test, feature = "testing"))]
+pub use offload::testing::MemoryBucket;
 pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};
 // Types that projections need.
 pub use osier_proto::{Lsn, StoreId, ViewError};

@@ -1,4 +1,4 @@
-//! Log rows. Each contains a whole entry, unless the body is large.
+//! Log rows. Each contains a whole entry, unless the body is large or the row is a [`Stub`].
 //!
 //! ```text
 //! 1   version, 1
@@ -27,8 +27,9 @@ use crate::{
     item::ItemLocation,
     key,
     key::TopicNo,
-    schema::{Blob, Fixed},
-    table::Scan,
+    offload::{cold::Cold, stub::Stub},
+    schema::{Blob, Fixed, Tables},
+    table::{Scan, remove_range},
 };
 
 const WHAT: &str = "log row";
@@ -92,20 +93,35 @@ pub(crate) fn write_body(
     Ok(())
 }
 
+/// Replaces the rows of a stored entry.
+pub(crate) fn rewrite(tables: &mut Tables<'_>, no: TopicNo, lsn: Lsn, entry: &Entry) -> Result<()> {
+    remove_range(&mut tables.body, key::prefix((no, lsn)))?;
+    let mut row = Vec::new();
+    if encode(entry, &mut row) {
+        write_body(&mut tables.body, no, lsn, entry)?;
+    }
+    tables.log.insert(&key::log(no, lsn), row.as_slice())?;
+    Ok(())
+}
+
 /// The keys of a topic's log after `lsn`.
 pub(crate) fn after(no: TopicNo, lsn: Lsn) -> impl RangeBounds<[u8; 12]> {
     let (first, last) = key::between((no, lsn), no).into_inner();
     (Bound::Excluded(first), Bound::Included(last))
 }
 
-/// Decodes the row at `lsn`, including its external items.
+/// Decodes the row at `lsn`, including its external items. A stub blocks on the bucket.
 pub(crate) fn read(
     body: &impl Scan<14, Blob>,
+    cold: &Cold,
     no: TopicNo,
     lsn: Lsn,
     row: &[u8],
 ) -> Result<WireEntry> {
-    decode(row, &|item| read_body(body, &key::body(no, lsn, item)))
+    match Stub::decode(row)? {
+        Some(stub) => cold.fetch(no, &stub).map(|copy| stub.restore(&copy)),
+        None => decode(row, &|item| read_body(body, &key::body(no, lsn, item))),
+    }
 }
 
 /// Decodes a row. `body` fetches an external item by number.
@@ -131,12 +147,24 @@ pub(crate) fn decode(row: &[u8], body: &dyn Fn(u16) -> Result<Option<Bytes>>) ->
 pub(crate) fn item(
     log: &impl Scan<12, Blob>,
     body: &impl Scan<14, Blob>,
+    cold: &Cold,
     ItemLocation { topic, lsn, item }: ItemLocation,
 ) -> Result<Option<Bytes>> {
     let Some(row) = log.get(&key::log(topic, lsn))? else {
         return Ok(None);
     };
     let mut rest = row.value();
+    if let Some(stub) = Stub::decode(rest)? {
+        if stub.gone.contains_key(&item) {
+            return Ok(None);
+        }
+        let copy = cold.fetch(topic, &stub)?;
+        return Ok(copy
+            .items()
+            .get(usize::from(item))
+            .and_then(Item::bytes)
+            .cloned());
+    }
     let (_, _, count) = preamble(&mut rest).ok_or(Cause::Damaged(WHAT))?;
     if item >= count {
         return Ok(None);
@@ -151,13 +179,27 @@ pub(crate) fn item(
     }
 }
 
+/// Returns `None` if the entry is on disk or absent.
+pub(crate) fn stub_at(log: &impl Scan<12, Blob>, no: TopicNo, lsn: Lsn) -> Result<Option<Stub>> {
+    let row = log.get(&key::log(no, lsn))?;
+    row.map_or(Ok(None), |row| Stub::decode(row.value()))
+}
+
+/// Fails for a stub without a header.
 pub(crate) fn decode_header(row: &[u8]) -> Result<(EntryHeader, EntryHash)> {
-    let (bytes, ..) = preamble(&mut &*row).ok_or(Cause::Damaged(WHAT))?;
+    let stub = Stub::decode(row)?;
+    let bytes = match &stub {
+        Some(stub) => &*stub.header,
+        None => preamble(&mut &*row).ok_or(Cause::Damaged(WHAT))?.0,
+    };
     let header = decode_canonical("stored header", bytes, limit::ENTRY_HEADER_BYTES_MAX);
     Ok((header.map_err(Cause::invalid)?, hash(row)?))
 }
 
 pub(crate) fn hash(mut row: &[u8]) -> Result<EntryHash> {
+    if let Some(stub) = Stub::decode(row)? {
+        return Ok(stub.key.hash);
+    }
     let (header, signature, _) = preamble(&mut row).ok_or(Cause::Damaged(WHAT))?;
     Ok(WireEntry::from_parts(Bytes::copy_from_slice(header), &signature, Vec::new()).hash())
 }

@@ -13,12 +13,20 @@ use crate::{
     key,
     key::{AuthorNo, TopicNo},
     log,
+    offload::stub::{Stub, is_stub},
     row::{HeadRow, Tip, TopicStats},
     schema::{Blob, TableSet, Transaction},
+    store::Store,
     table::Scan,
 };
 
 impl<T: Transaction> TableSet<T> {
+    /// Lets lookups read offloaded entries.
+    pub(crate) fn with_buckets(mut self, store: &Store) -> Self {
+        self.cold = store.cold();
+        self
+    }
+
     pub(crate) fn stats(&self, no: TopicNo) -> Result<TopicStats> {
         let row = self.point.row(&key::topic(no))?;
         Ok(row.unwrap_or_else(TopicStats::empty))
@@ -54,11 +62,33 @@ impl<T: Transaction> TableSet<T> {
     }
 
     pub(crate) fn entry_at(&self, no: TopicNo, lsn: Lsn) -> Result<WireEntry> {
-        log::read(&self.body, no, lsn, self.row_at(no, lsn)?.value())
+        log::read(
+            &self.body,
+            &self.cold,
+            no,
+            lsn,
+            self.row_at(no, lsn)?.value(),
+        )
+    }
+
+    /// Returns `None` if the entry is offloaded or absent.
+    pub(crate) fn local_entry_at(&self, no: TopicNo, lsn: Lsn) -> Result<Option<WireEntry>> {
+        let row = self.log.get(&key::log(no, lsn))?;
+        row.filter(|row| !is_stub(row.value()))
+            .map(|row| log::read(&self.body, &self.cold, no, lsn, row.value()))
+            .transpose()
+    }
+
+    pub(crate) fn stub_at(&self, no: TopicNo, lsn: Lsn) -> Result<Option<Stub>> {
+        log::stub_at(&self.log, no, lsn)
     }
 
     pub(crate) fn header_at(&self, no: TopicNo, lsn: Lsn) -> Result<(EntryHeader, EntryHash)> {
-        log::decode_header(self.row_at(no, lsn)?.value())
+        let row = self.row_at(no, lsn)?;
+        match Stub::decode(row.value())?.filter(|stub| stub.header.is_empty()) {
+            Some(stub) => Ok((self.cold.fetch(no, &stub)?.header().clone(), stub.key.hash)),
+            None => log::decode_header(row.value()),
+        }
     }
 
     pub(crate) fn hash_at(&self, no: TopicNo, lsn: Lsn) -> Result<EntryHash> {
@@ -66,6 +96,9 @@ impl<T: Transaction> TableSet<T> {
     }
 
     pub(crate) fn order_key_at(&self, no: TopicNo, lsn: Lsn) -> Result<OrderKey> {
+        if let Some(stub) = self.stub_at(no, lsn)? {
+            return Ok(key::clamp(&stub.key));
+        }
         let (header, hash) = self.header_at(no, lsn)?;
         let time = header.time();
         Ok(key::clamp(&OrderKey { time, hash }))
@@ -87,6 +120,18 @@ impl<T: Transaction> TableSet<T> {
         let range = key::between((no, author, *seqs.start()), (no, author, *seqs.end()));
         let keys = self.chain.keys::<(AuthorNo, Seq, Lsn)>(range)?;
         Ok(keys.map(|key| key.map(|(_, seq, lsn)| (seq, lsn))))
+    }
+
+    /// The `prev` that an entry at `seq` has, unless its chain forks or has a gap there.
+    pub(crate) fn usual_prev(
+        &self,
+        no: TopicNo,
+        author: AuthorNo,
+        seq: Seq,
+    ) -> Result<Option<EntryHash>> {
+        let below = seq.get() - 1;
+        let first = self.chain(no, author, below..=below)?.next();
+        first.map(|row| self.hash_at(no, row?.1)).transpose()
     }
 
     pub(crate) fn head(&self, no: TopicNo, author: &NodeId) -> Result<Option<HeadRow>> {

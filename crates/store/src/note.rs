@@ -79,7 +79,7 @@ pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<()> {
     Ok(())
 }
 
-fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+pub(crate) fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
     let row = tables.completeness.get(&key::topic(no))?;
     let kept = row.map(|row| decode(*row.value())).transpose()?;
     let mut record = kept.unwrap_or(INCOMPLETE);

@@ -34,6 +34,23 @@ pub trait Projection: Send + Sync {
         entries: &[(Lsn, WireEntry)],
     ) -> Result<(), redb::Error>;
 
+    /// Whether an entry must stay on disk when its topic has a bucket.
+    fn pins(&self, entry: &Entry) -> bool {
+        let _ = entry;
+        false
+    }
+
+    /// Called with entries that have moved to the topic's bucket, in log order. They stay readable
+    /// while the bucket is. [`Projection::dropped`] does not report their later removal.
+    fn offloaded(
+        &self,
+        change: &LogChange<'_>,
+        entries: &[(Lsn, Verified<Entry>)],
+    ) -> Result<(), redb::Error> {
+        let _ = (change, entries);
+        Ok(())
+    }
+
     /// Called after every write transaction and before the next, even if the log did not change.
     /// `kept` says whether it committed.
     fn ended(&self, kept: bool) {

@@ -12,10 +12,11 @@ use crate::{
     item::LogItems,
     key,
     key::TopicNo,
+    offload,
     projection::LogChange,
     schema::{Fixed, ReadTables, Tables},
     store::{Store, WriteTxn},
-    table::remove_range,
+    table::{Scan, remove_range},
 };
 
 const DOING: &str = "remove a topic from";
@@ -81,6 +82,7 @@ impl Store {
             }
             // `point` goes last: projections read it for as long as the topic is listed.
             tables.point.remove(&key::topic(no))?;
+            offload::forget(tables, no)?;
             tables.leaving.remove(&key::topic(no))?;
             Ok(true)
         })
@@ -100,8 +102,24 @@ pub(crate) fn unfinished(tables: &ReadTables) -> Result<Vec<(TopicId, TopicNo)>>
 
 /// Removes the oldest log rows and notifies the projections. Returns whether there were any.
 fn drop_entries(txn: &mut WriteTxn<'_>, topic: TopicId, no: TopicNo, bytes: usize) -> Result<bool> {
-    let page = LogItems::of(&txn.tables).entries(no, Lsn::START, STEP_ENTRIES, bytes)?;
-    let Some(&(last, _)) = page.last() else {
+    let (mut page, mut size, mut last) = (Vec::new(), 0, None);
+    for lsn in txn
+        .tables
+        .log
+        .keys::<Lsn>(key::prefix(no))?
+        .take(STEP_ENTRIES)
+    {
+        let lsn = *last.insert(lsn?);
+        // Leaving must work without the bucket.
+        if let Some(entry) = txn.tables.local_entry_at(no, lsn)? {
+            size += entry.size();
+            page.push((lsn, entry));
+        }
+        if size >= bytes {
+            break;
+        }
+    }
+    let Some(last) = last else {
         return Ok(false);
     };
     remove_range(&mut txn.tables.log, key::between(no, (no, last)))?;

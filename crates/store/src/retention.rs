@@ -2,7 +2,7 @@
 //!
 //! Everything at or above the *floor* is kept. Below it only tips and control entries are, so a
 //! ring and an archive that are in sync have the same state hash. The floor never falls: to keep
-//! more, leave the topic and join again.
+//! more, leave the topic and join again. A ring with a bucket offloads instead (`TIE-1`).
 //!
 //! `floor` chooses the floor, this module prunes up to it, and `admit` enforces it on commits.
 
@@ -94,12 +94,15 @@ impl Store {
         now_ms: u64,
         unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
+        let has_bucket = self.offload_backlog(topic)?;
         self.write("prune", |txn| {
             let no = txn.tables.number_or_unknown(&topic)?;
             let topic = &mut TopicTxn::open(txn, topic, no)?;
             let pruned_before = topic.stats.pruned;
             let done = match floor::target(topic, now_ms, unreplicated)? {
-                Some(target) if Some(target) > topic.stats.floor => raise_floor(topic, target)?,
+                Some(target) if !has_bucket && Some(target) > topic.stats.floor => {
+                    raise_floor(topic, target)?
+                }
                 _ => true,
             };
             let stats = topic.stats;
@@ -123,14 +126,29 @@ fn raise_floor(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<bool> {
     }
     topic.stats.floor = Some(floor);
     topic.remove_entries(&lsns)?;
-    for author in topic.authors.values_mut() {
-        for (seq, hash) in author.gap_tips() {
-            author.remove_tip(&mut topic.tables.tip, &hash, Some(seq))?;
-        }
-    }
+    remove_gap_tips(topic, floor)?;
     frontier_tree::update(topic)?;
     topic.save()?;
     Ok(floor == target)
+}
+
+/// Demotes the gap tips that the sweep left, and evicts those below the floor. The sweep misses
+/// tips that were in overflow when it passed them, or below the old floor.
+fn remove_gap_tips(topic: &mut TopicTxn<'_, '_>, floor: OrderKey) -> Result<()> {
+    let (no, tables) = (topic.no, &mut *topic.tables);
+    let controls = BTreeSet::from_iter(control::retained(tables, no)?);
+    let mut evicted = Vec::new();
+    for author in topic.authors.values_mut() {
+        // Each removal may bring another tip out of overflow.
+        while let Some(&(seq, hash)) = author.gap_tips().first() {
+            author.remove_tip(&mut tables.tip, &hash, Some(seq))?;
+            let lsn = tables.lsn_of(no, &hash)?;
+            if tables.order_key_at(no, lsn)? < floor && !controls.contains(&hash) {
+                evicted.push(lsn);
+            }
+        }
+    }
+    topic.remove_entries(&evicted)
 }
 
 /// Selects one step's entries and returns them with the floor reached. Starts at the old floor,
@@ -165,4 +183,37 @@ fn sweep(topic: &mut TopicTxn<'_, '_>, target: OrderKey) -> Result<(Vec<Lsn>, Or
         }
     }
     Ok((lsns, target))
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::{
+        Role,
+        testing::{Chain, topic},
+    };
+    use osier_proto::StoreId;
+
+    use super::*;
+    use crate::{Batch, TopicRecord};
+
+    /// STO-12: the author's clock runs backwards, so the sweep meets overflowed tips first.
+    #[test]
+    fn demoted_gap_tips_do_not_stay_below_the_floor() {
+        let store = Store::in_memory(StoreId::from_bytes([1; 16])).unwrap();
+        let record = TopicRecord {
+            ticket: Vec::new(),
+            role: Role::Replay,
+            retention: Retention::Newest { entries: 0 },
+            policy: Vec::new(),
+        };
+        store.set_topic(topic(), &record).unwrap();
+        let (mut chain, mut batch) = (Chain::new(1), Batch::new());
+        for n in 0..40 {
+            chain.next(b"missing");
+            batch.push(chain.at(1_000 - 10 * n).next(b"tip"));
+        }
+        store.commit(&batch).unwrap();
+        assert_eq!(store.prune(topic(), 2_000, None).unwrap().removed, 39);
+        assert_eq!(store.check(&mut |_, _| {}).unwrap().findings, []);
+    }
 }

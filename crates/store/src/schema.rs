@@ -5,7 +5,7 @@ use redb::{
     WriteTransaction,
 };
 
-use crate::error::Result;
+use crate::{error::Result, offload::cold::Cold};
 
 pub(crate) type Fixed<const N: usize> = &'static [u8; N];
 pub(crate) type Blob = &'static [u8];
@@ -39,18 +39,19 @@ macro_rules! tables {
         /// All tables of one transaction.
         pub(crate) struct TableSet<T: Transaction> {
             $(pub(crate) $name: T::Table<$key, $value>,)+
+            pub(crate) cold: Cold,
         }
 
         impl<'txn> Tables<'txn> {
             /// Opens all tables, creating any that are missing.
             pub(crate) fn open(txn: &'txn WriteTransaction) -> Result<Self, TableError> {
-                Ok(Self { $($name: txn.open_table($name)?,)+ })
+                Ok(Self { $($name: txn.open_table($name)?,)+ cold: Cold::default() })
             }
         }
 
         impl ReadTables {
             pub(crate) fn open(txn: &ReadTransaction) -> Result<Self, TableError> {
-                Ok(Self { $($name: txn.open_table($name)?,)+ })
+                Ok(Self { $($name: txn.open_table($name)?,)+ cold: Cold::default() })
             }
         }
 

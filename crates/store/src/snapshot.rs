@@ -34,7 +34,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub(crate) fn take(store: &Store, txn: &ReadTransaction, topic: TopicId) -> Result<Self> {
-        let tables = ReadTables::open(txn)?;
+        let tables = ReadTables::open(txn)?.with_buckets(store);
         let no = tables.number_or_unknown(&topic)?;
         let stats = tables.stats(no)?;
         // Pin a cached index now: later commits would evict this version.
@@ -132,7 +132,8 @@ impl View for Snapshot {
                     return Ok(page);
                 }
                 let lsn = key::fields(key.value())?;
-                let entry = log::read(&self.tables.body, self.no, lsn, row.value())?;
+                let ReadTables { body, cold, .. } = &self.tables;
+                let entry = log::read(body, cold, self.no, lsn, row.value())?;
                 bytes += entry.size();
                 if bytes > bytes_max && !page.entries.is_empty() {
                     return Ok(page);

@@ -21,6 +21,7 @@ use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
     format,
     key::TopicNo,
+    offload::Offloader,
     open::StoreOptions,
     order::cache::IndexCache,
     projection::Projection,
@@ -47,6 +48,7 @@ struct Inner {
     /// Held while waiting for `writer`, so that a multi-step job cannot starve other writers.
     next: Mutex<()>,
     indexes: IndexCache,
+    offloader: Offloader,
     /// Destinations of running backups.
     backups: Mutex<BTreeSet<PathBuf>>,
     /// The first disk failure. All writes are refused after it.
@@ -78,6 +80,7 @@ impl Store {
             writer: Mutex::new(wal),
             next: Mutex::new(()),
             indexes: IndexCache::new(),
+            offloader: Offloader::default(),
             backups: Mutex::new(BTreeSet::new()),
             failure: OnceLock::new(),
         };
@@ -196,7 +199,8 @@ impl Store {
             let inner = self.inner.db.begin_write()?;
             let (value, redo) = {
                 let mut txn = WriteTxn::open(self, &inner)?;
-                (write(&mut txn)?, txn.redo)
+                let value = write(&mut txn)?;
+                (value, txn.redo.filter(|_| !txn.tables.cold.was_used()))
             };
             wal.commit(inner, redo.as_deref())?;
             Ok(value)
@@ -247,6 +251,10 @@ impl Store {
         &self.inner.options.projections
     }
 
+    pub(crate) fn offloader(&self) -> &Offloader {
+        &self.inner.offloader
+    }
+
     pub(crate) fn indexes(&self) -> &IndexCache {
         &self.inner.indexes
     }
@@ -266,7 +274,7 @@ impl<'txn> WriteTxn<'txn> {
         Ok(Self {
             store,
             inner,
-            tables: Tables::open(inner)?,
+            tables: Tables::open(inner)?.with_buckets(store),
             redo: None,
         })
     }

@@ -102,7 +102,8 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         for &lsn in lsns {
             let (header, hash) = self.tables.header_at(no, lsn)?;
             if !self.store.projections().is_empty() {
-                dropped.push((lsn, self.tables.entry_at(no, lsn)?));
+                let entry = self.tables.local_entry_at(no, lsn)?;
+                dropped.extend(entry.map(|entry| (lsn, entry)));
             }
             let (author, tables) = self.author(header.author())?;
             ensure(!author.new, HeadRow::NAME)?;

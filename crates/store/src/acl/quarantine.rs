@@ -88,6 +88,13 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, entry: &Entry) -> Result
     set_usage(tables, no, &TOTAL, all)
 }
 
+/// Records that an entry was dropped instead of quarantined.
+pub(super) fn record_missed(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    let mut all = usage(tables, no, &TOTAL)?;
+    all.missed = true;
+    set_usage(tables, no, &TOTAL, all)
+}
+
 /// An author's quarantined entries in seq order.
 pub(super) fn entries(
     tables: &Tables<'_>,

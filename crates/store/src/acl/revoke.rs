@@ -38,8 +38,14 @@ pub(super) fn remove(
         }
         // One more than fits, so that the overflow is recorded.
         for &lsn in lsns.iter().take(QUARANTINE_PER_AUTHOR_MAX as usize + 1) {
-            let entry = log::trusted(tables.entry_at(no, lsn)?)?;
-            quarantine::put(tables, no, &entry)?;
+            match tables
+                .local_entry_at(no, lsn)?
+                .map(log::trusted)
+                .transpose()?
+            {
+                Some(entry) => quarantine::put(tables, no, &entry)?,
+                None => quarantine::record_missed(tables, no)?,
+            }
         }
     }
     let lsns: Vec<Lsn> = revoked.values().flatten().copied().collect();
@@ -65,7 +71,7 @@ pub(super) fn remove(
 
 /// Recomputes an author's row from the remaining entries. If there are none, deletes it and returns
 /// false.
-fn rebuild_author(
+pub(crate) fn rebuild_author(
     topic: &mut TopicTxn<'_, '_>,
     id: NodeId,
     predecessors: &BTreeSet<EntryHash>,

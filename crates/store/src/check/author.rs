@@ -101,20 +101,28 @@ impl TopicCheck<'_> {
         let mut linked_early = BTreeSet::new();
         let mut last = None;
         for link in self.tables.chain(self.no, row.number, 0..=u64::MAX)? {
-            let (header, hash) = self.tables.header_at(self.no, link?.1)?;
+            let (seq, lsn) = link?;
+            let (prev, hash) = if let Some(stub) = self.tables.stub_at(self.no, lsn)? {
+                let usual = self.tables.usual_prev(self.no, row.number, seq)?;
+                let unusual = self.totals.unusual_prevs.get(&lsn).copied();
+                (unusual.unwrap_or(usual), stub.key.hash)
+            } else {
+                let (header, hash) = self.tables.header_at(self.no, lsn)?;
+                (header.prev(), hash)
+            };
             chain.entries += 1;
             if self.stats.floor.is_some() {
-                chain.all.insert((header.seq(), hash));
+                chain.all.insert((seq, hash));
             }
-            chain.forked |= last == Some(header.seq());
-            last = Some(header.seq());
-            if let Some(prev) = header.prev()
+            chain.forked |= last == Some(seq);
+            last = Some(seq);
+            if let Some(prev) = prev
                 && tips_found.remove(&prev).is_none()
             {
                 linked_early.insert(prev);
             }
             if !linked_early.contains(&hash) {
-                tips_found.insert(hash, header.seq());
+                tips_found.insert(hash, seq);
             }
         }
         chain.tips_found = tips_found

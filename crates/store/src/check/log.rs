@@ -8,8 +8,9 @@ use osier_proto::{Lsn, View};
 use super::{ADVICE_LOST, TopicCheck};
 use crate::{
     author::Author,
-    error::{Cause, Result},
+    error::{Cause, Result, StoreFault},
     hole, key, log,
+    offload::{cold::ColdFault, stub::is_stub},
     table::Scan,
 };
 
@@ -25,7 +26,7 @@ impl TopicCheck<'_> {
         for row in tables.log.scan(key::prefix(self.no))? {
             let (key, row) = row?;
             let lsn = key::fields(key.value())?;
-            if let Some(signed) = self.read_row(lsn, row.value()) {
+            if let Some(signed) = self.read_row(lsn, row.value())? {
                 self.check_indexes(lsn, &signed.clone().trust_stored())?;
                 batch.push(signed);
             }
@@ -36,26 +37,34 @@ impl TopicCheck<'_> {
         self.verify(batch, &mut keys)
     }
 
-    fn read_row(&mut self, lsn: Lsn, row: &[u8]) -> Option<SignedEntry> {
+    fn read_row(&mut self, lsn: Lsn, row: &[u8]) -> Result<Option<SignedEntry>> {
         self.totals.entries += 1;
         let (tables, no) = (self.tables, self.no);
         let external = Cell::new(0);
-        let wire = log::decode(row, &|item| {
-            external.set(external.get() + 1);
-            log::read_body(&tables.body, &key::body(no, lsn, item))
-        });
+        let wire = if is_stub(row) {
+            tables.entry_at(no, lsn)
+        } else {
+            log::decode(row, &|item| {
+                external.set(external.get() + 1);
+                log::read_body(&tables.body, &key::body(no, lsn, item))
+            })
+        };
+        // An outage says nothing about the entry.
+        if let Err(outage @ Cause::Fault(StoreFault::Bucket(ColdFault::Unavailable(_)))) = wire {
+            return Err(outage);
+        }
         self.totals.body_rows += external.get();
         let parsed = wire
             .map_err(|cause| cause.into_fault().to_string())
             .and_then(|wire| SignedEntry::parse(wire).map_err(|error| error.to_string()));
         match parsed {
-            Ok(signed) => Some(signed),
+            Ok(signed) => Ok(Some(signed)),
             Err(why) => {
                 self.add_finding(
                     ADVICE_LOST,
                     format!("the entry at {} is damaged: {why}", lsn.get()),
                 );
-                None
+                Ok(None)
             }
         }
     }
@@ -90,6 +99,11 @@ impl TopicCheck<'_> {
                 .contains(&key::control(no, header.seq(), &hash))?
         {
             self.inconsistent(format!("{hash:?} is below the floor but was not pruned"));
+        }
+        if tables.stub_at(no, lsn)?.is_some()
+            && header.prev() != tables.usual_prev(no, author.row.number, header.seq())?
+        {
+            self.totals.unusual_prevs.insert(lsn, header.prev());
         }
         for link in hole::links(header) {
             if tables.find(no, &link)?.is_none() {
