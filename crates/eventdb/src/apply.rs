@@ -205,13 +205,14 @@ impl<'a> Writer<'a> {
                 found.insert(id);
             }
         }
-        Ok(())
+        self.collect_cold_ids(facet, window, kind, found)
     }
 
     /// Removes the given events if they are now permanently hidden.
     fn remove_hidden(&mut self, affected: &BTreeSet<EventId>) -> Result<(), redb::Error> {
         let mut stale = Vec::new();
         for id in affected {
+            self.mark_cold(id)?;
             let Some(event) = self.load(id)? else {
                 continue;
             };

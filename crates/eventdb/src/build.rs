@@ -7,6 +7,7 @@ use osier_store::{ItemReader, LogItems, Lsn, TopicNo};
 use redb::{ReadTransaction, ReadableTableMetadata, TableHandle, WriteTransaction};
 
 use crate::{
+    apply::Writer,
     db::indexed_through,
     error::{Cause, Context, EventDbError},
     index::EventIndex,
@@ -117,7 +118,7 @@ impl EventIndex {
     fn verify_ahead(&self, number: TopicNo) -> Result<(), Cause> {
         let txn = self.store.begin_read()?;
         let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
-        let items = ItemReader::open(&txn)?;
+        let items = ItemReader::open(&txn)?.with_buckets(&self.store);
         let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
         for logged in self.db.verified_events(number, &read_entries(&page)?) {
             self.db.mark_verified(&logged.event);
@@ -133,6 +134,7 @@ impl EventIndex {
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
             let entries = read_entries(&page)?;
             self.db.index_batch(txn, items, (topic, number), &entries)?;
+            Writer::new(&self.db, txn, items, None)?.demote(number, &entries)?;
             let last = match page.last() {
                 Some((last, _)) => *last,
                 None => items.log_end(number)?.last,

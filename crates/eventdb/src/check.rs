@@ -218,6 +218,11 @@ impl<'a> Checker<'a> {
                 continue;
             };
             let event = event.trust_stored();
+            if let Some(is_sound) = self.snapshot.check_cold(&event, &position)? {
+                let what = format!("all rows of {:?}", event.id());
+                self.report.expect("nostr_cold", &what, &is_sound, &true);
+                continue;
+            }
             let hidden = hidden_from_all(&event, &self.snapshot.tables, purged)?;
             let row = self.snapshot.row(&event.id())?;
             match (hidden, row) {

@@ -8,6 +8,7 @@ use osier_nostr::{EventId, EventKind, Seconds, nip::nip01::Version};
 use osier_store::{Item, RangeSet};
 
 use crate::{
+    cold::cursor::ColdCursor,
     key::{self, Facet, FacetKey},
     limit,
     row::{EventRow, FacetRow, damaged},
@@ -56,6 +57,7 @@ pub(crate) type Kinds = Option<Arc<[EventKind]>>;
 pub(crate) enum Cursor {
     Facet(FacetCursor),
     Set(Box<SetCursor>),
+    Cold(ColdCursor),
     /// Results of point lookups, in reverse order.
     List(Vec<Candidate>),
 }
@@ -75,6 +77,7 @@ impl Cursor {
         match self {
             Self::Facet(cursor) => cursor.next(snapshot, budget),
             Self::Set(cursor) => cursor.next(budget),
+            Self::Cold(cursor) => cursor.next(snapshot, budget),
             Self::List(list) => Poll::Ready(Ok(list.pop())),
         }
     }

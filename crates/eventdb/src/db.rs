@@ -20,6 +20,7 @@ use crate::{
     apply::Writer,
     build::read_entries,
     cache::EventCache,
+    cold::demote,
     effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
@@ -232,6 +233,21 @@ impl Projection for EventDb {
             }
         }
         Ok(())
+    }
+
+    fn pins(&self, entry: &Entry) -> bool {
+        demote::pins(&self.settings, entry)
+    }
+
+    fn offloaded(
+        &self,
+        change: &LogChange<'_>,
+        entries: &[(Lsn, Verified<Entry>)],
+    ) -> Result<(), redb::Error> {
+        if !self.serves(&change.topic()) || !meta::is_current(change.txn(), &self.state)? {
+            return Ok(());
+        }
+        Writer::new(self, change.txn(), change.items(), None)?.demote(change.number(), entries)
     }
 
     /// Copies the effects, which a pruned log cannot reproduce (`NOS-101`).

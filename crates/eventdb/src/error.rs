@@ -1,7 +1,7 @@
 //! Errors of the event index.
 
 use osier_nostr::{Prefix, Reason};
-use osier_store::{StoreError, ViewError};
+use osier_store::{ColdFault, StoreError, ViewError};
 
 /// A storage failure, or a query that is too expensive ([`EventDbError::is_too_expensive`]).
 #[derive(Debug, thiserror::Error)]
@@ -14,7 +14,9 @@ pub struct EventDbError {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Cause {
     #[error("{0}; check the disk, then build the index again")]
-    Redb(#[from] redb::Error),
+    Redb(#[source] redb::Error),
+    #[error("{0}")]
+    Bucket(ColdFault),
     #[error("{0}")]
     Store(#[from] StoreError),
     #[error("{0}")]
@@ -50,8 +52,20 @@ impl EventDbError {
                 "too many events would have to be read for this; ask for fewer conditions or a \
                  shorter time",
             ),
+            Cause::Bucket(_) => Reason::new(
+                Prefix::Error,
+                "older events are in object storage, which cannot be read now; try again later",
+            ),
             _ => Reason::new(Prefix::Error, "the events cannot be read now"),
         }
+    }
+}
+
+impl From<redb::Error> for Cause {
+    fn from(error: redb::Error) -> Self {
+        ColdFault::of(&error)
+            .cloned()
+            .map_or(Self::Redb(error), Self::Bucket)
     }
 }
 

@@ -36,6 +36,7 @@
 //! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
 //! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
+//! | `cold` | compact rows for events that have moved to a bucket |
 //! | `covered` | mirror progress |
 //! | `check` | comparing the index with the log |
 //!
@@ -45,6 +46,7 @@ mod apply;
 mod build;
 mod cache;
 mod check;
+mod cold;
 mod collect;
 mod count;
 mod covered;

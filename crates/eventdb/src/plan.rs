@@ -19,6 +19,7 @@ use osier_nostr::{
 };
 
 use crate::{
+    cold,
     cursor::{Candidate, Cursor, FacetCursor, Kinds, SetCursor, Window, looked_up},
     facet,
     key::{self, Facet},
@@ -34,6 +35,8 @@ pub(crate) struct Plan {
     pub(crate) open: Vec<AccessPath>,
     /// Gated events that involve the viewer. These are always loaded and checked.
     pub(crate) gated: Vec<Cursor>,
+    /// Events in a bucket. Like gated ones, they are in no set or cached count.
+    cold: Vec<Cursor>,
 }
 
 /// One way to find candidates.
@@ -67,8 +70,8 @@ impl Facets {
 }
 
 /// An indexed condition.
-struct Dimension {
-    facets: Vec<Facet>,
+pub(crate) struct Dimension {
+    pub(crate) facets: Vec<Facet>,
     is_disjoint: bool,
     kind: ConditionKind,
 }
@@ -103,6 +106,7 @@ impl Plan {
             return by_id(snapshot, filter, ids, viewer);
         }
         Ok(Self {
+            cold: cold::cursor::cursors(snapshot, filter, viewer),
             open: open(snapshot, filter, budget)?,
             gated: gated(snapshot, filter, viewer),
         })
@@ -126,6 +130,7 @@ impl Plan {
 
     pub(crate) fn cursors(self, snapshot: &Snapshot) -> Result<Vec<Cursor>, redb::Error> {
         let mut cursors = self.gated;
+        cursors.extend(self.cold);
         for path in self.open {
             match path {
                 AccessPath::List(list) => cursors.push(Cursor::list(list)),
@@ -210,6 +215,7 @@ fn by_id(
         }
     }
     Ok(Plan {
+        cold: cold::cursor::cursors(snapshot, filter, viewer),
         open: vec![AccessPath::List(open)],
         gated: vec![Cursor::list(gated)],
     })
@@ -277,7 +283,7 @@ fn by_facet(
 }
 
 /// The conditions on authors and tags.
-fn dimensions(filter: &Filter) -> Vec<Dimension> {
+pub(crate) fn dimensions(filter: &Filter) -> Vec<Dimension> {
     let authors = filter.authors().map(|authors| Dimension {
         facets: authors.iter().map(key::author).collect(),
         is_disjoint: true,

@@ -6,10 +6,11 @@ use osier_nostr::{
 };
 
 use crate::{
+    cold::LOAD_COST,
     cursor::Candidate,
     error::Cause,
     view::{EventView, Snapshot},
-    work_budget::WorkBudget,
+    work_budget::{EVENT_ROWS, WorkBudget},
 };
 
 /// The snapshot, viewer and time of a query.
@@ -50,7 +51,16 @@ impl QueryContext {
         {
             return Ok(None);
         }
-        let event = self.snapshot().load(&candidate.version.id)?;
+        let (snapshot, id) = (self.snapshot(), &candidate.version.id);
+        let event = if snapshot.is_cold(id)? {
+            budget.charge_rows(usize::from(LOAD_COST) * EVENT_ROWS);
+            snapshot.load_cold(id, self.now)?
+        } else {
+            Some(snapshot.load(id)?)
+        };
+        let Some(event) = event else {
+            return Ok(None);
+        };
         budget.charge_event(&event);
         let is_visible = filter.matches(&event)
             && self.viewer.sees(&event)
@@ -65,7 +75,11 @@ impl QueryContext {
         candidate: &Candidate,
         budget: &mut WorkBudget,
     ) -> Result<Option<Event>, Cause> {
-        self.loaded += u64::from(!candidate.is_certain);
+        self.loaded += if self.snapshot().is_cold(&candidate.version.id)? {
+            LOAD_COST.into()
+        } else {
+            u64::from(!candidate.is_certain)
+        };
         if self.loaded > self.read_max() {
             return Err(Cause::TooExpensive);
         }

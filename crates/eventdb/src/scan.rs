@@ -6,6 +6,7 @@ use osier_nostr::{
     Event, EventId, Filter, Page, Seconds, limit as nostr_limit,
     nip::{nip01::Version, nip17::Viewer},
 };
+use osier_store::ColdFault;
 
 use crate::{
     error::{Context, EventDbError},
@@ -76,6 +77,8 @@ pub struct Scan {
     /// Whether the look-ahead has already exhausted one budget.
     look_ahead_yielded: bool,
     is_done: bool,
+    /// Held back until the events before it have been returned.
+    failure: Option<redb::Error>,
 }
 
 #[derive(Debug)]
@@ -117,6 +120,7 @@ impl Scan {
             pages: pages.into_iter().map(page).collect(),
             look_ahead_yielded: false,
             is_done: false,
+            failure: None,
         }
     }
 
@@ -126,16 +130,21 @@ impl Scan {
 
     /// Reads the next chunk. Returns no events after the one with `end` set.
     pub fn next(&mut self, limits: Budget) -> Result<ScanChunk, EventDbError> {
-        self.read(limits).context("scan")
+        let mut chunk = ScanChunk::default();
+        let failure = self.failure.take();
+        match failure.map_or_else(|| self.read(limits, &mut chunk), Err) {
+            Err(error) if !chunk.events.is_empty() => self.failure = Some(error),
+            read => read.context("scan")?,
+        }
+        Ok(chunk)
     }
 
-    fn read(&mut self, limits: Budget) -> Result<ScanChunk, redb::Error> {
-        let mut chunk = ScanChunk::default();
+    fn read(&mut self, limits: Budget, chunk: &mut ScanChunk) -> Result<(), redb::Error> {
         let (mut bytes, mut budget) = (0, WorkBudget::new(limits.rows));
         while !self.is_done && chunk.events.len() < limits.events.max(1) {
             for page in &mut self.pages {
                 if page.fill_head(&self.context, &mut budget)?.is_pending() {
-                    return Ok(chunk);
+                    return Ok(());
                 }
             }
             let Some(first) = self.pages.iter().filter_map(PageScan::version).min() else {
@@ -156,14 +165,16 @@ impl Scan {
                 break;
             }
         }
-        Ok(chunk)
+        Ok(())
     }
 
     /// Decides the outcome. The look-ahead gets at most one full budget, because the next match may
     /// lie behind any number of events.
     fn outcome(&mut self, budget: &mut WorkBudget) -> Result<Option<ScanOutcome>, redb::Error> {
-        let more = match self.look_ahead(budget)? {
-            Poll::Ready(more) => Some(more),
+        let more = match self.look_ahead(budget) {
+            // The pages are whole without the bucket.
+            Poll::Ready(Err(error)) if ColdFault::of(&error).is_some() => None,
+            Poll::Ready(more) => Some(more?),
             Poll::Pending if self.look_ahead_yielded => None,
             Poll::Pending => {
                 self.look_ahead_yielded = true;

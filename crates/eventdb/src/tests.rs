@@ -1,6 +1,7 @@
 //! Tests of the whole index, over a store in memory.
 
 mod case;
+mod cold;
 mod covered;
 mod crash;
 mod drop;

@@ -33,7 +33,8 @@ impl EventIndex {
 
 impl TopicView {
     pub fn contains(&self, id: &EventId) -> Result<bool, EventDbError> {
-        let positions = self.view.snapshot().tables.positions(id).context(DOING)?;
+        let mut positions = self.view.snapshot().tables.positions(id).context(DOING)?;
+        positions.extend(self.view.snapshot().cold_positions(id).context(DOING)?);
         Ok(positions.iter().any(|it| Some(it.topic) == self.topic))
     }
 

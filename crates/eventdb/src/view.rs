@@ -11,6 +11,7 @@ use redb::ReadTransaction;
 
 use crate::{
     apply::read_event,
+    cold::ColdTables,
     collect::RecordCollector,
     count::Count,
     db::EventDb,
@@ -34,6 +35,7 @@ pub(crate) struct Snapshot {
     pub(crate) txn: ReadTransaction,
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
+    pub(crate) cold: Option<ColdTables<ReadTransaction>>,
     pub(crate) commit: Commit,
     /// Whether the index is up to date with the log.
     pub(crate) is_caught_up: bool,
@@ -67,7 +69,8 @@ impl EventView {
         let tables = ReadTables::open(&txn)?;
         let snapshot = Arc::new(Snapshot {
             db: Arc::clone(db),
-            items: ItemReader::open(&txn)?,
+            items: ItemReader::open(&txn)?.with_buckets(store),
+            cold: ColdTables::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
             tables,
@@ -97,6 +100,14 @@ impl EventView {
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }
+        if !self
+            .snapshot
+            .cold_positions(&event.id())
+            .context(doing)?
+            .is_empty()
+        {
+            return Ok(Admission::Duplicate);
+        }
         let row = self.snapshot.row(&event.id()).context(doing)?;
         Ok(row.map_or(Admission::New, |_| Admission::Duplicate))
     }
@@ -109,8 +120,11 @@ impl EventView {
         now: Seconds,
     ) -> Result<Option<Event>, EventDbError> {
         let doing = "read an event of";
-        let row = self.snapshot.row(id).context(doing)?;
-        if row.is_none_or(|row| row.expires.is_expired(now)) {
+        let Some(row) = self.snapshot.row(id).context(doing)? else {
+            let cold = self.snapshot.load_cold(id, now).context(doing)?;
+            return Ok(cold.filter(|event| viewer.sees(event)));
+        };
+        if row.expires.is_expired(now) {
             return Ok(None);
         }
         let event = self.snapshot.load(id).context(doing)?;

@@ -10,7 +10,7 @@ pub(crate) struct WorkBudget {
 }
 
 /// The fixed cost of loading an event, in rows.
-const EVENT_ROWS: usize = 4;
+pub(crate) const EVENT_ROWS: usize = 4;
 
 /// Bytes of JSON that cost as much as one row. A page of short events fits the default budget, but
 /// only a few of the largest do.

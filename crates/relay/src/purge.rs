@@ -19,6 +19,10 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
         let (index, now) = (index.clone(), clock.now().wall);
         let work = move || {
             let purged = index.purge(now)?;
+            // An outage of the bucket must not keep bodies on the disk.
+            if let Err(error) = index.review_offloaded(now) {
+                tracing::warn!(%error, "hidden events are not yet dropped; will retry");
+            }
             let dropped = if drop_hidden { index.drop_hidden()? } else { 0 };
             Ok::<_, osier_eventdb::EventDbError>((purged, dropped))
         };

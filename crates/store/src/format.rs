@@ -1,11 +1,12 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
 //! Version 2 is version 1 with a write-ahead log in use. Releases that would overlook the log
-//! refuse it (`STO-23`). Any other migration must first copy the file.
+//! refuse it (`STO-23`). Version 4 may also have stubs (`TIE-1`). Any other migration must first
+//! copy the file.
 
 use osier_proto::StoreId;
 use redb::{
-    Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, TableError, WriteTransaction,
+    Database, ReadTransaction, ReadableDatabase, ReadableTable, TableError, WriteTransaction,
 };
 
 use crate::{
@@ -19,7 +20,9 @@ use crate::{
 };
 
 const SELF_CONTAINED: u32 = 1;
-pub(crate) const VERSION: u32 = 2;
+const WITH_WAL: u32 = 2;
+pub(crate) const WITH_STUBS: u32 = 4;
+pub(crate) const VERSION: u32 = WITH_STUBS;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
@@ -56,12 +59,16 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     if found > known {
         return Err(StoreFault::Newer { found, known }.into());
     }
-    ensure(found == version(meta.get(WAL)?.is_some()), FORMAT)?;
+    ensure(found == version(found, meta.get(WAL)?.is_some()), FORMAT)?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
 }
 
-fn version(has_wal: bool) -> u32 {
-    if has_wal { VERSION } else { SELF_CONTAINED }
+fn version(current: u32, has_wal: bool) -> u32 {
+    match current {
+        WITH_STUBS => WITH_STUBS,
+        _ if has_wal => WITH_WAL,
+        _ => SELF_CONTAINED,
+    }
 }
 
 /// Where the write-ahead log continues this state, if one is in use.
@@ -72,7 +79,8 @@ pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
 
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    meta.insert(FORMAT, version(at.is_some()).to_be_bytes().as_slice())?;
+    let version = version(read(&meta, FORMAT)?, at.is_some());
+    meta.insert(FORMAT, version.to_be_bytes().as_slice())?;
     match at {
         Some(at) => meta.insert(WAL, at.encode().as_slice())?,
         None => meta.remove(WAL)?,
@@ -80,7 +88,7 @@ pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> 
     Ok(())
 }
 
-fn read<T: Field>(meta: &ReadOnlyTable<&str, Blob>, name: &'static str) -> Result<T> {
+fn read<T: Field>(meta: &impl ReadableTable<&'static str, Blob>, name: &'static str) -> Result<T> {
     codec::decode(name, meta.get(name)?.ok_or(Cause::Damaged(name))?.value())
 }
 

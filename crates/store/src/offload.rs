@@ -69,6 +69,8 @@ struct Sweep {
     /// Where to look again once the bucket has changed, because it lacked an entry.
     retry_after: Option<Lsn>,
     revision: u64,
+    /// Whether the last step reached the end.
+    is_idle: bool,
     has_failed: bool,
 }
 
@@ -113,9 +115,9 @@ impl Store {
             Retention::All => self.recall(topic, &mut sweep, due),
             _ => self.offload(topic, &mut sweep, due),
         };
-        sweep.has_failed = done.is_err();
+        (sweep.is_idle, sweep.has_failed) = (sweep.after >= due, done.is_err());
         self.offloader().sweeps.lock().insert(no, sweep);
-        done.map(|()| sweep.after < due)
+        done.map(|()| !sweep.is_idle)
     }
 
     /// Takes the place of pruning. Returns false if the topic has no bucket, and is to be pruned.
@@ -156,6 +158,7 @@ impl Store {
                     after: Lsn::START,
                     retry_after: None,
                     revision: 0,
+                    is_idle: false,
                     has_failed: false,
                 });
             let due = tables.stats(no)?.last.get().saturating_sub(kept);
@@ -165,10 +168,10 @@ impl Store {
 
     fn offload(&self, topic: TopicId, sweep: &mut Sweep, due: Lsn) -> Result<(), StoreError> {
         let (no, entries, last) = self.read_topic(DOING, topic, |tables, no| {
-            if let Some(retry_after) = sweep.retry_after.filter(|_| sweep.after >= due) {
+            if sweep.has_failed || sweep.is_idle && sweep.retry_after.is_some() {
                 let revision = self.cold().refresh(no)?;
                 if std::mem::replace(&mut sweep.revision, revision) != revision {
-                    (sweep.after, sweep.retry_after) = (retry_after, None);
+                    sweep.after = sweep.retry_after.take().unwrap_or(sweep.after);
                 }
             }
             let (mut entries, last) = self.page(tables, no, sweep.after, due, false)?;

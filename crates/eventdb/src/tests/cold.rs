@@ -1,0 +1,182 @@
+//! Offloading changes no answer.
+
+use std::sync::Arc;
+
+use osier_core::{Role, testing::topic};
+use osier_nostr::{Event, Filter, Published};
+use osier_store::{
+    ItemLocation, ItemSource, Lsn, MemoryBucket, Retention, Storage, TopicNo, TopicRecord,
+};
+use proptest::prelude::*;
+
+use super::{
+    generate::{self, arrange, arrival, filter_draft, history},
+    support::{Fixture, author, event, filter, page, scan, seconds, viewer},
+};
+use crate::{Budget, Settings};
+
+/// Keeps one entry on disk.
+fn ring(settings: Settings) -> (Fixture, Arc<MemoryBucket>) {
+    let fixture = Fixture::with(settings);
+    let record = TopicRecord {
+        ticket: Vec::new(),
+        role: Role::Replay,
+        retention: Retention::Newest { entries: 1 },
+        policy: Vec::new(),
+    };
+    fixture.store().set_topic(topic(), &record).unwrap();
+    let bucket = MemoryBucket::of(fixture.store());
+    (fixture, bucket)
+}
+
+/// Two cold notes and one on disk.
+fn three_notes(settings: Settings) -> (Fixture, Arc<MemoryBucket>, [Event; 3]) {
+    let (mut fixture, bucket) = ring(settings);
+    let notes = [1, 2, 3].map(|at| event(1, at, 1, &[], "note"));
+    for note in &notes {
+        fixture.commit_one(note);
+    }
+    bucket.archive(fixture.store(), topic());
+    assert!(fixture.view().has_offloaded_events());
+    (fixture, bucket, notes)
+}
+
+fn assert_answers(fixture: &Fixture, filter: &Filter, keys: &[u8], now: u64) {
+    let (view, oracle, viewer, at) = (fixture.view(), &fixture.oracle, viewer(keys), seconds(now));
+    let pages = [generate::page(filter, 6)];
+    let (found, outcome) = scan(&view, &pages, &viewer, now, Budget::default());
+    assert_eq!(
+        found,
+        oracle.answer(&pages, &viewer, at).events,
+        "{filter:?}"
+    );
+    assert_eq!(
+        outcome.drained,
+        found.len() == oracle.matching(filter, &viewer, at).len()
+    );
+    let filters = std::slice::from_ref(filter);
+    assert_eq!(
+        view.count(filters, &viewer, at).unwrap().count,
+        oracle.count(filters, &viewer, at)
+    );
+    let (records, mut items) = (
+        view.records(filter, &viewer, at, 1_000).unwrap(),
+        Vec::new(),
+    );
+    records
+        .items(0..records.len().unwrap(), &mut |item| items.push(item))
+        .unwrap();
+    assert_eq!(items, oracle.records(filter, &viewer, at).as_slice());
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(150))]
+
+    /// TIE-4: before and after a review, and after a rebuild.
+    #[test]
+    fn requests_counts_records_and_admission_match_the_oracle(
+        events in history(20), arrival in arrival(20), now in 4_u64..22,
+        drafts in prop::collection::vec(filter_draft(), 6),
+        keys in prop::collection::vec(0_u8..4, 0..2),
+    ) {
+        let (mut fixture, bucket) = ring(Settings { cached_count_min: 2, ..Settings::default() });
+        for entry in arrange(&events, &arrival) {
+            fixture.commit(&entry);
+            bucket.archive(fixture.store(), topic());
+        }
+        let compare = || {
+            for filter in drafts.iter().map(|it| it.build(&events)).chain([Filter::default()]) {
+                assert_answers(&fixture, &filter, &keys, now);
+            }
+            for event in &events {
+                let answer = fixture.view().admit(event, seconds(now)).unwrap().answer();
+                let right = fixture.oracle.clone().publish(event, seconds(now));
+                assert_eq!(answer.unwrap_or(Published::Stored), right);
+            }
+            fixture.check();
+        };
+        compare();
+        fixture.index.purge(seconds(now)).unwrap();
+        fixture.index.review_offloaded(seconds(now)).unwrap();
+        compare();
+        fixture.vouch_again();
+        fixture.index.rebuild(&mut |_, _| {}).unwrap();
+        compare();
+    }
+}
+
+/// TIE-4
+#[test]
+fn an_outage_fails_only_the_requests_that_need_the_bucket() {
+    let (fixture, bucket, _) = three_notes(Settings::default());
+    let (view, nobody) = (fixture.view(), viewer(&[]));
+    bucket.set_down(true);
+    let (found, outcome) = scan(
+        &view,
+        &[page(r#"{"limit":1}"#)],
+        &nobody,
+        9,
+        Budget::default(),
+    );
+    assert_eq!((found.len(), outcome.drained), (1, false));
+    assert!(fixture.req(&[page(r#"{"since":3}"#)], &nobody, 9).1);
+    assert_eq!(fixture.count(r#"{"kinds":[1]}"#, &nobody, 9), 3);
+
+    let mut all = view.scan(vec![page("{}")], &nobody, seconds(9));
+    let recent = all.next(Budget::default()).unwrap();
+    assert_eq!((recent.events.len(), recent.end), (1, None));
+    let error = all.next(Budget::default()).unwrap_err();
+    assert!(error.reason().to_string().contains("object storage"));
+}
+
+/// TIE-4
+#[test]
+fn a_deletion_needs_no_bucket_and_drops_the_body_later() {
+    let (mut fixture, bucket, notes) = three_notes(Settings::default());
+    bucket.set_down(true);
+    fixture.commit_one(&event(1, 4, 5, &[&["e", &notes[0].id().to_string()]], ""));
+    bucket.set_down(false);
+    let get = |note: &Event| {
+        fixture
+            .view()
+            .get(&note.id(), &viewer(&[]), seconds(9))
+            .unwrap()
+    };
+    assert_eq!(
+        (get(&notes[0]), get(&notes[1])),
+        (None, Some(notes[1].clone()))
+    );
+    fixture.index.review_offloaded(seconds(9)).unwrap();
+    assert_eq!(fixture.index.drop_hidden().unwrap(), 1);
+    let first = ItemLocation {
+        topic: TopicNo::new(1),
+        lsn: Lsn::new(1),
+        item: 0,
+    };
+    assert_eq!(fixture.view().snapshot().items.item(first).unwrap(), None);
+    fixture.check();
+}
+
+/// TIE-4
+#[test]
+fn a_count_that_would_fetch_too_much_is_refused() {
+    let (fixture, ..) = three_notes(Settings {
+        read_events_max: 150,
+        ..Settings::default()
+    });
+    let by_author = filter(&format!(r#"{{"authors":["{}"]}}"#, author(1)));
+    let count = fixture.view().count(&[by_author], &viewer(&[]), seconds(9));
+    assert!(count.unwrap_err().is_too_expensive());
+}
+
+/// TIE-2
+#[test]
+fn leaving_needs_no_bucket_and_takes_cold_events_along() {
+    let (fixture, bucket, _) = three_notes(Settings::default());
+    bucket.set_down(true);
+    fixture.store().remove_topic(topic()).unwrap();
+    assert_eq!(fixture.count("{}", &viewer(&[]), 9), 0);
+    fixture.index.review_offloaded(seconds(9)).unwrap();
+    assert!(!fixture.view().has_offloaded_events());
+    fixture.check();
+}
