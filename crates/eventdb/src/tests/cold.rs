@@ -126,7 +126,7 @@ fn an_outage_fails_only_the_requests_that_need_the_bucket() {
     let recent = all.next(Budget::default()).unwrap();
     assert_eq!((recent.events.len(), recent.end), (1, None));
     let error = all.next(Budget::default()).unwrap_err();
-    assert!(error.reason().to_string().contains("object storage"));
+    assert!(format!("{:?}", error.reason()).contains("object storage"));
 }
 
 /// TIE-4
