@@ -1,6 +1,7 @@
 //! The command line. Doc comments are the help text, and scripts rely on the names.
 
 mod member;
+mod moderate;
 mod nostr;
 mod space;
 mod topic;
@@ -12,6 +13,7 @@ use clap_complete::Shell;
 
 pub(crate) use self::{
     member::MemberCommand,
+    moderate::{ActionArgs, ModerateCommand},
     nostr::{CountArgs, MirrorArgs, NostrCommand},
     space::{GrantArgs, SpaceCommand},
     topic::{TopicCommand, TrustCommand},
@@ -140,6 +142,9 @@ pub(crate) enum Command {
     /// Exchange events with Nostr relays
     #[command(subcommand)]
     Nostr(NostrCommand),
+    /// Remove events from the relay, ban keys, kinds and addresses, and review reports
+    #[command(subcommand)]
+    Moderate(ModerateCommand),
     /// Make every member trust a node, in a topic that this node owns
     Grant(GrantArgs),
     /// Revoke a grant on every member

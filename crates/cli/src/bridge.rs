@@ -1,6 +1,7 @@
 //! Sets up the node's Nostr relay from the settings.
 
 pub(crate) mod mirror;
+mod moderation;
 mod settings;
 
 use std::{
@@ -13,9 +14,10 @@ use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use osier::{Osier, Topic};
 use osier_api::{Entry, Imported, Item, RefusedLine};
-use osier_console::Nostr;
+use osier_console::{Moderation, Nostr};
 use osier_relay::{
-    Attached, Bridge, EventSource, Exporter, Importer, Mirror, RelayError, Server, Target,
+    Attached, Bridge, EventSource, Exporter, Importer, Mirror, Moderator, RelayError, Server,
+    Target,
 };
 use parking_lot::RwLock;
 use serde_json::{Value, json};
@@ -179,6 +181,7 @@ pub(crate) struct Intake {
     importer: Importer,
     exporter: Exporter,
     mirror: Mirror,
+    moderator: Moderator,
     osier: Osier,
     relay: RwLock<RelayConfig>,
 }
@@ -189,6 +192,7 @@ impl Intake {
             importer: attached.importer(),
             exporter: attached.exporter(),
             mirror: attached.mirror(),
+            moderator: attached.moderator(),
             osier: osier.clone(),
             relay: RwLock::new(config.relay.clone()),
         })
@@ -226,6 +230,10 @@ impl Nostr for Intake {
             })
         }
         .boxed()
+    }
+
+    fn moderation(&self) -> &(dyn Moderation + 'static) {
+        self
     }
 
     fn redact(&self, entry: &osier::Entry, shown: &mut Entry) -> Result<(), String> {

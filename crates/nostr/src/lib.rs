@@ -16,6 +16,7 @@
 //! | [`nip`] | one file per NIP |
 //! | `effect`, `visible` | replacement, deletion and vanishing; the visibility rule |
 //! | `audience` | who may read and write |
+//! | [`moderation`] | moderation records, ban and allow lists |
 //! | `sketch` | `HyperLogLog` sketches for counts |
 //! | `fanout` | the index of live subscriptions |
 //! | `connection` | the state machine of a client connection |
@@ -43,6 +44,7 @@ mod kind;
 pub mod limit;
 mod mapping;
 mod message;
+pub mod moderation;
 pub mod nip;
 mod outgoing;
 mod reason;

@@ -235,6 +235,9 @@ impl Connection {
                 }
                 ConnectionEvent::Read(generation, reply) => self.on_reply(generation, *reply),
                 ConnectionEvent::Lost => self.lost(),
+                ConnectionEvent::Refresh if self.relay.index.lists().bans_address(self.ip) => {
+                    end = Some(CloseReason::Banned);
+                }
                 ConnectionEvent::Refresh => self.refresh(),
                 ConnectionEvent::Tick => self.handle(Input::Tick),
                 ConnectionEvent::Ping => self.socket.ping(),

@@ -83,6 +83,9 @@ impl Ephemeral {
 
     /// Returns the answer for an event that must not be delivered.
     pub(crate) fn admit(&self, event: &Event) -> Option<Published> {
+        if let Some(refusal) = self.index.lists().refusal(event) {
+            return Some(Published::Refused(refusal));
+        }
         let now = self.clock.now();
         {
             let mut state = self.state.lock();

@@ -15,6 +15,8 @@ pub enum RelayError {
     Thread(#[source] io::Error),
     #[error("relay.plugin failed: {0}")]
     Plugin(#[from] crate::PluginError),
+    #[error("the relay's own key and events must stay: they hold its members and groups")]
+    OwnKey,
     #[error(transparent)]
     Index(#[from] osier_eventdb::EventDbError),
     #[error(transparent)]

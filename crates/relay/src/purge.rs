@@ -23,7 +23,12 @@ pub(crate) async fn run(osier: Osier, index: EventIndex, clock: Clock, drop_hidd
             if let Err(error) = index.review_offloaded(now) {
                 tracing::warn!(%error, "hidden events are not yet dropped; will retry");
             }
-            let dropped = if drop_hidden { index.drop_hidden()? } else { 0 };
+            let dropped = if drop_hidden {
+                index.end_grace(now)?;
+                index.drop_hidden()?
+            } else {
+                0
+            };
             Ok::<_, osier_eventdb::EventDbError>((purged, dropped))
         };
         match tokio::task::spawn_blocking(work).await {

@@ -130,7 +130,13 @@ impl Relay {
     /// The narrowest audience of a client that has authenticated this key (`ACC-1`).
     pub(crate) fn audience(&self, key: &PublicKey) -> Audience {
         let settings = &self.settings().server;
-        if settings.listed_keys.contains(key) || settings.admins.contains(key) {
+        let lists = self.index.lists();
+        if lists.bans_key(key) {
+            Audience::Everyone
+        } else if lists.allows_key(key)
+            || settings.listed_keys.contains(key)
+            || settings.admins.contains(key)
+        {
             Audience::Listed
         } else if self.membership.contains(key) {
             Audience::Members

@@ -20,9 +20,12 @@ use crate::{
     hub::Hub,
     import::Importer,
     ingest::{Appender, EphemeralForwarder},
-    keepalive, limit, membership,
+    keepalive, limit,
+    management::Replays,
+    membership,
     metric::Metrics,
     mirror::Mirror,
+    moderator::{self, Moderator},
     plugin::Plugin,
     purge,
     relay::{Relay, cores},
@@ -68,6 +71,7 @@ pub(crate) struct Frontend {
     pub(crate) handshakes: Arc<ConnectionLimiter>,
     /// Handshake and connection tasks.
     pub(crate) tasks: TaskTracker,
+    pub(crate) replays: Replays,
     completion: Arc<Completion>,
 }
 
@@ -113,6 +117,7 @@ impl Bridge {
         let store = osier.store()?;
         let attach = || db.attach(&store, progress);
         let index = tokio::task::block_in_place(attach)?;
+        tokio::task::block_in_place(|| index.identify(osier.id()))?;
         let checked = index.clone();
         osier.check_also(move || check(&checked));
         Ok(Attached {
@@ -170,6 +175,10 @@ impl Attached {
         }
     }
 
+    pub fn moderator(&self) -> Moderator {
+        Moderator::new(&self.osier, &self.index, &self.settings)
+    }
+
     pub fn mirror(&self) -> Mirror {
         Mirror::new(self.index.clone(), self.importer(), self.clock)
     }
@@ -223,6 +232,7 @@ impl Attached {
                 settings.handshakes_per_ip_max,
             ),
             tasks: TaskTracker::new(),
+            replays: Replays::default(),
             completion: watcher.completion(),
         });
         let mut tasks = JoinSet::new();
@@ -235,6 +245,7 @@ impl Attached {
         tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
+        tasks.spawn(moderator::refresh_clients(Arc::clone(&relay)));
         tasks.spawn(membership::publish_lists(Arc::clone(&relay)));
         tasks.spawn(keepalive::run(relay));
         Ok(Server {

@@ -19,6 +19,9 @@ use crate::{
 
 impl Relay {
     pub(crate) fn admit(&self, event: &Event, client: &Connection) -> Result<(), Reason> {
+        if let Some(refusal) = self.index.lists().refusal(event) {
+            return Err(refusal);
+        }
         self.check_writer(event, client)?;
         if nip09::is_exempt_removal(event) {
             return Ok(());
