@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::nip::nip11::TopicState;
+use osier_nostr::{Page, Seconds, nip::nip11::TopicState};
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -44,6 +44,8 @@ enum State {
     Sole,
     /// A trusted provider confirmed the whole history.
     Complete,
+    /// Complete as of this time, by a bucket that may be stale.
+    Archived(Seconds),
     /// Confirmed only from some time on.
     From,
     Pending,
@@ -67,7 +69,9 @@ impl State {
         match (synced.coverage == Coverage::Complete, synced.session) {
             (false, _) => Self::From,
             (true, None) if synced.away.is_empty() => Self::Sole,
-            (true, _) => Self::Complete,
+            (true, _) => synced.as_of.map_or(Self::Complete, |at| {
+                Self::Archived(Seconds::ZERO.after(at.as_millis() / 1_000))
+            }),
         }
     }
 }
@@ -83,11 +87,21 @@ impl Completion {
         }
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
+    /// Whether the topics are complete as far as these pages reach. A bucket says nothing about
+    /// the time after its last upload.
+    pub(crate) fn covers(&self, pages: &[Page]) -> bool {
+        self.all(|state| match state {
+            State::Archived(as_of) => pages
+                .iter()
+                .all(|it| it.filter.until().is_some_and(|until| until < as_of)),
+            _ => matches!(state, State::Sole | State::Complete),
+        })
+    }
+
+    fn all(&self, is_complete: impl Fn(State) -> bool) -> bool {
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
-        let complete = |served: &ServedTopic| matches!(served.state, State::Sole | State::Complete);
         let topics = self.topics.lock();
-        current && topics.len() >= self.required && topics.values().all(complete)
+        current && topics.len() >= self.required && topics.values().all(|it| is_complete(it.state))
     }
 
     pub(crate) fn keeps_everything(&self) -> bool {

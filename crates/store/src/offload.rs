@@ -123,12 +123,14 @@ impl Store {
     /// Takes the place of pruning. Returns false if the topic has no bucket, and is to be pruned.
     pub(crate) fn offload_backlog(&self, topic: TopicId) -> Result<bool, StoreError> {
         for _ in 0..WRITER_STEPS_MAX {
-            let Some((_, sweep, due)) = self.sweep(topic)? else {
+            let Some((no, sweep, due)) = self.sweep(topic)? else {
                 return Ok(false);
             };
-            // Writers never wait for a bucket that is known to fail.
+            // All topics share the writer, so it waits only for a healthy bucket.
+            let storage = self.offloader().storage.get();
+            let is_healthy = !sweep.has_failed && storage.is_some_and(|it| !it.is_slow(no));
             let backlog = due.get().saturating_sub(sweep.after.get());
-            if sweep.has_failed || backlog < BACKLOG_ENTRIES_MAX {
+            if !is_healthy || backlog < BACKLOG_ENTRIES_MAX {
                 break;
             }
             self.offload_step(topic)?;
@@ -161,8 +163,18 @@ impl Store {
                     is_idle: false,
                     has_failed: false,
                 });
+            // A withdrawn bucket may still be read, but nothing more is left to it.
+            let is_paused = !has_bucket && retention != Retention::All;
             let due = tables.stats(no)?.last.get().saturating_sub(kept);
-            Ok(Some((no, sweep, Lsn::new(due))))
+            Ok(Some((
+                no,
+                sweep,
+                if is_paused {
+                    sweep.after
+                } else {
+                    Lsn::new(due)
+                },
+            )))
         })
     }
 

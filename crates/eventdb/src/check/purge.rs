@@ -168,6 +168,10 @@ impl<'a> PurgeChecker<'a> {
             let found = tables.deleted.get(row?.0.value())?.is_some();
             report.expect("nostr_deleted_time", "a row's deletion", &found, &true);
         }
+        // Offloaded copies can leave without a text by which to find their rows.
+        if self.snapshot.cold.is_some() {
+            return Ok(());
+        }
         let requests = open_if_exists(txn, REQUESTS)?.map_or(Ok(0), |table| table.len())?;
         let rows = "number of rows";
         report.expect("nostr_request", rows, &requests, &self.requests);

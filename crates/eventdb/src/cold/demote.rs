@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use osier_core::{Entry, Verified};
-use osier_nostr::{ENTRY_KIND, Event, read_item};
+use osier_nostr::{ENTRY_KIND, Event, moderation, read_item};
 use osier_store::{Lsn, TopicNo};
 use redb::WriteTransaction;
 
@@ -13,13 +13,15 @@ use crate::{apply::Writer, db, facet, key, settings::Settings};
 /// NIP-43's membership records, which the relay reads when it starts.
 const MEMBERSHIP_KINDS: [u16; 3] = [8_000, 8_001, 13_534];
 
-/// Whether an entry has an event that cannot become cold.
+/// Whether an entry has moderation records, or an event that cannot become cold.
 pub(crate) fn pins(settings: &Settings, entry: &Entry) -> bool {
     let mut events = entry
         .items()
         .iter()
         .filter_map(|it| read_item(it.bytes()?).ok());
-    entry.header().kind() == ENTRY_KIND && events.any(|it| is_pinned(settings, &it.trust_stored()))
+    entry.header().kind() == moderation::ENTRY_KIND
+        || entry.header().kind() == ENTRY_KIND
+            && events.any(|it| is_pinned(settings, &it.trust_stored()))
 }
 
 fn is_pinned(settings: &Settings, event: &Event) -> bool {

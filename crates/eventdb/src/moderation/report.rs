@@ -31,7 +31,7 @@ pub struct Reports {
 #[derive(Debug, Clone)]
 pub struct Reported {
     pub subject: Subject,
-    /// The reported event; `None` for a key.
+    /// The reported event; `None` for a key, or if it cannot be fetched from a bucket.
     pub event: Option<Event>,
     pub reporters: BTreeSet<PublicKey>,
     pub types: BTreeSet<String>,
@@ -71,6 +71,10 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
         open.push(Reported {
             subject,
             event: match subject {
+                // Moderation must go on without the bucket.
+                Subject::Event(id) if snapshot.is_cold(&id)? => {
+                    snapshot.load_cold(&id, Seconds::ZERO).unwrap_or_default()
+                }
                 Subject::Event(id) => Some(snapshot.load(&id)?),
                 _ => None,
             },
@@ -84,7 +88,9 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
 
 fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool, redb::Error> {
     let is_settled = match subject {
-        Subject::Event(id) => snapshot.row(&id)?.is_none(),
+        Subject::Event(id) => {
+            snapshot.row(&id)?.is_none() && snapshot.cold_positions(&id)?.is_empty()
+        }
         _ => matches!(
             snapshot.tables.rule(subject)?,
             Some(Verb::Ban | Verb::Remove)

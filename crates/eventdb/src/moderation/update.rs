@@ -170,8 +170,17 @@ impl<'a> Update<'a> {
         }
         let positions = candidates.iter().map(|id| self.writer.tables.positions(id));
         let positions: Vec<_> = positions.collect::<Result<_, _>>()?;
-        self.writer.remove_hidden(&candidates)?;
         let mut moderated = Moderated::default();
+        for (id, on_disk) in candidates.iter().zip(&positions) {
+            // Only its text would tell whether a gated event is by the removed key, or to it.
+            let mut cold = self.writer.mark_cold(id)?;
+            cold.retain(|it| !it.is_gated || self.changed.contains(&Subject::Event(*id)));
+            moderated.removed += u64::from(on_disk.is_empty() && !cold.is_empty());
+            moderated
+                .topics
+                .extend(cold.iter().map(|it| it.position().topic));
+        }
+        self.writer.remove_hidden(&candidates)?;
         for (id, positions) in candidates.iter().zip(positions) {
             if !positions.is_empty() && self.writer.tables.event_row(id)?.is_none() {
                 moderated.removed += 1;

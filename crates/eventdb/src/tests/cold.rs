@@ -2,8 +2,14 @@
 
 use std::sync::Arc;
 
-use osier_core::{Role, testing::topic};
-use osier_nostr::{Event, Filter, Published};
+use osier_core::{
+    Role,
+    testing::{secret, topic},
+};
+use osier_nostr::{
+    Event, Filter, Published,
+    moderation::{Action, Subject, Verb},
+};
 use osier_store::{
     ItemLocation, ItemSource, Lsn, MemoryBucket, Retention, Storage, TopicNo, TopicRecord,
 };
@@ -126,7 +132,7 @@ fn an_outage_fails_only_the_requests_that_need_the_bucket() {
     let recent = all.next(Budget::default()).unwrap();
     assert_eq!((recent.events.len(), recent.end), (1, None));
     let error = all.next(Budget::default()).unwrap_err();
-    assert!(format!("{:?}", error.reason()).contains("object storage"));
+    assert!(error.reason().text().contains("object storage"));
 }
 
 /// TIE-4
@@ -178,5 +184,32 @@ fn leaving_needs_no_bucket_and_takes_cold_events_along() {
     assert_eq!(fixture.count("{}", &viewer(&[]), 9), 0);
     fixture.index.review_offloaded(seconds(9)).unwrap();
     assert!(!fixture.view().has_offloaded_events());
+    fixture.check();
+}
+
+/// TIE-4
+#[test]
+fn moderation_reaches_cold_events() {
+    let (mut fixture, _, notes) = three_notes(Settings::default());
+    let (id, key) = (notes[0].id().to_string(), author(1).to_string());
+    fixture.commit_one(&event(
+        2,
+        4,
+        1_984,
+        &[&["e", &id, "spam"], &["p", &key]],
+        "",
+    ));
+    assert_eq!(
+        fixture.view().reports().unwrap().open[0].event.as_ref(),
+        Some(&notes[0])
+    );
+
+    let index = &fixture.index;
+    index.identify(secret(1).node_id()).unwrap();
+    let removal = Action::new(Verb::Remove, Subject::Key(author(1)), "").unwrap();
+    assert_eq!(index.moderate(&[removal], None, 0).unwrap().removed, 3);
+    assert_eq!(fixture.count(r#"{"kinds":[1]}"#, &viewer(&[]), 9), 0);
+    index.review_offloaded(seconds(9)).unwrap();
+    assert_eq!(index.erase_removed().unwrap(), 3);
     fixture.check();
 }

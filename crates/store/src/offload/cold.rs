@@ -26,6 +26,11 @@ pub trait ColdStorage: Send + Sync {
 
     /// Looks for new uploads. Returns a positive number that changes with the bucket's content.
     fn refresh(&self, topic: TopicNo) -> Result<u64, String>;
+
+    /// Whether the bucket answers too slowly for commits to wait for it.
+    fn is_slow(&self, _topic: TopicNo) -> bool {
+        false
+    }
 }
 
 /// Why an offloaded entry cannot be read. The store itself is intact.
