@@ -6,6 +6,7 @@
 
 #![expect(clippy::struct_field_names, reason = "the JSON fixes the names")]
 
+mod bucket;
 mod control;
 mod entry;
 mod event;
@@ -32,6 +33,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
+bucket::*,
     control::*, entry::*, event::*, import::*, link::*, mirror::*, moderation::*, node::*,
     provider::*, query::*, relay::*, space::*, status::*, topic::*, trust::*, wording::time,
 };
