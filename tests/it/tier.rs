@@ -1,1 +1,116 @@
-//! End-to-end tests of tier.
+//! A replay node with a bucket serves the whole history.
+
+use std::{
+    fs, thread,
+    time::{Duration, Instant},
+};
+
+use osier_nostr::{Event, testing};
+use serde_json::json;
+
+use crate::support::{
+    PATIENCE,
+    client::{Client, ids},
+    fails,
+    node::{Folder, Node, arg, is_complete, lines},
+    ok,
+    program::Program,
+};
+
+const TOPIC: &str = "lobby";
+const RING: [(&str, &str); 1] = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+
+/// A complete replay node whose old entries have left its disk.
+fn offloading(replay: Node, ticket: &str, url: &str) -> Node {
+    replay.ok(&["topic", "join", ticket, "--role", "replay", "--bucket", url]);
+    replay.until_status(TOPIC, is_complete);
+    // A shutdown waits for the step that has begun to read entries back.
+    let limit = Instant::now() + PATIENCE;
+    while !replay.data().join("bucket-cache").exists() {
+        assert!(Instant::now() < limit, "nothing is offloaded");
+        thread::sleep(Duration::from_millis(50));
+    }
+    Node::start_in(replay.stop())
+}
+
+/// Starts a node whose only topic is that of the ticket, as a peer.
+fn member(ticket: &str) -> Node {
+    let folder = Folder::new();
+    ok(&folder.path(), &["topic", "join", ticket]);
+    Node::start_with(folder, &RING)
+}
+
+/// TIE-1, TIE-2, TIE-4.
+#[test]
+fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
+    let (directory, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    let (bucket, away) = (
+        directory.path().join("bucket"),
+        directory.path().join("away"),
+    );
+    let notes: Vec<Event> = (1..=30)
+        .map(|at| testing::event(1, at, 1, &[], "note"))
+        .collect();
+    let mut client = Client::connect(&owner);
+    for note in &notes {
+        client.publish_all([note]);
+    }
+    owner.ok(&["archive", TOPIC, &arg(&bucket)]);
+    let ticket = owner.ticket(TOPIC);
+    let replay = offloading(member(&ticket), &ticket, &arg(&bucket));
+    replay.until_status(TOPIC, is_complete);
+
+    fs::rename(&bucket, &away).unwrap();
+    let mut client = Client::connect(&replay);
+    assert!(
+        client
+            .refused("REQ", "old", &[json!({"until": 9})])
+            .contains("object storage")
+    );
+    assert_eq!(client.req("new", &[json!({"since": 29})]).ids.len(), 2);
+    assert!(fails(&replay.data(), &["log", TOPIC]).1.contains("bucket"));
+
+    fs::rename(&away, &bucket).unwrap();
+    let replay = Node::start_in(replay.kill());
+    replay.until_status(TOPIC, is_complete);
+    assert_eq!(replay.ok(&["export", TOPIC]), owner.ok(&["export", TOPIC]));
+    let mut client = Client::connect(&replay);
+    let target = notes[0].id().to_string();
+    client.publish_all([&testing::event(1, 40, 5, &[&["e", &target]], "")]);
+    let old = client.req("old", &[json!({"kinds": [1]})]);
+    assert_eq!(
+        (old.ids, old.hints),
+        (ids(notes[1..].iter().rev()), json!(["finish"]))
+    );
+    assert_eq!(client.count(&[json!({"kinds": [1]})])["count"], 29);
+    replay.ok(&["check"]);
+
+    let _stopped = owner.stop();
+    replay.until_status(TOPIC, |it| {
+        is_complete(it) && it["synced"]["as_of"].is_number()
+    });
+    let mut finishes = |filter| client.req("stale", &[filter]).hints == json!(["finish"]);
+    assert!(finishes(json!({"kinds": [1], "until": 9})) && !finishes(json!({"kinds": [1]})));
+    let entries = &replay.status(TOPIC)["entries"];
+    for program in [Program::present(), Program::released()] {
+        let joiner = Node::joined(&program, &replay.ticket(TOPIC), "peer");
+        joiner.until_status(TOPIC, |it| it["entries"] == *entries);
+    }
+}
+
+/// TIE-3.
+#[test]
+fn joining_again_fills_the_gap_below_a_floor() {
+    let (bucket, owner) = (tempfile::tempdir().unwrap(), Node::start());
+    owner.publish_lines(TOPIC, &lines("early", 50));
+    let replay = Node::start_with(Folder::new(), &RING);
+    replay.join_as(&owner.ticket(TOPIC), "replay");
+    replay.until_status(TOPIC, |it| it["coverage"]["from"].is_object());
+    owner.ok(&["archive", TOPIC, &arg(bucket.path())]);
+    let replay = offloading(replay, &owner.ticket(TOPIC), &arg(bucket.path()));
+    assert_eq!(
+        replay.status(TOPIC)["entries"],
+        owner.status(TOPIC)["entries"]
+    );
+    replay.ok(&["check"]);
+}

@@ -33,9 +33,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-bucket::*,
-    control::*, entry::*, event::*, import::*, link::*, mirror::*, moderation::*, node::*,
-    provider::*, query::*, relay::*, space::*, status::*, topic::*, trust::*, wording::time,
+    bucket::*, control::*, entry::*, event::*, import::*, link::*, mirror::*, moderation::*,
+    node::*, provider::*, query::*, relay::*, space::*, status::*, topic::*, trust::*,
+    wording::time,
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.

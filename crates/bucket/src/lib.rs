@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `archive` | reads one writer's copy of one topic: **start here** |
 //! | `upload`, `merge`, `garbage` | keep that copy up to date |
+//! | `lookup`, `cache` | fetch single entries that a store has offloaded |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |
@@ -14,11 +15,13 @@
 
 mod archive;
 mod bucket;
+mod cache;
 mod check;
 mod error;
 mod garbage;
 mod limit;
 mod location;
+mod lookup;
 mod manifest;
 mod merge;
 mod recovery;
@@ -29,9 +32,11 @@ mod upload;
 pub use self::{
     archive::Archive,
     bucket::{Bucket, Credentials},
+    cache::Cache,
     check::Checked,
     error::{BucketError, Result},
     location::Location,
+    lookup::Lookup,
     manifest::Manifest,
     recovery::Recovery,
     seal::Hash,

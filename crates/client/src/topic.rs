@@ -11,7 +11,7 @@ use osier_engine::{PassedOn, Rule, TopicState};
 use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_policy::{Rank, Standing};
 use osier_proto::{Lsn, View};
-use osier_store::TopicRecord;
+use osier_store::{Store, TopicRecord};
 
 use crate::{
     error::{Error, Result},

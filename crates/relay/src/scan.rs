@@ -162,7 +162,7 @@ impl Reader {
         match work {
             Work::StartScan(pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete.
-                let synced = self.completion.is_complete();
+                let synced = self.completion.covers(&pages);
                 let scan = self.index.view()?.scan(pages, &viewer, now);
                 scan_step(Box::new(Cursor { scan, synced }))
             }
