@@ -7,7 +7,7 @@ use osier_proto::StoreId;
 use osier_store::{Projection, StoreOptions};
 
 use crate::{
-    bucket::{BucketSettings, Buckets},
+    bucket::{BucketSettings, Buckets, offload::Lookups},
     error::Result,
     home::Home,
     node::Osier,
@@ -147,9 +147,11 @@ impl Builder {
             .announce(self.announce)
             .discovery(self.discovery);
         let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
+Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
         if !self.offline {
             osier.inner.node().await?;
             osier.inner.start_uploads();
+osier.start_offloading();
         }
         Ok(osier)
     }

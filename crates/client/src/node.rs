@@ -165,7 +165,7 @@ impl Osier {
     }
 
     /// Joins a topic in a role, or changes a known topic's role and addresses. Changing to
-    /// [`Role::Replay`] deletes all but the newest entries.
+    /// [`Role::Replay`] deletes all but the newest entries, unless the topic has a bucket.
     ///
     /// # Errors
     /// If the store cannot be written.
@@ -195,18 +195,22 @@ impl Osier {
             let (store, record) = (self.inner.store()?, record.clone());
             blocking(move || Ok(create_topic(&store, &record)?)).await?;
         }
-        if let Some(node) = self.inner.running() {
-            if known.is_some() {
-                // An open topic keeps its role and addresses until it is closed.
-                node.close(ticket.topic()).await?;
-            }
+        let (running, id) = (self.inner.running(), ticket.topic());
+        if let Some(node) = running.filter(|_| known.is_some()) {
+            // An open topic keeps its role and addresses until it is closed.
+            node.close(id).await?;
+        }
+        let mut saved = Ok(());
+        if running.is_none() || known.is_some_and(|it| it.role == Role::Replay) {
+            let (store, record) = (self.inner.store()?, record.clone());
+            let save = move || store.set_topic(id, &record).and_then(|()| store.lift_floor(id));
+            saved = blocking(move || Ok(save()?)).await;
+        }
+        if let Some(node) = running {
             node.open(record).await?;
-        } else {
-            let (store, id) = (self.inner.store()?, ticket.topic());
-            blocking(move || Ok(store.set_topic(id, &record)?)).await?;
         }
         self.inner.topics_changed();
-        Ok(topic)
+        saved.map(|()| topic)
     }
 
     /// Applies `options` on top of the stored record.
@@ -400,6 +404,7 @@ impl Osier {
         // Indexes hold the store too.
         self.inner.checks.lock().clear();
         *self.inner.store.lock() = None;
+drop(self.inner.buckets.offloading.lock().await);
     }
 }
 

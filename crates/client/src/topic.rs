@@ -7,7 +7,7 @@ use osier_core::{
     Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId, Writing,
     limit::TICKET_ADDRESSES_MAX,
 };
-use osier_engine::{PassedOn, Rule, TopicState};
+use osier_engine::{AccessList, PassedOn, Rule, TopicState};
 use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_policy::{Rank, Standing};
 use osier_proto::{Lsn, View};
@@ -323,31 +323,7 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn trust_list(&self) -> Result<Vec<Trusted>> {
-        let mut list: Vec<Trusted> = Vec::new();
-        let mut add = |node, standing: Option<(Rank, Role)>, source| {
-            // The first row for a node wins.
-            if list.iter().all(|it| it.node != node) {
-                let (rank, role) = standing.unzip();
-                list.push(Trusted {
-                    node,
-                    rank,
-                    role,
-                    source,
-                });
-            }
-        };
-        for row in self.inner.store()?.trust(self.id)? {
-            let (node, standing) = trust_entry(row);
-            add(node, standing, "own");
-        }
-        for (node, standing) in self.access_list()?.grants() {
-            add(node, Some((standing.rank, standing.role)), "grant");
-        }
-        if self.owner() != NodeId::NOBODY {
-            let owner = Standing::OWNER;
-            add(self.owner(), Some((owner.rank, owner.role)), "owner");
-        }
-        Ok(list)
+trust_list(&self.inner.store()?, &self.ticket, &self.access_list()?)
     }
 
     /// Trusts a provider, on this node only. Durable when this returns.
@@ -434,4 +410,32 @@ mod tests {
         let expected = [&[me], &archives[..], &[me; 4]].concat();
         assert_eq!(ticket(&known), expected);
     }
+}
+
+pub(crate) fn trust_list(store: &Store, ticket: &Ticket, access: &AccessList) -> Result<Vec<Trusted>> {
+        let mut list: Vec<Trusted> = Vec::new();
+        let mut add = |node, standing: Option<(Rank, Role)>, source| {
+            // The first row for a node wins.
+            if list.iter().all(|it| it.node != node) {
+                let (rank, role) = standing.unzip();
+                list.push(Trusted {
+                    node,
+                    rank,
+                    role,
+                    source,
+                });
+            }
+        };
+        for row in store.trust(ticket.topic())? {
+            let (node, standing) = trust_entry(row);
+            add(node, standing, "own");
+        }
+        for (node, standing) in access.grants() {
+            add(node, Some((standing.rank, standing.role)), "grant");
+        }
+        if ticket.owner() != NodeId::NOBODY {
+            let owner = Standing::OWNER;
+            add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
+        }
+        Ok(list)
 }
