@@ -43,8 +43,8 @@ pub struct BucketSettings {
     pub allow: Vec<BucketUrl>,
     /// Whether to ask the cloud's metadata service for credentials. Default: no.
     pub instance_credentials: bool,
-/// Disk space for what a replay node has read from buckets. Default: 8 MiB.
-pub cache_bytes: u64,
+    /// Disk space for what a replay node has read from buckets. Default: 8 MiB.
+    pub cache_bytes: u64,
 }
 
 impl Default for BucketSettings {
@@ -53,7 +53,8 @@ impl Default for BucketSettings {
             destination: None,
             interval: Duration::from_mins(1),
             allow: Vec::new(),
-            instance_credentials: false, cache_bytes: 8 << 20,
+            instance_credentials: false,
+            cache_bytes: 8 << 20,
         }
     }
 }
@@ -81,8 +82,8 @@ pub(crate) struct Buckets {
     clients: Mutex<BTreeMap<Access, Bucket>>,
     archives: Mutex<BTreeMap<(TopicId, NodeId, Access), Archive>>,
     uploads: Mutex<BTreeMap<TopicId, Arc<archive::Uploads>>>,
-/// Locked during a step of offloading, which holds the store.
-pub(crate) offloading: tokio::sync::Mutex<()>,
+    /// Locked during a step of offloading, which holds the store.
+    pub(crate) offloading: tokio::sync::Mutex<()>,
     schedule: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -96,7 +97,8 @@ impl Buckets {
             clients: Mutex::default(),
             archives: Mutex::default(),
             uploads: Mutex::default(),
-            offloading: tokio::sync::Mutex::default(), schedule: Mutex::default(),
+            offloading: tokio::sync::Mutex::default(),
+            schedule: Mutex::default(),
         }
     }
 

@@ -147,11 +147,11 @@ impl Builder {
             .announce(self.announce)
             .discovery(self.discovery);
         let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
-Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
+        Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
         if !self.offline {
             osier.inner.node().await?;
             osier.inner.start_uploads();
-osier.start_offloading();
+            osier.start_offloading();
         }
         Ok(osier)
     }

@@ -203,7 +203,11 @@ impl Osier {
         let mut saved = Ok(());
         if running.is_none() || known.is_some_and(|it| it.role == Role::Replay) {
             let (store, record) = (self.inner.store()?, record.clone());
-            let save = move || store.set_topic(id, &record).and_then(|()| store.lift_floor(id));
+            let save = move || {
+                store
+                    .set_topic(id, &record)
+                    .and_then(|()| store.lift_floor(id))
+            };
             saved = blocking(move || Ok(save()?)).await;
         }
         if let Some(node) = running {
@@ -404,7 +408,7 @@ impl Osier {
         // Indexes hold the store too.
         self.inner.checks.lock().clear();
         *self.inner.store.lock() = None;
-drop(self.inner.buckets.offloading.lock().await);
+        drop(self.inner.buckets.offloading.lock().await);
     }
 }
 

@@ -323,7 +323,7 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub fn trust_list(&self) -> Result<Vec<Trusted>> {
-trust_list(&self.inner.store()?, &self.ticket, &self.access_list()?)
+        trust_list(&self.inner.store()?, &self.ticket, &self.access_list()?)
     }
 
     /// Trusts a provider, on this node only. Durable when this returns.
@@ -412,30 +412,34 @@ mod tests {
     }
 }
 
-pub(crate) fn trust_list(store: &Store, ticket: &Ticket, access: &AccessList) -> Result<Vec<Trusted>> {
-        let mut list: Vec<Trusted> = Vec::new();
-        let mut add = |node, standing: Option<(Rank, Role)>, source| {
-            // The first row for a node wins.
-            if list.iter().all(|it| it.node != node) {
-                let (rank, role) = standing.unzip();
-                list.push(Trusted {
-                    node,
-                    rank,
-                    role,
-                    source,
-                });
-            }
-        };
-        for row in store.trust(ticket.topic())? {
-            let (node, standing) = trust_entry(row);
-            add(node, standing, "own");
+pub(crate) fn trust_list(
+    store: &Store,
+    ticket: &Ticket,
+    access: &AccessList,
+) -> Result<Vec<Trusted>> {
+    let mut list: Vec<Trusted> = Vec::new();
+    let mut add = |node, standing: Option<(Rank, Role)>, source| {
+        // The first row for a node wins.
+        if list.iter().all(|it| it.node != node) {
+            let (rank, role) = standing.unzip();
+            list.push(Trusted {
+                node,
+                rank,
+                role,
+                source,
+            });
         }
-        for (node, standing) in access.grants() {
-            add(node, Some((standing.rank, standing.role)), "grant");
-        }
-        if ticket.owner() != NodeId::NOBODY {
-            let owner = Standing::OWNER;
-            add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
-        }
-        Ok(list)
+    };
+    for row in store.trust(ticket.topic())? {
+        let (node, standing) = trust_entry(row);
+        add(node, standing, "own");
+    }
+    for (node, standing) in access.grants() {
+        add(node, Some((standing.rank, standing.role)), "grant");
+    }
+    if ticket.owner() != NodeId::NOBODY {
+        let owner = Standing::OWNER;
+        add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
+    }
+    Ok(list)
 }

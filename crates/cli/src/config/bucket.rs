@@ -15,7 +15,7 @@ pub(crate) struct BucketConfig {
     interval_s: NonZeroU32,
     allow: Vec<BucketUrl>,
     instance_credentials: bool,
- cache_mib: u32,
+    cache_mib: u32,
 }
 
 impl BucketConfig {
@@ -25,7 +25,7 @@ impl BucketConfig {
         settings.interval = Duration::from_secs(self.interval_s.get().into());
         settings.allow.clone_from(&self.allow);
         settings.instance_credentials = self.instance_credentials;
-settings.cache_bytes = u64::from(self.cache_mib) << 20;
+        settings.cache_bytes = u64::from(self.cache_mib) << 20;
         settings
     }
 }

@@ -136,7 +136,12 @@ impl Topic {
             let why = "the setting bucket.url archives this topic; unset it first";
             return Err(BucketError::Invalid(why.to_owned()).into());
         }
-        if self.inner.store()?.offloading_topics()?.contains(&self.id()) {
+        if self
+            .inner
+            .store()?
+            .offloading_topics()?
+            .contains(&self.id())
+        {
             let why = "older entries may be only in the bucket; join the topic with another role, \
                        and let the node fetch them first";
             return Err(BucketError::Invalid(why.to_owned()).into());

@@ -7,7 +7,7 @@ use std::{
 };
 
 use osier_bucket::{Archive, Cache, Lookup};
-use osier_core::{Control, NodeId, Role, Entry, OrderKey, TopicId, Verified};
+use osier_core::{Control, Entry, NodeId, OrderKey, Role, TopicId, Verified};
 use osier_engine::AccessList;
 use osier_node::topic_ticket;
 use osier_proto::View;
@@ -19,7 +19,8 @@ use super::Buckets;
 use crate::{
     error::{Error, Result},
     node::{Inner, Osier},
-    page::blocking, topic::trust_list,
+    page::blocking,
+    topic::trust_list,
 };
 
 /// How often replay topics are looked at. One that waits for an upload costs a request each time.
@@ -60,16 +61,26 @@ impl Lookups {
         let (ticket, rows) = (topic_ticket(&record)?, store.control(id)?);
         let access = AccessList::read(rows.iter().map(ControlRow::parts));
         let (mut named, mut archives) = (access.buckets(&ticket), Vec::new());
-        let own = buckets.destination(id, record.role)?.map(|it| (buckets.me, it.url));
+        let own = buckets
+            .destination(id, record.role)?
+            .map(|it| (buckets.me, it.url));
         let source = buckets.home.source(id)?.map(|it| (it.writer, it.url));
         for (writer, url) in own.into_iter().chain(source) {
             named.remove(&writer);
             archives.push(buckets.open_trusted(&ticket, writer, &url)?);
         }
-        let origin = if archives.is_empty() { Origin::Named } else { Origin::Chosen };
+        let origin = if archives.is_empty() {
+            Origin::Named
+        } else {
+            Origin::Chosen
+        };
         // A writer can drop bodies later, so only an archive is relied on.
         let trusted = trust_list(store, &ticket, &access)?;
-        named.retain(|writer, _| trusted.iter().any(|it| it.node == *writer && it.role == Some(Role::Archive)));
+        named.retain(|writer, _| {
+            trusted
+                .iter()
+                .any(|it| it.node == *writer && it.role == Some(Role::Archive))
+        });
         // The topic's status says why a URL is not allowed.
         let open = |(writer, url): (NodeId, String)| buckets.open_named(&ticket, writer, &url).ok();
         archives.extend(named.into_iter().filter_map(open));
@@ -77,23 +88,38 @@ impl Lookups {
             return Ok((archives, origin));
         }
         let mut former = AccessList::default().buckets(&ticket);
-        former.extend(rows.iter().filter_map(|row| match Control::parse(&row.bytes) {
-            Ok(Control::Bucket { writer, url }) => Some((writer, url?)),
-            _ => None,
-        }));
-        Ok((former.into_iter().filter_map(open).collect(), Origin::Former))
+        former.extend(
+            rows.iter()
+                .filter_map(|row| match Control::parse(&row.bytes) {
+                    Ok(Control::Bucket { writer, url }) => Some((writer, url?)),
+                    _ => None,
+                }),
+        );
+        Ok((
+            former.into_iter().filter_map(open).collect(),
+            Origin::Former,
+        ))
     }
 
     fn open(&self, archive: Archive) -> Arc<Lookup> {
         let Buckets { home, settings, .. } = &*self.buckets;
-        let new = || Arc::new(Cache::new(home.dir().join("bucket-cache"), settings.cache_bytes));
+        let new = || {
+            Arc::new(Cache::new(
+                home.dir().join("bucket-cache"),
+                settings.cache_bytes,
+            ))
+        };
         let cache = Arc::clone(self.cache.get_or_init(new));
         Arc::new(Lookup::new(archive, cache, self.runtime.clone()))
     }
 
     fn of(&self, topic: TopicNo) -> Result<Arc<[Arc<Lookup>]>, String> {
         let none = "none is named any more; run `osier topic join TICKET --bucket URL`";
-        self.topics.lock().get(&topic).cloned().ok_or_else(|| none.to_owned())
+        self.topics
+            .lock()
+            .get(&topic)
+            .cloned()
+            .ok_or_else(|| none.to_owned())
     }
 }
 
@@ -109,7 +135,11 @@ impl ColdStorage for Lookups {
             }
         };
         let is_new = !self.topics.lock().contains_key(&topic) && !matches!(origin, Origin::Former);
-        if is_new && store.snapshot(id).is_ok_and(|it| !it.summary().coverage.is_complete()) {
+        if is_new
+            && store
+                .snapshot(id)
+                .is_ok_and(|it| !it.summary().coverage.is_complete())
+        {
             tracing::warn!(topic = ?id, "to serve what was pruned before it had a bucket, join again");
         }
         let mut topics = self.topics.lock();
@@ -128,10 +158,15 @@ impl ColdStorage for Lookups {
     }
 
     fn is_slow(&self, topic: TopicNo) -> bool {
-        self.of(topic).is_ok_and(|lookups| lookups.iter().any(|it| it.is_slow()))
+        self.of(topic)
+            .is_ok_and(|lookups| lookups.iter().any(|it| it.is_slow()))
     }
 
-    fn entry(&self, topic: TopicNo, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>, String> {
+    fn entry(
+        &self,
+        topic: TopicNo,
+        key: &OrderKey,
+    ) -> Result<Option<Arc<Verified<Entry>>>, String> {
         let mut absent = Ok(None);
         for lookup in &*self.of(topic)? {
             match lookup.entry(key) {
@@ -180,7 +215,11 @@ async fn run(node: Weak<Inner>, mut changes: watch::Receiver<u64>) {
                 }
             }
         }
-        let pause = if topics.is_empty() { Duration::MAX } else { INTERVAL };
+        let pause = if topics.is_empty() {
+            Duration::MAX
+        } else {
+            INTERVAL
+        };
         // If the node is gone, the next round finds out.
         let _ = timeout(pause, changes.changed()).await;
     }
