@@ -101,7 +101,7 @@ impl Lookup {
 
     fn reload(&self) -> Result<Arc<Manifest>> {
         // Held throughout, so that concurrent readers share the request.
-        let mut reloaded = self.reloaded.lock();
+        let mut reloaded = block_in_place(|| self.reloaded.lock());
         if let Some((at, result)) = &*reloaded
             && at.elapsed() < RELOAD_AFTER
         {

@@ -4,7 +4,7 @@ use std::{
     borrow::Borrow,
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -21,9 +21,11 @@ use crate::{
     build::read_entries,
     cache::EventCache,
     cold::demote,
+    deferred::Epoch,
     effect,
     error::{Context, EventDbError},
     index::{EventIndex, Fresh},
+    journal::Recorder,
     key, limit, meta, moderation,
     postdated::is_postdated_in,
     row::EntryRow,
@@ -43,11 +45,15 @@ pub struct EventDb {
     pub(crate) sets: RangeSets,
     pub(crate) cache: EventCache,
     pub(crate) verifier: Verifier,
+    pub(crate) journal: Recorder,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
-    durable: AtomicU64,
+    pub(crate) durable: AtomicU64,
+    /// `None` during a transaction.
+    pub(crate) epoch: Mutex<Option<Epoch>>,
+    this: Weak<Self>,
 }
 
 impl EventDb {
@@ -55,15 +61,18 @@ impl EventDb {
     pub fn new(mut settings: Settings) -> Arc<Self> {
         let unlimited = |filter: osier_nostr::Filter| filter.with_limit(None);
         settings.compared = settings.compared.into_iter().map(unlimited).collect();
-        Arc::new(Self {
+        Arc::new_cyclic(|this| Self {
             state: meta::state(&settings),
             moderation: moderation::Shared::default(),
             sets: RangeSets::new(schema::ORDER, schema::CHUNK),
             cache: EventCache::new(settings.cache_bytes),
             verifier: Verifier::new(),
+            journal: Recorder::default(),
             fresh: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
+            epoch: Mutex::new(None),
+            this: Weak::clone(this),
             settings,
         })
     }
@@ -90,6 +99,7 @@ impl EventDb {
             store: store.clone(),
         };
         index.catch_up(false, progress).context("build")?;
+        index.load_groups()?;
         // A later batch may have become durable meanwhile.
         let seen = index.view()?.commit().0;
         self.durable.fetch_max(seen, Ordering::SeqCst);
@@ -142,7 +152,14 @@ impl EventDb {
         writer.record_copies(&batch, entries)?;
         let postdated = self.take_postdated(&mut batch, entries);
         let visible = writer.insert_batch(batch, &postdated)?;
-        let commit = meta::next_commit(&mut writer.tables.meta)?;
+        // Before the commit, so that no snapshot is newer than the rules for reading it (`GRP-4`).
+        if let Some(groups) = self.settings.gate.groups() {
+            for logged in &visible {
+                groups.observe(&logged.event);
+            }
+        }
+        // Deferred commits have taken their numbers already.
+        let commit = meta::next_commit(&mut writer.tables.meta, self.durable())?;
         self.pending.store(commit.0, Ordering::SeqCst);
         let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
         for logged in visible {
@@ -188,7 +205,25 @@ impl Projection for EventDb {
         true
     }
 
+    fn invalidate(&self) {
+        let epoch = self.epoch.lock().take();
+        drop(epoch);
+    }
+
+    fn defer(
+        &self,
+        store: &Store,
+        (topic, number): (TopicId, TopicNo),
+        entries: &[(Lsn, &Verified<Entry>)],
+    ) -> Option<Box<dyn FnOnce() + '_>> {
+        let served = if self.serves(&topic) { entries } else { &[] };
+        let events = self.this.upgrade()?.deferrable(store, number, served)?;
+        Some(Box::new(move || self.add_deferred(topic, events)))
+    }
+
     fn ended(&self, committed: bool) {
+        *self.epoch.lock() = Some(Epoch::default());
+        self.journal.end_transaction();
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);

@@ -31,7 +31,7 @@
 //! | `effect` | stored replacements, deletions and vanish requests |
 //! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
-//! | `apply`, `purge`, `grace` | the write path, dropping hidden bodies |
+//! | `apply`, `deferred`, `purge`, `grace` | the write path, dropping hidden bodies |
 //! | `topic_effect`, `request`, `outbox` | getting deletions into the topics of their targets |
 //! | `moderation` | removals, bans, reports and their log |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
@@ -40,6 +40,7 @@
 //! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
 //! | `cold` | compact rows for events that have moved to a bucket |
 //! | `covered` | mirror progress |
+//! | `journal` | recent changes, for the search index |
 //! | `check` | comparing the index with the log |
 //!
 //! Queries never read a clock: each brings its `now`. Threads are used only for signatures.
@@ -54,12 +55,15 @@ mod count;
 mod covered;
 mod cursor;
 mod db;
+mod deferred;
 mod effect;
 mod error;
 mod expired;
 mod facet;
 mod grace;
+mod group;
 mod index;
+mod journal;
 mod key;
 pub mod limit;
 mod merge;
@@ -95,6 +99,7 @@ pub use covered::{CoverageKey, Logs};
 pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
+pub use journal::{Changes, Journal};
 pub use moderation::{Decision, LogCursor, Moderated, Reported, Reports};
 pub use outbox::OutboxBatch;
 pub use records::Records;

@@ -33,6 +33,9 @@ pub(crate) fn state(settings: &Settings) -> Vec<u8> {
     for kind in settings.gate.kinds() {
         add("gate", &kind.get().to_string());
     }
+    if settings.gate.groups().is_some() {
+        add("gate", "groups");
+    }
     let rule = match settings.hll_rule {
         HllRule::Merged => "merged",
         HllRule::Draft => "draft",
@@ -70,8 +73,11 @@ pub(crate) fn commit(meta: &impl ReadableTable<Text, Bytes>) -> Result<Commit, r
 }
 
 /// Allocates the next commit number.
-pub(crate) fn next_commit(meta: &mut MetaTable<'_>) -> Result<Commit, redb::Error> {
-    let next = commit(meta)?.0 + 1;
+pub(crate) fn next_commit(
+    meta: &mut MetaTable<'_>,
+    at_least: Commit,
+) -> Result<Commit, redb::Error> {
+    let next = at_least.0.max(commit(meta)?.0 + 1);
     meta.insert(COMMIT, next.to_be_bytes().as_slice())?;
     Ok(Commit(next))
 }

@@ -4,6 +4,7 @@ mod case;
 mod cold;
 mod covered;
 mod crash;
+mod deferred;
 mod drop;
 mod generate;
 mod moderation;

@@ -7,6 +7,7 @@ use osier_nostr::{
     nip::nip17::Viewer,
 };
 use osier_store::{ItemReader, RangeSet, Store};
+use parking_lot::Mutex;
 use redb::ReadTransaction;
 
 use crate::{
@@ -15,6 +16,7 @@ use crate::{
     collect::RecordCollector,
     count::Count,
     db::EventDb,
+    deferred::Deferred,
     error::{Cause, Context, EventDbError},
     meta,
     records::Records,
@@ -37,6 +39,8 @@ pub(crate) struct Snapshot {
     pub(crate) items: ItemReader,
     pub(crate) cold: Option<ColdTables<ReadTransaction>>,
     pub(crate) commit: Commit,
+    /// Later events, up to the next transaction.
+    pub(crate) deferred: Arc<Mutex<Deferred>>,
     /// Whether the index is up to date with the log.
     pub(crate) is_caught_up: bool,
 }
@@ -65,6 +69,15 @@ impl Admission {
 
 impl EventView {
     pub(crate) fn open(db: &Arc<EventDb>, store: &Store) -> Result<Self, Cause> {
+        store.apply_deferred()?;
+        db.shared_view(store)
+    }
+
+    pub(crate) fn read(
+        db: &Arc<EventDb>,
+        store: &Store,
+        deferred: Arc<Mutex<Deferred>>,
+    ) -> Result<Self, Cause> {
         let txn = store.begin_read()?;
         let tables = ReadTables::open(&txn)?;
         let snapshot = Arc::new(Snapshot {
@@ -73,6 +86,7 @@ impl EventView {
             cold: ColdTables::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
+            deferred,
             tables,
             txn,
         });
@@ -100,12 +114,8 @@ impl EventView {
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }
-        if !self
-            .snapshot
-            .cold_positions(&event.id())
-            .context(doing)?
-            .is_empty()
-        {
+        let cold = self.snapshot.cold_positions(&event.id()).context(doing)?;
+        if !cold.is_empty() || self.snapshot.deferred.lock().ids.contains(&event.id()) {
             return Ok(Admission::Duplicate);
         }
         let row = self.snapshot.row(&event.id()).context(doing)?;

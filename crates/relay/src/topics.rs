@@ -87,6 +87,10 @@ impl Completion {
         }
     }
 
+    pub(crate) fn is_complete(&self) -> bool {
+        self.all(|state| matches!(state, State::Sole | State::Complete))
+    }
+
     /// Whether the topics are complete as far as these pages reach. A bucket says nothing about
     /// the time after its last upload.
     pub(crate) fn covers(&self, pages: &[Page]) -> bool {

@@ -1,8 +1,8 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
-//! Version 2 is version 1 with a write-ahead log in use. Releases that would overlook the log
-//! refuse it (`STO-23`). Version 4 may also have stubs (`TIE-1`). Any other migration must first
-//! copy the file.
+//! Versions 2 and 3 are version 1 with a write-ahead log in use. Releases that would overlook the
+//! log refuse them (`STO-23`). Version 4 may have such a log and stubs (`TIE-1`). Any other
+//! migration must first copy the file.
 
 use osier_proto::StoreId;
 use redb::{
@@ -20,7 +20,7 @@ use crate::{
 };
 
 const SELF_CONTAINED: u32 = 1;
-const WITH_WAL: u32 = 2;
+const WITH_WAL: u32 = 3;
 pub(crate) const WITH_STUBS: u32 = 4;
 pub(crate) const VERSION: u32 = WITH_STUBS;
 
@@ -59,27 +59,27 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
     if found > known {
         return Err(StoreFault::Newer { found, known }.into());
     }
-    ensure(found == version(found, meta.get(WAL)?.is_some()), FORMAT)?;
+    ensure(
+        found == WITH_STUBS || found > 0 && (found > SELF_CONTAINED) == meta.get(WAL)?.is_some(),
+        FORMAT,
+    )?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
 }
 
-fn version(current: u32, has_wal: bool) -> u32 {
-    match current {
-        WITH_STUBS => WITH_STUBS,
-        _ if has_wal => WITH_WAL,
-        _ => SELF_CONTAINED,
-    }
-}
-
-/// Where the write-ahead log continues this state, if one is in use.
-pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<Position>> {
-    let row = txn.open_table(schema::meta)?.get(WAL)?;
-    row.map(|row| Position::decode(row.value())).transpose()
+/// Where the write-ahead log continues this state, and its version, if one is in use.
+pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<(Position, u32)>> {
+    let meta = txn.open_table(schema::meta)?;
+    let row = meta.get(WAL)?;
+    row.map(|row| Ok((Position::decode(row.value())?, read(&meta, FORMAT)?)))
+        .transpose()
 }
 
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    let version = version(read(&meta, FORMAT)?, at.is_some());
+    let version = match read::<u32>(&meta, FORMAT)? {
+        WITH_STUBS => WITH_STUBS,
+        _ => at.map_or(SELF_CONTAINED, |_| WITH_WAL),
+    };
     meta.insert(FORMAT, version.to_be_bytes().as_slice())?;
     match at {
         Some(at) => meta.insert(WAL, at.encode().as_slice())?,
