@@ -125,6 +125,12 @@ pub const REDUNDANT_RETRY: Duration = Duration::from_secs(1);
 /// and hundreds of writers may be offline.
 pub const NO_SLOT_RETRY: Duration = Duration::from_secs(10);
 
+/// Timers from which slow ones share wake-ups: those of about a hundred idle topics.
+pub const TIMERS_COALESCED_MIN: usize = 256;
+
+/// The grid of those wake-ups, and so the longest that such a timer is late.
+pub const TIMER_SLACK: Duration = Duration::from_secs(8);
+
 /// A download is split if the rest would take longer than this, which dwarfs the extra round trips.
 pub const SPLIT_TIME_MIN: Duration = Duration::from_secs(5);
 

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use osier_core::{Instant, NodeId, TopicId};
 
+use crate::limit::{TIMER_SLACK, TIMERS_COALESCED_MIN};
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TopicTimer {
     /// The topic's watermark may be due.
@@ -41,6 +43,15 @@ impl Schedule {
         self.cancel(timer);
         self.by_time.insert((at, timer));
         self.by_name.insert(timer, at);
+    }
+
+    /// Delays a distant deadline to a shared one if there are many timers. On an idle node, waking
+    /// up costs more than the work.
+    pub(crate) fn coalesce(&self, at: Instant, now: Instant) -> Instant {
+        if self.by_time.len() < TIMERS_COALESCED_MIN || at.since(now) < TIMER_SLACK.times(2) {
+            return at;
+        }
+        Instant::from_nanos(at.as_nanos().next_multiple_of(TIMER_SLACK.as_nanos()))
     }
 
     pub(crate) fn cancel(&mut self, timer: Timer) {
@@ -82,6 +93,18 @@ mod tests {
     use osier_core::{Duration, testing::topic};
 
     use super::*;
+
+    #[test]
+    fn only_distant_deadlines_among_many_are_coalesced() {
+        let mut schedule = Schedule::default();
+        let at = |s| Instant::START.after(Duration::from_secs(s));
+        assert_eq!(schedule.coalesce(at(99), at(0)), at(99));
+        for n in 0..=u8::MAX {
+            schedule.set((TopicId::from_bytes([n; 32]), TopicTimer::Periodic), at(1));
+        }
+        assert_eq!(schedule.coalesce(at(99), at(0)), at(104));
+        assert_eq!(schedule.coalesce(at(99), at(98)), at(99));
+    }
 
     #[test]
     fn timers_fire_in_order_and_once() {

@@ -23,7 +23,7 @@ use osier_engine::Input;
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, mpsc},
-    time::{Instant, sleep, timeout},
+    time::{Instant, timeout},
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -39,7 +39,10 @@ use crate::{
     },
     log_throttle::LogThrottle,
     metric::SharedCounters,
-    net::{AddressBook, Probation, Protocol, connect, endpoint_id, is_local, reached},
+    net::{
+        AddressBook, Probation, Protocol, connect, endpoint_id, heartbeat, is_local, reached,
+        shared_tick,
+    },
 };
 
 /// A shared handle to the swarms of all topics.
@@ -308,6 +311,7 @@ impl Inner {
             reason = wire::write(&connection, frames) => reason,
             () = self.read(&connection, probation) => "closed",
             () = self.unused(&connection) => "unused",
+            () = heartbeat(&connection, probation, || self.connections.len()) => "closed",
             () = probation.failed() => "no topic in common",
             () = self.closed.cancelled() => "closing",
         };
@@ -367,7 +371,7 @@ impl Inner {
         let mut passed = 0;
         let mut since = Instant::now();
         loop {
-            sleep(self.spare_after).await;
+            shared_tick(self.spare_after).await;
             let stats = connection.stats();
             let frames = stats.frame_rx.stream + stats.frame_tx.stream;
             if std::mem::replace(&mut passed, frames) != frames {

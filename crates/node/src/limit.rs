@@ -145,6 +145,12 @@ pub(crate) const CONNECTION_IDLE: Duration = Duration::from_secs(10);
 
 pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
+/// Just ahead of [`KEEP_ALIVE`], which iroh does not let us lengthen.
+pub(crate) const HEARTBEAT_EVERY: Duration = Duration::from_millis(4_500);
+
+/// Peers from which keep-alives are sent together. Above the neighbours of a few topics.
+pub(crate) const HEARTBEAT_PEERS_MIN: usize = 16;
+
 /// A superseded connection is closed unless it answers a probe within this time.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -180,3 +186,4 @@ pub(crate) const REJOINS_MAX: u32 = 4;
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());
+const _: () = assert!(HEARTBEAT_EVERY.as_millis() < KEEP_ALIVE.as_millis());

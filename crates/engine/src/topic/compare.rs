@@ -234,7 +234,7 @@ impl Topic {
     pub(super) fn schedule_periodic(&self, cx: &mut Context<'_>) {
         let half = Duration::from_nanos(self.comparisons.interval.as_nanos() / 2);
         let at = cx.after_jittered(half);
-        cx.wake_at(TopicTimer::Periodic, at);
+        cx.wake_at(TopicTimer::Periodic, cx.schedule.coalesce(at, cx.now));
     }
 
     /// Verifies the least recently asked provider, unless gossip shows that it agrees (`GOS-8`).

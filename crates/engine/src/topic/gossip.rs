@@ -82,7 +82,8 @@ impl Topic {
     }
 
     pub(super) fn schedule_watermark(&self, cx: &mut Context<'_>) {
-        cx.wake_at(TopicTimer::Watermark, self.trickle.deadline());
+        let at = cx.schedule.coalesce(self.trickle.deadline(), cx.now);
+        cx.wake_at(TopicTimer::Watermark, at);
     }
 
     /// Brings the next watermark forward.

@@ -7,7 +7,10 @@ use iroh_gossip::proto::{Command, Config, InEvent, Message, OutEvent, PeerData, 
 use osier_core::testing::{secret, topic};
 use rand_chacha::ChaCha12Rng;
 use rand_core::SeedableRng;
-use tokio::runtime::{Builder, Runtime};
+use tokio::{
+    runtime::{Builder, Runtime},
+    time::sleep,
+};
 
 use super::*;
 use crate::{

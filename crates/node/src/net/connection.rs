@@ -12,7 +12,7 @@ use tokio::{sync::watch, time::sleep};
 
 use super::{
     AddressBook, Probation, Protocol, accept::ConnectionPermit, dial::accept_session, endpoint_id,
-    node_id, transport::connect,
+    heartbeat, node_id, transport::connect,
 };
 use crate::{
     driver_event::DriverEvent,
@@ -212,6 +212,7 @@ impl Connections {
         };
         tokio::select! {
             () = streams => {}
+            () = heartbeat(&connection, &probation, || self.peers.lock().len()) => {}
             () = probation.failed() => {
                 self.net.counters.connections_unproven.one();
                 connection.close(CloseCode::Silent.get().into(), b"no topic in common");

@@ -169,12 +169,16 @@ impl Probation {
         }
     }
 
+    pub(super) fn has_passed(&self) -> bool {
+        self.passed.load(Ordering::Relaxed)
+    }
+
     /// Resolves only if the time limit passes without a proof.
     pub(crate) async fn failed(&self) {
-        if !self.passed.load(Ordering::Relaxed) {
+        if !self.has_passed() {
             sleep(PROOF_TIMEOUT).await;
         }
-        if self.passed.load(Ordering::Relaxed) {
+        if self.has_passed() {
             std::future::pending::<()>().await;
         }
     }
