@@ -280,10 +280,13 @@ impl ClientSession {
         self.channel.send_peers(peers, ack.version, now);
         self.channel.push(SessionOutput::Started((&ack).into()));
         let floor = ack.window.map(|window| window.floor);
+        // A comparison keeps its snapshot, so each further commit would only add to the file.
+        let is_paced = matches!(ack.mode, Mode::Empty | Mode::Resume)
+            && self.config.source.offloads(self.config.topic);
         self.state = State::Granted(Box::new(Granted {
             mode: ack.mode,
             finding: Finding::begin(ack.mode),
-            intake: Intake::new(self.config.topic, floor),
+            intake: Intake::new(self.config.topic, floor).paced(is_paced),
             expected: match ack.mode {
                 Mode::Equal => Some(0),
                 Mode::Empty => Some(ack.summary.set.count()),
@@ -466,8 +469,8 @@ impl Session for ClientSession {
             Ok(ingest) => self.channel.extend(ingest.map(SessionOutput::Ingest)),
             Err(error) => return self.fail(error.into(), now),
         }
-        if granted.mode == Mode::Empty {
-            // An empty snapshot is not needed for comparison, so replace it. It would stop the
+        if granted.mode == Mode::Empty || granted.intake.is_paced() {
+            // The snapshot is not needed for comparison, so replace it. It would stop the
             // store from reusing pages, and bloat the file during a long first sync.
             match source.view(self.config.topic) {
                 Ok(view) => self.view = view,

@@ -12,9 +12,9 @@ use osier_core::{
 use crate::{
     fault::{Fault, Rule},
     limit::{
-        BATCH_ENTRIES_MAX, FLUSH_AFTER, FLUSH_AFTER_MAX, FLUSH_BYTES, FLUSH_ENTRIES,
-        FLUSH_ENTRIES_PER_MS, INGEST_BATCHES_IN_FLIGHT_MAX, INGEST_BYTES_IN_FLIGHT_MAX,
-        TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
+        BATCH_ENTRIES_MAX, FLUSH_AFTER, FLUSH_AFTER_MAX, FLUSH_BYTES, FLUSH_BYTES_PACED,
+        FLUSH_ENTRIES, FLUSH_ENTRIES_PER_MS, INGEST_BATCHES_IN_FLIGHT_MAX,
+        INGEST_BYTES_IN_FLIGHT_MAX, TOKEN_BYTES_MAX, UNAUTHENTIC_BYTES_MAX, UNAUTHENTIC_MAX,
     },
     output::Ingest,
     token::Token,
@@ -37,6 +37,7 @@ pub(crate) struct Intake {
     waiting: Waiting,
     next_batch: u64,
     in_flight: InFlight,
+    is_paced: bool,
 }
 
 impl std::fmt::Debug for Intake {
@@ -63,7 +64,17 @@ impl Intake {
             waiting: Waiting::default(),
             next_batch: 0,
             in_flight: InFlight::default(),
+            is_paced: false,
         }
+    }
+
+    /// Commits small batches, and one at a time so that the disk cannot merge them.
+    pub(crate) fn paced(self, is_paced: bool) -> Self {
+        Self { is_paced, ..self }
+    }
+
+    pub(crate) fn is_paced(&self) -> bool {
+        self.is_paced
     }
 
     pub(crate) fn arrived(&self) -> &Tally {
@@ -84,6 +95,7 @@ impl Intake {
     pub(crate) fn has_room(&self) -> bool {
         self.in_flight.batches.len() < INGEST_BATCHES_IN_FLIGHT_MAX
             && self.in_flight.bytes < INGEST_BYTES_IN_FLIGHT_MAX
+            && (!self.is_paced || self.in_flight.batches.is_empty())
     }
 
     /// When to flush the buffer. `None` while the disk is busy, since larger batches are cheaper.
@@ -99,6 +111,7 @@ impl Intake {
         let buffered = &self.buffered;
         buffered.entries.len() >= FLUSH_ENTRIES
             || buffered.bytes >= FLUSH_BYTES
+            || self.is_paced && buffered.bytes >= FLUSH_BYTES_PACED
             || self.deadline().is_some_and(|at| now >= at)
     }
 

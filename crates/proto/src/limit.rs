@@ -99,6 +99,9 @@ pub const FLUSH_BYTES: usize = 8 * 1024 * 1024;
 /// The same threshold in entries.
 pub const FLUSH_ENTRIES: usize = 16 * 1024;
 
+/// Replaces [`FLUSH_BYTES`] in a topic that offloads, whose disk use follows its largest commit.
+pub const FLUSH_BYTES_PACED: usize = 1024 * 1024;
+
 /// How long a short transfer is buffered: too short to notice. The final batch does not wait.
 pub const FLUSH_AFTER: Duration = Duration::from_millis(20);
 

@@ -146,4 +146,9 @@ pub fn range_item(key: &OrderKey) -> Item {
 pub trait Source: Send + Sync {
     /// A snapshot as of the last durable batch. An unknown topic is empty.
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError>;
+
+    /// Whether the topic's entries only pass through the disk on their way to a bucket (`TIE-1`).
+    fn offloads(&self, _topic: TopicId) -> bool {
+        false
+    }
 }

@@ -38,18 +38,25 @@ use crate::{
 
 const DOING: &str = "move entries between the bucket and";
 
-/// Log rows visited per step. Bounds how long commits wait behind it.
-const STEP_ROWS: usize = 4_096;
+/// Log rows visited per step: as many as the largest commit has, because each step rewrites index
+/// pages all over the file.
+const STEP_ROWS: usize = 16_384;
 
 /// Like [`STEP_ROWS`], in bytes of entries.
-const STEP_BYTES: usize = 2 * 1024 * 1024;
+const STEP_BYTES: usize = 16 * 1024 * 1024;
+
+/// Replaces [`STEP_BYTES`] once the bucket turns out to be slow.
+const SLOW_STEP_BYTES: usize = 256 * 1024;
+
+/// Offloaded bytes after which free pages are worth returning to the file system.
+const RECLAIM_BYTES_MIN: usize = 16 * 1024 * 1024;
 
 /// The backlog from which writers wait for offloading. A first sync would otherwise outrun it and
 /// fill the disk.
 const BACKLOG_ENTRIES_MAX: u64 = 1_024;
 
 /// The steps that a writer waits for: more than the largest commit needs.
-const WRITER_STEPS_MAX: usize = 12;
+const WRITER_STEPS_MAX: usize = 2;
 
 /// Entries with their positions, in log order.
 type Entries = Vec<(Lsn, Verified<Entry>)>;
@@ -59,6 +66,15 @@ pub(crate) struct Offloader {
     storage: OnceLock<Arc<dyn ColdStorage>>,
     /// Never locked while the bucket is read. Concurrent steps only repeat work.
     sweeps: Mutex<BTreeMap<TopicNo, Sweep>>,
+    unreclaimed: Mutex<Unreclaimed>,
+}
+
+/// Bytes offloaded since free space was last reclaimed.
+#[derive(Default)]
+struct Unreclaimed {
+    bytes: usize,
+    /// As of the last [`Store::reclaim_offloaded`].
+    bytes_before: usize,
 }
 
 /// A pass over a topic's log. After a restart it begins again, and skips what is done.
@@ -120,6 +136,31 @@ impl Store {
         done.map(|()| !sweep.is_idle)
     }
 
+    /// Returns free pages to the file system once a burst of offloading has calmed down. Call it
+    /// every few seconds.
+    pub fn reclaim_offloaded(&self) -> Result<(), StoreError> {
+        let mut unreclaimed = self.offloader().unreclaimed.lock();
+        let bytes = unreclaimed.bytes;
+        let recent = bytes - std::mem::replace(&mut unreclaimed.bytes_before, bytes);
+        if bytes < RECLAIM_BYTES_MIN || recent > 0 {
+            return Ok(());
+        }
+        *unreclaimed = Unreclaimed::default();
+        drop(unreclaimed);
+        self.scrub()
+    }
+
+    pub(crate) fn is_offloading(&self, topic: TopicId) -> bool {
+        self.offloader().storage.get().is_some() && matches!(self.sweep(topic), Ok(Some(_)))
+    }
+
+    fn is_slow(&self, no: TopicNo) -> bool {
+        self.offloader()
+            .storage
+            .get()
+            .is_some_and(|it| it.is_slow(no))
+    }
+
     /// Takes the place of pruning. Returns false if the topic has no bucket, and is to be pruned.
     pub(crate) fn offload_backlog(&self, topic: TopicId) -> Result<bool, StoreError> {
         for _ in 0..WRITER_STEPS_MAX {
@@ -127,8 +168,7 @@ impl Store {
                 return Ok(false);
             };
             // All topics share the writer, so it waits only for a healthy bucket.
-            let storage = self.offloader().storage.get();
-            let is_healthy = !sweep.has_failed && storage.is_some_and(|it| !it.is_slow(no));
+            let is_healthy = !sweep.has_failed && !self.is_slow(no);
             let backlog = due.get().saturating_sub(sweep.after.get());
             if !is_healthy || backlog < BACKLOG_ENTRIES_MAX {
                 break;
@@ -141,7 +181,9 @@ impl Store {
     /// The topic's sweep and the position where it ends, unless the topic has no use for one.
     fn sweep(&self, topic: TopicId) -> Result<Option<(TopicNo, Sweep, Lsn)>, StoreError> {
         self.read_topic(DOING, topic, |tables, no| {
-            let Offloader { storage, sweeps } = self.offloader();
+            let Offloader {
+                storage, sweeps, ..
+            } = self.offloader();
             let (retention, has_stubs) = (retention(tables, no)?, has_stubs(tables, no)?);
             let kept = match retention {
                 Retention::Newest { entries } => entries,
@@ -179,7 +221,7 @@ impl Store {
     }
 
     fn offload(&self, topic: TopicId, sweep: &mut Sweep, due: Lsn) -> Result<(), StoreError> {
-        let (no, entries, last) = self.read_topic(DOING, topic, |tables, no| {
+        let (no, entries, mut last) = self.read_topic(DOING, topic, |tables, no| {
             if sweep.has_failed || sweep.is_idle && sweep.retry_after.is_some() {
                 let revision = self.cold().refresh(no)?;
                 if std::mem::replace(&mut sweep.revision, revision) != revision {
@@ -192,17 +234,25 @@ impl Store {
             entries.retain(|(_, entry)| Some(entry.order_key()) >= floor && !self.pins(entry));
             Ok((no, entries, last))
         })?;
-        let mut confirmed = Vec::new();
+        let (mut confirmed, mut bytes) = (Vec::new(), 0);
         for (lsn, entry) in entries {
             let copy = self.cold().find(no, &entry.order_key());
             match copy.map_err(|cause| self.error(DOING, cause))? {
-                Some(copy) if reproduces(&copy, &entry) => confirmed.push((lsn, entry)),
+                Some(copy) if reproduces(&copy, &entry) => {
+                    bytes += entry.size();
+                    confirmed.push((lsn, entry));
+                }
                 Some(_) => {}
                 None => sweep.retry_after = sweep.retry_after.or(Some(sweep.after)),
+            }
+            if bytes >= SLOW_STEP_BYTES && self.is_slow(no) {
+                last = lsn;
+                break;
             }
         }
         if !confirmed.is_empty() {
             self.write(DOING, |txn| write_stubs(txn, topic, no, confirmed))?;
+            self.offloader().unreclaimed.lock().bytes += bytes;
         }
         sweep.after = last;
         Ok(())

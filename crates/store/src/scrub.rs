@@ -7,6 +7,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fs::File,
     io,
     ops::{Bound, RangeInclusive},
     path::Path,
@@ -121,14 +122,18 @@ fn rewrite_around<const N: usize>(
 /// The store's file. During a scrub it records the pages that redb writes.
 #[derive(Debug, Clone)]
 pub(crate) struct TrackedFile {
+    /// The same file, for punching holes.
+    handle: Arc<File>,
     file: Arc<FileBackend>,
     written: Arc<Mutex<Option<BTreeSet<u64>>>>,
 }
 
 impl TrackedFile {
     pub(crate) fn open(path: &Path) -> Result<Self> {
+        let file = private().open(path)?;
         Ok(Self {
-            file: Arc::new(FileBackend::new(private().open(path)?)?),
+            handle: Arc::new(file.try_clone()?),
+            file: Arc::new(FileBackend::new(file)?),
             written: Arc::default(),
         })
     }
@@ -141,13 +146,26 @@ impl TrackedFile {
             if written.as_ref().is_some_and(|it| !it.contains(&offset)) && offset < self.len()? {
                 self.read(offset, &mut page)?;
                 // Much free space was never written, and takes no room on the disk.
-                if page != ZEROS {
+                if page != ZEROS && !punch_hole(&self.handle, offset) {
                     self.file.write(offset, ZEROS)?;
                 }
             }
         }
         self.sync_data()
     }
+}
+
+/// Clears a page by returning it to the file system, if that supports it.
+#[cfg(target_os = "linux")]
+fn punch_hole(file: &File, offset: u64) -> bool {
+    use rustix::fs::{FallocateFlags, fallocate};
+    let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    fallocate(file, mode, offset, PAGE as u64).is_ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn punch_hole(_: &File, _: u64) -> bool {
+    false
 }
 
 impl StorageBackend for TrackedFile {

@@ -364,6 +364,10 @@ pub(crate) fn commit_durably(mut txn: WriteTransaction) -> Result<()> {
 }
 
 impl Source for Store {
+    fn offloads(&self, topic: TopicId) -> bool {
+        self.is_offloading(topic)
+    }
+
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {
         let snapshot = self.snapshot(topic).map_err(|error| ViewError {
             doing: "taking a snapshot",

@@ -215,6 +215,10 @@ async fn run(node: Weak<Inner>, mut changes: watch::Receiver<u64>) {
                 }
             }
         }
+        match with_store(&node, |store| Ok(store.reclaim_offloaded()?)).await {
+            Ok(()) | Err(Error::Stopped) => {}
+            Err(error) => tracing::warn!(%error, "cannot return free space to the file system"),
+        }
         let pause = if topics.is_empty() {
             Duration::MAX
         } else {

@@ -94,6 +94,7 @@ impl BucketReader {
         last: Option<LastCheckpoint>,
         source: Arc<dyn Source>,
     ) -> Self {
+        let intake = Intake::new(topic, None).paced(source.offloads(topic));
         Self {
             topic,
             writer,
@@ -102,7 +103,7 @@ impl BucketReader {
             state: State::Opening,
             parts: Vec::new(),
             expected: SetSum::EMPTY,
-            intake: Intake::new(topic, None),
+            intake,
             withheld: Withheld::default(),
             events: VecDeque::new(),
         }
