@@ -202,6 +202,35 @@ mod tests {
     }
 
     #[test]
+    fn a_quick_job_runs_at_once_but_never_overtakes() {
+        struct Quick(bool);
+        impl Job for Quick {
+            fn owner(&self) -> u64 {
+                0
+            }
+
+            fn is_quick(&self) -> bool {
+                self.0
+            }
+        }
+        let (done, order) = mpsc::sync_channel(3);
+        let gate = Arc::new(Mutex::new(()));
+        let (closed, waits) = (gate.lock(), Arc::clone(&gate));
+        let workers = Workers::start("test", 1, 1, move |Quick(quick)| {
+            let _open = (!quick).then(|| waits.lock());
+            done.send(quick).unwrap();
+            None
+        })
+        .unwrap();
+        for quick in [true, false, true] {
+            workers.submit(Quick(quick));
+        }
+        assert!(order.try_iter().eq([true]));
+        drop(closed);
+        assert!(order.iter().take(2).eq([false, true]));
+    }
+
+    #[test]
     fn a_job_that_panics_costs_itself_only() {
         let (done, answers) = mpsc::sync_channel(1_000);
         let workers = Workers::start("test", 1, 4, move |job: usize| {

@@ -3,7 +3,7 @@
 use osier_core::{
     CompletenessRecord, Note, Role, Timestamp, TopicId, decode_canonical, encode_canonical,
 };
-use redb::ReadableTable;
+use redb::{ReadableDatabase, ReadableTable};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -86,19 +86,30 @@ impl Store {
 
     /// A topic's record.
     pub fn topic(&self, topic: TopicId) -> Result<Option<TopicRecord>, StoreError> {
-        self.read_topic("read a topic of", topic, ReadTables::record)
+        self.read_records("read a topic of", |tables| {
+            tables.record(tables.number_or_unknown(&topic)?)
+        })
     }
 
     /// All topics that have a record, sorted by id.
     pub fn topics(&self) -> Result<Vec<(TopicId, TopicRecord)>, StoreError> {
-        self.read("list the topics of", |txn| {
-            let tables = ReadTables::open(txn)?;
+        self.read_records("list the topics of", |tables| {
             let mut topics = Vec::new();
             for (topic, no) in tables.numbers()? {
                 topics.extend(tables.record(no)?.map(|record| (topic, record)));
             }
             Ok(topics)
         })
+    }
+
+    /// Leaves the backlog alone: it changes no record, and every API call looks up its topic.
+    fn read_records<T>(
+        &self,
+        doing: &'static str,
+        read: impl FnOnce(&ReadTables) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        let run = || read(&ReadTables::open(&self.inner.db.begin_read()?)?);
+        run().map_err(|cause| self.error(doing, cause))
     }
 }
 

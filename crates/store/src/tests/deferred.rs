@@ -48,6 +48,7 @@ fn start(store: &Store) -> Chain {
     for _ in 0..3 {
         store.commit(&batch([chain.next(b"x")])).unwrap();
     }
+    store.topics().unwrap();
     assert!(store.inner.backlog.lock().is_some());
     chain
 }
