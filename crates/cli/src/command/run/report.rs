@@ -29,7 +29,9 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
         tokio::select! {
             Ok(()) = changes.changed() => {}
             // Rejoining in another role ends the watch, so the topic must be picked up again.
-            Some(Ok(id)) = tasks.join_next() => _ = followed.remove(&id),
+            Some(Ok(id)) = tasks.join_next() => {
+                followed.remove(&id);
+            }
             else => return,
         }
         sleep(RELIST_DELAY).await;
