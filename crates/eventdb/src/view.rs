@@ -12,6 +12,7 @@ use redb::ReadTransaction;
 
 use crate::{
     apply::read_event,
+    cold::ColdTables,
     collect::RecordCollector,
     count::Count,
     db::EventDb,
@@ -36,6 +37,7 @@ pub(crate) struct Snapshot {
     pub(crate) txn: ReadTransaction,
     pub(crate) tables: ReadTables,
     pub(crate) items: ItemReader,
+    pub(crate) cold: Option<ColdTables<ReadTransaction>>,
     pub(crate) commit: Commit,
     /// Later events, up to the next transaction.
     pub(crate) deferred: Arc<Mutex<Deferred>>,
@@ -80,7 +82,8 @@ impl EventView {
         let tables = ReadTables::open(&txn)?;
         let snapshot = Arc::new(Snapshot {
             db: Arc::clone(db),
-            items: ItemReader::open(&txn)?,
+            items: ItemReader::open(&txn)?.with_buckets(store),
+            cold: ColdTables::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
             deferred,
@@ -111,7 +114,8 @@ impl EventView {
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }
-        if self.snapshot.deferred.lock().ids.contains(&event.id()) {
+        let cold = self.snapshot.cold_positions(&event.id()).context(doing)?;
+        if !cold.is_empty() || self.snapshot.deferred.lock().ids.contains(&event.id()) {
             return Ok(Admission::Duplicate);
         }
         let row = self.snapshot.row(&event.id()).context(doing)?;
@@ -126,8 +130,11 @@ impl EventView {
         now: Seconds,
     ) -> Result<Option<Event>, EventDbError> {
         let doing = "read an event of";
-        let row = self.snapshot.row(id).context(doing)?;
-        if row.is_none_or(|row| row.expires.is_expired(now)) {
+        let Some(row) = self.snapshot.row(id).context(doing)? else {
+            let cold = self.snapshot.load_cold(id, now).context(doing)?;
+            return Ok(cold.filter(|event| viewer.sees(event)));
+        };
+        if row.expires.is_expired(now) {
             return Ok(None);
         }
         let event = self.snapshot.load(id).context(doing)?;

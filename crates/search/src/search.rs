@@ -56,7 +56,7 @@ impl Search {
             pages: pages.into(),
             current: None,
             returned: BTreeSet::new(),
-            is_partial: !view.is_caught_up(),
+            is_partial: !view.is_caught_up() || view.has_offloaded_events(),
             is_limited: false,
         }
     }

@@ -23,6 +23,7 @@ use crate::{
     error::{Cause, Result, StoreError, StoreFault},
     format,
     key::TopicNo,
+    offload::Offloader,
     open::StoreOptions,
     order::cache::IndexCache,
     projection::Projection,
@@ -56,6 +57,7 @@ pub(crate) struct Inner {
     /// Filled only under `writer`, which empties it before it begins a transaction.
     pub(crate) backlog: Mutex<Option<Backlog>>,
     indexes: IndexCache,
+    offloader: Offloader,
     /// Destinations of running backups.
     backups: Mutex<BTreeSet<PathBuf>>,
     /// The first disk failure. All writes are refused after it.
@@ -100,6 +102,7 @@ impl Store {
             next: Mutex::new(()),
             backlog: Mutex::new(None),
             indexes: IndexCache::new(),
+            offloader: Offloader::default(),
             backups: Mutex::new(BTreeSet::new()),
             failure: OnceLock::new(),
         });
@@ -265,10 +268,11 @@ impl Store {
                 let mut txn = WriteTxn {
                     store: self,
                     inner: &inner,
-                    tables: Tables::open(&inner)?,
+                    tables: Tables::open(&inner)?.with_buckets(self),
                     redo: None,
                 };
-                (write(&mut txn)?, txn.redo)
+                let value = write(&mut txn)?;
+                (value, txn.redo.filter(|_| !txn.tables.cold.was_used()))
             };
             commit(inner, redo.as_deref()).map(|()| value)
         });
@@ -319,6 +323,10 @@ impl Store {
         &self.inner.options.projections
     }
 
+    pub(crate) fn offloader(&self) -> &Offloader {
+        &self.inner.offloader
+    }
+
     pub(crate) fn indexes(&self) -> &IndexCache {
         &self.inner.indexes
     }
@@ -356,6 +364,10 @@ pub(crate) fn commit_durably(mut txn: WriteTransaction) -> Result<()> {
 }
 
 impl Source for Store {
+    fn offloads(&self, topic: TopicId) -> bool {
+        self.is_offloading(topic)
+    }
+
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {
         let snapshot = self.snapshot(topic).map_err(|error| ViewError {
             doing: "taking a snapshot",
