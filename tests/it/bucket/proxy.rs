@@ -63,17 +63,7 @@ pub(super) struct Request {
 
 impl Request {
     fn read(client: &TcpStream, server: SocketAddr) -> io::Result<Self> {
-        let (mut reader, mut head) = (BufReader::new(client), String::new());
-        while reader.read_line(&mut head)? > 2 {}
-        let head = head
-            .strip_suffix("\r\n")
-            .ok_or(io::ErrorKind::UnexpectedEof)?
-            .to_owned();
-        let length = head
-            .lines()
-            .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
-        let mut body = vec![0; length.unwrap_or(0)];
-        reader.read_exact(&mut body)?;
+        let (head, body) = read_message(client, true)?;
         Ok(Self { head, body, server })
     }
 
@@ -103,10 +93,25 @@ pub(super) fn response(status: &str, body: &str) -> Vec<u8> {
         .into()
 }
 
+/// Does not wait for the end of the stream: the server sometimes fails to close it.
 pub(super) fn exchange(server: SocketAddr, head: &str, body: &[u8]) -> io::Result<Vec<u8>> {
-    let mut response = Vec::new();
-    send(server, head, body)?.read_to_end(&mut response)?;
-    Ok(response)
+    let (head, body) = read_message(&send(server, head, body)?, !head.starts_with("HEAD"))?;
+    Ok([head.as_bytes(), b"\r\n", &body].concat())
+}
+
+fn read_message(stream: &TcpStream, has_body: bool) -> io::Result<(String, Vec<u8>)> {
+    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    while reader.read_line(&mut head)? > 2 {}
+    let head = head
+        .strip_suffix("\r\n")
+        .ok_or(io::ErrorKind::UnexpectedEof)?;
+    let length = head
+        .to_lowercase()
+        .lines()
+        .find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.filter(|_| has_body).unwrap_or(0)];
+    reader.read_exact(&mut body)?;
+    Ok((head.to_owned(), body))
 }
 
 fn send(server: SocketAddr, head: &str, body: &[u8]) -> io::Result<TcpStream> {

@@ -48,6 +48,8 @@ impl Seaweed {
         ])
         .args(["-s3", "-s3.config=s3.json", "-s3.port.iceberg=0"])
         .args(["-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock"])
+        // One volume per bucket, where the default is seven.
+        .env("WEED_MASTER_VOLUME_GROWTH_COPY_1", "1")
         .current_dir(&dir)
         .stdout(std::process::Stdio::null())
         .stderr(fs::File::create(dir.path().join("log")).unwrap());
