@@ -39,6 +39,9 @@ pub(crate) struct Args {
     /// Run as a child process of P1.
     #[arg(long, hide = true, num_args = 2..=3)]
     pub(crate) cold_join: Vec<String>,
+    /// Run as the child process of P6.
+    #[arg(long, hide = true)]
+    pub(crate) idle: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -53,6 +56,8 @@ pub(crate) enum Row {
     P4,
     /// The order index.
     P5,
+    /// An idle node with many topics and peers.
+    P6,
     /// Restart after a kill.
     P7,
     /// Relay: publishing.

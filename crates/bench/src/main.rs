@@ -35,6 +35,9 @@ fn main() -> Result<()> {
     if !args.cold_join.is_empty() {
         return Runtime::new()?.block_on(row::cold_join::child(&args.cold_join));
     }
+    if let Some(argument) = &args.idle {
+        return row::idle::child(argument);
+    }
     let mut report = Report::default();
     for row in args.rows() {
         report.row = format!("{row:?}");

@@ -11,9 +11,6 @@ use crate::{
     report::{Report, Threshold},
 };
 
-/// Starts the `--child` argument of the measured node, followed by `TOPICS:FOLDER`.
-pub(crate) const CHILD: &str = "idle:";
-
 /// Each peer joins this many topics, so 1,000 topics have 100 peers.
 const TOPICS_PER_PEER: usize = 10;
 
@@ -29,8 +26,8 @@ pub(super) fn run(sizes: &[u64], report: &mut Report) -> Result<()> {
 
 async fn measure(size: u64, report: &mut Report) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let child = format!("{CHILD}{size}:{}", folder.path().join("archive").display());
-    let archive = Server::start(Command::new(std::env::current_exe()?).args(["--child", &child]))?;
+    let child = format!("{size}:{}", folder.path().join("archive").display());
+    let archive = Server::start(Command::new(std::env::current_exe()?).args(["--idle", &child]))?;
     let tickets: Vec<&str> = archive.address.split(' ').collect();
     let (mut peers, mut topics) = (Vec::new(), Vec::new());
     for (n, tickets) in tickets.chunks(TOPICS_PER_PEER).enumerate() {
@@ -50,9 +47,16 @@ async fn measure(size: u64, report: &mut Report) -> Result<()> {
 
     report.add(size, "peers", peers.len() as f64, "");
     report
-        .add(size, "idle CPU", cpu.div_duration_f64(PERIOD) * 100.0, "% core")
+        .add(
+            size,
+            "idle CPU",
+            cpu.div_duration_f64(PERIOD) * 100.0,
+            "% core",
+        )
         .require(Threshold::AtMost(1.0));
-    report.add(size, "idle resident", resident, "MiB").require(Threshold::AtMost(100.0));
+    report
+        .add(size, "idle resident", resident, "MiB")
+        .require(Threshold::AtMost(100.0));
     futures_util::future::join_all(peers.iter().map(Osier::shutdown)).await;
     Ok(())
 }
@@ -63,7 +67,10 @@ async fn ensure_synced(topics: &[Topic]) -> Result<()> {
         let state = topic.info().await?.state.context("the peer runs")?;
         ensure!(
             state.phase == TopicPhase::Synced && state.entries == 1,
-            "topic {} is {:?} with {} entries", topic.name(), state.phase, state.entries
+            "topic {} is {:?} with {} entries",
+            topic.name(),
+            state.phase,
+            state.entries
         );
     }
     Ok(())
