@@ -205,7 +205,7 @@ impl<'a> Writer<'a> {
                 found.insert(id);
             }
         }
-        Ok(())
+        self.collect_cold_ids(facet, window, kind, found)
     }
 
     /// Removes the given events if they are now permanently hidden.
@@ -215,6 +215,7 @@ impl<'a> Writer<'a> {
     ) -> Result<(), redb::Error> {
         let mut stale = Vec::new();
         for id in affected {
+            self.mark_cold(id)?;
             let Some(event) = self.load(id)? else {
                 continue;
             };

@@ -1,11 +1,12 @@
 //! Identifies a file as a store of a supported version (`STO-7`).
 //!
 //! Versions 2 and 3 are version 1 with a write-ahead log in use. Releases that would overlook the
-//! log refuse them (`STO-23`). Any other migration must first copy the file.
+//! log refuse them (`STO-23`). Version 4 may have such a log and stubs (`TIE-1`). Any other
+//! migration must first copy the file.
 
 use osier_proto::StoreId;
 use redb::{
-    Database, ReadOnlyTable, ReadTransaction, ReadableDatabase, TableError, WriteTransaction,
+    Database, ReadTransaction, ReadableDatabase, ReadableTable, TableError, WriteTransaction,
 };
 
 use crate::{
@@ -19,7 +20,9 @@ use crate::{
 };
 
 const SELF_CONTAINED: u32 = 1;
-pub(crate) const VERSION: u32 = 3;
+const WITH_WAL: u32 = 3;
+pub(crate) const WITH_STUBS: u32 = 4;
+pub(crate) const VERSION: u32 = WITH_STUBS;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");
@@ -57,7 +60,7 @@ pub(crate) fn check(db: &Database) -> Result<StoreId> {
         return Err(StoreFault::Newer { found, known }.into());
     }
     ensure(
-        found > 0 && (found > SELF_CONTAINED) == meta.get(WAL)?.is_some(),
+        found == WITH_STUBS || found > 0 && (found > SELF_CONTAINED) == meta.get(WAL)?.is_some(),
         FORMAT,
     )?;
     read(&meta, STORE_ID).map(StoreId::from_bytes)
@@ -73,7 +76,10 @@ pub(crate) fn wal_position(txn: &ReadTransaction) -> Result<Option<(Position, u3
 
 pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> Result<()> {
     let mut meta = txn.open_table(schema::meta)?;
-    let version = at.map_or(SELF_CONTAINED, |_| VERSION);
+    let version = match read::<u32>(&meta, FORMAT)? {
+        WITH_STUBS => WITH_STUBS,
+        _ => at.map_or(SELF_CONTAINED, |_| WITH_WAL),
+    };
     meta.insert(FORMAT, version.to_be_bytes().as_slice())?;
     match at {
         Some(at) => meta.insert(WAL, at.encode().as_slice())?,
@@ -82,7 +88,7 @@ pub(crate) fn set_wal_position(txn: &WriteTransaction, at: Option<Position>) -> 
     Ok(())
 }
 
-fn read<T: Field>(meta: &ReadOnlyTable<&str, Blob>, name: &'static str) -> Result<T> {
+fn read<T: Field>(meta: &impl ReadableTable<&'static str, Blob>, name: &'static str) -> Result<T> {
     codec::decode(name, meta.get(name)?.ok_or(Cause::Damaged(name))?.value())
 }
 
