@@ -15,6 +15,9 @@ class BrokenEvent(TypedDict):
     type: Literal["broken"]
 
 
+BucketOutcome: TypeAlias = Literal["unread", "reading", "verified", "failed"]
+
+
 Cause: TypeAlias = Literal[
     "gossip_lagged", "link_lost", "new_provider", "gap", "watermark"
 ]
@@ -303,6 +306,14 @@ class BrokenMessage(BrokenEvent):
     topic: Hex
 
 
+class Bucket(TypedDict):
+    as_of: NotRequired[int | None]
+    outcome: BucketOutcome
+    problem: NotRequired[str | None]
+    url: str
+    writer: Hex
+
+
 class Camp(TypedDict):
     members: list[Hex]
     state_hash: Hex
@@ -497,6 +508,7 @@ class HistoryTruncatedMessage(HistoryTruncatedEvent):
 
 
 class Synced(TypedDict):
+    as_of: NotRequired[int]
     away: NotRequired[list[Away]]
     convergence: Convergence
     coverage: Coverage
@@ -511,6 +523,7 @@ class Synced(TypedDict):
 class Topic(TypedDict):
     authors: int
     behind: NotRequired[Behind | None]
+    buckets: NotRequired[list[Bucket]]
     camps: list[Camp]
     coverage: Coverage
     declared_complete: NotRequired[int | None]

@@ -104,6 +104,25 @@ export interface components {
             tone: components["schemas"]["Tone"];
             topic: components["schemas"]["Hex"];
         };
+        /** @description A bucket that this node may read a topic from. */
+        Bucket: {
+            /**
+             * Format: int64
+             * @description When the writer signed it, in milliseconds since 1970.
+             */
+            as_of?: number | null;
+            outcome: components["schemas"]["BucketOutcome"];
+            /** @description Why it failed or confirms nothing, in a sentence for people. */
+            problem?: string | null;
+            url: string;
+            /** @description The node that writes and signs it. */
+            writer: components["schemas"]["Hex"];
+        };
+        /**
+         * @description The state or result of reading a bucket.
+         * @enum {string}
+         */
+        BucketOutcome: "unread" | "reading" | "verified" | "failed";
         /** @description Providers that hold one state. */
         Camp: {
             /** @description Best first. */
@@ -609,6 +628,11 @@ export interface components {
         };
         /** @description A confirmation that the history is complete within `coverage`. */
         Synced: {
+            /**
+             * Format: int64
+             * @description If the provider's bucket confirmed it: when that was signed, in milliseconds since 1970.
+             */
+            as_of?: number;
             /** @description Unreachable archives. Anything they wrote after leaving is unknown. */
             away?: components["schemas"]["Away"][];
             convergence: components["schemas"]["Convergence"];
@@ -642,6 +666,8 @@ export interface components {
             /** Format: int64 */
             authors: number;
             behind?: components["schemas"]["Behind"] | null;
+            /** @description The buckets that the ticket or the owner names. */
+            buckets?: components["schemas"]["Bucket"][];
             /** @description While trusted providers disagree: who holds which state. */
             camps: components["schemas"]["Camp"][];
             /** @description How far back this node itself holds history. */
