@@ -137,7 +137,7 @@ pub const SPLIT_TIME_MIN: Duration = Duration::from_secs(5);
 /// And if more than this is left: 32 batches, of which about one is sent twice.
 pub const SPLIT_BYTES_MIN: u64 = 8 * 1024 * 1024;
 
-/// Members that send parts of a split download at once. Each can fill 16 MiB of buffers.
+/// Members that send parts of a split download at once. Each can fill 8 MiB of buffers.
 pub const HELPERS_MAX: usize = 3;
 
 /// Members asked to help with one session. In a crowd of newcomers most have nothing to send.

@@ -87,10 +87,10 @@ pub const MARKER_PARKED: Duration = Duration::from_millis(1000);
 pub const INGEST_BATCHES_IN_FLIGHT_MAX: usize = 64;
 
 /// The same limit in bytes, large enough to keep a fast disk busy. One batch may overshoot.
-pub const INGEST_BYTES_IN_FLIGHT_MAX: usize = 16 * 1024 * 1024;
+pub const INGEST_BYTES_IN_FLIGHT_MAX: usize = 12 * 1024 * 1024;
 
 /// Commits in flight at which a slice stops reading. A busy disk gains nothing from more sources.
-pub const SLICE_BATCHES_IN_FLIGHT_MAX: usize = 2;
+pub const SLICE_BATCHES_IN_FLIGHT_MAX: usize = 1;
 
 /// Buffer size that triggers authentication, which costs one signature per author. With 1,000
 /// interleaved authors, that is one signature in 16 entries.
