@@ -207,7 +207,12 @@ impl Reader {
             Work::StartCount(filters, viewer) => {
                 let view = self.index.view()?;
                 let Some(index) = self.search_for(filters.iter()) else {
-                    return count_step(Box::new(view.start_count(filters, &viewer, now)));
+                    let count = Box::new(view.start_count(filters, &viewer, now));
+                    // A quick job starts on the connection's task, which must not wait for a bucket.
+                    if view.has_offloaded_events() {
+                        return Ok(Continue(Work::Count(count)));
+                    }
+                    return count_step(count);
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
                 Ok(Continue(Work::SearchCount(Box::new(count))))
