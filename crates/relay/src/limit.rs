@@ -134,6 +134,12 @@ pub const MEMBER_CHANGE_LEAD_S: u64 = 60;
 /// Time for a plugin to answer before other clients' events go to another of its processes.
 pub const PLUGIN_STALL: Duration = Duration::from_millis(500);
 
+/// Wait before a failed plugin starts again. It doubles with each failure in a row.
+pub const PLUGIN_RESTART_DELAY: Duration = Duration::from_millis(20);
+
+/// The longest such wait. Short, because another client's event may have caused the failures.
+pub const PLUGIN_RESTART_DELAY_MAX: Duration = Duration::from_millis(500);
+
 /// Bytes that a plugin may print for one event. Beyond it, the event is refused.
 pub const PLUGIN_OUTPUT_BYTES_MAX: u64 = 1024 * 1024;
 
