@@ -10,8 +10,8 @@ use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
 use osier_node::NodeError;
 use osier_store::StoreError;
 
-/// The result of a call.
-pub type Result<T, E = Error> = std::result::Result<T, E>;
+/// Not exported: with a second parameter, `osier::Result::Ok(())` would not imply the error type.
+pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Why a call failed. [`Error::fault`] says who can fix it, and [`Error::hint`] how.
 #[derive(Debug, thiserror::Error)]

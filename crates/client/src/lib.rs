@@ -72,7 +72,7 @@ pub use self::{
     bucket::{ArchiveReport, BucketSettings, BucketUrl, Destination, RestoredTopic},
     builder::Builder,
     causal::{CausalMark, CausalMarkTextInvalid},
-    error::{Error, Fault, Result},
+    error::{Error, Fault},
     event::Event,
     home::{Home, RunFile},
     node::{CheckReport, Osier},
@@ -83,3 +83,6 @@ pub use self::{
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},
 };
+
+/// The result of a call.
+pub type Result<T> = std::result::Result<T, Error>;
