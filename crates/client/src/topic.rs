@@ -387,31 +387,6 @@ fn with_addresses(bare: Ticket, known: &[(NodeId, String)]) -> Ticket {
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use osier_core::testing::secret;
-
-    use super::*;
-
-    #[test]
-    fn every_node_has_an_address_before_one_has_two() {
-        let me = secret(1).node_id();
-        let address = |node: NodeId, n: usize| (node, format!("192.0.2.{n}:1"));
-        let mut known: Vec<_> = (1..=20).map(|n| address(me, n)).collect();
-        let ticket = |known: &[(NodeId, String)]| -> Vec<NodeId> {
-            let ticket = with_addresses(Ticket::public("lobby").unwrap(), known);
-            ticket.bootstrap().map(|(node, _)| node).collect()
-        };
-        assert_eq!(ticket(&known), [me; 8]);
-        let archives = [2, 3, 4].map(|n| secret(n).node_id());
-        for archive in archives {
-            known.extend([address(archive, 50), address(archive, 50)]);
-        }
-        let expected = [&[me], &archives[..], &[me; 4]].concat();
-        assert_eq!(ticket(&known), expected);
-    }
-}
-
 pub(crate) fn trust_list(
     store: &Store,
     ticket: &Ticket,
@@ -442,4 +417,29 @@ pub(crate) fn trust_list(
         add(ticket.owner(), Some((owner.rank, owner.role)), "owner");
     }
     Ok(list)
+}
+
+#[cfg(test)]
+mod tests {
+    use osier_core::testing::secret;
+
+    use super::*;
+
+    #[test]
+    fn every_node_has_an_address_before_one_has_two() {
+        let me = secret(1).node_id();
+        let address = |node: NodeId, n: usize| (node, format!("192.0.2.{n}:1"));
+        let mut known: Vec<_> = (1..=20).map(|n| address(me, n)).collect();
+        let ticket = |known: &[(NodeId, String)]| -> Vec<NodeId> {
+            let ticket = with_addresses(Ticket::public("lobby").unwrap(), known);
+            ticket.bootstrap().map(|(node, _)| node).collect()
+        };
+        assert_eq!(ticket(&known), [me; 8]);
+        let archives = [2, 3, 4].map(|n| secret(n).node_id());
+        for archive in archives {
+            known.extend([address(archive, 50), address(archive, 50)]);
+        }
+        let expected = [&[me], &archives[..], &[me; 4]].concat();
+        assert_eq!(ticket(&known), expected);
+    }
 }
