@@ -15,7 +15,7 @@ use crate::support::{
     client::{Client, ids, now},
     compare::compare,
     node::{Folder, Node, is_complete},
-    ok,
+    ok, run,
 };
 
 const ADMIN: u8 = 1;
@@ -239,4 +239,17 @@ fn nodes_converge_after_a_partition() {
         ),
         BTreeSet::new()
     );
+}
+
+/// GRP-2: otherwise anyone could post into a group by way of a mirrored relay.
+#[test]
+fn another_relay_cannot_write_into_a_group() {
+    let (node, other) = (start(Folder::new()), Node::start_with(Folder::new(), &[]));
+    let mut admin = create(&node, &[&["restricted"]]);
+    let note = testing::note(STRANGER, now(), "in no group");
+    Client::connect(&other).publish_all([&event(STRANGER, 9, &[]), &note]);
+    let url = format!("ws://{}", other.relay());
+    run(&node.data(), &["nostr", "pull", &url]);
+    let pulled = found(&mut admin, &json!({ "authors": [hex(STRANGER)] }));
+    assert_eq!(pulled, [note.id().to_string()].into());
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, panic::resume_unwind, sync::Arc, thread};
 use bytes::Bytes;
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
-use osier_nostr::{
+use osier_nostr::{Prefix, nip::nip29::Groups,
     Event, EventKind, Hidden, PublicKey, Reason, UnverifiedEvent, bodies, moderation::Lists,
     nip::nip70,
 };
@@ -48,10 +48,14 @@ pub enum EventSource<'k> {
 }
 
 impl EventSource<'_> {
-    fn refusal(self, event: &Event, lists: &Lists) -> Option<Reason> {
+    fn refusal(self, event: &Event, lists: &Lists, groups: Option<&Groups>) -> Option<Reason> {
         match self {
             Self::Own => None,
             Self::Operator => lists.refusal(event),
+            // The other relay did not apply this group's rules (`GRP-2`).
+            Self::Relay { .. } if groups.is_some_and(|it| it.hosts(event)) => {
+                Some(Reason::new(Prefix::Restricted, "its group is hosted here; publish it to this relay"))
+            }
             Self::Relay { keys, .. } => lists
                 .refusal(event)
                 .or_else(|| nip70::check(event, keys).err()),
@@ -167,6 +171,7 @@ impl Importer {
         let mut admission = BatchAdmission::new(&self.index, self.clock.now().wall)?;
         let filled = target.filled_view(&self.index)?;
         let lists = self.index.lists();
+        let groups = self.index.db().settings().gate.groups();
         let mut seen = BTreeSet::new();
         let mut fresh = Vec::new();
         for (at, outcome) in batch {
@@ -178,7 +183,7 @@ impl Importer {
                 }
             };
             let unrouted = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists)) {
+            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists, groups)) {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }

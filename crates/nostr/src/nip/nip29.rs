@@ -121,6 +121,12 @@ impl Groups {
         self.read().groups.get(id).is_some_and(Group::is_deleted)
     }
 
+    /// Whether the event names a group that exists here.
+    pub fn hosts(&self, event: &Event) -> bool {
+        let state = self.read();
+        event.values("h").any(|id| state.groups.contains_key(id))
+    }
+
     fn read(&self) -> RwLockReadGuard<'_, State> {
         self.0.state.read().unwrap_or_else(PoisonError::into_inner)
     }
