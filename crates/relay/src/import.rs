@@ -5,9 +5,10 @@ use std::{collections::BTreeSet, panic::resume_unwind, sync::Arc, thread};
 use bytes::Bytes;
 use osier::Kind;
 use osier_eventdb::{Admission, EventIndex};
-use osier_nostr::{Prefix, nip::nip29::Groups,
-    Event, EventKind, Hidden, PublicKey, Reason, UnverifiedEvent, bodies, moderation::Lists,
-    nip::nip70,
+use osier_nostr::{
+    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, bodies,
+    moderation::Lists,
+    nip::{nip29::Groups, nip70},
 };
 use secp256k1::{Secp256k1, VerifyOnly};
 
@@ -53,9 +54,10 @@ impl EventSource<'_> {
             Self::Own => None,
             Self::Operator => lists.refusal(event),
             // The other relay did not apply this group's rules (`GRP-2`).
-            Self::Relay { .. } if groups.is_some_and(|it| it.hosts(event)) => {
-                Some(Reason::new(Prefix::Restricted, "its group is hosted here; publish it to this relay"))
-            }
+            Self::Relay { .. } if groups.is_some_and(|it| it.hosts(event)) => Some(Reason::new(
+                Prefix::Restricted,
+                "its group is hosted here; publish it to this relay",
+            )),
             Self::Relay { keys, .. } => lists
                 .refusal(event)
                 .or_else(|| nip70::check(event, keys).err()),
@@ -183,7 +185,8 @@ impl Importer {
                 }
             };
             let unrouted = target.of(&event).is_none().then(no_topic);
-            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists, groups)) {
+            if let Some(reason) = unrouted.or_else(|| event_source.refusal(&event, &lists, groups))
+            {
                 imported.refuse(at, reason.text().to_owned());
                 continue;
             }
