@@ -171,6 +171,8 @@ impl Topic {
         }
         if missed {
             // A new grant admits entries that were dropped earlier, so fetch them again.
+            self.reset_buckets(cx);
+            self.facts_changed = true;
             self.fall_behind(BehindCause::Gap, cx);
         }
     }
