@@ -11,7 +11,7 @@ use osier_proto::{
     BucketFault, CheckpointEvidence, FailureReason, LastCheckpoint, Mode, ReadEnd, ReadEvent,
 };
 
-use super::{Topic, ingest::Origin, peer::SessionProgress};
+use super::{Topic, ingest::Origin, near_future, peer::SessionProgress};
 use crate::{
     context::Context,
     event::{DegradedReason, ProviderOutcome, SyncEvent},
@@ -178,6 +178,11 @@ impl Topic {
             cx.now.after(limit::BUCKET_STALLED),
         );
         match event {
+            ReadEvent::Opened { time, .. } if time > near_future(cx.wall) => {
+                let time = word::time(time);
+                let why = format!("it is dated {time}; check this node's clock and its writer's");
+                self.read_failed(writer, BucketFault::Denied(why), cx);
+            }
             ReadEvent::Opened { time, expected } => self.read_opened(writer, time, expected, cx),
             ReadEvent::Progress { received } => self.read_progress(writer, received, cx),
             ReadEvent::Ingest(ingest) => {

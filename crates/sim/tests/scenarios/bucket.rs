@@ -205,3 +205,15 @@ fn an_owner_restored_from_its_bucket_confirms_nothing_by_itself() {
     world.declare_complete(OWNER, 0);
     reaches(&mut world, JOINER, 30, 30 * SEC);
 }
+
+#[test]
+fn a_checkpoint_from_the_future_is_refused() {
+    let mut world = uploaded(5, 1);
+    let (node, by_ms) = (OWNER, 86_400_000);
+    world.act(&Action::WallJump { node, by_ms });
+    world.upload(OWNER);
+    world.stop(OWNER);
+    world.start(JOINER);
+    world.run_for(15 * SEC);
+    assert!(has_failed_with(&world, "clock"));
+}
