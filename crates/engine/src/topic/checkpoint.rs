@@ -23,7 +23,7 @@ impl Topic {
         verdict: &Verdict<Drained>,
         me: NodeId,
     ) -> Option<Fallback> {
-        if self.buckets.is_empty() {
+        if self.buckets.is_empty() || self.is_conclusive(verdict) {
             return None;
         }
         let verified = self.buckets.keys().filter_map(|writer| {
@@ -35,6 +35,15 @@ impl Topic {
             verified: verified.collect(),
         };
         fallback(self.rule, facts, verdict, &buckets)
+    }
+
+    /// Whether buckets have nothing to add. A ring's evidence begins at its own floor, and a
+    /// checkpoint could reach no further.
+    pub(super) fn is_conclusive(&self, verdict: &Verdict<Drained>) -> bool {
+        match verdict {
+            Verdict::Synced { coverage, .. } => coverage.reaches(&self.held.summary.coverage),
+            _ => verdict.is_conclusive(),
+        }
     }
 
     /// Shortens the deadline of an unanswered dial whose archive has vouched through its bucket.

@@ -185,7 +185,7 @@ impl Topic {
         self.time_out_writers(cx);
         let facts = self.facts(cx.me, cx.now);
         let verdict = verdict(self.rule, &facts);
-        if verdict.is_conclusive() {
+        if self.is_conclusive(&verdict) {
             self.reset_buckets(cx);
         } else {
             self.read_buckets(cx);

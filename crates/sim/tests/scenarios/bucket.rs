@@ -217,3 +217,20 @@ fn a_checkpoint_from_the_future_is_refused() {
     world.run_for(15 * SEC);
     assert!(has_failed_with(&world, "clock"));
 }
+
+#[test]
+fn a_ring_prefers_a_reachable_archive_too() {
+    let specs = vec![NodeSpec::archive(), NodeSpec::peer(), NodeSpec::replay(5)];
+    let mut world = tuned(specs, |knobs| knobs.buckets = 1);
+    world.start(OWNER);
+    for _ in 0..20 {
+        upload_more(&mut world, 1);
+    }
+    world.start(JOINER);
+    world.run_for(5 * SEC);
+    world.stop(JOINER);
+    world.start(JOINER);
+    world.run_for(15 * SEC);
+    let said = verdict(&world, JOINER);
+    assert_eq!((said.coverage.is_complete(), said.as_of), (false, None));
+}
