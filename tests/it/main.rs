@@ -16,7 +16,6 @@ mod kill;
 mod local_network;
 mod members;
 mod moderation;
-mod providers;
 mod publish;
 mod relay;
 mod relay_case;
