@@ -116,7 +116,7 @@ test("the owner grants writing, and revokes it with or without the messages", as
   };
   const revoke = async (removeAll) => {
     await press(mine, `Revoke grant: ${writer.id.slice(0, 8)}`);
-    await mine.getByLabel("Remove everything").setChecked(removeAll);
+    await mine.getByLabel("Remove everything it has").setChecked(removeAll);
     await press(mine, "Revoke");
     await readOnly.waitFor();
   };
