@@ -148,6 +148,19 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
     }
 }
 
+/// STO-25: the author's own deletion, while the node runs.
+#[test]
+fn deleted_text_leaves_the_files() {
+    let (node, post) = (Node::start(), testing::note(1, 1, ILLEGAL));
+    let deletion = testing::event(1, 2, 5, &[&["e", &post.id().to_string()]], "");
+    for event in [&post, &deletion] {
+        Client::connect(&node).publish_all([event]);
+    }
+    // The first purge runs at startup.
+    let node = Node::start_in(node.kill());
+    until("the text leaves the disk", || !is_on_disk(&node.data()));
+}
+
 /// MOD-1, MOD-4.
 #[test]
 fn bans_reach_only_followers_and_addresses_nobody() {

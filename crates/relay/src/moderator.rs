@@ -28,6 +28,10 @@ const ENTRY_RECORDS_MAX: usize = 64;
 /// The shortest pause after erasing, so that a run of removals shares one pass over the free pages.
 const ERASE_PAUSE: Duration = Duration::from_secs(1);
 
+/// The pause in multiples of the time that erasing took. Whoever creates a group can remove its
+/// events, and must not keep a core busy that way.
+const ERASE_PAUSE_FACTOR: u32 = 4;
+
 /// Seconds between repeated scrubs. A reader pins the old pages, and a query may last ten minutes.
 const RESCRUB_AFTER_S: [u64; 3] = [2, 60, 600];
 
@@ -155,7 +159,7 @@ impl Moderator {
                 next = delays
                     .next()
                     .map(|s| Instant::now() + Duration::from_secs(*s));
-                sleep(ERASE_PAUSE.max(started.elapsed())).await;
+                sleep(ERASE_PAUSE.max(started.elapsed() * ERASE_PAUSE_FACTOR)).await;
             }
             tokio::select! {
                 () = changed.notified() => {}

@@ -1,6 +1,6 @@
 //! Drops item bodies from the log, keeping their hashes and the reason (`STO-2`).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::atomic::Ordering};
 
 use osier_core::{DropReason, Item, WireEntry};
 use osier_proto::Lsn;
@@ -13,6 +13,7 @@ use crate::{
     key::TopicNo,
     log,
     schema::Tables,
+    scrub::UNSCRUBBED,
     store::Store,
 };
 
@@ -29,6 +30,7 @@ impl Store {
         ) -> Result<Vec<(ItemLocation, DropReason)>, redb::Error>,
     ) -> Result<u64, StoreError> {
         let mut entries: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let mut is_deletion = false;
         let dropped: u64 = self.write(doing, |txn| {
             for (ItemLocation { topic, lsn, item }, reason) in
                 choose(txn.inner, &LogItems::of(&txn.tables))?
@@ -37,6 +39,10 @@ impl Store {
                     .entry((topic, lsn))
                     .or_default()
                     .insert(item, reason);
+                is_deletion |= matches!(reason, DropReason::Deleted | DropReason::Vanished);
+            }
+            if is_deletion {
+                txn.tables.meta.insert(UNSCRUBBED, [].as_slice())?;
             }
             entries
                 .iter()
@@ -45,6 +51,8 @@ impl Store {
         })?;
         if dropped > 0 {
             self.rebuild_pages(entries.into_keys())?;
+            let flag = &self.inner.scrub_flag;
+            flag.fetch_or(is_deletion, Ordering::SeqCst);
         }
         Ok(dropped)
     }

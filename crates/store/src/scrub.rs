@@ -11,18 +11,21 @@ use std::{
     io,
     ops::{Bound, RangeInclusive},
     path::Path,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
 };
 
 use osier_proto::Lsn;
 use parking_lot::Mutex;
-use redb::{Builder, StorageBackend, Table, TableDefinition, backends::FileBackend};
+use redb::{
+    Builder, ReadTransaction, StorageBackend, Table, TableDefinition, backends::FileBackend,
+};
 
 use crate::{
     error::{Result, StoreError, catch_corruption},
     file::{forward_locks, private},
     key,
     key::TopicNo,
+    schema,
     schema::{Blob, Fixed},
     store::Store,
     table::Scan,
@@ -30,6 +33,11 @@ use crate::{
 
 const PAGE: usize = 4096;
 const ZEROS: &[u8] = &[0; PAGE];
+
+const DOING: &str = "erase deleted data from";
+
+/// The `meta` row that is present from a deletion until the store has closed with a scrub.
+pub(crate) const UNSCRUBBED: &str = "unscrubbed";
 
 impl Store {
     /// Deletes the write-ahead log and clears all free pages, so that dropped items are in no file.
@@ -42,7 +50,25 @@ impl Store {
         };
         let done = catch_corruption(|| Ok(file.clear(self.free_pages(file)?)?));
         *file.written.lock() = None;
-        done.map_err(|cause| self.error("erase deleted data from", cause))
+        done.map_err(|cause| self.error(DOING, cause))
+    }
+
+    /// Whether deleted text may have reached free pages since the last call, or in an earlier run
+    /// that crashed. If so, [`Store::scrub`] has work.
+    pub fn take_scrub_flag(&self) -> bool {
+        self.inner.scrub_flag.swap(false, Ordering::SeqCst)
+    }
+
+    /// Runs when the store closes, because only then can no snapshot keep a page from being cleared.
+    pub(crate) fn final_scrub(&self) -> Result<(), StoreError> {
+        if !self.read(DOING, is_unscrubbed)? {
+            return Ok(());
+        }
+        self.scrub()?;
+        self.write(DOING, |txn| {
+            txn.tables.meta.remove(UNSCRUBBED)?;
+            Ok(())
+        })
     }
 
     /// Moves the rows of these entries to fresh pages. When redb shrinks or removes a row in place,
@@ -51,7 +77,7 @@ impl Store {
         &self,
         entries: impl Iterator<Item = (TopicNo, Lsn)>,
     ) -> Result<(), StoreError> {
-        self.write("erase deleted data from", |txn| {
+        self.write(DOING, |txn| {
             for entry in entries {
                 rewrite_around(&mut txn.tables.log, key::prefix(entry))?;
                 rewrite_around(&mut txn.tables.body, key::prefix(entry))?;
@@ -98,6 +124,10 @@ impl Store {
             .map(|(offset, _)| *offset)
             .collect())
     }
+}
+
+pub(crate) fn is_unscrubbed(txn: &ReadTransaction) -> Result<bool> {
+    Ok(txn.open_table(schema::meta)?.get(UNSCRUBBED)?.is_some())
 }
 
 /// Rewrites the rows in a range and their two neighbours.

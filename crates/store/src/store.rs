@@ -5,7 +5,10 @@ use std::{
     io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use osier_core::TopicId;
@@ -28,6 +31,7 @@ use crate::{
     order::cache::IndexCache,
     projection::Projection,
     schema::{ReadTables, Tables},
+    scrub,
     scrub::TrackedFile,
     snapshot::Snapshot,
     wal,
@@ -47,6 +51,8 @@ pub(crate) struct Inner {
     pub(crate) db: Database,
     /// The file under `db`, unless it has another backend.
     pub(crate) file: Mutex<Option<TrackedFile>>,
+    /// See [`Store::take_scrub_flag`].
+    pub(crate) scrub_flag: AtomicBool,
     path: PathBuf,
     id: StoreId,
     options: StoreOptions,
@@ -78,6 +84,7 @@ impl Drop for CloseGuard {
         let store = &self.0;
         // If this is skipped or fails, the next open recovers as after a crash.
         if !std::thread::panicking() {
+            let _ = store.final_scrub();
             let _ = store.close_wal(&mut store.wait_for_writer());
         }
         store.projections().iter().for_each(|it| it.invalidate());
@@ -95,6 +102,7 @@ impl Store {
         let inner = Arc::new(Inner {
             db,
             file: Mutex::new(None),
+            scrub_flag: AtomicBool::new(false),
             path,
             id,
             options,
@@ -132,6 +140,8 @@ impl Store {
             )?;
         }
         wal.discard();
+        let is_unscrubbed = scrub::is_unscrubbed(&self.inner.db.begin_read()?)?;
+        self.inner.scrub_flag.store(is_unscrubbed, Ordering::SeqCst);
         Ok(())
     }
 

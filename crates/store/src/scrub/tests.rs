@@ -88,3 +88,34 @@ fn pages_of_snapshots_and_of_later_writes_are_spared() {
     let mut db = redb::Database::open(folder.path().join("store")).unwrap();
     assert!(db.check_integrity().unwrap());
 }
+
+/// STO-25: a snapshot defeats every scrub until the store closes.
+#[test]
+fn closing_clears_what_a_snapshot_kept() {
+    let folder = tempfile::tempdir().unwrap();
+    let (store, mut chain) = (open(folder.path()), Chain::new(1));
+    (0..20).for_each(|_| publish(&store, &mut chain, "<secret>"));
+    let old = store.snapshot(topic()).unwrap();
+    drop_bodies(&store, 1..=20);
+    store.scrub().unwrap();
+    assert!(is_in_a_file(folder.path(), "<secret>"));
+    drop((old, store));
+    assert!(!is_in_a_file(folder.path(), "<secret>"));
+    assert!(!open(folder.path()).take_scrub_flag());
+}
+
+/// STO-25
+#[test]
+fn a_crash_does_not_cancel_a_scrub() {
+    let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let store = open(folder.path());
+    publish(&store, &mut Chain::new(1), "<secret>");
+    assert!(!store.take_scrub_flag());
+    drop_bodies(&store, 1..=1);
+    assert!(store.take_scrub_flag() && !store.take_scrub_flag());
+    for name in ["store", "store.wal"] {
+        fs::copy(folder.path().join(name), crashed.path().join(name)).unwrap();
+    }
+    assert!(open(crashed.path()).take_scrub_flag());
+    assert!(!is_in_a_file(crashed.path(), "<secret>"));
+}
