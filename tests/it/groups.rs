@@ -253,3 +253,47 @@ fn another_relay_cannot_write_into_a_group() {
     let pulled = found(&mut admin, &json!({ "authors": [hex(STRANGER)] }));
     assert_eq!(pulled, [note.id().to_string()].into());
 }
+
+/// MOD-3, MOD-7.
+#[test]
+fn the_operator_sees_reports_and_removes_reposts_in_groups() {
+    let node = start(Folder::new());
+    let mut admin = create(&node, &[]);
+    let post = testing::note(STRANGER, 1, "buy now");
+    let id = post.id().to_string();
+    let repost = testing::event(MEMBER, now(), 16, &[&["h", "g"], &["e", &id]], post.json());
+    let report = event(MEMBER, 1984, &[&["e", &id, "spam"]]);
+    admin.publish_all([&post, &repost, &report]);
+    assert!(node.ok(&["moderate", "reports"]).contains("buy now"));
+
+    node.ok(&["moderate", "remove", "event", &id]);
+    let copies = json!({ "kinds": [1, 16] });
+    assert_eq!(found(&mut admin, &copies), BTreeSet::new());
+    node.ok(&["check"]);
+}
+
+/// MOD-4
+#[test]
+fn a_banned_member_reads_no_private_group_until_the_ban_ends() {
+    let node = start(Folder::new());
+    let mut admin = create(&node, &[&["private"]]);
+    let (chat, group) = ([json!({ "kinds": [9] })], [json!({ "#h": ["g"] })]);
+    let mut listener = login(&node, MEMBER);
+    listener.req("live", &chat);
+    node.ok(&["moderate", "ban", "key", &hex(MEMBER)]);
+    until_count(&mut listener, &json!({ "kinds": [9007] }), 0);
+    admin.publish_all(&[event(ADMIN, 9, &[])]);
+
+    let mut late = login(&node, MEMBER);
+    for member in [&mut listener, &mut late] {
+        assert_eq!(member.drain(), [Value::Null; 0]);
+        assert!(
+            member
+                .refused("REQ", "g", &group)
+                .starts_with("restricted:")
+        );
+        assert_eq!(found(member, &chat[0]), BTreeSet::new());
+    }
+    node.ok(&["moderate", "clear", "key", &hex(MEMBER)]);
+    until_count(&mut late, &chat[0], 1);
+}

@@ -25,7 +25,7 @@ const ALL: Facet = [0; 16];
 
 /// The counterpart of a facet among group events. The complement of a hash is as unlikely to
 /// collide as another hash.
-fn grouped(facet: Facet) -> Facet {
+pub(crate) fn grouped(facet: Facet) -> Facet {
     facet.map(|byte| !byte)
 }
 

@@ -37,6 +37,7 @@ use crate::{
     key::EventId,
     limit,
     message::{ClientMessage, Refusal, RelayMessage, Target},
+    moderation::Lists,
     nip::nip17::Viewer,
     reason::{Prefix, Reason},
     subscription::{ConnectionId, Generation, RequestKey, SubscriptionId},
@@ -114,6 +115,11 @@ impl Connection {
     /// Replaces all settings but the gate. [`Input::Audience`] applies them to open requests.
     pub fn override_settings(&mut self, settings: Arc<Settings>) {
         self.settings = settings;
+    }
+
+    /// Replaces the bans. [`Input::Audience`] applies them to open requests.
+    pub fn set_lists(&mut self, lists: Arc<Lists>) {
+        self.viewer.set_lists(lists);
     }
 
     pub fn settings(&self) -> &Settings {

@@ -217,6 +217,8 @@ impl Connection {
     fn refresh(&mut self) {
         let settings = Arc::clone(self.relay.settings().protocol(self.is_plain));
         self.machine.override_settings(settings);
+        self.machine.set_lists(self.relay.index.lists());
+        self.peer.set_viewer(self.machine.viewer());
         let keys = self.machine.viewer().keys().iter();
         let audience = keys.map(|key| self.relay.audience(key)).max();
         self.handle(Input::Audience(audience.unwrap_or_default()));
@@ -270,7 +272,6 @@ impl Connection {
             outcome,
         });
         if purpose == Purpose::Authenticate {
-            self.peer.set_viewer(self.machine.viewer());
             self.refresh();
         }
     }

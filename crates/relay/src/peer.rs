@@ -137,7 +137,7 @@ impl Peer {
         self.viewer.lock().clone_from(viewer);
     }
 
-    /// Keys are only ever added, so `true` stays valid while the event is queued.
+    /// The connection asks again before it sends, in case a key was banned meanwhile.
     pub(crate) fn sees(&self, event: &Event) -> bool {
         self.viewer.lock().sees(event)
     }

@@ -97,6 +97,7 @@ impl Frontend {
         nip11::document(
             &settings.server.identity,
             settings.protocol(is_plain),
+            &self.relay.index.lists(),
             retention.as_slice(),
             &topics,
         )

@@ -6,7 +6,7 @@ use std::{
 };
 
 use osier_nostr::{
-    Event, EventKind, PublicKey, Seconds,
+    Event, EventId, EventKind, PublicKey, Seconds,
     moderation::{Subject, Verb},
     nip::nip56,
 };
@@ -14,6 +14,7 @@ use osier_nostr::{
 use crate::{
     cursor::Window,
     error::{Context, EventDbError},
+    group::grouped,
     key, limit,
     row::damaged,
     view::{EventView, Snapshot},
@@ -46,12 +47,10 @@ impl EventView {
 
 fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
     let lists = snapshot.db.moderation.lists.read().clone();
-    let keys = Window::ALL.keys(&key::kind(EventKind::REPORT));
-    let mut rows = snapshot.tables.facet_rows(keys)?;
+    let (reports, has_more) = newest_reports(snapshot)?;
     // Only ids are kept until the list is cut, since each report may have 256 KiB.
     let mut tallies = BTreeMap::new();
-    for row in rows.by_ref().take(limit::REPORTS_READ_MAX) {
-        let (time, id) = key::decode_facet(&row?.0).ok_or_else(|| damaged("a facet row"))?;
+    for (time, id) in reports {
         let report = snapshot.load(&id)?;
         if let Some((subject, report_type)) = nip56::reported(&report)
             && !lists.bans_key(&report.pubkey())
@@ -63,7 +62,7 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
             types.insert(report_type.to_owned());
         }
     }
-    let is_truncated = rows.next().is_some() || tallies.len() > limit::REPORTED_MAX;
+    let is_truncated = has_more || tallies.len() > limit::REPORTED_MAX;
     let mut tallies = Vec::from_iter(tallies);
     tallies.sort_by_key(|(_, (time, _, reporters, _))| Reverse((reporters.len(), *time)));
     let mut open = Vec::new();
@@ -84,6 +83,21 @@ fn read(snapshot: &Snapshot) -> Result<Reports, redb::Error> {
         });
     }
     Ok(Reports { open, is_truncated })
+}
+
+/// The newest reports, in groups and outside them, and whether there are more.
+fn newest_reports(snapshot: &Snapshot) -> Result<(Vec<(Seconds, EventId)>, bool), redb::Error> {
+    let (kind, mut reports) = (key::kind(EventKind::REPORT), Vec::new());
+    for facet in [kind, grouped(kind)] {
+        let rows = snapshot.tables.facet_rows(Window::ALL.keys(&facet))?;
+        for row in rows.take(limit::REPORTS_READ_MAX + 1) {
+            reports.push(key::decode_facet(&row?.0).ok_or_else(|| damaged("a facet row"))?);
+        }
+    }
+    reports.sort_by_key(|(time, _)| Reverse(*time));
+    let has_more = reports.len() > limit::REPORTS_READ_MAX;
+    reports.truncate(limit::REPORTS_READ_MAX);
+    Ok((reports, has_more))
 }
 
 fn is_open(snapshot: &Snapshot, subject: Subject, time: Seconds) -> Result<bool, redb::Error> {

@@ -11,7 +11,7 @@ use osier_store::{LogItems, TopicNo};
 use redb::{ReadableTable, Table, WriteTransaction};
 
 use super::table::{self, Decision, Key};
-use crate::{apply::Writer, cursor::Window, db::EventDb, key};
+use crate::{apply::Writer, cursor::Window, db::EventDb, group::grouped, key};
 
 /// The result of this node's own actions.
 #[derive(Debug, Clone, Default)]
@@ -211,8 +211,10 @@ impl<'a> Update<'a> {
         };
         let mentions = key::tag(letter, &subject.to_string());
         for kind in [EventKind::REPOST, EventKind::GENERIC_REPOST] {
-            self.writer
-                .collect_ids(&mentions, Window::ALL, Some(kind), found)?;
+            for facet in [mentions, grouped(mentions)] {
+                self.writer
+                    .collect_ids(&facet, Window::ALL, Some(kind), found)?;
+            }
         }
         Ok(())
     }

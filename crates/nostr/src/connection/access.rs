@@ -22,7 +22,7 @@ impl Connection {
         // Asking a banned key to authenticate again would send its client in circles.
         if self.audience == Audience::Everyone
             && audience != Audience::Everyone
-            && !self.viewer.keys().is_empty()
+            && !self.viewer.is_anonymous()
         {
             return Err(Reason::new(Prefix::Restricted, "your key is banned here"));
         }

@@ -94,8 +94,8 @@ impl Connection {
     /// Adds the signer of a valid `AUTH` event to the connection's keys (`NOS-40`).
     fn authenticate(&mut self, now: Now, event: &Event) -> Result<Reason, Reason> {
         nip42::check(event, &self.challenge, &self.settings.urls, now.wall)?;
-        let known = self.viewer.keys().contains(&event.pubkey());
-        if !known && self.viewer.keys().len() >= limit::AUTH_KEYS_MAX {
+        let known = self.viewer.authenticated().any(|it| *it == event.pubkey());
+        if !known && self.viewer.authenticated().count() >= limit::AUTH_KEYS_MAX {
             let sentence = "this connection has authenticated too many keys";
             return Err(Reason::new(Prefix::RateLimited, sentence));
         }
@@ -135,7 +135,7 @@ impl Connection {
             nip13::check(event, settings.min_pow)?;
         }
         nip62::check(event, &settings.vanish_urls)?;
-        nip70::check(event, self.viewer.keys())
+        nip70::check(event, &self.viewer.authenticated().copied().collect())
     }
 
     fn answer(&mut self, id: EventId, result: Result<Reason, Reason>, out: &mut Vec<Output>) {

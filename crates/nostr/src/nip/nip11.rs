@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 
-use crate::{audience::Audience, connection::Settings, key::PublicKey};
+use crate::{audience::Audience, connection::Settings, key::PublicKey, moderation::Lists};
 
 /// The media type with which a client requests the document.
 pub const MEDIA_TYPE: &str = "application/nostr+json";
@@ -87,6 +87,7 @@ pub fn supported_nips(settings: &Settings) -> Vec<u16> {
 pub fn document(
     identity: &Identity,
     settings: &Settings,
+    lists: &Lists,
     retention: &[Retention],
     topics: &[TopicState],
 ) -> String {
@@ -108,16 +109,18 @@ pub fn document(
         "fees": identity.fees,
         "version": env!("CARGO_PKG_VERSION"),
         "supported_nips": supported_nips(settings),
-        "limitation": limitation(identity, settings),
+        "limitation": limitation(identity, settings, lists),
         "retention": retention.iter().map(retention_json).collect::<Value>(),
         "topics": topics.collect::<Value>(),
     });
     without_nulls(document).to_string()
 }
 
-fn limitation(identity: &Identity, settings: &Settings) -> Value {
-    let restricted_writes =
-        settings.min_pow > 0 || settings.has_plugin || settings.write != Audience::Everyone;
+fn limitation(identity: &Identity, settings: &Settings, lists: &Lists) -> Value {
+    let restricted_writes = settings.min_pow > 0
+        || lists.restricts_kinds()
+        || settings.has_plugin
+        || settings.write != Audience::Everyone;
     without_nulls(json!({
         "max_message_length": settings.message_bytes_max,
         "max_subscriptions": settings.subscriptions_max,

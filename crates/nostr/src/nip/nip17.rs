@@ -6,13 +6,14 @@
 //! The gate also applies the read rules of [groups](nip29). Refusals and hints depend only on the
 //! filter, the client's keys and its memberships, so they reveal no stored message (`NOS-27`).
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use crate::{
     event::Event,
     filter::Filter,
     key::PublicKey,
     kind::EventKind,
+    moderation::Lists,
     nip::nip29::{self, Groups},
     reason::{Prefix, Reason},
     tag::Letter,
@@ -79,6 +80,9 @@ impl Gate {
 pub struct Viewer {
     gate: Gate,
     keys: BTreeSet<PublicKey>,
+    /// Authenticated too, but without any right for as long as the ban lasts (`MOD-4`).
+    banned: BTreeSet<PublicKey>,
+    lists: Option<Arc<Lists>>,
 }
 
 /// Whether a viewer may use a filter. Ordered by severity.
@@ -102,15 +106,43 @@ impl Viewer {
         Self {
             gate,
             keys: BTreeSet::new(),
+            banned: BTreeSet::new(),
+            lists: None,
         }
     }
 
     pub fn authenticate(&mut self, key: PublicKey) {
-        self.keys.insert(key);
+        if self.lists.as_ref().is_some_and(|it| it.bans_key(&key)) {
+            self.banned.insert(key);
+        } else {
+            self.keys.insert(key);
+        }
     }
 
+    /// Applies the bans to present and future keys.
+    pub fn set_lists(&mut self, lists: Arc<Lists>) {
+        self.lists = Some(lists);
+        for key in take(&mut self.keys)
+            .into_iter()
+            .chain(take(&mut self.banned))
+        {
+            self.authenticate(key);
+        }
+    }
+
+    /// The authenticated keys that are not banned.
     pub fn keys(&self) -> &BTreeSet<PublicKey> {
         &self.keys
+    }
+
+    /// All authenticated keys, banned or not.
+    pub fn authenticated(&self) -> impl Iterator<Item = &PublicKey> {
+        self.keys.iter().chain(&self.banned)
+    }
+
+    /// Only such a client is asked for `AUTH`. With a banned key it would go in circles.
+    pub fn is_anonymous(&self) -> bool {
+        self.authenticated().next().is_none()
     }
 
     /// Whether any gated event could be visible.
@@ -143,9 +175,9 @@ impl Viewer {
         let purely_gated = !kinds.is_empty() && kinds.iter().all(|kind| self.gate.covers(*kind));
         if !purely_gated {
             self.group_access(filter)
-        } else if self.keys.is_empty() {
+        } else if self.is_anonymous() {
             Access::AuthRequired
-        } else if self.asks_for_others(filter, kinds) {
+        } else if self.keys.is_empty() || self.asks_for_others(filter, kinds) {
             Access::Restricted
         } else {
             Access::Served
@@ -159,7 +191,7 @@ impl Viewer {
             .is_some_and(|it| it.refuses(filter, &self.keys))
         {
             Access::Served
-        } else if self.keys.is_empty() {
+        } else if self.is_anonymous() {
             Access::GroupAuthRequired
         } else {
             Access::GroupRestricted

@@ -49,7 +49,7 @@ impl Withheld {
     pub(crate) fn new<'a>(viewer: &Viewer, filters: impl Iterator<Item = &'a Filter>) -> Self {
         let mut unsent = BTreeSet::new();
         // An authenticated client that followed the hint would only get it again.
-        for filter in filters.filter(|it| viewer.keys().is_empty() && viewer.may_miss(it)) {
+        for filter in filters.filter(|it| viewer.is_anonymous() && viewer.may_miss(it)) {
             match filter.ids() {
                 Some(ids) => unsent.extend(ids),
                 None => return Self::Anything,

@@ -217,7 +217,13 @@ fn case_nr_27_the_document_says_what_is_enforced() {
         ..Identity::default()
     };
     let document = |settings: &Settings| {
-        let text = nip11::document(&identity, settings, &[], &[]);
+        let text = nip11::document(
+            &identity,
+            settings,
+            &osier_nostr::moderation::Lists::default(),
+            &[],
+            &[],
+        );
         serde_json::from_str::<Value>(&text).expect("the document is JSON")
     };
     let settings = Settings {
