@@ -80,18 +80,29 @@ impl Relay {
         Err(refusal)
     }
 
-    /// Earlier requests do not count, or each would justify the next.
+    /// Earlier requests do not count, or each would justify the next. Their number is limited
+    /// whatever their dates, which the signer chooses.
     fn has_something_to_remove(&self, request: &Event) -> Result<bool, EventDbError> {
         let (key, max) = (request.pubkey(), limit::FORMER_USER_REMOVALS_MAX);
-        let (mut seen, mut found) = (0, false);
-        let signed = Filter::default().with_authors([key]).with_limit(Some(max));
-        self.for_each_stored(key, signed, |it| {
-            seen += 1;
+        let signed = |limit| {
+            Filter::default()
+                .with_authors([key])
+                .with_limit(Some(limit))
+        };
+        let (mut earlier, mut found) = (0, false);
+        self.for_each_stored(key, signed(max).with_kinds([request.kind()]), |_| {
+            earlier += 1;
+        })?;
+        if earlier >= max {
+            return Ok(false);
+        }
+        // Enough to get past the requests of both kinds.
+        self.for_each_stored(key, signed(2 * max), |it| {
             found |= it.kind() != request.kind() && it.kind() != EventKind::VANISH;
         })?;
         let received = Filter::default()
             .with_kinds([EventKind::GIFT_WRAP])
             .with_tag(Letter::P, [key.to_string()]);
-        Ok(found || (seen < max && self.newest_stored(key, received)?.is_some()))
+        Ok(found || self.newest_stored(key, received)?.is_some())
     }
 }

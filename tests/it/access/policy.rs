@@ -37,6 +37,30 @@ fn only_the_chosen_audience_may_write() {
     );
 }
 
+/// ACC-1
+#[test]
+fn a_former_user_cannot_pass_the_limit_by_backdating() {
+    let node = start("");
+    let mut former = Client::connect(&node);
+    former.publish_all([&note(2, 500, "")]);
+    reload(
+        &node,
+        &format!("write = 'listed'\nlisted_keys = ['{}']", pubkey(1)),
+    );
+    let deletion = |at| event(2, at, 5, &[], "spam");
+    former.publish_all(&Vec::from_iter((1..=100).map(deletion)));
+    assert_refused(&mut former, &deletion(101), "auth-required: ");
+    former.publish_all([&event(2, 600, 62, &[&["relay", "ALL_RELAYS"]], "")]);
+}
+
+#[test]
+fn allowed_kinds_count_as_restricted_writes() {
+    let node = start("");
+    assert_eq!(document(&node)["limitation"]["restricted_writes"], false);
+    node.ok(&["moderate", "allow", "kind", "1"]);
+    assert_eq!(document(&node)["limitation"]["restricted_writes"], true);
+}
+
 #[test]
 fn only_the_chosen_audience_may_read() {
     let listed = |n| format!("read = 'listed'\nlisted_keys = ['{}']\n", pubkey(n));
