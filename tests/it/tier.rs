@@ -89,8 +89,10 @@ fn readers_peers_and_nostr_clients_get_everything_or_an_error() {
     replay.until_status(TOPIC, |it| {
         is_complete(it) && it["synced"]["as_of"].is_number()
     });
-    let mut finishes = |filter| client.req("stale", &[filter]).hints == json!(["finish"]);
-    assert!(finishes(json!({"kinds": [1], "until": 9})) && !finishes(json!({"kinds": [1]})));
+    // The owner may have taken an event with an old date after its last upload.
+    let stale = client.req("stale", &[json!({"kinds": [1], "until": 9})]);
+    assert_eq!(stale.ids.len(), 8);
+    assert_ne!(stale.hints, json!(["finish"]));
     let entries = &replay.status(TOPIC)["entries"];
     for program in [Program::present(), Program::released()] {
         let joiner = Node::joined(&program, &replay.ticket(TOPIC), "peer");

@@ -188,7 +188,7 @@ impl Reader {
         match work {
             Work::StartScan(mut pages, viewer) => {
                 // Checked first, so that the snapshot contains whatever made the topics complete.
-                let synced = self.completion.covers(&pages);
+                let synced = self.completion.is_complete();
                 let view = self.index.view()?;
                 let search = self
                     .search_for(pages.iter().map(|it| &it.filter))

@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier::{Coverage, Fault, Lsn, Osier, Role, SyncEvent, Synced, Topic, TopicId, TopicPhase};
-use osier_nostr::{Page, Seconds, nip::nip11::TopicState};
+use osier_nostr::nip::nip11::TopicState;
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -44,8 +44,9 @@ enum State {
     Sole,
     /// A trusted provider confirmed the whole history.
     Complete,
-    /// Complete as of this time, by a bucket that may be stale.
-    Archived(Seconds),
+    /// Complete as of a bucket's last upload. Events taken since then can have any date, so this
+    /// settles no filter.
+    Archived,
     /// Confirmed only from some time on.
     From,
     Pending,
@@ -69,9 +70,7 @@ impl State {
         match (synced.coverage == Coverage::Complete, synced.session) {
             (false, _) => Self::From,
             (true, None) if synced.away.is_empty() => Self::Sole,
-            (true, _) => synced.as_of.map_or(Self::Complete, |at| {
-                Self::Archived(Seconds::ZERO.after(at.as_millis() / 1_000))
-            }),
+            (true, _) => synced.as_of.map_or(Self::Complete, |_| Self::Archived),
         }
     }
 }
@@ -88,21 +87,7 @@ impl Completion {
     }
 
     pub(crate) fn is_complete(&self) -> bool {
-        self.all(|state| matches!(state, State::Sole | State::Complete))
-    }
-
-    /// Whether the topics are complete as far as these pages reach. A bucket says nothing about
-    /// the time after its last upload.
-    pub(crate) fn covers(&self, pages: &[Page]) -> bool {
-        self.all(|state| match state {
-            State::Archived(as_of) => pages
-                .iter()
-                .all(|it| it.filter.until().is_some_and(|until| until < as_of)),
-            _ => matches!(state, State::Sole | State::Complete),
-        })
-    }
-
-    fn all(&self, is_complete: impl Fn(State) -> bool) -> bool {
+        let is_complete = |state| matches!(state, State::Sole | State::Complete);
         let current = self.version.load(Ordering::SeqCst) == *self.changes.borrow();
         let topics = self.topics.lock();
         current && topics.len() >= self.required && topics.values().all(|it| is_complete(it.state))
