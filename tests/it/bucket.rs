@@ -202,3 +202,47 @@ fn one_command_restores_a_lost_node() {
     }
     assert_eq!(restored.ok(&["trust", "ls", TOPIC]), trust);
 }
+
+/// BKT-7: a rehearsal leaves a store that calls itself complete.
+#[test]
+fn a_second_restore_takes_what_the_bucket_has_gained() {
+    let (bucket, lost, new) = (tempfile::tempdir().unwrap(), Node::start(), Folder::new());
+    let (url, key) = (arg(bucket.path()), arg(&lost.data().join("key")));
+    for (word, entries) in [("early", 21), ("late", 41)] {
+        lost.publish_lines(TOPIC, &lines(word, 20));
+        lost.ok(&["archive", TOPIC, &url]);
+        let said = ok(&new.path(), &["restore", &url, "--key", &key]);
+        assert!(said.contains(&format!("{entries} entries")), "{said}");
+        assert!(said.contains("declared complete"), "{said}");
+    }
+}
+
+/// POL-5, BKT-7.
+#[test]
+fn an_owner_that_offloads_to_its_own_bucket_stays_the_archive() {
+    let ring = [("OSIER_LIMITS_REPLAY_ENTRIES", "5")];
+    let (bucket, new) = (tempfile::tempdir().unwrap(), Folder::new());
+    let owner = Node::start_with(Folder::new(), &ring);
+    let (url, key) = (arg(bucket.path()), arg(&owner.data().join("key")));
+    owner.publish_lines(TOPIC, &lines("early", 20));
+    owner.ok(&["archive", TOPIC, &url]);
+    let ticket = owner.ticket(TOPIC);
+    owner.ok(&[
+        "topic",
+        "join",
+        &ticket,
+        "--role",
+        "replay",
+        "--delete-history",
+    ]);
+    owner.until_status(TOPIC, |it| it["role"] == "replay" && is_complete(it));
+    owner.ok(&["archive", TOPIC]);
+    let _lost = owner.kill();
+
+    assert!(ok(&new.path(), &["restore", &url, "--key", &key]).contains("declared complete"));
+    let restored = Node::start_with(new, &ring);
+    restored.until_status(TOPIC, |it| it["role"] == "replay" && is_complete(it));
+    restored.publish_lines(TOPIC, &lines("late", 1));
+    restored.ok(&["archive", TOPIC]);
+    restored.ok(&["archive", "--check", "--full"]);
+}

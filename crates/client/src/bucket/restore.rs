@@ -71,9 +71,12 @@ impl RecoveryRecord {
         let ticket = topic_ticket(&topic)?.with_bucket(osier.id(), destination.announced())?;
         let id = ticket.topic();
         osier.home().set_destination(id, Some(&destination))?;
-        // An existing store's settings may be newer than the bucket's.
         match store.topic(id)? {
-            Some(known) => topic = known,
+            // An existing store's settings may be newer than the bucket's, but its history older.
+            Some(known) => {
+                topic = known;
+                store.lose_completeness(&[id].into())?;
+            }
             None => {
                 for (node, rank, role) in trust {
                     store.set_trust(id, TrustRow { node, rank, role })?;
@@ -181,8 +184,14 @@ impl Topic {
     }
 
     fn is_only_archive(&self) -> Result<bool> {
-        let mut others = self.trust_list()?;
-        others.retain(|it| it.role == Some(Role::Archive) && it.node != self.inner.id());
-        Ok(self.role() == Role::Archive && others.is_empty())
+        let mut archives = self.trust_list()?;
+        archives.retain(|it| it.role == Some(Role::Archive));
+        let is_archive = match self.role() {
+            Role::Archive => true,
+            // It keeps the history in the bucket that it is being restored from.
+            Role::Replay => !archives.is_empty(),
+            Role::Peer => false,
+        };
+        Ok(is_archive && archives.iter().all(|it| it.node == self.inner.id()))
     }
 }

@@ -25,8 +25,17 @@ impl Topic {
     }
 
     /// Only an archive may be complete without a provider.
-    pub(super) fn vouches_for_itself(&self) -> bool {
-        self.role == Role::Archive && self.has_everything()
+    pub(super) fn vouches_for_itself(&self, me: NodeId) -> bool {
+        self.acts_as_archive(me) && self.has_everything()
+    }
+
+    /// A trusted archive stays one when it moves its old entries to its own bucket (`TIE-1`).
+    fn acts_as_archive(&self, me: NodeId) -> bool {
+        match self.role {
+            Role::Archive => true,
+            Role::Replay => self.is_archive(me) && self.buckets.contains_key(&me),
+            Role::Peer => false,
+        }
     }
 
     /// The completeness to state in a marker for `client`.
@@ -166,7 +175,7 @@ impl Topic {
 
     /// Handles an operator's declaration that the local history is all there is.
     pub(super) fn declare_complete(&mut self, command: CommandId, cx: &mut Context<'_>) {
-        if self.role != Role::Archive || !self.held.summary.coverage.is_complete() {
+        if !self.acts_as_archive(cx.me) || !self.held.summary.coverage.is_complete() {
             let cause = "only an archive that has dropped nothing can be declared complete; join \
                          the topic with the role archive, or declare it on a node that did";
             return cx.reply(command, Err(CommandError::Invalid(cause.to_owned())));

@@ -159,7 +159,7 @@ impl Topic {
         Facts {
             providers: providers.collect(),
             me: LocalFacts {
-                has_everything: self.vouches_for_itself(),
+                has_everything: self.vouches_for_itself(me),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
                 held: self.contiguous(),
@@ -193,7 +193,7 @@ impl Topic {
         let fallback = self.fallback(&facts, &verdict, cx.me);
         let was_complete = self.completion.is_complete();
         self.report_verdict(verdict, fallback, cx);
-        if !was_complete && self.completion.is_complete() && self.vouches_for_itself() {
+        if !was_complete && self.completion.is_complete() && self.vouches_for_itself(cx.me) {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
         }

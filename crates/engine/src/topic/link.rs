@@ -68,7 +68,7 @@ impl Topic {
         if self.neighbors() == 0 {
             // An archive need not ask writers: they bring their entries when they are back.
             let archives = self.peers_where(|id, peer| peer.is_reached() && self.is_archive(id));
-            if !archives.is_empty() || !self.vouches_for_itself() {
+            if !archives.is_empty() || !self.vouches_for_itself(cx.me) {
                 self.fall_behind(BehindCause::LinkLost, cx);
             }
             // The nodes in the ticket may be gone for good (`GOS-8`).
