@@ -43,6 +43,9 @@ const TOPICS: &str = "cold topics";
 /// What loading a cold event costs, in loads from disk. It may take a request to the bucket.
 pub(crate) const LOAD_COST: u8 = 100;
 
+/// Events without a body that are remembered until the next review. Later queries find the rest.
+const EMPTIED_MAX: usize = 4_096;
+
 type CopyKey = [u8; 49];
 type Slot = [u8; 6];
 type Fingerprint = [u8; 4];
@@ -208,6 +211,11 @@ impl Snapshot {
             if let Some(event) = self.fetch(position)? {
                 let hidden = hidden_from_all(&event, &self.tables, now)?;
                 return Ok(hidden.is_none().then_some(event));
+            }
+            // The bucket's writer has dropped the body. Until a review, counts still include it.
+            let mut emptied = self.db.emptied.lock();
+            if emptied.len() < EMPTIED_MAX {
+                emptied.insert(*id);
             }
         }
         Ok(None)

@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use osier_core::{Entry, TopicId, Verified, WireEntry};
-use osier_nostr::{Commit, ENTRY_KIND, Event};
+use osier_nostr::{Commit, ENTRY_KIND, Event, EventId};
 use osier_store::{ItemLocation, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
 use parking_lot::Mutex;
 use redb::{ReadTransaction, ReadableTable, WriteTransaction};
@@ -48,6 +48,8 @@ pub struct EventDb {
     pub(crate) journal: Recorder,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
+    /// Cold events whose bodies turned out to be gone from the bucket.
+    pub(crate) emptied: Mutex<BTreeSet<EventId>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
     pub(crate) durable: AtomicU64,
@@ -69,6 +71,7 @@ impl EventDb {
             verifier: Verifier::new(),
             journal: Recorder::default(),
             fresh: Mutex::default(),
+            emptied: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
             epoch: Mutex::new(None),

@@ -108,6 +108,11 @@ impl Store {
         Ok(topics.into_iter().map(|(topic, _)| topic).collect())
     }
 
+    /// Whether some of a topic's entries are only in its bucket.
+    pub fn has_offloaded(&self, topic: TopicNo) -> Result<bool, StoreError> {
+        self.read(DOING, |txn| has_stubs(&ReadTables::open(txn)?, topic))
+    }
+
     fn topics_where(
         &self,
         matches: impl Fn(&ReadTables, TopicNo) -> Result<bool>,

@@ -1,9 +1,9 @@
-//! Removes cold copies that have become hidden, or whose topic was left.
+//! Removes cold copies that have become hidden, or that no longer stand for anything in a bucket.
 
-use std::{collections::BTreeSet, ops::Bound};
+use std::{collections::BTreeSet, mem::take, ops::Bound};
 
 use osier_nostr::{Event, EventId, EventKind, Seconds};
-use osier_store::TopicNo;
+use osier_store::{LogItems, TopicNo};
 use redb::{ReadableTable, WriteTransaction};
 
 use super::{ColdCopy, ColdTables, TOPICS, fingerprint, fingerprints, position, slot};
@@ -22,7 +22,7 @@ const DOING: &str = "review offloaded events of";
 /// Events per transaction. Each may take a request to the bucket first.
 const STEP_EVENTS: usize = 64;
 
-/// Rows visited per transaction after a topic was left.
+/// Rows visited per transaction after a topic was left or recalled.
 const SWEEP_ROWS: usize = 16_384;
 
 impl<'a> Writer<'a> {
@@ -121,11 +121,22 @@ impl EventIndex {
     /// Queues the bodies of hidden cold events for dropping. Queries already hide them. Blocks on
     /// the bucket. Call it after [`Self::purge`].
     pub fn review_offloaded(&self, now: Seconds) -> Result<(), EventDbError> {
+        self.mark_emptied().context(DOING)?;
         while self.review_step(now).context(DOING)? {}
-        while let Some(topic) = self.left_cold_topic().context(DOING)? {
+        while let Some(topic) = self.former_cold_topic().context(DOING)? {
+            self.index_again(topic).context(DOING)?;
             self.sweep(topic).context(DOING)?;
         }
         Ok(())
+    }
+
+    /// Marks the events whose bodies a query found to be gone from the bucket.
+    fn mark_emptied(&self) -> Result<(), Cause> {
+        let ids = take(&mut *self.db.emptied.lock());
+        if ids.is_empty() {
+            return Ok(());
+        }
+        self.edit_cold(|writer| ids.iter().try_for_each(|id| writer.mark_cold(id).map(drop)))
     }
 
     /// Returns whether it settled any review.
@@ -153,26 +164,37 @@ impl EventIndex {
         })
     }
 
-    fn left_cold_topic(&self) -> Result<Option<TopicNo>, Cause> {
+    /// A topic that has cold copies although it was left, or has recalled its entries (`TIE-3`).
+    fn former_cold_topic(&self) -> Result<Option<TopicNo>, Cause> {
         let view = EventView::open(&self.db, &self.store)?;
         for topic in cold_topics(&view.snapshot().tables.meta)? {
-            if view.snapshot().items.log_end(topic)?.last.get() == 0 {
+            if !self.store.has_offloaded(topic)? {
                 return Ok(Some(topic));
             }
         }
         Ok(None)
     }
 
-    /// Removes a topic's copies, then every posting that leads nowhere.
+    /// Gives recalled events their full rows. Those take precedence over the cold ones.
+    fn index_again(&self, topic: TopicNo) -> Result<(), Cause> {
+        let key = topic.get().to_be_bytes();
+        self.edit_cold(|writer| Ok(writer.tables.topic.remove(&key).map(drop)?))?;
+        self.catch_up(false, &mut |_, _| {}).map(drop)
+    }
+
+    /// Removes a topic's copies, then every posting that leads nowhere. Spares those of entries that
+    /// were offloaded again meanwhile.
     fn sweep(&self, topic: TopicNo) -> Result<(), Cause> {
-        self.in_steps(|cold, after| {
+        self.in_steps(|cold, items, after| {
             let keys = keys_after(&cold.copies, after)?;
             for key in keys.iter().filter(|key| position(key).topic == topic) {
-                cold.copies.remove(key)?;
+                if !items.is_offloaded(topic, position(key).lsn)? {
+                    cold.copies.remove(key)?;
+                }
             }
             Ok(keys.last().copied())
         })?;
-        self.in_steps(|cold, after| {
+        self.in_steps(|cold, _, after| {
             let keys = keys_after(&cold.postings, after)?;
             for key in &keys {
                 if cold.in_slot(part(key, 4))?.is_empty() {
@@ -181,18 +203,26 @@ impl EventIndex {
             }
             Ok(keys.last().copied())
         })?;
+        if self.store.has_offloaded(topic)? {
+            return Ok(());
+        }
         self.edit_cold(|writer| writer.edit_cold_topics(|topics| topics.remove(&topic)))
     }
 
     /// Runs one transaction after another, each from the key that the last one returned.
     fn in_steps<const N: usize>(
         &self,
-        step: impl Fn(&mut ColdTables<&WriteTransaction>, &[u8; N]) -> redb::Result<Option<[u8; N]>>,
+        step: impl Fn(
+            &mut ColdTables<&WriteTransaction>,
+            &LogItems<'_>,
+            &[u8; N],
+        ) -> Result<Option<[u8; N]>, redb::Error>,
     ) -> Result<(), Cause> {
         let mut next = Some([0; N]);
         while let Some(after) = next {
-            next =
-                self.edit_cold(|writer| Ok(step(&mut ColdTables::create(writer.txn)?, &after)?))?;
+            next = self.edit_cold(|writer| {
+                step(&mut ColdTables::create(writer.txn)?, writer.items, &after)
+            })?;
         }
         Ok(())
     }

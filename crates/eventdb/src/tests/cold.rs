@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use osier_core::{
-    Role,
+    DropReason, Role, SignedEntry, WireEntry,
     testing::{secret, topic},
 };
 use osier_nostr::{
@@ -19,20 +19,24 @@ use super::{
     generate::{self, arrange, arrival, filter_draft, history},
     support::{Fixture, author, event, filter, page, scan, seconds, viewer},
 };
-use crate::{Budget, Settings};
+use crate::{Budget, Settings, build::read_entries};
 
 /// Keeps one entry on disk.
 fn ring(settings: Settings) -> (Fixture, Arc<MemoryBucket>) {
     let fixture = Fixture::with(settings);
+    set_retention(&fixture, Retention::Newest { entries: 1 });
+    let bucket = MemoryBucket::of(fixture.store());
+    (fixture, bucket)
+}
+
+fn set_retention(fixture: &Fixture, retention: Retention) {
     let record = TopicRecord {
         ticket: Vec::new(),
         role: Role::Replay,
-        retention: Retention::Newest { entries: 1 },
+        retention,
         policy: Vec::new(),
     };
     fixture.store().set_topic(topic(), &record).unwrap();
-    let bucket = MemoryBucket::of(fixture.store());
-    (fixture, bucket)
 }
 
 /// Two cold notes and one on disk.
@@ -78,7 +82,7 @@ fn assert_answers(fixture: &Fixture, filter: &Filter, keys: &[u8], now: u64) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
-    /// TIE-4: before and after a review, and after a rebuild.
+    /// TIE-3, TIE-4: before and after a review, a rebuild and a recall.
     #[test]
     fn requests_counts_records_and_admission_match_the_oracle(
         events in history(20), arrival in arrival(20), now in 4_u64..22,
@@ -107,6 +111,13 @@ proptest! {
         compare();
         fixture.vouch_again();
         fixture.index.rebuild(&mut |_, _| {}).unwrap();
+        compare();
+        set_retention(&fixture, Retention::All);
+        while fixture.store().offload_step(topic()).unwrap() {}
+        compare();
+        fixture.vouch_again();
+        fixture.index.review_offloaded(seconds(now)).unwrap();
+        assert!(!fixture.view().has_offloaded_events());
         compare();
     }
 }
@@ -211,5 +222,26 @@ fn moderation_reaches_cold_events() {
     assert_eq!(fixture.count(r#"{"kinds":[1]}"#, &viewer(&[]), 9), 0);
     index.review_offloaded(seconds(9)).unwrap();
     assert_eq!(index.erase_removed().unwrap(), 3);
+    fixture.check();
+}
+
+/// TIE-4
+#[test]
+fn a_body_that_the_writer_dropped_leaves_the_counts() {
+    let (fixture, bucket, notes) = three_notes(Settings::default());
+    let view = fixture.view();
+    let log = (view.snapshot().items).entries(TopicNo::new(1), Lsn::START, 9, usize::MAX);
+    let mut entries = read_entries(&log.unwrap()).unwrap();
+    let first = &entries[0].1;
+    let gone = vec![first.items()[0].gone(DropReason::Deleted)];
+    let stripped = WireEntry::from_parts(first.header_bytes().clone(), &first.signature(), gone);
+    entries[0].1 = SignedEntry::parse(stripped).unwrap().trust_stored();
+    bucket.fill(&Vec::from_iter(entries.into_iter().map(|(_, it)| it)));
+
+    let nobody = viewer(&[]);
+    let lost = fixture.view().get(&notes[0].id(), &nobody, seconds(9));
+    assert_eq!(lost.unwrap(), None);
+    fixture.index.review_offloaded(seconds(9)).unwrap();
+    assert_eq!(fixture.count(r#"{"kinds":[1]}"#, &nobody, 9), 2);
     fixture.check();
 }
