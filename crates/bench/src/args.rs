@@ -14,7 +14,7 @@ pub(crate) struct Args {
     /// Rows to run; all of them when none is named.
     #[arg(value_enum, ignore_case = true)]
     rows: Vec<Row>,
-    /// Sizes in entries, for S1 in nodes; each row has its own by default.
+    /// Sizes in entries, for S1 in nodes, for B9 in kills; each row has its own by default.
     #[arg(long, value_delimiter = ',')]
     pub(crate) sizes: Vec<u64>,
     /// Where to write the figures as JSON.
@@ -76,6 +76,8 @@ pub(crate) enum Row {
     B7,
     /// Relay: growth with the number of stored events.
     B8,
+    /// Relay: kills under load.
+    B9,
     /// Traffic per node in a simulated swarm.
     S1,
 }

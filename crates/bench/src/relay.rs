@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use tempfile::TempDir;
 
 use crate::{
@@ -65,6 +65,20 @@ impl Relay {
 
     pub(crate) fn restart(&mut self) -> Result<()> {
         (self.url, self.server) = self.program.start(self.folder.path())?;
+        Ok(())
+    }
+
+    /// Runs `osier check` on the store of a killed relay.
+    pub(crate) fn check(&self) -> Result<()> {
+        let Program::Osier(path) = &self.program else {
+            bail!("only Osier's store can be checked");
+        };
+        let output = Command::new(path)
+            .current_dir(self.folder.path())
+            .args(["check", "--data-dir", "data"])
+            .output()?;
+        let findings = String::from_utf8_lossy(&output.stdout);
+        ensure!(output.status.success(), "the store is damaged: {findings}");
         Ok(())
     }
 

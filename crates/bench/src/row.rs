@@ -43,6 +43,7 @@ impl Row {
                 args,
                 report,
             )),
+            Self::B9 => block_on(relay::kills(&[1_000], args, report)),
             Self::S1 => swarm::run(&args.sizes(&[1_000]), report),
             Self::P7 => cold_open::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
         }

@@ -1,9 +1,10 @@
-//! B1 to B8: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
+//! B1 to B9: Nostr relays over real sockets. CPU time accompanies each rate, because wall time
 //! depends on the machine's load.
 
 mod fan_out;
 mod history;
 mod ingest;
+mod kills;
 mod live;
 mod negentropy;
 mod query;
@@ -101,6 +102,16 @@ pub(super) async fn growth(sizes: &[u64], args: &Args, report: &mut Report) -> R
             // The counts also show that the kill lost nothing.
             counts(&relay, &history, column).await?;
         }
+    }
+    Ok(())
+}
+
+/// B9: one store that is killed again and again.
+pub(super) async fn kills(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()> {
+    for size in args.sizes(sizes) {
+        let mut relay = Relay::start(args.relays()?.swap_remove(0))?;
+        let column = &mut report.column(&relay.name, size);
+        kills::measure(&mut relay, size, column).await?;
     }
     Ok(())
 }
