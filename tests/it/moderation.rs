@@ -148,7 +148,7 @@ fn one_command_removes_a_post_from_three_nodes_for_good() {
     }
 }
 
-/// STO-25: the author's own deletion, while the node runs.
+/// STO-25: an author's own deletion. Waits for a purge, because a restart would discard the WAL.
 #[test]
 fn deleted_text_leaves_the_files() {
     let (node, post) = (Node::start(), testing::note(1, 1, ILLEGAL));
@@ -156,8 +156,6 @@ fn deleted_text_leaves_the_files() {
     for event in [&post, &deletion] {
         Client::connect(&node).publish_all([event]);
     }
-    // The first purge runs at startup.
-    let node = Node::start_in(node.kill());
     until("the text leaves the disk", || !is_on_disk(&node.data()));
 }
 

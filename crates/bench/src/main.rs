@@ -13,6 +13,8 @@
     reason = "sizes and digit counts are small"
 )]
 
+#[path = "../../cli/src/allocator.rs"]
+mod allocator;
 mod args;
 mod baseline;
 mod client;
@@ -31,6 +33,7 @@ use tokio::runtime::Runtime;
 use crate::{args::Args, report::Report};
 
 fn main() -> Result<()> {
+    allocator::configure();
     let args = Args::parse();
     if !args.cold_join.is_empty() {
         return Runtime::new()?.block_on(row::cold_join::child(&args.cold_join));

@@ -13,6 +13,7 @@
 //! | `output`, `table`, `text`, `progress` | printing |
 //! | `exit`, `failure`, `interrupt` | how a command ends |
 
+mod allocator;
 mod args;
 mod bridge;
 mod client;
@@ -43,6 +44,7 @@ use crate::{
 };
 
 fn main() -> ExitCode {
+    allocator::configure();
     // clap exits with 2 on a usage error, which is `Exit::Usage`.
     let matches = Cli::command().after_help(exit::help()).get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());

@@ -42,18 +42,16 @@ pub(crate) fn bench(workspace: &Workspace, forward: &Forward) -> Result<()> {
 
 fn install_peers(workspace: &Workspace) -> Result<()> {
     let root = workspace.target.join("peers");
-    for source in [
-        "rnostr@0.4.8",
-        "--path tests/interop/rust",
-        // p2panda declares a newer Rust than it needs.
-        "--path tests/peers --ignore-rust-version",
-    ] {
+    let install = |source: &str| {
         Cmd::new(&format!("cargo install --locked {source} --root"))
             .args([&root])
             .env("CARGO_TARGET_DIR", &root)
-            .run()?;
-    }
-    Ok(())
+    };
+    // With `DOCS_RS`, its build downloads no dictionaries for search, which no row uses.
+    install("rnostr@0.4.8").env("DOCS_RS", "1").run()?;
+    install("--path tests/interop/rust").run()?;
+    // p2panda declares a newer Rust than it needs.
+    install("--path tests/peers --ignore-rust-version").run()
 }
 
 fn sim_command(forward: &Forward, fallback: Option<&str>) -> Cmd {
