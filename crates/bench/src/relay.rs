@@ -140,7 +140,7 @@ fn start_osier(path: &Path, folder: &Path) -> Result<(String, Server)> {
         .current_dir(folder)
         .args(["run", "--json", "--data-dir", "data"]);
     command.args(["p2p", "api", "relay"].map(|it| format!("--listen-{it}=127.0.0.1:0")));
-    let server = Server::start(&mut command)?;
+    let server = Server::start(command.stderr(Stdio::null()))?;
     let banner: serde_json::Value = serde_json::from_str(&server.address)?;
     let url = banner["relay"].as_str().context("osier named no relay")?;
     Ok((url.to_owned(), server))

@@ -119,11 +119,21 @@ impl UnverifiedEvent {
 
     /// Checks the id and the BIP-340 signature (`NOS-1`). Takes about 30 microseconds.
     pub fn verify<C: Verification>(self, secp: &Secp256k1<C>) -> Result<Event, EventForged> {
+        self.verify_with(secp, curve_point)
+    }
+
+    /// Like [`Self::verify`], for a caller that caches the curve points of keys.
+    pub fn verify_with<C: Verification>(
+        self,
+        secp: &Secp256k1<C>,
+        point_of: impl FnOnce(&PublicKey) -> Option<XOnlyPublicKey>,
+    ) -> Result<Event, EventForged> {
         let event = &self.0.0;
         if self.0.fields().hash() != event.id {
             return Err(EventForged::Id);
         }
-        verify_signature(secp, &event.signature, event.id.as_bytes(), &event.pubkey)?;
+        let point = point_of(&event.pubkey).filter(|it| it.serialize() == *event.pubkey.as_bytes());
+        verify_signature(secp, &event.signature, event.id.as_bytes(), point)?;
         Ok(self.0)
     }
 
@@ -133,14 +143,19 @@ impl UnverifiedEvent {
     }
 }
 
-/// Checks a BIP-340 signature. Fails for a key that is not on the curve.
+/// Returns `None` for a key that is not on the curve.
+pub(crate) fn curve_point(key: &PublicKey) -> Option<XOnlyPublicKey> {
+    XOnlyPublicKey::from_byte_array(key.as_bytes()).ok()
+}
+
+/// Checks a BIP-340 signature by the key with this curve point.
 pub(crate) fn verify_signature<C: Verification>(
     secp: &Secp256k1<C>,
     signature: &Signature,
     message: &[u8],
-    pubkey: &PublicKey,
+    point: Option<XOnlyPublicKey>,
 ) -> Result<(), EventForged> {
-    let key = XOnlyPublicKey::from_slice(pubkey.as_bytes()).map_err(|_| EventForged::Signature)?;
+    let key = point.ok_or(EventForged::Signature)?;
     schnorr::Signature::from_slice(signature.as_bytes())
         .and_then(|signature| secp.verify_schnorr(&signature, message, &key))
         .map_err(|_| EventForged::Signature)

@@ -10,6 +10,7 @@ mod append;
 mod budget;
 mod forward;
 mod group;
+mod key_cache;
 mod verify;
 
 use std::{
@@ -22,6 +23,7 @@ use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, nip::nip29};
 use self::{
     append::PendingQueue,
     budget::IngestBudget,
+    key_cache::KeyCache,
     verify::{VerifyJob, check},
 };
 pub(crate) use self::{
@@ -49,8 +51,9 @@ impl Ingest {
             limit::INGEST_BYTES_PER_CLIENT_MAX,
         );
         let secp = secp256k1::Secp256k1::verification_only();
+        let keys = KeyCache::default();
         let run = move |job: VerifyJob| {
-            check(&secp, job);
+            check(&secp, &keys, job);
             None
         };
         Ok(Self {
@@ -74,8 +77,14 @@ impl Ingest {
         self.budget.has_room(peer)
     }
 
+    /// Whether the verifiers have work for longer than [`limit::GATHER_PAUSE`].
+    pub(crate) fn is_saturated(&self) -> bool {
+        self.verifiers.jobs_per_thread() >= limit::GATHER_BACKLOG_EVENTS
+    }
+
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
         let permit = self.budget.reserve(peer, event.size());
+        peer.expect_verified();
         self.verifiers.submit(VerifyJob {
             peer: Arc::clone(peer),
             purpose,

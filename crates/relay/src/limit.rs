@@ -78,6 +78,19 @@ pub const READERS_EXTRA: usize = 1;
 /// A verifier's batch, small enough to spread the work over all cores.
 pub const VERIFY_EVENTS: usize = 16;
 
+/// A client's verified events that wait for its later ones before they wake its connection.
+pub const VERIFIED_PER_WAKE: usize = 32;
+
+/// Signers whose curve points are remembered, in 260 KiB.
+pub const KEY_CACHE_SLOTS: usize = 4_096;
+
+/// The wait before a commit while the verifiers are saturated. Events in one commit share index
+/// pages, which leaves more time for verifying.
+pub const GATHER_PAUSE: Duration = Duration::from_millis(30);
+
+/// Events per verifier that take it that long.
+pub const GATHER_BACKLOG_EVENTS: usize = 768;
+
 /// Events waiting for verification or storage. Beyond it, clients with a pending event are paused.
 /// At twice the limit: `OK false rate-limited:`.
 pub const INGEST_BYTES_WAITING_MAX: usize = 64 * 1024 * 1024;

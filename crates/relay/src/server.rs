@@ -271,7 +271,8 @@ impl Attached {
             relay.stop.clone(),
         ));
         tasks.spawn(watcher.run());
-        tasks.spawn(appender.run());
+        let shared = Arc::clone(&relay);
+        tasks.spawn(appender.run(move || shared.ingest.is_saturated()));
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
         tasks.spawn(moderator::refresh_clients(Arc::clone(&relay)));

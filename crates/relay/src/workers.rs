@@ -87,6 +87,11 @@ impl<J: Job> Workers<J> {
         Ok(workers)
     }
 
+    /// The jobs that are queued or running, divided among the threads.
+    pub(crate) fn jobs_per_thread(&self) -> usize {
+        self.queue.unfinished.load(Ordering::SeqCst) / self.threads.len()
+    }
+
     pub(crate) fn submit(&self, job: J) {
         if self.queue.unfinished.fetch_add(1, Ordering::SeqCst) == 0 && job.is_quick() {
             self.queue.run(job);

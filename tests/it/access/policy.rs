@@ -48,7 +48,7 @@ fn a_former_user_cannot_pass_the_limit_by_backdating() {
         &format!("write = 'listed'\nlisted_keys = ['{}']", pubkey(1)),
     );
     let deletion = |at| event(2, at, 5, &[], "spam");
-    former.publish_all(&Vec::from_iter((1..=100).map(deletion)));
+    former.publish_all(&(1..=100).map(deletion).collect::<Vec<_>>());
     assert_refused(&mut former, &deletion(101), "auth-required: ");
     former.publish_all([&event(2, 600, 62, &[&["relay", "ALL_RELAYS"]], "")]);
 }

@@ -236,7 +236,7 @@ fn a_body_that_the_writer_dropped_leaves_the_counts() {
     let gone = vec![first.items()[0].gone(DropReason::Deleted)];
     let stripped = WireEntry::from_parts(first.header_bytes().clone(), &first.signature(), gone);
     entries[0].1 = SignedEntry::parse(stripped).unwrap().trust_stored();
-    bucket.fill(&Vec::from_iter(entries.into_iter().map(|(_, it)| it)));
+    bucket.fill(&entries.into_iter().map(|(_, it)| it).collect::<Vec<_>>());
 
     let nobody = viewer(&[]);
     let lost = fixture.view().get(&notes[0].id(), &nobody, seconds(9));

@@ -181,7 +181,7 @@ fn bip_340_vectors_hold() {
             .unwrap();
         let key = PublicKey::from_hex(field("public_key")).unwrap();
         let signature = Signature::from_hex(field("signature")).unwrap();
-        let outcome = verify_signature(&secp, &signature, &message, &key);
+        let outcome = verify_signature(&secp, &signature, &message, curve_point(&key));
         assert_eq!(
             outcome.is_ok(),
             vector["valid"].as_bool().unwrap(),

@@ -98,8 +98,12 @@ impl PendingQueue {
 }
 
 impl Appender {
-    pub(crate) async fn run(self) {
+    /// `is_saturated` says whether the verifiers have a long queue, so that waiting loses no time.
+    pub(crate) async fn run(self, is_saturated: impl Fn() -> bool) {
         loop {
+            if is_saturated() {
+                tokio::time::sleep(limit::GATHER_PAUSE).await;
+            }
             let batch = self.waiting.take().await;
             // A panic must not stop later batches.
             let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;

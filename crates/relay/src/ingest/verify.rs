@@ -8,7 +8,7 @@ use std::{
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
 use secp256k1::{Secp256k1, VerifyOnly};
 
-use super::budget::IngestPermit;
+use super::{budget::IngestPermit, key_cache::KeyCache};
 use crate::{
     peer::{ConnectionEvent, Peer},
     workers::Job,
@@ -37,12 +37,13 @@ impl Job for VerifyJob {
     }
 }
 
-pub(super) fn check(secp: &Secp256k1<VerifyOnly>, check: VerifyJob) {
+pub(super) fn check(secp: &Secp256k1<VerifyOnly>, keys: &KeyCache, check: VerifyJob) {
     let id = check.event.claimed_id();
     let (peer, purpose, event) = (check.peer, check.purpose, check.event);
     // The client gets an answer even after a panic.
-    let verified = catch_unwind(AssertUnwindSafe(|| event.verify(secp).map(Box::new)));
-    peer.post(if let Ok(outcome) = verified {
+    let verify = || event.verify_with(secp, |key| keys.point(key)).map(Box::new);
+    let verified = catch_unwind(AssertUnwindSafe(verify));
+    peer.post_verified(if let Ok(outcome) = verified {
         ConnectionEvent::Verified(purpose, id, outcome)
     } else {
         let reason = Reason::new(Prefix::Error, "internal error; this is a bug");
