@@ -25,7 +25,7 @@ use crate::{
 impl Row {
     pub(crate) fn run(self, args: &Args, report: &mut Report) -> Result<()> {
         match self {
-            Self::P1 => cold_join::run(&[20_000, 200_000, 1_000_000], args, report),
+            Self::P1 => cold_join::run(&[2_000, 20_000, 200_000, 1_000_000], args, report),
             Self::P2 => small_difference::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::P3 => resume::run(&args.sizes(&[10_000, 100_000, 1_000_000]), report),
             Self::P4 => synced_latency::run(report),
