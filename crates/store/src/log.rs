@@ -79,18 +79,20 @@ pub(crate) fn encode(entry: &Entry, out: &mut Vec<u8>) -> bool {
     external
 }
 
+/// The entry must have no rows in `body` yet.
 pub(crate) fn write_body(
     body: &mut Table<'_, Fixed<14>, Blob>,
     no: TopicNo,
     lsn: Lsn,
     entry: &Entry,
 ) -> Result<()> {
+    let mut cursor = body.lower_bound_mut(Bound::Included(&key::body(no, lsn, 0)))?;
     for (item, number) in entry.items().iter().zip(0..) {
         if let Some(bytes) = item.bytes() {
-            body.insert(&key::body(no, lsn, number), bytes.as_ref())?;
+            cursor.insert_before(&key::body(no, lsn, number), bytes.as_ref())?;
         }
     }
-    Ok(())
+    Ok(cursor.close()?)
 }
 
 /// Replaces the rows of a stored entry.

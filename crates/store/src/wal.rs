@@ -1,8 +1,9 @@
 //! The write-ahead log (`STO-23`).
 //!
-//! A durable redb commit writes some 40 pages and syncs twice, even for one entry. So a small batch
-//! is appended here instead, and its transaction commits in memory only. Any other transaction is a
-//! *checkpoint*: it makes everything before it durable in redb, and rewinds the WAL.
+//! A durable redb commit writes some 40 pages and syncs twice, even for one entry, and a page for
+//! each random key of a larger batch. So a batch is appended here instead, and its transaction
+//! commits in memory only. Any other transaction is a *checkpoint*: it makes everything before it
+//! durable in redb, and rewinds the WAL.
 //!
 //! Each transaction stores the [`Position`] of the next record. Whichever of them survives a crash
 //! therefore says exactly what remains to be replayed.
@@ -29,7 +30,7 @@ use crate::{
 };
 
 /// The file's size. It bounds the pause for a checkpoint, and the replay after a crash.
-const FILE_BYTES: u64 = 4 * 1024 * 1024;
+const FILE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// A new file is filled with zeros in steps of this size, ahead of its records. A sync that has to
 /// allocate disk blocks also waits for the file system's journal.

@@ -18,8 +18,8 @@ const fn block_bytes(version: u32) -> usize {
     if version == 2 { 4096 } else { BLOCK }
 }
 
-/// Larger batches amortise a checkpoint well enough, and are not worth writing twice.
-const BATCH_BYTES_MAX: usize = 1024 * 1024;
+/// Half the file. A larger batch would save no checkpoint, and be written twice.
+const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 // The first byte of each block. Without it, a peer could craft an entry that looks like a record
 // where it crosses into the next block.
