@@ -31,11 +31,11 @@ pub(crate) const ADDRESSES_MAX: usize = 8_192;
 /// Matches from which a count is cached, by default. Counting fewer takes under a millisecond.
 pub const CACHED_COUNT_MIN: u64 = 2_048;
 
-/// Expected number of recounts while a facet grows to that threshold.
-pub(crate) const RECOUNTS_MIN: u8 = 32;
+/// Expected number of recounts while a facet grows to that threshold. Each reads all its rows.
+pub(crate) const RECOUNTS_MIN: u8 = 8;
 
 /// On average, at least one in this many new events triggers a recount.
-pub(crate) const RECOUNT_INTERVAL_MAX: u64 = 64;
+pub(crate) const RECOUNT_INTERVAL_MAX: u64 = 256;
 
 /// A cached sketch is recomputed once 1/16 of its events are gone, which is below its error.
 pub(crate) const SKETCH_STALE_PART: u64 = 16;
