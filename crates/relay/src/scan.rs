@@ -10,7 +10,7 @@ use std::{
 };
 
 use osier_eventdb::{
-    Budget, Count, EventDbError, EventIndex, RecordCollector, Records, Scan, ScanChunk,
+    Budget, Count, EventDbError, EventIndex, EventView, RecordCollector, Records, Scan, ScanChunk,
 };
 use osier_nostr::{
     CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd,
@@ -123,24 +123,30 @@ impl Job for Read {
         self.requester.peer.id.0
     }
 
-    /// A count of one tag value, such as a note's reactions: one cached row or one short range.
     fn is_quick(&self) -> bool {
-        let Work::StartCount(filters, viewer) = &self.work else {
-            return false;
-        };
-        let [filter] = &filters[..] else { return false };
-        matches!(filter.tags(), [tag] if tag.values().len() == 1)
-            && matches!(
-                (
-                    filter.ids(),
-                    filter.authors(),
-                    filter.search(),
-                    filter.limit()
-                ),
-                (None, None, None, None)
-            )
-            && !viewer.may_see_gated()
+        match &self.work {
+            Work::StartCount(filters, viewer) => {
+                matches!(&filters[..], [filter] if is_simple(filter)) && !viewer.may_see_gated()
+            }
+            Work::StartScan(pages, _) => matches!(&pages[..], [page] if is_one_id(&page.filter)),
+            _ => false,
+        }
     }
+}
+
+/// One author or tag value at most, such as a note's reactions. Counting those events reads a cached
+/// row or a short range.
+fn is_simple(filter: &Filter) -> bool {
+    let tag_values: usize = filter.tags().iter().map(|tag| tag.values().len()).sum();
+    tag_values + filter.authors().map_or(0, <[_]>::len) <= 1
+        && matches!(
+            (filter.ids(), filter.search(), filter.limit()),
+            (None, None, None)
+        )
+}
+
+fn is_one_id(filter: &Filter) -> bool {
+    filter.ids().is_some_and(|ids| ids.len() == 1) && filter.search().is_none()
 }
 
 impl Drop for Requester {
@@ -197,22 +203,19 @@ impl Reader {
                         Box::new(Search::new(index, &view, searches.collect(), &viewer, now))
                     });
                 let scan = view.scan(pages, &viewer, now);
-                scan_step(Box::new(Cursor {
+                let cursor = Cursor {
                     search,
                     scan,
                     synced,
-                }))
+                };
+                self.first_step(peer, &view, Work::Scan(Box::new(cursor)))
             }
             Work::Scan(cursor) => scan_step(cursor),
             Work::StartCount(filters, viewer) => {
                 let view = self.index.view()?;
                 let Some(index) = self.search_for(filters.iter()) else {
                     let count = Box::new(view.start_count(filters, &viewer, now));
-                    // A quick job starts on the connection's task, which must not wait for a bucket.
-                    if view.has_offloaded_events() {
-                        return Ok(Continue(Work::Count(count)));
-                    }
-                    return count_step(count);
+                    return self.first_step(peer, &view, Work::Count(count));
                 };
                 let count = SearchCount::new(index, &view, filters, &viewer, now);
                 Ok(Continue(Work::SearchCount(Box::new(count))))
@@ -230,6 +233,14 @@ impl Reader {
             Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
+    }
+
+    /// A quick job starts on the connection's task, which must not wait for a bucket.
+    fn first_step(&self, peer: &Peer, view: &EventView, work: Work) -> Step {
+        if view.has_offloaded_events() {
+            return Ok(Continue(work));
+        }
+        self.step(peer, work)
     }
 
     /// The search index, if a filter needs it. Connections pass no search on while it is off.
