@@ -1,16 +1,16 @@
 //! Baselines: raw signature and redb performance, measured in the same run as each row.
 
 use std::{
-    io::{Seek, Write},
+    io::{BufRead, BufReader, Read, Seek, Write},
+    net::{TcpListener, TcpStream},
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::Result;
 use osier_core::{Entry, KeyCache, SignedEntry, Verified};
-use osier_nostr::Event;
+use osier_nostr::{Event, UnverifiedEvent};
 use redb::{Database, TableDefinition};
-use secp256k1::Secp256k1;
 
 use crate::{corpus::Corpus, process::cpu_time};
 
@@ -54,38 +54,64 @@ pub(crate) fn redb_rows(batches: &[Vec<Verified<Entry>>]) -> Result<f64> {
     Ok(entries as f64 / start.elapsed().as_secs_f64())
 }
 
-/// Microseconds to parse and verify each event on one core: the floor for ingest.
-pub(crate) fn verify(events: &[Event]) -> Result<f64> {
-    let (secp, start) = (Secp256k1::verification_only(), Instant::now());
-    for event in events {
-        osier_nostr::read_item(event.json().as_bytes())?.verify(&secp)?;
-    }
-    Ok(start.elapsed().as_secs_f64() * 1e6 / events.len() as f64)
+/// Microseconds to verify each event on one core, one by one and as a batch: the floor for ingest.
+pub(crate) fn verify(events: &[Event]) -> Result<[f64; 2]> {
+    let events: Vec<UnverifiedEvent> = events.iter().map(|it| it.clone().into()).collect();
+    let time = |batch: usize| {
+        let start = Instant::now();
+        for outcome in events.chunks(batch).flat_map(UnverifiedEvent::verify_all) {
+            outcome?;
+        }
+        anyhow::Ok(start.elapsed().as_secs_f64() * 1e6 / events.len() as f64)
+    };
+    Ok([time(1)?, time(events.len())?])
 }
 
-/// The floor for one durable event: a Schnorr verification, and one block written and synced.
-/// Returns the milliseconds of each, and the microseconds of CPU per event.
-pub(crate) fn verify_and_sync(pause: Duration) -> Result<(Vec<f64>, f64)> {
-    const EVENTS: u64 = 500;
+/// The floor for a live event: one thread that reads it from a socket, verifies it, writes and syncs
+/// one block, and sends to the subscriber and the publisher. Returns the milliseconds of each event,
+/// and that thread's microseconds of CPU per event.
+pub(crate) fn bare_relay(pause: Duration) -> Result<(Vec<f64>, f64)> {
+    const EVENTS: u64 = 1_000;
     const BLOCK: [u8; 4096] = [1; 4096];
     let mut file = tempfile::tempfile()?;
     // Allocated in advance, so that no sync has to write metadata.
     (0..EVENTS).try_for_each(|_| file.write_all(&BLOCK))?;
     file.sync_all()?;
     file.rewind()?;
-    let events = Corpus::new().notes(0..EVENTS);
-    let before = cpu_time(std::process::id());
+    let (mut publisher, from_publisher) = socket_pair()?;
+    let (mut subscriber, mut to_subscriber) = socket_pair()?;
+    let relay = thread::spawn(move || -> Result<Duration> {
+        for line in BufReader::new(&from_publisher).lines() {
+            let line = line?;
+            osier_nostr::read_item(line.as_bytes())?.verify()?;
+            file.write_all(&BLOCK)?;
+            file.sync_data()?;
+            to_subscriber.write_all(line.as_bytes())?;
+            (&from_publisher).write_all(b"OK")?;
+        }
+        Ok(cpu_time("thread-self"))
+    });
     let mut times = Vec::new();
-    for event in events {
+    for event in Corpus::new().notes(0..EVENTS) {
         thread::sleep(pause);
         let start = Instant::now();
-        verify(&[event])?;
-        file.write_all(&BLOCK)?;
-        file.sync_data()?;
+        publisher.write_all(format!("{}\n", event.json()).as_bytes())?;
+        subscriber.read_exact(&mut vec![0; event.json().len()])?;
         times.push(start.elapsed().as_secs_f64() * 1e3);
+        publisher.read_exact(&mut [0; 2])?;
     }
-    let cpu = cpu_time(std::process::id()).saturating_sub(before);
+    drop(publisher);
+    let cpu = relay.join().expect("the bare relay does not panic")?;
     Ok((times, cpu.as_secs_f64() * 1e6 / EVENTS as f64))
+}
+
+fn socket_pair() -> Result<(TcpStream, TcpStream)> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let near = TcpStream::connect(listener.local_addr()?)?;
+    let (far, _) = listener.accept()?;
+    near.set_nodelay(true)?;
+    far.set_nodelay(true)?;
+    Ok((near, far))
 }
 
 fn insert(write: &redb::WriteTransaction, batch: &[Verified<Entry>], lsn: &mut u64) -> Result<()> {

@@ -1,13 +1,19 @@
 //! Server processes, and resource usage from `/proc`. Usage is zero on other systems.
 
 use std::{
+    fmt::Display,
     fs,
     io::{BufRead, BufReader, Read},
     process::{Child, Command, Stdio},
+    sync::mpsc,
+    thread,
     time::Duration,
 };
 
 use anyhow::{Context, Result};
+
+/// A joiner prints only when it has the whole history.
+const FIRST_LINE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// A child process that runs until it is dropped.
 #[derive(Debug)]
@@ -26,16 +32,19 @@ impl Server {
         })
     }
 
-    /// Also waits for the first line of output.
+    /// Also waits for the first line of output, for [`FIRST_LINE_TIMEOUT`] at most.
     pub(crate) fn start(command: &mut Command) -> Result<Self> {
         let mut server = Self::spawn(command.stdout(Stdio::piped()))?;
-        let stdout = server
-            .child
-            .stdout
-            .as_mut()
-            .context("its output is piped")?;
-        let line = BufReader::new(stdout).lines().next();
-        server.address = line.with_context(|| format!("{command:?} printed nothing"))??;
+        let stdout = server.child.stdout.take().context("its output is piped")?;
+        let (sender, lines) = mpsc::sync_channel(1);
+        // Reads to the end, so that later output meets no closed pipe.
+        thread::spawn(move || {
+            for line in BufReader::new(stdout).lines().map_while(Result::ok) {
+                let _ = sender.try_send(line);
+            }
+        });
+        let line = lines.recv_timeout(FIRST_LINE_TIMEOUT);
+        server.address = line.with_context(|| format!("{command:?} printed nothing"))?;
         Ok(server)
     }
 
@@ -78,8 +87,9 @@ fn proc_field(pid: u32, file: &str, field: &str) -> u64 {
     words.nth(1).and_then(|word| word.parse().ok()).unwrap_or(0)
 }
 
-pub(crate) fn cpu_time(pid: u32) -> Duration {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+/// `task` is a process id, or `thread-self`.
+pub(crate) fn cpu_time(task: impl Display) -> Duration {
+    let stat = fs::read_to_string(format!("/proc/{task}/stat")).unwrap_or_default();
     // `utime` and `stime`, in 10 ms ticks. Counted from after the name, which may contain spaces.
     let after_name = stat.rsplit(')').next().unwrap_or_default();
     let ticks = after_name.split_whitespace().skip(11).take(2);

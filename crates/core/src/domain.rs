@@ -1,6 +1,11 @@
 //! Domain separation: every hash and signature has a context of its own (`ENV-2`).
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+use std::sync::OnceLock;
+
+use blake3::hazmat::{ContextKey, HasherExt, hash_derive_key_context};
+use strum::EnumCount;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumCount)]
 pub enum Domain {
     /// Hash of an entry's header bytes and signature.
     EntryHash,
@@ -74,7 +79,11 @@ impl Domain {
 
     /// BLAKE3 in derive-key mode. Parts are concatenated, so only the last may vary in length.
     pub fn hash(self, parts: &[&[u8]]) -> [u8; 32] {
-        let mut hasher = blake3::Hasher::new_derive_key(self.context());
+        // Hashing the context each time would add a third to a small entry's hashes.
+        static KEYS: [OnceLock<ContextKey>; Domain::COUNT] =
+            [const { OnceLock::new() }; Domain::COUNT];
+        let key = KEYS[self as usize].get_or_init(|| hash_derive_key_context(self.context()));
+        let mut hasher = blake3::Hasher::new_from_context_key(key);
         for part in parts {
             hasher.update(part);
         }

@@ -1,9 +1,8 @@
 //! Parses and verifies entry items (`NOS-1`). Every node does this for itself.
 
 use bytes::Bytes;
-use osier_nostr::{Event, EventId, read_item};
+use osier_nostr::{Event, EventId, UnverifiedEvent, read_item};
 use osier_store::ItemLocation;
-use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{cache::EventCache, limit};
 
@@ -16,7 +15,6 @@ pub(crate) struct LoggedEvent {
 
 #[derive(Debug)]
 pub(crate) struct Verifier {
-    secp: Secp256k1<VerifyOnly>,
     /// Events that this node has verified and that have not reached the log yet.
     pub(crate) vouched: EventCache,
 }
@@ -24,7 +22,6 @@ pub(crate) struct Verifier {
 impl Verifier {
     pub(crate) fn new() -> Self {
         Self {
-            secp: Secp256k1::verification_only(),
             vouched: EventCache::new(limit::VOUCHED_BYTES_MAX),
         }
     }
@@ -40,13 +37,13 @@ impl Verifier {
             .iter()
             .map(|(_, item)| self.known(known, item))
             .collect();
-        let unverified: Vec<(&mut Option<Event>, &Bytes)> = found
+        let unverified: Vec<Unverified<'_>> = found
             .iter_mut()
             .zip(&items)
             .filter(|(event, _)| event.is_none())
             .map(|(event, (_, item))| (event, item))
             .collect();
-        self.verify_all(unverified);
+        verify_in_parallel(unverified);
         for event in found.iter().flatten() {
             self.vouched.take(&event.id());
         }
@@ -64,27 +61,32 @@ impl Verifier {
         let vouched = self.vouched.get(&id).filter(same);
         vouched.or_else(|| known?.get(&id).filter(same))
     }
+}
 
-    fn verify_all(&self, mut unverified: Vec<(&mut Option<Event>, &Bytes)>) {
-        if unverified.len() < limit::PARALLEL_ITEMS_MIN {
-            return self.verify_each(&mut unverified);
-        }
-        // This reads system files, so small batches avoid it.
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let share = unverified.len().div_ceil(cores);
-        std::thread::scope(|scope| {
-            for part in unverified.chunks_mut(share) {
-                scope.spawn(|| self.verify_each(part));
-            }
-        });
+/// An item, and the place for its event if it is valid.
+type Unverified<'a> = (&'a mut Option<Event>, &'a Bytes);
+
+fn verify_in_parallel(mut items: Vec<Unverified<'_>>) {
+    if items.len() < limit::PARALLEL_ITEMS_MIN {
+        return verify(&mut items);
     }
-
-    fn verify_each(&self, unverified: &mut [(&mut Option<Event>, &Bytes)]) {
-        for (event, item) in unverified {
-            **event = read_item(item)
-                .ok()
-                .and_then(|read| read.verify(&self.secp).ok());
+    // This reads system files, so small batches avoid it.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let share = items.len().div_ceil(cores);
+    std::thread::scope(|scope| {
+        for part in items.chunks_mut(share) {
+            scope.spawn(|| verify(part));
         }
+    });
+}
+
+fn verify(items: &mut [Unverified<'_>]) {
+    let (places, events): (Vec<_>, Vec<_>) = items
+        .iter_mut()
+        .filter_map(|(place, item)| Some((place, read_item(item).ok()?)))
+        .unzip();
+    for (place, outcome) in places.into_iter().zip(UnverifiedEvent::verify_all(&events)) {
+        **place = outcome.ok();
     }
 }
 

@@ -13,14 +13,15 @@ use bytes::Bytes;
 pub use draft::{EventDraft, EventKey};
 pub use parse::EventMalformed;
 pub(crate) use recover_id::recover_id;
-use secp256k1::{Secp256k1, Verification, XOnlyPublicKey, schnorr};
 use sha2::{Digest, Sha256};
 
 use crate::{
+    bip340::{self, SignedMessage},
     escape,
     filter::Filter,
     key::{EventId, PublicKey, Signature},
     kind::{Class, EventKind},
+    limit,
     tag::{Address, Tag},
     time::Seconds,
 };
@@ -118,47 +119,36 @@ impl UnverifiedEvent {
     }
 
     /// Checks the id and the BIP-340 signature (`NOS-1`). Takes about 30 microseconds.
-    pub fn verify<C: Verification>(self, secp: &Secp256k1<C>) -> Result<Event, EventForged> {
-        self.verify_with(secp, curve_point)
+    pub fn verify(self) -> Result<Event, EventForged> {
+        self.check(false)
     }
 
-    /// Like [`Self::verify`], for a caller that caches the curve points of keys.
-    pub fn verify_with<C: Verification>(
-        self,
-        secp: &Secp256k1<C>,
-        point_of: impl FnOnce(&PublicKey) -> Option<XOnlyPublicKey>,
-    ) -> Result<Event, EventForged> {
-        let event = &self.0.0;
-        if self.0.fields().hash() != event.id {
-            return Err(EventForged::Id);
+    /// Like [`Self::verify`] for each event, in order, and about twice as fast for hundreds. A forged
+    /// signature makes its batch take half as long again as single checks would.
+    pub fn verify_all(events: &[Self]) -> Vec<Result<Event, EventForged>> {
+        let mut outcomes = Vec::with_capacity(events.len());
+        for batch in events.chunks(limit::VERIFY_BATCH_MAX) {
+            let signed: Vec<_> = batch.iter().map(|it| it.0.signed_message()).collect();
+            let are_valid = batch.len() >= limit::VERIFY_BATCH_MIN && bip340::are_valid(&signed);
+            outcomes.extend(batch.iter().map(|event| event.clone().check(are_valid)));
         }
-        let point = point_of(&event.pubkey).filter(|it| it.serialize() == *event.pubkey.as_bytes());
-        verify_signature(secp, &event.signature, event.id.as_bytes(), point)?;
-        Ok(self.0)
+        outcomes
+    }
+
+    fn check(self, is_signature_checked: bool) -> Result<Event, EventForged> {
+        if self.0.fields().hash() != self.0.id() {
+            Err(EventForged::Id)
+        } else if is_signature_checked || self.0.signed_message().is_valid() {
+            Ok(self.0)
+        } else {
+            Err(EventForged::Signature)
+        }
     }
 
     /// Skips verification. Only for events that this node verified before storing them.
     pub fn trust_stored(self) -> Event {
         self.0
     }
-}
-
-/// Returns `None` for a key that is not on the curve.
-pub(crate) fn curve_point(key: &PublicKey) -> Option<XOnlyPublicKey> {
-    XOnlyPublicKey::from_byte_array(key.as_bytes()).ok()
-}
-
-/// Checks a BIP-340 signature by the key with this curve point.
-pub(crate) fn verify_signature<C: Verification>(
-    secp: &Secp256k1<C>,
-    signature: &Signature,
-    message: &[u8],
-    point: Option<XOnlyPublicKey>,
-) -> Result<(), EventForged> {
-    let key = point.ok_or(EventForged::Signature)?;
-    schnorr::Signature::from_slice(signature.as_bytes())
-        .and_then(|signature| secp.verify_schnorr(&signature, message, &key))
-        .map_err(|_| EventForged::Signature)
 }
 
 impl From<Event> for UnverifiedEvent {
@@ -168,6 +158,14 @@ impl From<Event> for UnverifiedEvent {
 }
 
 impl Event {
+    pub(crate) fn signed_message(&self) -> SignedMessage<'_> {
+        SignedMessage {
+            key: &self.0.pubkey,
+            message: self.0.id.as_bytes(),
+            signature: &self.0.signature,
+        }
+    }
+
     pub fn id(&self) -> EventId {
         self.0.id
     }

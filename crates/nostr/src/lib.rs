@@ -10,6 +10,7 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `event`, `key`, `kind`, `tag`, `time` | events and their fields |
+//! | `bip340` | signature checks, singly and in batches |
 //! | `filter` | filters, search queries and matching |
 //! | `json`, `escape` | strict, bounded JSON parsing and writing |
 //! | `message`, `reason`, `subscription` | client and relay messages, refusals, request ids |
@@ -31,6 +32,7 @@
 //! Rules are numbered in `specs/07-nostr.md`, choices are explained in `docs/reference/nips.md`.
 
 mod audience;
+mod bip340;
 mod connection;
 mod coverage;
 mod effect;

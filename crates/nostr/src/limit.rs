@@ -125,6 +125,12 @@ pub const NOTICE_GRACE_MS: u64 = 2_000;
 /// Idle timeout of a negentropy session, in milliseconds. Reached: `NEG-ERR closed:`.
 pub const NEG_IDLE_MS: u64 = 60_000;
 
+/// Fewer signatures are checked one by one, which is faster.
+pub const VERIFY_BATCH_MIN: usize = 128;
+
+/// Signatures checked together. More save little, and one forgery would spoil more of them.
+pub const VERIFY_BATCH_MAX: usize = 2_048;
+
 const _: () = assert!(EVENT_JSON_BYTES_MAX <= osier_core::limit::ENTRY_BODY_BYTES_MAX);
 const _: () = assert!(EVENT_JSON_BYTES_MAX + 1024 <= MESSAGE_BYTES_MAX);
 const _: () = assert!(2 * NEG_FRAME_BYTES_MAX + 1024 <= MESSAGE_BYTES_MAX);

@@ -258,14 +258,8 @@ impl Connection {
         end
     }
 
-    fn verified(
-        &mut self,
-        purpose: Purpose,
-        id: EventId,
-        outcome: Result<Box<Event>, EventForged>,
-    ) {
+    fn verified(&mut self, purpose: Purpose, id: EventId, outcome: Result<Event, EventForged>) {
         self.verifying = self.verifying.saturating_sub(1);
-        let outcome = outcome.map(|event| *event);
         self.handle(Input::Verified {
             purpose,
             id,
@@ -547,7 +541,7 @@ mod tests {
         connection.peer.post(ConnectionEvent::Verified(
             Purpose::Publish,
             event.id(),
-            Ok(Box::new(event.clone())),
+            Ok(event.clone()),
         ));
         let end = connection.drain_inbox();
         assert_eq!(end, Some(CloseReason::Shutdown));

@@ -12,7 +12,6 @@ use osier_nostr::{
     Event, EventId, Filter, Prefix, PublicKey, Published, Reason, RequestKey, read_ephemeral_item,
 };
 use parking_lot::Mutex;
-use secp256k1::{Secp256k1, VerifyOnly};
 
 use self::kept::Kept;
 use crate::{clock::Clock, hub::Hub, limit, rate_limiter::RateLimiter, scan::index_failure};
@@ -22,7 +21,6 @@ pub(crate) struct Ephemeral {
     index: EventIndex,
     hub: Arc<Hub>,
     clock: Clock,
-    secp: Secp256k1<VerifyOnly>,
     state: Mutex<State>,
     /// Locked during delivery, so that a subscription gets an event either kept or live.
     kept: Mutex<Kept>,
@@ -41,7 +39,6 @@ impl Ephemeral {
             index,
             hub,
             clock,
-            secp: Secp256k1::verification_only(),
             kept: Mutex::default(),
             state: Mutex::new(State {
                 seen: Seen::default(),
@@ -73,7 +70,7 @@ impl Ephemeral {
         if self.state.lock().seen.contains(&event.claimed_id()) {
             return;
         }
-        let Ok(event) = event.verify(&self.secp) else {
+        let Ok(event) = event.verify() else {
             return;
         };
         if self.admit(&event).is_none() {

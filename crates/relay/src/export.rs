@@ -4,7 +4,6 @@
 use osier::{DropReason, Entry, Kind};
 use osier_eventdb::{Admission, EventIndex};
 use osier_nostr::read_item;
-use secp256k1::Secp256k1;
 
 use crate::{clock::Clock, error::RelayError};
 
@@ -28,11 +27,10 @@ impl Exporter {
         let (view, now) = (self.index.view()?, self.clock.now().wall);
         let topics = self.index.db().settings().topics.as_ref();
         let is_served = topics.is_none_or(|topics| topics.contains(&entry.header().topic()));
-        let secp = Secp256k1::verification_only();
         for (index, item) in entry.items().iter().enumerate() {
             let Some(bytes) = item.bytes() else { continue };
             // A peer's entry can hold a forgery that borrows the id of an indexed event.
-            let Some(event) = read_item(bytes).ok().and_then(|it| it.verify(&secp).ok()) else {
+            let Some(event) = read_item(bytes).ok().and_then(|it| it.verify().ok()) else {
                 hidden.push((index, None));
                 continue;
             };

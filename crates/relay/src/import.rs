@@ -10,7 +10,6 @@ use osier_nostr::{
     moderation::Lists,
     nip::{nip29::Groups, nip70},
 };
-use secp256k1::{Secp256k1, VerifyOnly};
 
 use crate::{
     admission::BatchAdmission,
@@ -31,7 +30,6 @@ pub struct Importer {
     /// How far ahead an event may be dated: the same limit as for clients.
     newest_s: u64,
     plugin: Arc<Plugin>,
-    secp: Secp256k1<VerifyOnly>,
 }
 
 /// The source of the events. It decides whether protected events are accepted (`NOS-32`).
@@ -80,8 +78,7 @@ pub struct Imported {
 
 /// Whether `json` is a Nostr event with a valid id and signature.
 pub fn is_authentic(json: &str) -> bool {
-    UnverifiedEvent::parse(json)
-        .is_ok_and(|event| event.verify(&Secp256k1::verification_only()).is_ok())
+    UnverifiedEvent::parse(json).is_ok_and(|event| event.verify().is_ok())
 }
 
 /// A value with its zero-based line number.
@@ -97,7 +94,6 @@ impl Importer {
             clock,
             newest_s,
             plugin,
-            secp: Secp256k1::verification_only(),
         }
     }
 
@@ -211,16 +207,10 @@ impl Importer {
     /// Verifies non-empty lines on all cores, preserving their order.
     fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Checked> {
         let share = batch.len().div_ceil(cores()).max(1);
-        let verify_part = |part: &[Numbered<&[u8]>]| -> Vec<_> {
-            part.iter()
-                .filter(|(_, line)| !line.trim_ascii().is_empty())
-                .map(|(at, line)| (*at, self.verify_one(line)))
-                .collect()
-        };
         thread::scope(|scope| {
             let threads: Vec<_> = batch
                 .chunks(share)
-                .map(|part| scope.spawn(|| verify_part(part)))
+                .map(|part| scope.spawn(|| self.verify_part(part)))
                 .collect();
             threads
                 .into_iter()
@@ -229,7 +219,25 @@ impl Importer {
         })
     }
 
-    fn verify_one(&self, line: &[u8]) -> Result<Event, String> {
+    fn verify_part(&self, lines: &[Numbered<&[u8]>]) -> Vec<Checked> {
+        let (mut checked, mut numbers, mut events) = (Vec::new(), Vec::new(), Vec::new());
+        for &(at, line) in lines.iter().filter(|it| !it.1.trim_ascii().is_empty()) {
+            match self.parse(line) {
+                Ok(event) => {
+                    numbers.push(at);
+                    events.push(event);
+                }
+                Err(why) => checked.push((at, Err(why))),
+            }
+        }
+        let outcomes = UnverifiedEvent::verify_all(&events).into_iter();
+        let outcomes = outcomes.map(|it| it.map_err(|error| error.to_string()));
+        checked.extend(numbers.into_iter().zip(outcomes));
+        checked.sort_by_key(|(at, _)| *at);
+        checked
+    }
+
+    fn parse(&self, line: &[u8]) -> Result<UnverifiedEvent, String> {
         let text = std::str::from_utf8(line).map_err(|_| "the line is not UTF-8".to_owned())?;
         let event = UnverifiedEvent::parse(text.trim()).map_err(|error| error.to_string())?;
         let kind = event.claimed_kind();
@@ -244,7 +252,7 @@ impl Importer {
                 self.newest_s
             ));
         }
-        event.verify(&self.secp).map_err(|error| error.to_string())
+        Ok(event)
     }
 }
 

@@ -10,7 +10,6 @@ mod append;
 mod budget;
 mod forward;
 mod group;
-mod key_cache;
 mod verify;
 
 use std::{
@@ -23,7 +22,6 @@ use osier_nostr::{Event, Prefix, Purpose, Reason, UnverifiedEvent, nip::nip29};
 use self::{
     append::PendingQueue,
     budget::IngestBudget,
-    key_cache::KeyCache,
     verify::{VerifyJob, check},
 };
 pub(crate) use self::{
@@ -50,14 +48,12 @@ impl Ingest {
             limit::INGEST_BYTES_WAITING_MAX,
             limit::INGEST_BYTES_PER_CLIENT_MAX,
         );
-        let secp = secp256k1::Secp256k1::verification_only();
-        let keys = KeyCache::default();
-        let run = move |job: VerifyJob| {
-            check(&secp, &keys, job);
-            None
+        let run = |jobs| {
+            check(jobs);
+            Vec::new()
         };
         Ok(Self {
-            verifiers: Workers::start("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
+            verifiers: Workers::batched("osier-verify", threads, limit::VERIFY_EVENTS, run)?,
             to_append: Arc::default(),
             to_forward: Arc::default(),
             to_groups: OnceLock::new(),
@@ -77,14 +73,8 @@ impl Ingest {
         self.budget.has_room(peer)
     }
 
-    /// Whether the verifiers have work for longer than [`limit::GATHER_PAUSE`].
-    pub(crate) fn is_saturated(&self) -> bool {
-        self.verifiers.jobs_per_thread() >= limit::GATHER_BACKLOG_EVENTS
-    }
-
     pub(crate) fn verify(&self, peer: &Arc<Peer>, purpose: Purpose, event: UnverifiedEvent) {
         let permit = self.budget.reserve(peer, event.size());
-        peer.expect_verified();
         self.verifiers.submit(VerifyJob {
             peer: Arc::clone(peer),
             purpose,

@@ -75,21 +75,8 @@ pub const FILTER_VALUES_AT_ONCE: usize = 256;
 /// Reader threads beyond one per core, since they block on disk.
 pub const READERS_EXTRA: usize = 1;
 
-/// A verifier's batch, small enough to spread the work over all cores.
-pub const VERIFY_EVENTS: usize = 16;
-
-/// A client's verified events that wait for its later ones before they wake its connection.
-pub const VERIFIED_PER_WAKE: usize = 32;
-
-/// Signers whose curve points are remembered, in 260 KiB.
-pub const KEY_CACHE_SLOTS: usize = 4_096;
-
-/// The wait before a commit while the verifiers are saturated. Events in one commit share index
-/// pages, which leaves more time for verifying.
-pub const GATHER_PAUSE: Duration = Duration::from_millis(30);
-
-/// Events per verifier that take it that long.
-pub const GATHER_BACKLOG_EVENTS: usize = 768;
+/// Events that a verifier checks together: about 20 ms, which a later event may have to wait.
+pub const VERIFY_EVENTS: usize = 1_024;
 
 /// Events waiting for verification or storage. Beyond it, clients with a pending event are paused.
 /// At twice the limit: `OK false rate-limited:`.
@@ -100,6 +87,9 @@ pub const INGEST_BYTES_PER_CLIENT_MAX: usize = 4 * 1024 * 1024;
 
 /// Events per commit. The rest wait for the next.
 pub const APPEND_EVENTS_MAX: usize = 8_192;
+
+/// Events that are never split between commits to even them out.
+pub const APPEND_EVENTS_UNSPLIT: usize = 512;
 
 /// Bytes per commit.
 pub const APPEND_BYTES_MAX: usize = 8 * 1024 * 1024;

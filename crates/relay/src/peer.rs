@@ -21,7 +21,7 @@ use crate::{limit, scan::Reply, socket::CloseReason};
 #[derive(Debug)]
 pub(crate) enum ConnectionEvent {
     /// The id is the one that the event claims.
-    Verified(Purpose, EventId, Result<Box<Event>, EventForged>),
+    Verified(Purpose, EventId, Result<Event, EventForged>),
     Published {
         id: EventId,
         outcome: Published,
@@ -71,8 +71,6 @@ pub(crate) struct Peer {
 #[derive(Debug, Default)]
 struct Inbox {
     events: VecDeque<ConnectionEvent>,
-    /// Results that the verifiers have yet to post.
-    unverified: usize,
     live: VecDeque<(Generation, Arc<Live>)>,
     live_bytes: usize,
     overflowed: bool,
@@ -101,24 +99,6 @@ impl Peer {
     pub(crate) fn post(&self, event: ConnectionEvent) {
         self.inbox.lock().events.push_back(event);
         self.waker.wake();
-    }
-
-    /// Announces a later call of [`Self::post_verified`].
-    pub(crate) fn expect_verified(&self) {
-        self.inbox.lock().unverified += 1;
-    }
-
-    /// Like [`Self::post`], but lets results gather while more are on their way. Waking the
-    /// connection for each would add a sixth to a verification.
-    pub(crate) fn post_verified(&self, event: ConnectionEvent) {
-        let mut inbox = self.inbox.lock();
-        inbox.events.push_back(event);
-        inbox.unverified -= 1;
-        let is_due = inbox.unverified == 0 || inbox.events.len() >= limit::VERIFIED_PER_WAKE;
-        drop(inbox);
-        if is_due {
-            self.waker.wake();
-        }
     }
 
     /// Coalesces, because a sync can bring any number of changes.
@@ -318,28 +298,6 @@ mod tests {
         );
         assert_eq!(event.len(), 1);
         assert!(peer.take_live(usize::MAX).is_empty());
-    }
-
-    #[test]
-    fn verified_events_wake_in_groups_and_at_the_last() {
-        struct Wakes(AtomicUsize);
-        impl std::task::Wake for Wakes {
-            fn wake(self: Arc<Self>) {
-                self.0.fetch_add(1, Ordering::SeqCst);
-            }
-        }
-        let peer = Peer::new(ConnectionId(1), Viewer::default(), 0);
-        let (wakes, mut taken) = (Arc::new(Wakes(AtomicUsize::new(0))), Vec::new());
-        let events = limit::VERIFIED_PER_WAKE + 3;
-        (0..events).for_each(|_| peer.expect_verified());
-        for _ in 0..events {
-            peer.register_waker(&Arc::clone(&wakes).into());
-            peer.post_verified(ConnectionEvent::Tick);
-            if wakes.0.swap(0, Ordering::SeqCst) > 0 {
-                taken.push(peer.take_events().len());
-            }
-        }
-        assert_eq!(taken, [limit::VERIFIED_PER_WAKE, 3]);
     }
 
     #[test]

@@ -103,7 +103,7 @@ impl Relay {
             stop: CancellationToken::new(),
             hub,
             ingest: Ingest::start(cores)?,
-            readers: Workers::start("osier-read", cores + limit::READERS_EXTRA, 1, run)?,
+            readers: Workers::start("osier-read", cores + limit::READERS_EXTRA, run)?,
             index,
             next_connection: AtomicU64::new(1),
         })

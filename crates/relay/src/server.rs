@@ -271,8 +271,7 @@ impl Attached {
             relay.stop.clone(),
         ));
         tasks.spawn(watcher.run());
-        let shared = Arc::clone(&relay);
-        tasks.spawn(appender.run(move || shared.ingest.is_saturated()));
+        tasks.spawn(appender.run());
         tasks.spawn(forwarder.run());
         tasks.spawn(purging);
         tasks.spawn(moderator::refresh_clients(Arc::clone(&relay)));
@@ -295,7 +294,7 @@ fn start_feed(index: &EventIndex, hub: &Arc<Hub>, clock: Clock) -> Result<Feed, 
         clock,
     };
     let run = move |range: LogRange| feeder.run(range);
-    let workers = Workers::start("osier-feed", 1, 64, run).map_err(RelayError::Thread)?;
+    let workers = Workers::start("osier-feed", 1, run).map_err(RelayError::Thread)?;
     Ok(Arc::new(workers))
 }
 

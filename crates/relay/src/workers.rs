@@ -14,6 +14,9 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::fair_queue::FairQueue;
 
+/// Fewer jobs are not worth waking another thread.
+const SHARE_MIN: usize = 16;
+
 pub(crate) trait Job: Send + 'static {
     /// The unit of fairness, usually a connection id.
     fn owner(&self) -> u64;
@@ -36,7 +39,8 @@ struct Queue<J> {
     changed: Condvar,
     /// Jobs that are queued or running.
     unfinished: AtomicUsize,
-    run: Box<dyn Fn(J) -> Option<J> + Send + Sync>,
+    threads: usize,
+    run: Box<dyn Fn(Vec<J>) -> Vec<J> + Send + Sync>,
 }
 
 impl<J> fmt::Debug for Queue<J> {
@@ -52,12 +56,22 @@ struct State<J> {
 }
 
 impl<J: Job> Workers<J> {
-    /// Each thread takes up to `batch` jobs at once. If `run` returns a remainder, it is requeued.
+    /// If `run` returns a remainder, it is requeued.
     pub(crate) fn start(
         name: &str,
         count: usize,
-        batch: usize,
         run: impl Fn(J) -> Option<J> + Send + Sync + 'static,
+    ) -> io::Result<Self> {
+        let each = move |jobs: Vec<J>| jobs.into_iter().filter_map(&run).collect();
+        Self::batched(name, count, 1, each)
+    }
+
+    /// For jobs that are cheaper together. Each thread takes its share of them, up to `batch`.
+    pub(crate) fn batched(
+        name: &str,
+        count: usize,
+        batch: usize,
+        run: impl Fn(Vec<J>) -> Vec<J> + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let queue = Arc::new(Queue {
             state: Mutex::new(State {
@@ -66,19 +80,18 @@ impl<J: Job> Workers<J> {
             }),
             changed: Condvar::new(),
             unfinished: AtomicUsize::new(0),
+            threads: count.max(1),
             run: Box::new(run),
         });
         let mut workers = Self {
             queue,
             threads: Vec::new(),
         };
-        for _ in 0..count.max(1) {
+        for _ in 0..workers.queue.threads {
             let queue = Arc::clone(&workers.queue);
             let work = move || {
                 while let Some(jobs) = queue.take(batch) {
-                    for job in jobs {
-                        queue.run(job);
-                    }
+                    queue.run(jobs);
                 }
             };
             let thread = thread::Builder::new().name(name.to_owned()).spawn(work)?;
@@ -87,14 +100,9 @@ impl<J: Job> Workers<J> {
         Ok(workers)
     }
 
-    /// The jobs that are queued or running, divided among the threads.
-    pub(crate) fn jobs_per_thread(&self) -> usize {
-        self.queue.unfinished.load(Ordering::SeqCst) / self.threads.len()
-    }
-
     pub(crate) fn submit(&self, job: J) {
         if self.queue.unfinished.fetch_add(1, Ordering::SeqCst) == 0 && job.is_quick() {
-            self.queue.run(job);
+            self.queue.run(vec![job]);
         } else {
             self.queue.push(job);
         }
@@ -102,12 +110,14 @@ impl<J: Job> Workers<J> {
 }
 
 impl<J: Job> Queue<J> {
-    fn run(&self, job: J) {
-        // A panic loses its job, but must not kill the thread.
-        if let Ok(Some(rest)) = catch_unwind(AssertUnwindSafe(|| (self.run)(job))) {
-            self.push(rest);
-        } else {
-            self.unfinished.fetch_sub(1, Ordering::SeqCst);
+    fn run(&self, jobs: Vec<J>) {
+        let count = jobs.len();
+        // A panic loses its jobs, but must not kill the thread.
+        let rest = catch_unwind(AssertUnwindSafe(|| (self.run)(jobs))).unwrap_or_default();
+        self.unfinished
+            .fetch_sub(count - rest.len(), Ordering::SeqCst);
+        for job in rest {
+            self.push(job);
         }
     }
 
@@ -133,7 +143,8 @@ impl<J: Job> Queue<J> {
             self.changed.wait(&mut state);
         }
         let jobs = std::iter::from_fn(|| state.jobs.pop());
-        Some(jobs.take(batch).collect())
+        let share = (self.unfinished.load(Ordering::SeqCst) / self.threads).max(SHARE_MIN);
+        Some(jobs.take(share.min(batch)).collect())
     }
 }
 
@@ -168,13 +179,34 @@ mod tests {
     #[test]
     fn every_job_is_done_once() {
         let (done, answers) = mpsc::sync_channel(1_000);
-        let workers = Workers::start("test", 3, 4, move |job: usize| {
+        let workers = Workers::start("test", 3, move |job: usize| {
             done.send(job).unwrap();
             None
         });
         let workers = workers.unwrap();
         (1..=1_000).for_each(|job| workers.submit(job));
         assert_eq!(answers.iter().take(1_000).sum::<usize>(), 500_500);
+    }
+
+    #[test]
+    fn a_backlog_is_shared_in_batches() {
+        let (done, sizes) = mpsc::sync_channel(1_000);
+        let gate = Arc::new(Mutex::new(()));
+        let (closed, waits) = (gate.lock(), Arc::clone(&gate));
+        let workers = Workers::batched("test", 2, 100, move |jobs: Vec<usize>| {
+            drop(waits.lock());
+            done.send(jobs.len()).unwrap();
+            Vec::new()
+        });
+        let workers = workers.unwrap();
+        (0..1_000).for_each(|job| workers.submit(job));
+        drop(closed);
+        let (mut total, mut largest) = (0, 0);
+        while total < 1_000 {
+            let size = sizes.recv().unwrap();
+            (total, largest) = (total + size, largest.max(size));
+        }
+        assert_eq!((total, largest), (1_000, 100));
     }
 
     /// NOS-47.
@@ -190,7 +222,7 @@ mod tests {
         let (done, order) = mpsc::sync_channel(1_000);
         let (begin, begun) = mpsc::sync_channel::<()>(0);
         let begun = Mutex::new(begun);
-        let workers = Workers::start("test", 1, 1, move |Steps(owner, left): Steps| {
+        let workers = Workers::start("test", 1, move |Steps(owner, left): Steps| {
             if left == 9 {
                 let _ = begun.lock().recv();
             }
@@ -221,7 +253,7 @@ mod tests {
         let (done, order) = mpsc::sync_channel(3);
         let gate = Arc::new(Mutex::new(()));
         let (closed, waits) = (gate.lock(), Arc::clone(&gate));
-        let workers = Workers::start("test", 1, 1, move |Quick(quick)| {
+        let workers = Workers::start("test", 1, move |Quick(quick)| {
             let _open = (!quick).then(|| waits.lock());
             done.send(quick).unwrap();
             None
@@ -238,7 +270,7 @@ mod tests {
     #[test]
     fn a_job_that_panics_costs_itself_only() {
         let (done, answers) = mpsc::sync_channel(1_000);
-        let workers = Workers::start("test", 1, 4, move |job: usize| {
+        let workers = Workers::start("test", 1, move |job: usize| {
             assert!(job != 1, "this one is bad");
             done.send(job).unwrap();
             None
@@ -257,7 +289,7 @@ mod tests {
         let done = Arc::new(AtomicUsize::new(0));
         let count = Arc::clone(&done);
         // The remainder of the running job is discarded too.
-        let workers = Workers::start("test", 1, 1, move |job: usize| {
+        let workers = Workers::start("test", 1, move |job: usize| {
             begin.send(()).unwrap();
             let _ = released.lock().recv();
             count.fetch_add(1, Ordering::SeqCst);

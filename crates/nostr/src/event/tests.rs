@@ -18,27 +18,26 @@ fn sample() -> Value {
 /// NOS-1: what was changed after it was signed is not an event.
 #[test]
 fn an_event_is_had_only_by_checking_it() {
-    let secp = Secp256k1::verification_only();
     let event = testing::note(1, 100, "hello");
     let parsed = UnverifiedEvent::parse(event.json()).unwrap();
-    assert_eq!(parsed.clone().verify(&secp), Ok(event.clone()));
+    assert_eq!(parsed.clone().verify(), Ok(event.clone()));
     assert_eq!(parsed.trust_stored(), event);
 
     let mut changed = sample();
     changed["content"] = json!("other");
-    assert_eq!(parse(&changed).unwrap().verify(&secp), Err(EventForged::Id));
+    assert_eq!(parse(&changed).unwrap().verify(), Err(EventForged::Id));
 
     let other = testing::note(2, 100, "hello");
     let mut stolen = sample();
     stolen["sig"] = json!(other.signature().to_string());
     assert_eq!(
-        parse(&stolen).unwrap().verify(&secp),
+        parse(&stolen).unwrap().verify(),
         Err(EventForged::Signature)
     );
 
     let off_curve = testing::draft(100, 1, &[], "x").unsigned(&PublicKey::from_bytes([0xff; 32]));
     let off_curve = UnverifiedEvent::parse(off_curve.json()).unwrap();
-    assert_eq!(off_curve.verify(&secp), Err(EventForged::Signature));
+    assert_eq!(off_curve.verify(), Err(EventForged::Signature));
 }
 
 /// NOS-1: integers outside the range are refused, never wrapped.
@@ -161,35 +160,19 @@ proptest! {
     }
 }
 
-/// The vectors of BIP-340, through the function that checks events (NOS-1).
+/// NOS-1: a batch names the same forgeries as single checks, and only those.
 #[test]
-fn bip_340_vectors_hold() {
-    let path = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../specs/vectors/nostr-bip340.json"
-    );
-    #[expect(clippy::disallowed_methods, reason = "a test reads its vectors")]
-    let text = std::fs::read_to_string(path).expect("the vectors are in the repository");
-    let golden: Value = serde_json::from_str(&text).unwrap();
-    let secp = Secp256k1::new();
-    let vectors = golden["vectors"].as_array().unwrap();
-    assert_eq!(vectors.len(), 19);
-    for vector in vectors {
-        let field = |name: &str| vector[name].as_str().unwrap();
-        let message = data_encoding::HEXLOWER
-            .decode(field("message").as_bytes())
-            .unwrap();
-        let key = PublicKey::from_hex(field("public_key")).unwrap();
-        let signature = Signature::from_hex(field("signature")).unwrap();
-        let outcome = verify_signature(&secp, &signature, &message, curve_point(&key));
-        assert_eq!(
-            outcome.is_ok(),
-            vector["valid"].as_bool().unwrap(),
-            "{vector}"
-        );
-        if let Some(secret) = vector["secret_key"].as_str() {
-            let secret = *PublicKey::from_hex(secret).unwrap().as_bytes();
-            assert_eq!(EventKey::from_bytes(&secret).unwrap().pubkey(), key);
-        }
+fn a_batch_has_the_outcomes_of_single_checks() {
+    let notes = (0..).map(|n: u8| testing::note(1 + n % 5, n.into(), "").into());
+    let mut events: Vec<UnverifiedEvent> = notes.take(limit::VERIFY_BATCH_MIN).collect();
+    let mut other_content = sample();
+    other_content["content"] = json!("other");
+    let mut other_signature = sample();
+    other_signature["sig"] = json!(testing::note(2, 100, "").signature().to_string());
+    for (at, value) in [(0, sample()), (9, other_content), (70, other_signature)] {
+        events[at] = parse(&value).unwrap();
+        let singly: Vec<_> = events.iter().map(|it| it.clone().verify()).collect();
+        assert_eq!(singly[at].is_ok(), at == 0);
+        assert_eq!(UnverifiedEvent::verify_all(&events), singly);
     }
 }

@@ -1,7 +1,6 @@
 //! NIP-98, HTTP authentication: <https://github.com/nostr-protocol/nips/blob/master/98.md>.
 
 use data_encoding::{BASE64_NOPAD, HEXLOWER};
-use secp256k1::Secp256k1;
 use sha2::{Digest, Sha256};
 
 use super::nip42::RelayUrls;
@@ -14,7 +13,7 @@ pub const WINDOW_S: u64 = 60;
 pub fn verify(header: &str, urls: &RelayUrls, now: Seconds) -> Result<Event, &'static str> {
     let event = decode(header).ok_or("send `Authorization: Nostr` and a base64 event (NIP-98)")?;
     let event = event
-        .verify(&Secp256k1::verification_only())
+        .verify()
         .map_err(|_| "the authorization's id or signature is wrong")?;
     let tag = |name| event.values(name).next().unwrap_or_default();
     if event.kind() != EventKind::HTTP_AUTH {

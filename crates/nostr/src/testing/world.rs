@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use osier_core::Instant;
 use osier_reconcile::VectorStorage;
-use secp256k1::{Secp256k1, VerifyOnly};
 
 use super::Oracle;
 use crate::{
@@ -37,7 +36,6 @@ pub struct World {
     fanout: Fanout<RequestKey>,
     sessions: BTreeMap<RequestKey, (NegSession, VectorStorage)>,
     commit: Commit,
-    secp: Secp256k1<VerifyOnly>,
 }
 
 impl World {
@@ -58,7 +56,6 @@ impl World {
             fanout: Fanout::new(),
             sessions: BTreeMap::new(),
             commit: Commit(0),
-            secp: Secp256k1::verification_only(),
         }
     }
 
@@ -148,7 +145,7 @@ impl World {
                 let input = Input::Verified {
                     purpose,
                     id: event.claimed_id(),
-                    outcome: event.verify(&self.secp),
+                    outcome: event.verify(),
                 };
                 self.input(connection, input);
             }

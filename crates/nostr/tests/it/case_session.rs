@@ -116,7 +116,6 @@ fn case_nr_15_an_id_that_was_refused_can_be_used_again() {
 /// NOS-40.
 #[test]
 fn case_nr_23_relay_urls_are_compared_in_one_form() {
-    let secp = secp256k1::Secp256k1::verification_only();
     for (ours, theirs, accepted) in [
         ("wss://h:3443/relay", "wss://h:3443/relay/", true),
         ("wss://h:3443/relay", "WSS://H:3443/relay", true),
@@ -144,7 +143,7 @@ fn case_nr_23_relay_urls_are_compared_in_one_form() {
         else {
             panic!("an authentication is verified");
         };
-        let outcome = unverified.verify(&secp);
+        let outcome = unverified.verify();
         let verified = Input::Verified {
             purpose,
             id: event.id(),

@@ -11,7 +11,6 @@ use osier_nostr::{
     nip::nip45::{HllRule, Offset},
     testing,
 };
-use secp256k1::Secp256k1;
 use serde_json::{Map, Value, json};
 
 /// Compares lists of judged vectors with the file, or writes it.
@@ -47,11 +46,10 @@ fn check(name: &str, about: &str, lists: &[(&str, Vec<Value>)]) {
 /// NOS-1.
 #[test]
 fn event_vectors_hold() {
-    let secp = Secp256k1::verification_only();
     let judge = |(name, text): (&str, String)| {
         let verdict = match UnverifiedEvent::parse(&text) {
             Err(why) => json!({ "malformed": why.to_string() }),
-            Ok(event) => match event.clone().verify(&secp) {
+            Ok(event) => match event.clone().verify() {
                 Err(why) => json!({ "forged": why.to_string() }),
                 Ok(event) => json!({ "id": event.id().to_string(), "canonical": event.json() }),
             },

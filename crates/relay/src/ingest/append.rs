@@ -67,10 +67,10 @@ impl PendingQueue {
         self.notify.notify_one();
     }
 
-    /// Waits for the next batch.
-    pub(super) async fn take(&self) -> Vec<Pending> {
+    /// Waits for the next batch. `last` is the size of the one before.
+    pub(super) async fn take(&self, last: usize) -> Vec<Pending> {
         loop {
-            let batch = self.take_now();
+            let batch = self.take_now(last);
             if !batch.is_empty() {
                 return batch;
             }
@@ -78,12 +78,15 @@ impl PendingQueue {
         }
     }
 
-    fn take_now(&self) -> Vec<Pending> {
+    fn take_now(&self, last: usize) -> Vec<Pending> {
         let mut queue = self.queue.lock();
+        // Clients send more once they have their `OK`s. With two even batches in turn, one is
+        // verified while the other is written. One large batch would leave the verifiers idle.
+        let even = usize::midpoint(last, queue.len());
         let mut bytes = 0;
         let fits = queue
             .iter()
-            .take(limit::APPEND_EVENTS_MAX)
+            .take(even.clamp(limit::APPEND_EVENTS_UNSPLIT, limit::APPEND_EVENTS_MAX))
             .take_while(|pending| {
                 bytes += pending.event.json().len();
                 bytes <= limit::APPEND_BYTES_MAX
@@ -98,13 +101,11 @@ impl PendingQueue {
 }
 
 impl Appender {
-    /// `is_saturated` says whether the verifiers have a long queue, so that waiting loses no time.
-    pub(crate) async fn run(self, is_saturated: impl Fn() -> bool) {
+    pub(crate) async fn run(self) {
+        let mut last = 0;
         loop {
-            if is_saturated() {
-                tokio::time::sleep(limit::GATHER_PAUSE).await;
-            }
-            let batch = self.waiting.take().await;
+            let batch = self.waiting.take(last).await;
+            last = batch.len();
             // A panic must not stop later batches.
             let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
         }
@@ -260,7 +261,7 @@ mod tests {
             let permit = budget.reserve(&peer, 1);
             waiting.push(&peer, testing::note(1, n, ""), permit);
         }
-        let mut batch = waiting.take_now().into_iter();
+        let mut batch = waiting.take_now(0).into_iter();
         batch.next().unwrap().answer(Published::Stored);
         drop(batch);
         let said: Vec<_> = peer.take_events().into_iter().collect();
@@ -276,6 +277,23 @@ mod tests {
                 },
             ] => assert_eq!(reason.prefix(), Some(Prefix::Error)),
             other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_closed_loop_of_clients_settles_into_two_even_batches() {
+        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let (budget, waiting) = (Arc::new(IngestBudget::new(9, 9)), PendingQueue::default());
+        let event = testing::note(1, 1, "");
+        let send = |count| {
+            (0..count).for_each(|_| waiting.push(&peer, event.clone(), budget.reserve(&peer, 1)));
+        };
+        send(3_900);
+        let mut last = 100;
+        for _ in 0..3 {
+            let size = waiting.take_now(last).len();
+            assert_eq!(size, 2_000);
+            send(std::mem::replace(&mut last, size));
         }
     }
 }

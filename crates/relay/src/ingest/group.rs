@@ -59,7 +59,7 @@ impl GroupHost {
         upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let batch = tokio::select! {
-                batch = self.waiting.take() => Some(batch),
+                batch = self.waiting.take(0) => Some(batch),
                 _ = upkeep.tick() => None,
             };
             self.has_synced |= self.completion.is_complete();

@@ -1,14 +1,13 @@
 //! Verifies ids and signatures on worker threads.
 
 use std::{
-    panic::{AssertUnwindSafe, catch_unwind},
+    panic::catch_unwind,
     sync::{Arc, atomic::Ordering},
 };
 
 use osier_nostr::{Prefix, Published, Purpose, Reason, UnverifiedEvent};
-use secp256k1::{Secp256k1, VerifyOnly};
 
-use super::{budget::IngestPermit, key_cache::KeyCache};
+use super::budget::IngestPermit;
 use crate::{
     peer::{ConnectionEvent, Peer},
     workers::Job,
@@ -37,17 +36,19 @@ impl Job for VerifyJob {
     }
 }
 
-pub(super) fn check(secp: &Secp256k1<VerifyOnly>, keys: &KeyCache, check: VerifyJob) {
-    let id = check.event.claimed_id();
-    let (peer, purpose, event) = (check.peer, check.purpose, check.event);
-    // The client gets an answer even after a panic.
-    let verify = || event.verify_with(secp, |key| keys.point(key)).map(Box::new);
-    let verified = catch_unwind(AssertUnwindSafe(verify));
-    peer.post_verified(if let Ok(outcome) = verified {
-        ConnectionEvent::Verified(purpose, id, outcome)
-    } else {
-        let reason = Reason::new(Prefix::Error, "internal error; this is a bug");
-        let outcome = Published::Refused(reason);
-        ConnectionEvent::Published { id, outcome }
-    });
+pub(super) fn check(jobs: Vec<VerifyJob>) {
+    let events: Vec<_> = jobs.iter().map(|job| job.event.clone()).collect();
+    // The clients get an answer even after a panic.
+    let outcomes = catch_unwind(|| UnverifiedEvent::verify_all(&events));
+    let mut outcomes = outcomes.unwrap_or_default().into_iter();
+    for job in jobs {
+        let id = job.event.claimed_id();
+        job.peer.post(if let Some(outcome) = outcomes.next() {
+            ConnectionEvent::Verified(job.purpose, id, outcome)
+        } else {
+            let reason = Reason::new(Prefix::Error, "internal error; this is a bug");
+            let outcome = Published::Refused(reason);
+            ConnectionEvent::Published { id, outcome }
+        });
+    }
 }

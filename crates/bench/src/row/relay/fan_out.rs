@@ -25,6 +25,8 @@ use crate::{
 
 /// Subscribers that receive every event.
 const CROWD: u64 = 50;
+/// Ends before any relay's first ping.
+const QUIET_SECONDS: u64 = 30;
 /// Long enough to include a round of pings.
 const IDLE_SECONDS: u64 = 60;
 const CHURNERS: u64 = 10;
@@ -53,11 +55,11 @@ pub(crate) async fn fan_out(relay: &Relay, size: u64, column: &mut Column<'_>) -
     if !relay.is_ours() {
         return Ok(());
     }
-    let (times, cpu_us) = baseline::verify_and_sync(PACE)?;
+    let (times, cpu_us) = baseline::bare_relay(PACE)?;
     let [p50, p99] = percentiles(times, [50, 99]);
-    column.add("only verify and fdatasync: median", p50, "ms");
-    column.add("only verify and fdatasync: p99", p99, "ms");
-    column.add("only verify and fdatasync: CPU", cpu_us, "us");
+    column.add("bare relay: median", p50, "ms");
+    column.add("bare relay: p99", p99, "ms");
+    column.add("bare relay: CPU", cpu_us, "us");
     let burst = publish_to(relay, Audience::of(size), Pace::Burst).await?;
     let [last] = percentiles(burst.delays, [100]);
     column.add("deliveries of a burst", LIVE as f64 * 1e3 / last, "1/s");
@@ -91,15 +93,20 @@ pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> R
             .require(Threshold::AtMost(8.0));
     }
     let before = relay.usage();
-    tokio::time::sleep(Duration::from_secs(IDLE_SECONDS)).await;
+    tokio::time::sleep(Duration::from_secs(QUIET_SECONDS)).await;
+    if let Some(usage) = relay.usage_each(before, QUIET_SECONDS) {
+        // Zero, give or take one tick of the kernel's count.
+        column
+            .add("CPU while quiet", usage.cpu_us / 1e3, "ms/s")
+            .require(Threshold::AtMost(0.34));
+    }
+    tokio::time::sleep(Duration::from_secs(IDLE_SECONDS - QUIET_SECONDS)).await;
     ensure!(
         readers.try_join_next().is_none(),
         "the relay closed an idle connection"
     );
     if let Some(usage) = relay.usage_each(before, IDLE_SECONDS) {
-        column
-            .add("CPU while idle", usage.cpu_us / 1e3, "ms/s")
-            .require(Threshold::AtMost(1.0));
+        column.add("CPU with a round of pings", usage.cpu_us / 1e3, "ms/s");
     }
     Ok(())
 }

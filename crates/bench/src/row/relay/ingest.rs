@@ -49,8 +49,9 @@ pub(super) async fn bulk(
             .require((connections > 1).then_some(Threshold::AtMost(55.0)));
     }
     if relay.is_ours() {
-        let sample = &events[..events.len().min(WINDOW)];
-        column.add("only parse and verify", baseline::verify(sample)?, "us");
+        let [singly, batched] = baseline::verify(&events[..events.len().min(WINDOW)])?;
+        column.add("only verify, one by one", singly, "us");
+        column.add("only verify, 500 at once", batched, "us");
     }
     Ok(())
 }
