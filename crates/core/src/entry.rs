@@ -5,6 +5,8 @@ mod header;
 #[deny(missing_docs)]
 mod wire;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use self::header::VERSION;
@@ -34,20 +36,16 @@ impl SignedEntry {
         header.check()?;
         check_body(&header, &wire.items)?;
         let hash = entry_hash(&wire.header, &wire.signature);
-        Ok(Self(Entry {
+        Ok(Self(Entry(Arc::new(Parts {
             header,
             header_bytes: wire.header,
             signature: wire.signature,
             hash,
             items: wire.items,
-        }))
+        }))))
     }
 
     /// Checks the signature. Returns the entry on failure, as a successor may authenticate it.
-    #[expect(
-        clippy::result_large_err,
-        reason = "the entry waits for a link, or is dropped at once"
-    )]
     pub fn verify(self, keys: &mut KeyCache) -> Result<Verified<Entry>, (Self, SignatureInvalid)> {
         match self.check_signature(keys) {
             Ok(()) => Ok(self.accept()),
@@ -61,24 +59,24 @@ impl SignedEntry {
     }
 
     pub fn hash(&self) -> EntryHash {
-        self.0.hash
+        self.0.hash()
     }
 
     pub fn claimed_author(&self) -> NodeId {
-        self.0.header.author
+        self.0.header().author
     }
 
     pub fn claimed_topic(&self) -> TopicId {
-        self.0.header.topic
+        self.0.header().topic
     }
 
     pub fn claimed_prev(&self) -> Option<EntryHash> {
-        self.0.header.prev
+        self.0.header().prev
     }
 
     /// The predecessor and dependencies.
     pub fn claimed_links(&self) -> impl Iterator<Item = EntryHash> + '_ {
-        self.0.header.links()
+        self.0.header().links()
     }
 
     /// Rough size in bytes.
@@ -88,12 +86,12 @@ impl SignedEntry {
 
     /// Verifies the entry's own signature strictly (`ENT-1`).
     pub(crate) fn check_signature(&self, keys: &mut KeyCache) -> Result<(), SignatureInvalid> {
-        let (author, bytes) = (self.0.header.author, &self.0.header_bytes);
-        keys.verify(author, Domain::EntrySignature, bytes, &self.0.signature)
+        let (author, bytes) = (self.0.header().author, self.0.header_bytes());
+        keys.verify(author, Domain::EntrySignature, bytes, &self.0.0.signature)
     }
 
     pub(crate) fn accept(self) -> Verified<Entry> {
-        let author = self.0.header.author;
+        let author = self.0.header().author;
         Verified::new(self.0, author)
     }
 }
@@ -122,16 +120,18 @@ fn check_body(header: &EntryHeader, items: &[Item]) -> Result<(), Malformed> {
 }
 
 fn body_hash(items: &[Item]) -> BodyHash {
-    let hashes: Vec<u8> = items
-        .iter()
-        .flat_map(|item| *item.hash().as_bytes())
-        .collect();
-    BodyHash::from_bytes(Domain::Body.hash(&[&hashes]))
+    let hashes: Vec<_> = items.iter().map(|it| *it.hash().as_bytes()).collect();
+    BodyHash::from_bytes(Domain::Body.hash(&[hashes.as_flattened()]))
 }
 
 /// An entry with its bytes as signed. Obtained verified, from [`SignedEntry`] or [`EntryDraft`].
+///
+/// Clones share one allocation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct Entry(Arc<Parts>);
+
+#[derive(Debug, PartialEq, Eq)]
+struct Parts {
     header: EntryHeader,
     header_bytes: Bytes,
     signature: SignatureBytes,
@@ -143,48 +143,48 @@ pub struct Entry {
 impl Entry {
     /// The signed fields.
     pub fn header(&self) -> &EntryHeader {
-        &self.header
+        &self.0.header
     }
 
     /// The header as it was signed and is hashed.
     pub fn header_bytes(&self) -> &Bytes {
-        &self.header_bytes
+        &self.0.header_bytes
     }
 
     /// The author's signature.
     pub fn signature(&self) -> [u8; 64] {
-        self.signature.to_bytes()
+        self.0.signature.to_bytes()
     }
 
     /// The entry's identity.
     pub fn hash(&self) -> EntryHash {
-        self.hash
+        self.0.hash
     }
 
     /// The body, item by item.
     pub fn items(&self) -> &[Item] {
-        &self.items
+        &self.0.items
     }
 
     /// The key in range order, with the time clamped to [`OrderKey::TIME_MAX`] (`ENT-14`).
     pub fn order_key(&self) -> OrderKey {
         OrderKey {
-            time: self.header.time.min(OrderKey::TIME_MAX),
-            hash: self.hash,
+            time: self.0.header.time.min(OrderKey::TIME_MAX),
+            hash: self.0.hash,
         }
     }
 
     /// Rough size in bytes, for batching.
     pub fn size(&self) -> usize {
-        self.header_bytes.len() + 200 + self.header.body_len as usize
+        self.0.header_bytes.len() + 200 + self.0.header.body_len as usize
     }
 
     /// Converts to the wire form without copying the body.
     pub fn to_wire(&self) -> WireEntry {
         WireEntry {
-            header: self.header_bytes.clone(),
-            signature: self.signature,
-            items: self.items.clone(),
+            header: self.0.header_bytes.clone(),
+            signature: self.0.signature,
+            items: self.0.items.clone(),
         }
     }
 }
@@ -234,13 +234,13 @@ impl EntryDraft {
         let header_bytes = Bytes::from(encode_canonical(&header));
         let signature = secret.sign(Domain::EntrySignature, &header_bytes);
         let hash = entry_hash(&header_bytes, &signature);
-        let entry = Entry {
+        let parts = Parts {
             header,
             header_bytes,
             signature,
             hash,
             items,
         };
-        Ok(SignedEntry(entry).accept())
+        Ok(SignedEntry(Entry(Arc::new(parts))).accept())
     }
 }

@@ -118,7 +118,8 @@ fn bounded_items<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Item>
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Vec<Item>, A::Error> {
-            let mut items = Vec::new();
+            // Most entries have one item.
+            let mut items = Vec::with_capacity(1);
             while let Some(item) = seq.next_element()? {
                 if items.len() == limit::ENTRY_ITEMS_MAX {
                     return Err(de::Error::invalid_length(items.len() + 1, &self));
