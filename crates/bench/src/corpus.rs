@@ -18,6 +18,7 @@ const YEAR_S: u64 = 365 * 86_400;
 
 #[derive(Debug)]
 pub(crate) struct Corpus {
+    /// None of them writes live events.
     authors: Vec<EventKey>,
     /// Also makes corpora differ, since a relay that the user started keeps earlier ones.
     begun: Duration,
@@ -26,7 +27,7 @@ pub(crate) struct Corpus {
 impl Corpus {
     pub(crate) fn new() -> Self {
         Self {
-            authors: (0..AUTHORS).map(author).collect(),
+            authors: (0..AUTHORS).map(|n| author(u64::MAX / 2 + n)).collect(),
             begun: SystemTime::now()
                 .duration_since(UNIX_EPOCH)
                 .unwrap_or_default(),

@@ -14,6 +14,8 @@ pub(crate) enum Threshold {
     AtMost(f64),
     /// At least this multiple of the highest rate among the peers that ran.
     TimesBestPeer(f64),
+    /// At most the lowest cost among them.
+    AtMostBestPeer,
 }
 
 /// One quantity, with the samples of each program.
@@ -49,6 +51,7 @@ impl Measurement {
             Threshold::TimesBestPeer(factor) => {
                 self.peers().all(|(_, peer)| value >= factor * peer)
             }
+            Threshold::AtMostBestPeer => self.peers().all(|(_, peer)| value <= peer),
         })
     }
 
@@ -57,6 +60,7 @@ impl Measurement {
             Some(Threshold::AtLeast(bound)) => format!(">= {bound}"),
             Some(Threshold::AtMost(bound)) => format!("<= {bound}"),
             Some(Threshold::TimesBestPeer(factor)) => format!("{factor} x peers"),
+            Some(Threshold::AtMostBestPeer) => "<= peers".to_owned(),
             None => String::new(),
         };
         let Self {

@@ -54,6 +54,15 @@ pub(super) fn run(sizes: &[u64], args: &Args, report: &mut Report) -> Result<()>
             report
                 .add(size, "of verifying each signature", rate / strict, "x")
                 .require(at_least(1.0));
+            // Nothing may be stored before one signature of each author is checked.
+            let signatures_s = AUTHORS as f64 / strict;
+            let ceiling = 1.0 / (1.0 + signatures_s * plain / size as f64);
+            report.add(
+                size,
+                "redb rows after one signature per author",
+                ceiling,
+                "x",
+            );
             for (name, peer) in &peers {
                 peer.measure(&mut report.column(name, size))?;
             }

@@ -13,17 +13,20 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use self::history::History;
 pub(super) use self::{
     fan_out::{churn, fan_out, idle},
     ingest::ingest,
     negentropy::reconcile,
     query::{counts, pages},
 };
+use self::{
+    history::History,
+    live::{Audience, Pace, publish_to},
+};
 use crate::{
     args::Args,
     relay::Relay,
-    report::{Column, Report},
+    report::{Column, Report, median},
 };
 
 /// Other relays ingest too slowly for larger sizes.
@@ -91,6 +94,9 @@ pub(super) async fn growth(sizes: &[u64], args: &Args, report: &mut Report) -> R
             query::newest(&relay, &query::OF_A_KIND, 1, column).await?;
             negentropy::measure(&relay, "{}", &history, column).await?;
             ingest::singly(&relay, &history.extend(ingest::SINGLES), column).await?;
+            let live = publish_to(&relay, Audience::of(100), Pace::Steady).await?;
+            history.others.extend(live.events.iter().map(history::item));
+            column.add("live: median", median(live.delays), "ms");
             relay.kill();
             let begun = Instant::now();
             relay.restart()?;

@@ -15,6 +15,8 @@ pub(crate) struct History {
     pub(super) corpus: Corpus,
     /// Oldest first.
     pub(super) items: Vec<Item>,
+    /// Events from outside the corpus.
+    pub(super) others: Vec<Item>,
 }
 
 impl History {
@@ -22,6 +24,7 @@ impl History {
         Self {
             corpus: Corpus::new(),
             items: Vec::new(),
+            others: Vec::new(),
         }
     }
 
@@ -32,7 +35,6 @@ impl History {
     /// The next events, which the caller must publish.
     pub(super) fn extend(&mut self, count: u64) -> Vec<Event> {
         let events = self.corpus.notes(self.len()..self.len() + count);
-        let item = |event: &Event| Item::new(event.created_at().get(), *event.id().as_bytes());
         self.items.extend(events.iter().map(item));
         events
     }
@@ -46,4 +48,8 @@ impl History {
         }
         Ok(())
     }
+}
+
+pub(super) fn item(event: &Event) -> Item {
+    Item::new(event.created_at().get(), *event.id().as_bytes())
 }

@@ -22,6 +22,8 @@ use crate::{
 /// Events per measurement: five seconds when paced.
 pub(super) const LIVE: u64 = 1_000;
 pub(super) const PACE: Duration = Duration::from_millis(5);
+/// Chat messages, so that counts of the stored notes do not change.
+const KIND: u16 = 9;
 const BURST_WINDOW: usize = 100;
 /// A prime step between authors, so that events spread over any number of them.
 const STRIDE: u64 = 7_919;
@@ -64,6 +66,7 @@ pub(super) struct Deliveries {
     pub(super) delays: Vec<f64>,
     /// Per event, without the cost of subscribing.
     pub(super) usage: Option<Usage>,
+    pub(super) events: Vec<Event>,
 }
 
 /// Fails on a missing, duplicate or misrouted event.
@@ -117,7 +120,11 @@ pub(super) async fn publish_to(
         delays.len()
     );
     let usage = relay.usage_each(before, LIVE);
-    Ok(Deliveries { delays, usage })
+    Ok(Deliveries {
+        delays,
+        usage,
+        events,
+    })
 }
 
 /// Connects clients that subscribe to live events only.
@@ -127,7 +134,7 @@ pub(super) async fn subscribe(relay: &Relay, audience: Audience) -> Result<Vec<C
         let filter = if n < audience.subscribers {
             format!("{{\"authors\":[\"{}\"],\"limit\":0}}", author(n).pubkey())
         } else {
-            "{\"kinds\":[1],\"limit\":0}".to_owned()
+            format!("{{\"kinds\":[{KIND}],\"limit\":0}}")
         };
         let mut client = relay.connect().await?;
         client.send(format!("[\"REQ\",\"s\",{filter}]")).await?;
@@ -140,7 +147,7 @@ pub(super) async fn subscribe(relay: &Relay, audience: Audience) -> Result<Vec<C
 fn event(n: u64, author_of: u64, begun: Duration) -> Event {
     let words = "words of a note ".repeat(12);
     let content = format!("{n} {} {words}", begun.as_nanos());
-    testing::draft(begun.as_secs(), 1, &[], &content).sign(&author(author_of))
+    testing::draft(begun.as_secs(), KIND, &[], &content).sign(&author(author_of))
 }
 
 /// The send time of each event.

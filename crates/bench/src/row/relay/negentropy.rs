@@ -48,7 +48,8 @@ struct ClientSet {
 }
 
 impl ClientSet {
-    fn near(stored: &[Item]) -> Self {
+    fn near(history: &History) -> Self {
+        let stored = &history.items;
         let step = stored.len() / MISSING;
         let mut own = Self::default();
         for (n, item) in stored.iter().enumerate() {
@@ -64,6 +65,7 @@ impl ClientSet {
                 own.items.push(Item { id, ..*item });
             }
         }
+        own.items.extend(&history.others);
         own.items.sort();
         own.have.sort_unstable();
         own.need.sort_unstable();
@@ -77,7 +79,7 @@ pub(super) async fn measure(
     history: &History,
     column: &mut Column<'_>,
 ) -> Result<()> {
-    let own = ClientSet::near(&history.items);
+    let own = ClientSet::near(history);
     let mut client = relay.connect().await?;
     let first = run(&mut client, filter, &own).await?;
     let mut times = Vec::new();
