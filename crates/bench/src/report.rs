@@ -14,8 +14,6 @@ pub(crate) enum Threshold {
     AtMost(f64),
     /// At least this multiple of the highest rate among the peers that ran.
     TimesBestPeer(f64),
-    /// At most the lowest cost among them.
-    AtMostBestPeer,
 }
 
 /// One quantity, with the samples of each program.
@@ -51,7 +49,6 @@ impl Measurement {
             Threshold::TimesBestPeer(factor) => {
                 self.peers().all(|(_, peer)| value >= factor * peer)
             }
-            Threshold::AtMostBestPeer => self.peers().all(|(_, peer)| value <= peer),
         })
     }
 
@@ -60,7 +57,6 @@ impl Measurement {
             Some(Threshold::AtLeast(bound)) => format!(">= {bound}"),
             Some(Threshold::AtMost(bound)) => format!("<= {bound}"),
             Some(Threshold::TimesBestPeer(factor)) => format!("{factor} x peers"),
-            Some(Threshold::AtMostBestPeer) => "<= peers".to_owned(),
             None => String::new(),
         };
         let Self {

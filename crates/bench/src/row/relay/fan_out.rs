@@ -106,7 +106,9 @@ pub(crate) async fn idle(relay: &Relay, size: u64, column: &mut Column<'_>) -> R
         "the relay closed an idle connection"
     );
     if let Some(usage) = relay.usage_each(before, IDLE_SECONDS) {
-        column.add("CPU with a round of pings", usage.cpu_us / 1e3, "ms/s");
+        column
+            .add("CPU with a round of pings", usage.cpu_us / 1e3, "ms/s")
+            .require(Threshold::AtMost(1.0));
     }
     Ok(())
 }

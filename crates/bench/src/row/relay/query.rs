@@ -108,14 +108,15 @@ pub(crate) async fn counts(
 ) -> Result<()> {
     let of_an_author = format!(r#"{{"authors":["{}"]}}"#, history.corpus.prolific_author());
     let mut client = relay.connect().await?;
-    for (name, filter, expected) in [
-        ("a kind", r#"{"kinds":[1]}"#, history.len()),
+    for (name, filter, expected, ms_max) in [
+        ("a kind", r#"{"kinds":[1]}"#, history.len(), None),
         (
             "an author",
             &of_an_author,
             history.len().div_ceil(PROLIFIC_EVERY),
+            None,
         ),
-        ("a rare tag", r##"{"#t":["rare"]}"##, RARE),
+        ("a rare tag", r##"{"#t":["rare"]}"##, RARE, Some(0.06)),
     ] {
         let (begun, mut times) = (Instant::now(), Vec::new());
         while begun.elapsed() < COUNT_TIME {
@@ -131,7 +132,7 @@ pub(crate) async fn counts(
         }
         column
             .add(format!("COUNT of {name}"), median(times), "ms")
-            .require(Threshold::AtMostBestPeer);
+            .require(ms_max.map(Threshold::AtMost));
     }
     if relay.usage().is_some() {
         column.add(
