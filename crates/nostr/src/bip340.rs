@@ -55,8 +55,8 @@ impl SignedMessage<'_> {
     }
 }
 
-/// Whether every signature is valid, by BIP-340's `BatchVerify`. Hundreds of signatures take half
-/// as long as one by one.
+/// Whether every signature is valid, by BIP-340's `BatchVerify`. Faster than single checks for
+/// hundreds of signatures.
 pub(crate) fn are_valid(batch: &[SignedMessage<'_>]) -> bool {
     weighted_terms(batch).is_some_and(|terms| multiscalar::sum(&terms) == ProjectivePoint::IDENTITY)
 }

@@ -123,8 +123,8 @@ impl UnverifiedEvent {
         self.check(false)
     }
 
-    /// Like [`Self::verify`] for each event, in order, and about twice as fast for hundreds. A forged
-    /// signature makes its batch take half as long again as single checks would.
+    /// Like [`Self::verify`] for each event, in order. Hundreds take about 0.6 of the time, or 1.6
+    /// if a signature among them is forged.
     pub fn verify_all(events: &[Self]) -> Vec<Result<Event, EventForged>> {
         let mut outcomes = Vec::with_capacity(events.len());
         for batch in events.chunks(limit::VERIFY_BATCH_MAX) {

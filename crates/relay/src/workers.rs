@@ -14,7 +14,7 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::fair_queue::FairQueue;
 
-/// Fewer jobs are not worth waking another thread.
+/// A thread takes at least this many queued jobs, if its batch allows: fewer are not worth sharing.
 const SHARE_MIN: usize = 16;
 
 pub(crate) trait Job: Send + 'static {

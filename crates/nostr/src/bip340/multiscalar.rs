@@ -5,7 +5,7 @@
 
 use k256::{AffinePoint, ProjectivePoint, Scalar};
 
-/// A byte per digit, and one for the last carry. Within a tenth of the best width from 256 terms on.
+/// A byte per digit, and one for the last carry. Near the best width for 1,000 to 2,000 terms.
 const DIGITS: usize = 33;
 
 pub(super) fn sum(terms: &[(AffinePoint, Scalar)]) -> ProjectivePoint {
