@@ -121,7 +121,9 @@ impl Connection {
         self.refresh();
         loop {
             self.execute_outputs();
-            match self.wake().await {
+            let wakeup = self.wake().await;
+            self.peer.unregister_waker();
+            match wakeup {
                 Wakeup::Inbox => {
                     if let Some(reason) = self.drain_inbox() {
                         return Some(reason);

@@ -178,6 +178,12 @@ impl Peer {
         self.waker.register(waker);
     }
 
+    /// Call once the connection runs. Otherwise it would wake itself with the result of a quick job,
+    /// which makes tokio rouse another thread.
+    pub(crate) fn unregister_waker(&self) {
+        self.waker.take();
+    }
+
     pub(crate) fn wake(&self) {
         self.waker.wake();
     }
