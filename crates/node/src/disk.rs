@@ -20,7 +20,7 @@ use tokio::sync::mpsc;
 use crate::{
     error::NodeError,
     limit::{
-        COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL, MERGE_BYTES_MAX,
+        BACKLOG_LULL, COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL, MERGE_BYTES_MAX,
         MERGE_ENTRIES_MAX,
     },
     log_throttle::LogThrottle,
@@ -38,6 +38,13 @@ pub(crate) trait Writer: Send + 'static {
     fn changed_forks(&mut self) -> Option<(TopicId, Forks)> {
         None
     }
+
+    /// Whether deferred commits should be applied at the next lull (`STO-24`).
+    fn has_long_backlog(&self) -> bool {
+        false
+    }
+
+    fn apply_backlog(&mut self) {}
 
     fn needs_maintenance(&self) -> bool;
 
@@ -193,10 +200,15 @@ fn run(
     loop {
         let idle = if writer.needs_maintenance() {
             Duration::ZERO
+        } else if writer.has_long_backlog() {
+            BACKLOG_LULL
         } else {
             DISK_CHECK_INTERVAL
         };
         let commits = queue.take(idle)?;
+        if commits.is_empty() {
+            writer.apply_backlog();
+        }
         counters.disk_commits.add(commits.len() as u64);
         let outcomes = write(&mut writer, &commits, counters);
         assert_eq!(outcomes.len(), commits.len(), "every commit has an outcome");
@@ -332,6 +344,62 @@ mod tests {
         fn failure(&self) -> Option<String> {
             None
         }
+    }
+
+    /// Blocks in each write until released. Reports each batch, and `None` for the backlog.
+    struct Deferring {
+        has_backlog: bool,
+        go: sync::Receiver<()>,
+        seen: sync::SyncSender<Option<u64>>,
+    }
+
+    impl Writer for Deferring {
+        fn write(&mut self, commits: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
+            self.seen.send(Some(commits[0].batch.0)).unwrap();
+            self.go.recv().unwrap();
+            self.has_backlog = true;
+            Ok(vec![Vec::new(); commits.len()])
+        }
+
+        fn has_long_backlog(&self) -> bool {
+            self.has_backlog
+        }
+
+        fn apply_backlog(&mut self) {
+            if std::mem::take(&mut self.has_backlog) {
+                self.seen.send(None).unwrap();
+            }
+        }
+
+        fn needs_maintenance(&self) -> bool {
+            false
+        }
+
+        fn maintain(&mut self) -> Option<RingReport> {
+            None
+        }
+
+        fn failure(&self) -> Option<String> {
+            None
+        }
+    }
+
+    #[test]
+    fn a_long_backlog_waits_for_a_lull() {
+        let (go, released) = sync::sync_channel(2);
+        let (seen, steps) = sync::sync_channel(4);
+        let (events, _finished) = mpsc::channel(16);
+        let writer = Deferring {
+            has_backlog: false,
+            go: released,
+            seen,
+        };
+        let mut disk = Disk::start(writer, events, SharedCounters::default()).unwrap();
+        disk.push(commit(1, 1));
+        assert_eq!(steps.recv(), Ok(Some(1)));
+        disk.push(commit(2, 1));
+        (0..2).for_each(|_| go.send(()).unwrap());
+        assert_eq!(steps.iter().take(2).collect::<Vec<_>>(), [Some(2), None]);
     }
 
     /// A read has failed on a node that never writes.

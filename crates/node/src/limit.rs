@@ -28,6 +28,10 @@ pub(crate) const MERGE_ENTRIES_MAX: usize = 16_384;
 /// Like [`MERGE_ENTRIES_MAX`], in bytes.
 pub(crate) const MERGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// Time without a commit before a long backlog is applied. Readers have to wait for that, so the
+/// last entry gets this long to reach its subscribers first.
+pub(crate) const BACKLOG_LULL: Duration = Duration::from_millis(1);
+
 /// How often an idle disk thread checks for failed reads, since the node may never write.
 pub(crate) const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 

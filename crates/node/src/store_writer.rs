@@ -59,17 +59,24 @@ impl Writer for StoreWriter {
         None
     }
 
+    fn has_long_backlog(&self) -> bool {
+        self.store.has_long_backlog()
+    }
+
+    fn apply_backlog(&mut self) {
+        if self.has_long_backlog()
+            && let Err(error) = self.store.apply_deferred()
+        {
+            tracing::warn!(%error, "cannot write to the store");
+        }
+    }
+
     fn needs_maintenance(&self) -> bool {
         let to_do = self.has_leftovers || self.has_unlisted;
         to_do || !self.pruning.is_empty() || !self.forked.is_empty()
     }
 
     fn maintain(&mut self) -> Option<RingReport> {
-        if self.store.has_long_backlog()
-            && let Err(error) = self.store.apply_deferred()
-        {
-            tracing::warn!(%error, "cannot write to the store");
-        }
         if let Some((&topic, &unreplicated)) = self.pruning.first_key_value() {
             return self.continue_prune(topic, unreplicated);
         }
