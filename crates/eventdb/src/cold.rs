@@ -44,7 +44,7 @@ const TOPICS: &str = "cold topics";
 pub(crate) const LOAD_COST: u8 = 100;
 
 /// Events without a body that are remembered until the next review. Later queries find the rest.
-const EMPTIED_MAX: usize = 4_096;
+const BODILESS_MAX: usize = 4_096;
 
 type CopyKey = [u8; 49];
 type Slot = [u8; 6];
@@ -213,9 +213,9 @@ impl Snapshot {
                 return Ok(hidden.is_none().then_some(event));
             }
             // The bucket's writer has dropped the body. Until a review, counts still include it.
-            let mut emptied = self.db.emptied.lock();
-            if emptied.len() < EMPTIED_MAX {
-                emptied.insert(*id);
+            let mut bodiless = self.db.bodiless.lock();
+            if bodiless.len() < BODILESS_MAX {
+                bodiless.insert(*id);
             }
         }
         Ok(None)

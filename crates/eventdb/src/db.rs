@@ -49,7 +49,7 @@ pub struct EventDb {
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
     /// Cold events whose bodies turned out to be gone from the bucket.
-    pub(crate) emptied: Mutex<BTreeSet<EventId>>,
+    pub(crate) bodiless: Mutex<BTreeSet<EventId>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
     pub(crate) pending: AtomicU64,
     pub(crate) durable: AtomicU64,
@@ -71,7 +71,7 @@ impl EventDb {
             verifier: Verifier::new(),
             journal: Recorder::default(),
             fresh: Mutex::default(),
-            emptied: Mutex::default(),
+            bodiless: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
             epoch: Mutex::new(None),

@@ -121,7 +121,7 @@ impl EventIndex {
     /// Queues the bodies of hidden cold events for dropping. Queries already hide them. Blocks on
     /// the bucket. Call it after [`Self::purge`].
     pub fn review_offloaded(&self, now: Seconds) -> Result<(), EventDbError> {
-        self.mark_emptied().context(DOING)?;
+        self.mark_bodiless().context(DOING)?;
         while self.review_step(now).context(DOING)? {}
         while let Some(topic) = self.former_cold_topic().context(DOING)? {
             self.index_again(topic).context(DOING)?;
@@ -131,8 +131,8 @@ impl EventIndex {
     }
 
     /// Marks the events whose bodies a query found to be gone from the bucket.
-    fn mark_emptied(&self) -> Result<(), Cause> {
-        let ids = take(&mut *self.db.emptied.lock());
+    fn mark_bodiless(&self) -> Result<(), Cause> {
+        let ids = take(&mut *self.db.bodiless.lock());
         if ids.is_empty() {
             return Ok(());
         }
