@@ -191,7 +191,7 @@ impl<'a> Checker<'a> {
         self.invalid
             .extend(held.iter().map(|(position, _)| *position));
         // Bypass the cache: it holds events that were read from disk unverified (`NOS-101`).
-        for logged @ LoggedEvent { event, position } in &db.verifier.events(None, held) {
+        for logged @ LoggedEvent { event, position } in &db.verifier.events(None, &held) {
             let effects = if postdated::is_postdated_in(db.settings(), logged, entries) {
                 self.purge
                     .check_postdated(event, position, &mut self.report)?;

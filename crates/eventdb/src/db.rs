@@ -124,7 +124,7 @@ impl EventDb {
         entries: &[(Lsn, impl Borrow<Verified<Entry>>)],
     ) -> Vec<LoggedEvent> {
         self.verifier
-            .events(Some(&self.cache), items(topic, entries))
+            .events(Some(&self.cache), &items(topic, entries))
     }
 
     /// Splits the postdated events off a batch read from `entries`, which are in log order.

@@ -106,6 +106,7 @@ pub use records::Records;
 pub use scan::{Budget, Hit, Scan, ScanChunk, ScanOutcome};
 pub use settings::{CACHE_BYTES_DEFAULT, Settings};
 pub use topic_view::TopicView;
+pub use verify::verify_in_parallel;
 pub use view::{Admission, EventView};
 
 #[cfg(test)]

@@ -76,7 +76,7 @@ pub(crate) fn undo_effects(
                         is_postdated(settings, &entry, event.claimed_kind(), event.claimed_time())
                     })
                 });
-                for logged in db.verifier.events(None, items) {
+                for logged in db.verifier.events(None, &items) {
                     for effect in osier_nostr::effects(&logged.event, &settings.urls) {
                         effect::remove_timed(tables, &effect)?;
                     }

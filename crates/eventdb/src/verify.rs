@@ -1,8 +1,9 @@
 //! Parses and verifies entry items (`NOS-1`). Every node does this for itself.
 
 use bytes::Bytes;
-use osier_nostr::{Event, EventId, UnverifiedEvent, read_item};
+use osier_nostr::{Event, EventForged, EventId, UnverifiedEvent, read_item};
 use osier_store::ItemLocation;
+use rayon::prelude::*;
 
 use crate::{cache::EventCache, limit};
 
@@ -31,27 +32,21 @@ impl Verifier {
     pub(crate) fn events(
         &self,
         known: Option<&EventCache>,
-        items: Vec<(ItemLocation, Bytes)>,
+        items: &[(ItemLocation, Bytes)],
     ) -> Vec<LoggedEvent> {
-        let mut found: Vec<Option<Event>> = items
+        let found: Vec<_> = items.iter().map(|it| self.known(known, &it.1)).collect();
+        let unknown = items.iter().zip(&found).filter(|it| it.1.is_none());
+        let unknown: Vec<&Bytes> = unknown.map(|((_, item), _)| item).collect();
+        let mut verified = verify_in_parallel(&unknown, |item| read_item(item)).into_iter();
+        let logged = items
             .iter()
-            .map(|(_, item)| self.known(known, item))
-            .collect();
-        let unverified: Vec<Unverified<'_>> = found
-            .iter_mut()
-            .zip(&items)
-            .filter(|(event, _)| event.is_none())
-            .map(|(event, (_, item))| (event, item))
-            .collect();
-        verify_in_parallel(unverified);
-        for event in found.iter().flatten() {
-            self.vouched.take(&event.id());
-        }
-        let positions = items.into_iter().map(|(position, _)| position);
-        let batch = positions
             .zip(found)
-            .filter_map(|(position, event)| event.map(|event| LoggedEvent { event, position }));
-        batch.collect()
+            .filter_map(|(&(position, _), found)| {
+                let event = found.or_else(|| verified.next()?.ok()?.ok())?;
+                self.vouched.take(&event.id());
+                Some(LoggedEvent { event, position })
+            });
+        logged.collect()
     }
 
     fn known(&self, known: Option<&EventCache>, item: &Bytes) -> Option<Event> {
@@ -63,31 +58,24 @@ impl Verifier {
     }
 }
 
-/// An item, and the place for its event if it is valid.
-type Unverified<'a> = (&'a mut Option<Event>, &'a Bytes);
-
-fn verify_in_parallel(mut items: Vec<Unverified<'_>>) {
+/// Parses and verifies items on all cores, and returns the outcomes in order.
+pub fn verify_in_parallel<T: Sync, E: Send>(
+    items: &[T],
+    parse: impl Fn(&T) -> Result<UnverifiedEvent, E> + Sync,
+) -> Vec<Result<Result<Event, EventForged>, E>> {
+    let verify = |part: &[T]| -> Vec<_> {
+        let parsed: Vec<_> = part.iter().map(&parse).collect();
+        let events: Vec<_> = parsed.iter().flatten().cloned().collect();
+        let mut outcomes = UnverifiedEvent::verify_all(&events).into_iter();
+        let mut next = |_| outcomes.next().expect("every event has an outcome");
+        parsed.into_iter().map(|it| it.map(&mut next)).collect()
+    };
     if items.len() < limit::PARALLEL_ITEMS_MIN {
-        return verify(&mut items);
+        return verify(items);
     }
-    // This reads system files, so small batches avoid it.
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let share = items.len().div_ceil(cores);
-    std::thread::scope(|scope| {
-        for part in items.chunks_mut(share) {
-            scope.spawn(|| verify(part));
-        }
-    });
-}
-
-fn verify(items: &mut [Unverified<'_>]) {
-    let (places, events): (Vec<_>, Vec<_>) = items
-        .iter_mut()
-        .filter_map(|(place, item)| Some((place, read_item(item).ok()?)))
-        .unzip();
-    for (place, outcome) in places.into_iter().zip(UnverifiedEvent::verify_all(&events)) {
-        **place = outcome.ok();
-    }
+    // One part per core, because large batches are cheaper.
+    let share = items.len().div_ceil(rayon::current_num_threads());
+    items.par_chunks(share).flat_map_iter(verify).collect()
 }
 
 /// Reads the id without parsing: it comes first in canonical JSON.
@@ -138,13 +126,13 @@ mod tests {
             Bytes::from_static(b"{}"),
             Bytes::from(changed),
         ];
-        let found = verifier.events(Some(&known), positions(items));
+        let found = verifier.events(Some(&known), &positions(items));
         let found: Vec<(u16, Event)> = found
             .into_iter()
             .map(|it| (it.position.item, it.event))
             .collect();
         assert_eq!(found, [(0, signed), (2, vouched.clone())]);
-        let again = verifier.events(Some(&known), positions(vec![vouched.to_bytes()]));
+        let again = verifier.events(Some(&known), &positions(vec![vouched.to_bytes()]));
         assert_eq!(again, [], "it was vouched for once");
     }
 
@@ -154,7 +142,7 @@ mod tests {
         let events: Vec<Event> = (0..200).map(|n| testing::note(1, n, "")).collect();
         let found = verifier.events(
             Some(&known),
-            positions(events.iter().map(Event::to_bytes).collect()),
+            &positions(events.iter().map(Event::to_bytes).collect()),
         );
         assert!(found.into_iter().map(|it| it.event).eq(events));
     }

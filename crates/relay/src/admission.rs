@@ -26,9 +26,14 @@ impl<'i> BatchAdmission<'i> {
         })
     }
 
+    /// Whether the event was new earlier in this batch.
+    pub(crate) fn has_admitted(&self, id: &EventId) -> bool {
+        self.admitted.contains(id)
+    }
+
     /// A new event counts as stored for the rest of the batch.
     pub(crate) fn admit(&mut self, event: &Event) -> Result<Admission, EventDbError> {
-        if self.admitted.contains(&event.id()) {
+        if self.has_admitted(&event.id()) {
             return Ok(Admission::Duplicate);
         }
         let Ok(hidden) = hidden_from_all(event, &self.effects, self.now);

@@ -1,12 +1,12 @@
 //! Verifies and stores events from files and other relays.
 
-use std::{collections::BTreeSet, panic::resume_unwind, sync::Arc, thread};
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use osier::Kind;
-use osier_eventdb::{Admission, EventIndex};
+use osier::Topic;
+use osier_eventdb::{Admission, EventIndex, verify_in_parallel};
 use osier_nostr::{
-    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent, bodies,
+    Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent,
     moderation::Lists,
     nip::{nip29::Groups, nip70},
 };
@@ -18,8 +18,6 @@ use crate::{
     ingest::no_topic,
     limit,
     plugin::{Decision, Plugin, Request, Source},
-    propagate,
-    relay::cores,
     target::Target,
 };
 
@@ -113,17 +111,13 @@ impl Importer {
             let fresh = tokio::task::block_in_place(|| {
                 self.admit_batch(batch, (target, event_source), &mut imported)
             })?;
-            for event in &fresh {
-                self.index.db().mark_verified(event);
-            }
-            for topic in target.topics() {
-                let own = fresh.iter().filter(|it| target.of(it) == Some(topic.id()));
-                let entries = bodies(own.clone());
-                if !entries.is_empty() {
-                    topic.publish_entries(Kind::NOSTR, entries).await?;
-                    let removals: Vec<_> =
-                        own.filter(|it| it.kind().is_removal()).cloned().collect();
-                    propagate::to_routes(&self.index, target, &removals).await;
+            for id in target.topics().map(Topic::id) {
+                let own: Vec<_> = fresh
+                    .iter()
+                    .filter(|it| target.of(it) == Some(id))
+                    .collect();
+                if !own.is_empty() {
+                    target.store(&self.index, id, &own).await?;
                 }
             }
             imported.stored += fresh.len() as u64;
@@ -206,35 +200,11 @@ impl Importer {
 
     /// Verifies non-empty lines on all cores, preserving their order.
     fn verify(&self, batch: &[Numbered<&[u8]>]) -> Vec<Checked> {
-        let share = batch.len().div_ceil(cores()).max(1);
-        thread::scope(|scope| {
-            let threads: Vec<_> = batch
-                .chunks(share)
-                .map(|part| scope.spawn(|| self.verify_part(part)))
-                .collect();
-            threads
-                .into_iter()
-                .flat_map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic)))
-                .collect()
-        })
-    }
-
-    fn verify_part(&self, lines: &[Numbered<&[u8]>]) -> Vec<Checked> {
-        let (mut checked, mut numbers, mut events) = (Vec::new(), Vec::new(), Vec::new());
-        for &(at, line) in lines.iter().filter(|it| !it.1.trim_ascii().is_empty()) {
-            match self.parse(line) {
-                Ok(event) => {
-                    numbers.push(at);
-                    events.push(event);
-                }
-                Err(why) => checked.push((at, Err(why))),
-            }
-        }
-        let outcomes = UnverifiedEvent::verify_all(&events).into_iter();
-        let outcomes = outcomes.map(|it| it.map_err(|error| error.to_string()));
-        checked.extend(numbers.into_iter().zip(outcomes));
-        checked.sort_by_key(|(at, _)| *at);
-        checked
+        let mut lines = batch.to_vec();
+        lines.retain(|(_, line)| !line.trim_ascii().is_empty());
+        let outcomes = verify_in_parallel(&lines, |(_, line)| self.parse(line)).into_iter();
+        let outcomes = outcomes.map(|parsed| parsed?.map_err(|error| error.to_string()));
+        lines.iter().map(|(at, _)| *at).zip(outcomes).collect()
     }
 
     fn parse(&self, line: &[u8]) -> Result<UnverifiedEvent, String> {

@@ -1,16 +1,18 @@
 //! Routes events to topics (`NOS-32`).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use osier::{Topic, TopicId};
+use osier::{Kind, Topic, TopicId};
 use osier_eventdb::{EventDbError, EventIndex, TopicView};
-use osier_nostr::{Event, Filter, Routes};
+use osier_nostr::{Event, Filter, Routes, bodies};
 
-/// The default has no topic and refuses all events.
+use crate::propagate;
+
+/// The default has no topic and refuses all events. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Target {
-    routes: Routes,
-    topics: BTreeMap<TopicId, Topic>,
+    routes: Arc<Routes>,
+    topics: Arc<BTreeMap<TopicId, Topic>>,
     /// The topic given to [`Target::fill`].
     pub(crate) filled: Option<TopicId>,
 }
@@ -24,8 +26,8 @@ impl From<Topic> for Target {
 impl Target {
     pub fn to(topic: Topic) -> Self {
         Self {
-            routes: Routes::to(topic.id()),
-            topics: [(topic.id(), topic)].into(),
+            routes: Arc::new(Routes::to(topic.id())),
+            topics: Arc::new([(topic.id(), topic)].into()),
             filled: None,
         }
     }
@@ -48,8 +50,8 @@ impl Target {
 
     /// Adds a route. The first match wins.
     pub fn route(&mut self, filter: Filter, topic: Topic) {
-        self.routes.add(filter, topic.id());
-        self.topics.insert(topic.id(), topic);
+        Arc::make_mut(&mut self.routes).add(filter, topic.id());
+        Arc::make_mut(&mut self.topics).insert(topic.id(), topic);
     }
 
     pub fn topics(&self) -> impl Iterator<Item = &Topic> {
@@ -59,7 +61,7 @@ impl Target {
     /// Replaces the routes, but keeps the old topics for events in flight.
     pub(crate) fn reroute(&mut self, new: Self) {
         self.routes = new.routes;
-        self.topics.extend(new.topics);
+        Arc::make_mut(&mut self.topics).extend(Arc::unwrap_or_clone(new.topics));
     }
 
     pub(crate) fn of(&self, event: &Event) -> Option<TopicId> {
@@ -77,5 +79,22 @@ impl Target {
 
     pub(crate) fn topic(&self, id: TopicId) -> Option<&Topic> {
         self.topics.get(&id)
+    }
+
+    /// Durably stores verified events in a topic, and passes removals on to the other routes.
+    pub(crate) async fn store(
+        &self,
+        index: &EventIndex,
+        id: TopicId,
+        events: &[&Event],
+    ) -> osier::Result<()> {
+        let topic = self.topic(id).ok_or(osier::Error::UnknownTopic(id))?;
+        for event in events {
+            index.db().mark_verified(event);
+        }
+        let entries = bodies(events.iter().copied());
+        topic.publish_entries(Kind::NOSTR, entries).await?;
+        propagate::to_routes(index, self, events).await;
+        Ok(())
     }
 }

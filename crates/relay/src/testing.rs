@@ -66,6 +66,10 @@ impl Fixture {
         topics.first().expect("there is one").id()
     }
 
+    pub(crate) fn target(&self) -> Target {
+        Target::to(self.osier.topic(self.topic()).expect("its own topic"))
+    }
+
     /// A connection whose task is not running, and the client's end of it.
     pub(crate) async fn connect(&self) -> (Box<Connection>, TcpStream) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a port");

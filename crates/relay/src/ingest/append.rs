@@ -2,15 +2,18 @@
 //! `OK` is sent only once they are durable (`NOS-32`).
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     panic::AssertUnwindSafe,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use futures_util::FutureExt;
-use osier::{Fault, Kind, TopicId};
+use osier::{Fault, TopicId};
 use osier_eventdb::{Admission, EventIndex};
-use osier_nostr::{Event, EventId, Prefix, Published, Reason, bodies};
+use osier_nostr::{Event, Prefix, Published, Reason};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
@@ -20,7 +23,6 @@ use crate::{
     clock::Clock,
     limit,
     peer::{ConnectionEvent, Peer},
-    propagate,
     scan::index_failure,
     target::Target,
 };
@@ -28,6 +30,8 @@ use crate::{
 #[derive(Debug, Default)]
 pub(crate) struct PendingQueue {
     queue: Mutex<VecDeque<Pending>>,
+    /// The size of the last batch.
+    last: AtomicUsize,
     notify: Notify,
 }
 
@@ -49,8 +53,8 @@ pub(crate) struct Appender {
     pub(crate) clock: Clock,
 }
 
-/// New events by topic, each with its duplicates from the same batch.
-type NewEvents = BTreeMap<TopicId, Vec<(Pending, Vec<Pending>)>>;
+/// New events by topic. One that came twice is listed twice: neither copy is stored yet.
+type NewEvents = BTreeMap<TopicId, Vec<Pending>>;
 
 impl PendingQueue {
     pub(super) fn push(&self, peer: &Arc<Peer>, event: Event, permit: IngestPermit) {
@@ -67,10 +71,10 @@ impl PendingQueue {
         self.notify.notify_one();
     }
 
-    /// Waits for the next batch. `last` is the size of the one before.
-    pub(super) async fn take(&self, last: usize) -> Vec<Pending> {
+    /// Waits for the next batch.
+    pub(super) async fn take(&self) -> Vec<Pending> {
         loop {
-            let batch = self.take_now(last);
+            let batch = self.take_now();
             if !batch.is_empty() {
                 return batch;
             }
@@ -78,11 +82,11 @@ impl PendingQueue {
         }
     }
 
-    fn take_now(&self, last: usize) -> Vec<Pending> {
+    fn take_now(&self) -> Vec<Pending> {
         let mut queue = self.queue.lock();
         // Clients send more once they have their `OK`s. With two even batches in turn, one is
         // verified while the other is written. One large batch would leave the verifiers idle.
-        let even = usize::midpoint(last, queue.len());
+        let even = usize::midpoint(self.last.load(Ordering::Relaxed), queue.len());
         let mut bytes = 0;
         let fits = queue
             .iter()
@@ -92,6 +96,7 @@ impl PendingQueue {
                 bytes <= limit::APPEND_BYTES_MAX
             });
         let count = fits.count().max(1).min(queue.len());
+        self.last.store(count, Ordering::Relaxed);
         let batch = queue.drain(..count).collect();
         if queue.is_empty() {
             *queue = VecDeque::new();
@@ -102,28 +107,27 @@ impl PendingQueue {
 
 impl Appender {
     pub(crate) async fn run(self) {
-        let mut last = 0;
         loop {
-            let batch = self.waiting.take(last).await;
-            last = batch.len();
+            let batch = self.waiting.take().await;
             // A panic must not stop later batches.
             let _ = AssertUnwindSafe(self.append(batch)).catch_unwind().await;
         }
     }
 
     async fn append(&self, batch: Vec<Pending>) {
+        let target = self.target.borrow().clone();
         // Moving the other tasks to another thread costs more than looking up one event.
         let fresh = match batch.len() {
-            1 => self.admit_batch(batch),
-            _ => tokio::task::block_in_place(|| self.admit_batch(batch)),
+            1 => self.admit_batch(&target, batch),
+            _ => tokio::task::block_in_place(|| self.admit_batch(&target, batch)),
         };
         for (topic, events) in fresh {
-            self.write(topic, events).await;
+            self.write(&target, topic, events).await;
         }
     }
 
     /// Answers duplicates and hidden events, and returns the rest.
-    fn admit_batch(&self, batch: Vec<Pending>) -> NewEvents {
+    fn admit_batch(&self, target: &Target, batch: Vec<Pending>) -> NewEvents {
         let mut admission = match BatchAdmission::new(&self.index, self.clock.now().wall) {
             Ok(admission) => admission,
             Err(error) => {
@@ -135,68 +139,36 @@ impl Appender {
             }
         };
         let mut fresh = NewEvents::new();
-        let mut positions: BTreeMap<EventId, (TopicId, usize)> = BTreeMap::new();
         for pending in batch {
-            let id = pending.event.id();
-            if let Some((topic, at)) = positions.get(&id) {
-                fresh.entry(*topic).or_default()[*at].1.push(pending);
-                continue;
-            }
-            match admission.admit(&pending.event).map(Admission::answer) {
-                Ok(None) => {
-                    let Some(topic) = self.target.borrow().of(&pending.event) else {
-                        pending.answer(Published::Refused(no_topic()));
-                        continue;
-                    };
-                    let events = fresh.entry(topic).or_default();
-                    positions.insert(id, (topic, events.len()));
-                    events.push((pending, Vec::new()));
-                }
-                Ok(Some(answer)) => pending.answer(answer),
-                Err(error) => pending.answer(Published::Refused(index_failure(&error))),
+            let event = &pending.event;
+            let answer = if admission.has_admitted(&event.id()) {
+                Ok(None)
+            } else {
+                admission.admit(event).map(Admission::answer)
+            };
+            match (answer, target.of(event)) {
+                (Ok(None), Some(topic)) => fresh.entry(topic).or_default().push(pending),
+                (Ok(None), None) => pending.answer(Published::Refused(no_topic())),
+                (Ok(Some(answer)), _) => pending.answer(answer),
+                (Err(error), _) => pending.answer(Published::Refused(index_failure(&error))),
             }
         }
         fresh
     }
 
-    async fn copy_removals(&self, events: &[(Pending, Vec<Pending>)]) {
-        let events = events.iter().map(|(first, _)| &first.event);
-        let removals: Vec<Event> = events
-            .filter(|it| it.kind().is_removal())
-            .cloned()
-            .collect();
-        if removals.is_empty() {
-            return;
-        }
-        let target = self.target.borrow().clone();
-        propagate::to_routes(&self.index, &target, &removals).await;
-    }
-
-    async fn write(&self, topic: TopicId, events: Vec<(Pending, Vec<Pending>)>) {
-        for (first, _) in &events {
-            self.index.db().mark_verified(&first.event);
-        }
-        let entries = bodies(events.iter().map(|(first, _)| &first.event));
-        let known = self.target.borrow().topic(topic).cloned();
-        let written = match known {
-            Some(topic) => topic.publish_entries(Kind::NOSTR, entries).await,
-            None => Err(osier::Error::UnknownTopic(topic)),
-        };
-        if written.is_ok() {
-            self.copy_removals(&events).await;
-        }
-        let outcome = match &written {
-            Ok(_) => Published::Stored,
-            Err(error) => Published::Refused(refusal(error)),
-        };
-        for (first, duplicates) in events {
-            first.answer(outcome.clone());
-            for duplicate in duplicates {
-                duplicate.answer(match &outcome {
-                    Published::Stored => Published::Duplicate,
-                    other => other.clone(),
-                });
-            }
+    async fn write(&self, target: &Target, topic: TopicId, batch: Vec<Pending>) {
+        let mut unanswered = BTreeSet::new();
+        let events = batch.iter().map(Pending::event);
+        let events: Vec<_> = events.filter(|it| unanswered.insert(it.id())).collect();
+        let written = target.store(&self.index, topic, &events).await;
+        let refusal = written.err().map(|error| refusal(&error));
+        for pending in batch {
+            let is_first = unanswered.remove(&pending.event.id());
+            pending.answer(match &refusal {
+                Some(reason) => Published::Refused(reason.clone()),
+                None if is_first => Published::Stored,
+                None => Published::Duplicate,
+            });
         }
     }
 }
@@ -249,7 +221,7 @@ mod tests {
     use osier_nostr::{ConnectionId, nip::nip17::Viewer, testing};
 
     use super::*;
-    use crate::ingest::budget::IngestBudget;
+    use crate::{ingest::budget::IngestBudget, testing::Fixture};
 
     /// NOS-40: without an `OK` the client would wait forever, and its input would end up paused.
     #[test]
@@ -261,7 +233,7 @@ mod tests {
             let permit = budget.reserve(&peer, 1);
             waiting.push(&peer, testing::note(1, n, ""), permit);
         }
-        let mut batch = waiting.take_now(0).into_iter();
+        let mut batch = waiting.take_now().into_iter();
         batch.next().unwrap().answer(Published::Stored);
         drop(batch);
         let said: Vec<_> = peer.take_events().into_iter().collect();
@@ -280,6 +252,39 @@ mod tests {
         }
     }
 
+    /// NOS-32: `OK true` must not be given for a duplicate of an event that was refused.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn copies_in_one_batch_share_their_fate() {
+        let fixture = Fixture::with_notes(0).await;
+        let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
+        let budget = Arc::new(IngestBudget::new(9, 9));
+        let refused = || Published::Refused(no_topic());
+        for (target, expected) in [
+            (Target::default(), [refused(), refused()]),
+            (fixture.target(), [Published::Stored, Published::Duplicate]),
+        ] {
+            let appender = Appender {
+                waiting: Arc::default(),
+                index: fixture.index.clone(),
+                target: watch::channel(target).1,
+                clock: fixture.clock,
+            };
+            for _ in 0..2 {
+                let permit = budget.reserve(&peer, 1);
+                appender
+                    .waiting
+                    .push(&peer, testing::note(1, 1, ""), permit);
+            }
+            appender.append(appender.waiting.take_now()).await;
+            let answers = peer.take_events().into_iter().map(|event| match event {
+                ConnectionEvent::Published { outcome, .. } => outcome,
+                other => panic!("{other:?}"),
+            });
+            assert_eq!(answers.collect::<Vec<_>>(), expected);
+        }
+        fixture.stop().await;
+    }
+
     #[test]
     fn a_closed_loop_of_clients_settles_into_two_even_batches() {
         let peer = Arc::new(Peer::new(ConnectionId(1), Viewer::default(), 0));
@@ -288,10 +293,11 @@ mod tests {
         let send = |count| {
             (0..count).for_each(|_| waiting.push(&peer, event.clone(), budget.reserve(&peer, 1)));
         };
+        send(100);
+        let mut last = waiting.take_now().len();
         send(3_900);
-        let mut last = 100;
         for _ in 0..3 {
-            let size = waiting.take_now(last).len();
+            let size = waiting.take_now().len();
             assert_eq!(size, 2_000);
             send(std::mem::replace(&mut last, size));
         }

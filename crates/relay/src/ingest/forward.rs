@@ -20,7 +20,7 @@ pub(crate) struct EphemeralForwarder {
 impl EphemeralForwarder {
     pub(crate) async fn run(self) {
         loop {
-            for pending in self.waiting.take(0).await {
+            for pending in self.waiting.take().await {
                 // A panic must not stop later events.
                 let _ = AssertUnwindSafe(self.handle(pending)).catch_unwind().await;
             }

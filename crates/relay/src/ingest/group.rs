@@ -5,10 +5,10 @@ mod upkeep;
 use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
-use osier::{Kind, TopicId};
+use osier::TopicId;
 use osier_eventdb::EventDbError;
 use osier_nostr::{
-    Event, EventDraft, Filter, Prefix, Published, Reason, bodies,
+    Event, EventDraft, Filter, Prefix, Published, Reason,
     nip::nip29::{self, Facts, Groups, Policy, kind},
 };
 use tokio::{task::block_in_place, time::MissedTickBehavior};
@@ -59,7 +59,7 @@ impl GroupHost {
         upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let batch = tokio::select! {
-                batch = self.waiting.take(0) => Some(batch),
+                batch = self.waiting.take() => Some(batch),
                 _ = upkeep.tick() => None,
             };
             self.has_synced |= self.completion.is_complete();
@@ -153,16 +153,14 @@ impl GroupHost {
     async fn store(&self, drafts: &[EventDraft], cause: Option<&Event>) -> Result<(), Reason> {
         let target = self.relay.target.borrow().clone();
         let key = self.relay.signer.key()?;
-        let signed = drafts.iter().map(|draft| draft.sign(key));
-        let mut by_topic: BTreeMap<TopicId, Vec<Event>> = BTreeMap::new();
-        for event in signed.chain(cause.cloned()) {
-            self.relay.index.db().mark_verified(&event);
-            let topic = target.of(&event).ok_or_else(no_topic)?;
+        let signed: Vec<_> = drafts.iter().map(|draft| draft.sign(key)).collect();
+        let mut by_topic: BTreeMap<TopicId, Vec<&Event>> = BTreeMap::new();
+        for event in signed.iter().chain(cause) {
+            let topic = target.of(event).ok_or_else(no_topic)?;
             by_topic.entry(topic).or_default().push(event);
         }
         for (topic, events) in by_topic {
-            let topic = target.topic(topic).ok_or_else(no_topic)?;
-            let written = topic.publish_entries(Kind::NOSTR, bodies(&events)).await;
+            let written = target.store(&self.relay.index, topic, &events).await;
             written.map_err(|error| refusal(&error))?;
         }
         Ok(())
