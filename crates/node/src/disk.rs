@@ -20,8 +20,8 @@ use tokio::sync::mpsc;
 use crate::{
     error::NodeError,
     limit::{
-        BACKLOG_LULL, COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL, MERGE_BYTES_MAX,
-        MERGE_ENTRIES_MAX,
+        BACKLOG_LULL, COMMIT_BYTES_WAITING_MAX, COMMITS_WAITING_MAX, DISK_CHECK_INTERVAL,
+        MERGE_BYTES_MAX, MERGE_ENTRIES_MAX,
     },
     log_throttle::LogThrottle,
     metric::SharedCounters,
