@@ -105,6 +105,23 @@ pub(crate) fn bare_relay(pause: Duration) -> Result<(Vec<f64>, f64)> {
     Ok((times, cpu.as_secs_f64() * 1e6 / EVENTS as f64))
 }
 
+/// The floor for any request: the milliseconds of each round trip to a thread that only echoes.
+pub(crate) fn echo() -> Result<Vec<f64>> {
+    const ROUND_TRIPS: usize = 5_000;
+    let (mut client, mut server) = socket_pair()?;
+    let mut frame = [0; 64];
+    thread::spawn(move || {
+        while server.read_exact(&mut frame).is_ok() && server.write_all(&frame).is_ok() {}
+    });
+    let round_trip = |_| {
+        let start = Instant::now();
+        client.write_all(&frame)?;
+        client.read_exact(&mut frame)?;
+        Ok(start.elapsed().as_secs_f64() * 1e3)
+    };
+    (0..ROUND_TRIPS).map(round_trip).collect()
+}
+
 fn socket_pair() -> Result<(TcpStream, TcpStream)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let near = TcpStream::connect(listener.local_addr()?)?;

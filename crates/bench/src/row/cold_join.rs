@@ -24,7 +24,8 @@ use crate::{
 const AUTHORS: u64 = 1_000;
 const TIMEOUT: Duration = Duration::from_mins(10);
 
-/// The libraries in `tests/peers`, and the largest size for each. p2panda's joiner stalls at 20,000.
+/// The libraries in `tests/peers`, and the largest size for each. Of 20,000 entries, p2panda's joiner
+/// gets no more than its session's queue holds.
 const PEERS: [(&str, u64); 2] = [("iroh-docs", 20_000), ("p2panda", 2_000)];
 
 /// Below this, the handshake and one signature per author outweigh the entries.

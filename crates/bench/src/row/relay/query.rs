@@ -8,6 +8,7 @@ use futures_util::future::try_join_all;
 
 use super::history::History;
 use crate::{
+    baseline,
     corpus::{PROLIFIC_EVERY, RARE},
     relay::Relay,
     report::{Column, Measurement, Threshold, median},
@@ -133,6 +134,9 @@ pub(crate) async fn counts(
         column
             .add(format!("COUNT of {name}"), median(times), "ms")
             .require(ms_max.map(Threshold::AtMost));
+    }
+    if relay.is_ours() {
+        column.add("bare echo", median(baseline::echo()?), "ms");
     }
     if relay.usage().is_some() {
         column.add(
