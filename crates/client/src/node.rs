@@ -17,6 +17,7 @@ use crate::{
     home::Home,
     page::blocking,
     record,
+    resolve::LabelCache,
     topic::Topic,
 };
 
@@ -38,6 +39,7 @@ pub(crate) struct Inner {
     /// Started on open, or by the first write if opened offline.
     node: OnceCell<Node>,
     topic_changes: watch::Sender<u64>,
+    pub(crate) labels: LabelCache,
     checks: Mutex<Vec<IndexCheck>>,
     /// Serialises the read-modify-write of space manifests.
     pub(crate) manifest_lock: tokio::sync::Mutex<()>,
@@ -97,6 +99,7 @@ impl Osier {
             replay_entries,
             node: OnceCell::new(),
             topic_changes: watch::Sender::default(),
+            labels: LabelCache::default(),
             checks: Mutex::default(),
             manifest_lock: tokio::sync::Mutex::default(),
             topic_locks: Default::default(),

@@ -1,6 +1,7 @@
 //! Which topic a name means: one rule for the command line, the local API and the relay's settings.
 
 use osier_core::TopicId;
+use parking_lot::Mutex;
 
 use crate::{error::Result, node::Osier, page};
 
@@ -26,6 +27,10 @@ pub enum Unresolved<'a> {
     /// All of these fit.
     Ambiguous(Vec<&'a TopicLabel>),
 }
+
+/// The labels at one version of the store's topics, before any yields. Every API call needs them, and
+/// decoding a thousand tickets takes milliseconds.
+pub(crate) type LabelCache = Mutex<Option<(u64, Vec<TopicLabel>)>>;
 
 impl TopicLabel {
     /// The topic with this id, or else with this name, or else whose id starts with these digits, if
@@ -63,30 +68,35 @@ impl Osier {
     /// # Errors
     /// If the store cannot be read.
     pub fn topic_labels(&self) -> Result<Vec<TopicLabel>> {
-        let (topics, store) = (self.topics()?, self.store()?);
-        let mut labels = Vec::new();
-        for namesakes in topics.chunk_by(|a, b| a.name() == b.name()) {
-            for topic in namesakes {
-                let (id, owned) = (topic.id(), topic.owner() == self.id());
-                // Only a topic that shares its name is worth a look into the store.
-                let yields = owned
-                    && namesakes.len() > 1
-                    && page::view(&store, id)?.summary().set.count() == 0;
-                let name = topic.name().to_owned();
-                labels.push(TopicLabel {
-                    id,
-                    name,
-                    owned,
-                    yields,
-                });
-            }
+        let store = self.store()?;
+        let mut labels = self.cached_labels(store.topics_version())?;
+        // Only a topic that shares its name is worth a look into the store.
+        let namesakes = labels.chunk_by_mut(|a, b| a.name == b.name);
+        for label in namesakes.filter(|it| it.len() > 1).flatten() {
+            label.yields = label.owned && page::view(&store, label.id)?.summary().set.count() == 0;
         }
         Ok(labels)
+    }
+
+    fn cached_labels(&self, version: u64) -> Result<Vec<TopicLabel>> {
+        let mut cache = self.inner.labels.lock();
+        if let Some((_, labels)) = cache.as_ref().filter(|(at, _)| *at == version) {
+            return Ok(labels.clone());
+        }
+        let labels = self.topics()?.into_iter().map(|topic| TopicLabel {
+            id: topic.id(),
+            name: topic.name().to_owned(),
+            owned: topic.owner() == self.id(),
+            yields: false,
+        });
+        Ok(cache.insert((version, labels.collect())).1.clone())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     fn topics() -> [TopicLabel; 3] {
@@ -96,6 +106,30 @@ mod tests {
             owned: false,
             yields: false,
         })
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn labels_follow_joins_entries_and_departures() {
+        let dir = tempfile::tempdir().unwrap();
+        let builder = Osier::builder().listen(([127, 0, 0, 1], 0).into());
+        let osier = builder.data_dir(dir.path().join("data")).mdns(false);
+        let osier = osier.open().await.unwrap();
+        let yields = || {
+            let labels = osier.topic_labels().unwrap().into_iter();
+            labels
+                .map(|it| (it.id, it.yields))
+                .collect::<BTreeMap<_, _>>()
+        };
+        assert_eq!(yields(), [].into());
+        let first = osier.create_topic("lobby").await.unwrap();
+        assert_eq!(yields(), [(first.id(), false)].into());
+        let second = osier.create_topic("lobby").await.unwrap();
+        assert_eq!(yields(), [(first.id(), true), (second.id(), true)].into());
+        first.publish("hello").await.unwrap();
+        assert_eq!(yields(), [(first.id(), false), (second.id(), true)].into());
+        osier.leave(first.id()).await.unwrap();
+        assert_eq!(yields(), [(second.id(), false)].into());
+        osier.shutdown().await;
     }
 
     #[test]

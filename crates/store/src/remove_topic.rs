@@ -53,7 +53,7 @@ impl Store {
     }
 
     pub(crate) fn unregister_topic(&self, topic: TopicId) -> Result<Option<TopicNo>, StoreError> {
-        self.write(DOING, |WriteTxn { tables, .. }| {
+        self.write_records(DOING, |WriteTxn { tables, .. }| {
             let Some(no) = tables.number(&topic)? else {
                 return Ok(None);
             };

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -53,6 +53,8 @@ pub(crate) struct Inner {
     pub(crate) file: Mutex<Option<TrackedFile>>,
     /// See [`Store::take_scrub_flag`].
     pub(crate) scrub_flag: AtomicBool,
+    /// See [`Store::topics_version`].
+    pub(crate) topics_version: AtomicU64,
     path: PathBuf,
     id: StoreId,
     options: StoreOptions,
@@ -103,6 +105,7 @@ impl Store {
             db,
             file: Mutex::new(None),
             scrub_flag: AtomicBool::new(false),
+            topics_version: AtomicU64::new(0),
             path,
             id,
             options,

@@ -1,5 +1,7 @@
 //! Topic numbers and settings.
 
+use std::sync::atomic::Ordering;
+
 use osier_core::{
     CompletenessRecord, Note, Role, Timestamp, TopicId, decode_canonical, encode_canonical,
 };
@@ -74,7 +76,7 @@ impl Store {
         initial: CompletenessRecord,
     ) -> Result<(), StoreError> {
         let bytes = encode_canonical(&(VERSION, record));
-        self.write("keep a topic in", |WriteTxn { tables, .. }| {
+        self.write_records("keep a topic in", |WriteTxn { tables, .. }| {
             check_size("the topic's record", bytes.len(), TOPIC_RECORD_BYTES_MAX)?;
             let no = number_or_create(tables, &topic)?;
             if tables.topic.insert(&key::topic(no), &*bytes)?.is_none() {
@@ -100,6 +102,22 @@ impl Store {
             }
             Ok(topics)
         })
+    }
+
+    /// Changes whenever [`Store::topics`] may have. To cache that list, read this first.
+    pub fn topics_version(&self) -> u64 {
+        self.inner.topics_version.load(Ordering::SeqCst)
+    }
+
+    /// A write that adds, changes or removes a topic's record.
+    pub(crate) fn write_records<T>(
+        &self,
+        doing: &'static str,
+        write: impl FnOnce(&mut WriteTxn<'_>) -> Result<T>,
+    ) -> Result<T, StoreError> {
+        let written = self.write(doing, write);
+        self.inner.topics_version.fetch_add(1, Ordering::SeqCst);
+        written
     }
 
     /// Leaves the backlog alone: it changes no record, and every API call looks up its topic.
