@@ -28,8 +28,8 @@ pub enum Unresolved<'a> {
     Ambiguous(Vec<&'a TopicLabel>),
 }
 
-/// The labels at one version of the store's topics, before any yields. Every API call needs them, and
-/// decoding a thousand tickets takes milliseconds.
+/// The labels at one version of the store's topics, with `yields` unset. Every API call needs them,
+/// and decoding a thousand tickets takes milliseconds.
 pub(crate) type LabelCache = Mutex<Option<(u64, Vec<TopicLabel>)>>;
 
 impl TopicLabel {

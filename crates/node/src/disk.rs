@@ -46,13 +46,19 @@ pub(crate) trait Writer: Send + 'static {
 
     fn apply_backlog(&mut self) {}
 
-    fn needs_maintenance(&self) -> bool;
+    fn needs_maintenance(&self) -> bool {
+        false
+    }
 
     /// Runs one maintenance step. Returns a report if it pruned a ring.
-    fn maintain(&mut self) -> Option<RingReport>;
+    fn maintain(&mut self) -> Option<RingReport> {
+        None
+    }
 
     /// The cause of a permanent failure, if there has been one.
-    fn failure(&self) -> Option<String>;
+    fn failure(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Resolves to the cause if the disk failed.
@@ -198,15 +204,16 @@ fn run(
     // Queued commits are still written after the driver has exited.
     let send = |input| drop(events.blocking_send(input));
     loop {
+        let has_long_backlog = writer.has_long_backlog();
         let idle = if writer.needs_maintenance() {
             Duration::ZERO
-        } else if writer.has_long_backlog() {
+        } else if has_long_backlog {
             BACKLOG_LULL
         } else {
             DISK_CHECK_INTERVAL
         };
         let commits = queue.take(idle)?;
-        if commits.is_empty() {
+        if has_long_backlog && commits.is_empty() {
             writer.apply_backlog();
         }
         counters.disk_commits.add(commits.len() as u64);
@@ -297,18 +304,6 @@ mod tests {
             self.seen.send(batches).unwrap();
             Ok(vec![Vec::new(); commits.len()])
         }
-
-        fn needs_maintenance(&self) -> bool {
-            false
-        }
-
-        fn maintain(&mut self) -> Option<RingReport> {
-            None
-        }
-
-        fn failure(&self) -> Option<String> {
-            None
-        }
     }
 
     /// Needs a few maintenance steps, and blocks in the first until released.
@@ -340,10 +335,6 @@ mod tests {
                 holes: self.steps,
             })
         }
-
-        fn failure(&self) -> Option<String> {
-            None
-        }
     }
 
     /// Blocks in each write until released. Reports each batch, and `None` for the backlog.
@@ -366,21 +357,8 @@ mod tests {
         }
 
         fn apply_backlog(&mut self) {
-            if std::mem::take(&mut self.has_backlog) {
-                self.seen.send(None).unwrap();
-            }
-        }
-
-        fn needs_maintenance(&self) -> bool {
-            false
-        }
-
-        fn maintain(&mut self) -> Option<RingReport> {
-            None
-        }
-
-        fn failure(&self) -> Option<String> {
-            None
+            self.has_backlog = false;
+            self.seen.send(None).unwrap();
         }
     }
 
@@ -414,10 +392,6 @@ mod tests {
             true
         }
 
-        fn maintain(&mut self) -> Option<RingReport> {
-            None
-        }
-
         fn failure(&self) -> Option<String> {
             Some("unreadable".to_owned())
         }
@@ -429,14 +403,6 @@ mod tests {
     impl Writer for Broken {
         fn write(&mut self, _: &[Commit]) -> Result<Vec<Vec<TopicReport>>, DiskError> {
             Err(DiskError("broken".to_owned()))
-        }
-
-        fn needs_maintenance(&self) -> bool {
-            false
-        }
-
-        fn maintain(&mut self) -> Option<RingReport> {
-            None
         }
 
         fn failure(&self) -> Option<String> {

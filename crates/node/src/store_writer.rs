@@ -64,9 +64,7 @@ impl Writer for StoreWriter {
     }
 
     fn apply_backlog(&mut self) {
-        if self.has_long_backlog()
-            && let Err(error) = self.store.apply_deferred()
-        {
+        if let Err(error) = self.store.apply_deferred() {
             tracing::warn!(%error, "cannot write to the store");
         }
     }

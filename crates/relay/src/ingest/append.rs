@@ -146,11 +146,13 @@ impl Appender {
             } else {
                 admission.admit(event).map(Admission::answer)
             };
-            match (answer, target.of(event)) {
-                (Ok(None), Some(topic)) => fresh.entry(topic).or_default().push(pending),
-                (Ok(None), None) => pending.answer(Published::Refused(no_topic())),
-                (Ok(Some(answer)), _) => pending.answer(answer),
-                (Err(error), _) => pending.answer(Published::Refused(index_failure(&error))),
+            match answer {
+                Ok(None) => match target.of(event) {
+                    Some(topic) => fresh.entry(topic).or_default().push(pending),
+                    None => pending.answer(Published::Refused(no_topic())),
+                },
+                Ok(Some(answer)) => pending.answer(answer),
+                Err(error) => pending.answer(Published::Refused(index_failure(&error))),
             }
         }
         fresh
