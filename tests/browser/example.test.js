@@ -3,13 +3,12 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import http from "node:http";
-import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { launch, open } from "./support/browser.js";
 import { Node, lines } from "./support/node.js";
 
-const PAGE = join(import.meta.dirname, "../../crates/console/examples/history.html");
+const PAGE = new URL("../../crates/console/examples/history.html", import.meta.url);
 
 let browser;
 before(async () => { browser = await launch(); });

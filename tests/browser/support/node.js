@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { until } from "./wait.js";
@@ -12,7 +13,8 @@ import { until } from "./wait.js";
 const run = promisify(execFile);
 
 function binary() {
-  const target = process.env.CARGO_TARGET_DIR ?? join(import.meta.dirname, "../../../target");
+  const target =
+    process.env.CARGO_TARGET_DIR ?? fileURLToPath(new URL("../../../target", import.meta.url));
   const path = process.env.OSIER_BINARY ?? join(target, "debug/osier");
   if (!existsSync(path)) {
     throw new Error(`${path} is missing: run \`cargo xtask test browser\`, which builds it`);
