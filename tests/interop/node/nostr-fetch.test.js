@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { NostrFetcher } from 'nostr-fetch'
-import { finalizeEvent, generateSecretKey } from 'nostr-tools/pure'
+import { finalizeEvent, generateSecretKey, setNostrWasm } from 'nostr-tools/wasm'
+import { initNostrWasm } from 'nostr-wasm'
 import WebSocket from 'ws'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,6 +11,8 @@ import { Osier } from './osier.js'
 let osier, url, fetcher, notes
 before(async () => {
   osier = await Osier.start()
+  // Signing this many in plain JavaScript would take most of the file's time.
+  setNostrWasm(await initNostrWasm())
   const key = generateSecretKey()
   notes = Array.from({ length: 1_234 }, (_, n) =>
     finalizeEvent({ kind: 1, tags: [], content: `${n}`, created_at: 1_000 + Math.floor(n / 3) }, key),

@@ -3,10 +3,13 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import './runtime.js'
 
-const binary = process.env.OSIER_BIN ?? resolve(import.meta.dirname, '../../../target/debug/osier')
+const binary =
+  process.env.OSIER_BIN ?? fileURLToPath(new URL('../../../target/debug/osier', import.meta.url))
 const PATIENCE_MS = 30_000
 
 export class Osier {

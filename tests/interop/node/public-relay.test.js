@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { NDKNip46Backend } from '@nostr-dev-kit/ndk'
 import { AbstractSimplePool } from 'nostr-tools/abstract-pool'
 import { BunkerSigner } from 'nostr-tools/nip46'
@@ -106,7 +107,8 @@ test('a remote signer answers what was asked while it slept (NIP-46)', async (t)
 })
 
 test('a strfry plugin decides what is stored', async (t) => {
-  const osier = await start(t, { plugin: `"${process.execPath}" "${import.meta.dirname}/plugin.js"` })
+  const script = fileURLToPath(new URL('plugin.js', import.meta.url))
+  const osier = await start(t, { plugin: `"${process.execPath}" "${script}"` })
   const user = new User(t)
   await user.publish(osier, { content: 'accept' })
   await user.publish(osier, { content: 'shadowReject' })
