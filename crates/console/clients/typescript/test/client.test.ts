@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { type Disconnected, type Message, Osier, texts } from "osier-client";
 
 const binary = process.env.OSIER_BIN ?? assert.fail("set OSIER_BIN");
@@ -75,7 +76,8 @@ describe("against a running node", { timeout: 180_000 }, () => {
 
   test("the example shows a topic", async (t) => {
     await osier.publish("lobby", "hello");
-    const app = spawn(process.execPath, [join(import.meta.dirname, "../example.js")], { env });
+    const example = fileURLToPath(new URL("../example.js", import.meta.url));
+    const app = spawn(process.execPath, [example], { env });
     t.after(() => app.kill());
     const lines = createInterface(app.stdout)[Symbol.asyncIterator]();
     assert.equal((await lines.next()).value, "complete");
