@@ -7,6 +7,7 @@ mod case_negentropy;
 mod case_relay;
 mod case_session;
 mod case_visible;
+mod corpus;
 mod machine;
 mod property;
 mod sequence;

@@ -1,0 +1,8 @@
+//! Tests through the public interface.
+
+mod authentic;
+mod corpus;
+mod entry;
+mod frontier;
+mod ticket;
+mod vectors;

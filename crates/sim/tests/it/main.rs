@@ -1,0 +1,5 @@
+//! Scripted runs and model checking.
+
+mod matrix;
+mod model;
+mod scenarios;
