@@ -246,7 +246,11 @@ impl Node {
     pub async fn shutdown(&self) {
         let _ = self.inner.commands.send(Command::Stop).await;
         self.inner.commands.closed().await;
-        *self.inner.resources.lock() = None;
+        let resources = self.inner.resources.lock().take();
+        if let Some(Resources { own, store }) = resources {
+            drop(store);
+            own.release().await;
+        }
     }
 
     /// Waits for the node to stop, and returns the error if it failed. Long-running callers should

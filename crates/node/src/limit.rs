@@ -186,8 +186,11 @@ pub(crate) const REJOIN_WAIT_MAX: Duration = Duration::from_secs(16);
 /// Joins sent to a silent neighbour that reconnected: after 0, 1, 3 and 7 s.
 pub(crate) const REJOINS_MAX: u32 = 4;
 
-/// Timeout for each stage of shutdown: sessions, gossip, connections.
+/// Timeout for each stage of shutdown: sessions, gossip, connections, ports.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often a shutdown looks whether its ports are free. Closing one takes microseconds.
+pub(crate) const PORT_POLL_EVERY: Duration = Duration::from_millis(1);
 
 const _: () = assert!(KEEP_ALIVE.as_secs() * 2 <= CONNECTION_IDLE.as_secs());
 const _: () = assert!(HEARTBEAT_EVERY.as_millis() < KEEP_ALIVE.as_millis());

@@ -1,11 +1,15 @@
 //! The addresses that this node advertises.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, UdpSocket};
 
 use iroh::{Endpoint, RelayUrl};
+use tokio::time::{sleep, timeout};
 
 use super::addresses;
-use crate::config::NodeConfig;
+use crate::{
+    config::NodeConfig,
+    limit::{PORT_POLL_EVERY, SHUTDOWN_TIMEOUT},
+};
 
 #[derive(Debug)]
 pub(crate) struct OwnAddresses {
@@ -52,6 +56,22 @@ impl OwnAddresses {
     pub(crate) fn socket(&self) -> Option<SocketAddr> {
         let mut sockets = self.endpoint.bound_sockets().into_iter();
         sockets.find(|socket| socket.is_ipv4() == self.listen.is_ipv4())
+    }
+
+    /// Drops what must be the last clone of the endpoint, and waits until its ports are free.
+    pub(crate) async fn release(self) {
+        let sockets = self.endpoint.bound_sockets();
+        drop(self);
+        // iroh closes its sockets on another thread, and does not report when that is done.
+        let are_free = async {
+            for socket in sockets {
+                while UdpSocket::bind(socket).is_err() {
+                    sleep(PORT_POLL_EVERY).await;
+                }
+            }
+        };
+        // Another program may have taken a port in the meantime.
+        let _ = timeout(SHUTDOWN_TIMEOUT, are_free).await;
     }
 }
 
