@@ -1,6 +1,7 @@
 //! Requests to a storage service, bounded in size and time.
 
 mod connect;
+mod failure;
 mod transport;
 
 use std::{
@@ -21,8 +22,8 @@ use object_store::{
 };
 use tokio::time::timeout;
 
-pub use self::connect::Credentials;
 use crate::{
+    credentials::Credentials,
     error::{BucketError, Result},
     limit::{LISTED_MAX, OBJECT_BYTES_MAX, SILENCE_MAX},
     location::Location,
@@ -211,4 +212,9 @@ impl fmt::Debug for Bucket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Bucket({})", self.prefix)
     }
+}
+
+/// Whether the path of a URL can be the prefix of objects.
+pub(crate) fn is_prefix(url_path: &str) -> bool {
+    Path::from_url_path(url_path).is_ok()
 }

@@ -8,17 +8,23 @@
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |
-//! | `bucket`, `location` | bounded requests to a storage service |
+//! | `bucket`, `location`, `credentials` | bounded requests to a storage service |
 //!
 //! Entries that are read here are the ones that the writer listed. The engine authenticates them
 //! and decides whether they are complete.
 
 mod archive;
+#[cfg_attr(not(feature = "object-storage"), path = "bucket/absent.rs")]
 mod bucket;
 mod cache;
 mod check;
+mod credentials;
 mod error;
 mod garbage;
+#[cfg_attr(
+    not(feature = "object-storage"),
+    expect(dead_code, reason = "some limits are about requests")
+)]
 mod limit;
 mod location;
 mod lookup;
@@ -31,15 +37,16 @@ mod upload;
 
 pub use self::{
     archive::Archive,
-    bucket::{Bucket, Credentials},
+    bucket::Bucket,
     cache::Cache,
     check::Checked,
+    credentials::Credentials,
     error::{BucketError, Result},
     location::Location,
     lookup::Lookup,
     manifest::Manifest,
     recovery::Recovery,
-    seal::Hash,
+    seal::{Hash, VERSION as FORMAT_VERSION},
     segment::{Block, Extent, Segment, Span},
     upload::{Audit, Upload, Uploaded},
 };

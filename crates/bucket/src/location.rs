@@ -2,10 +2,12 @@
 
 use std::{fmt, str::FromStr};
 
-use object_store::path::Path;
 use url::Url;
 
-use crate::error::{BucketError, Result};
+use crate::{
+    bucket::is_prefix,
+    error::{BucketError, Result},
+};
 
 /// A normalised URL. It holds no credentials, because tickets and logs show it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +70,7 @@ impl FromStr for Location {
         }
         let path = url.path().trim_end_matches('/').to_owned();
         let is_plain = |c: u8| c.is_ascii_alphanumeric() || b"/%-._~+=,:@".contains(&c);
-        if Path::from_url_path(&path).is_err() || url.has_host() && !path.bytes().all(is_plain) {
+        if !is_prefix(&path) || url.has_host() && !path.bytes().all(is_plain) {
             return Err(invalid("its path has an empty part or a special character"));
         }
         url.set_path(&path);

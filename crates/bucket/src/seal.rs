@@ -5,10 +5,15 @@ use std::fmt;
 use osier_core::{encode_canonical, keyed_hash};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+#[cfg(feature = "object-storage")]
+use zstd::bulk;
 
+#[cfg(not(feature = "object-storage"))]
+use crate::bucket::bulk;
 use crate::limit::PLAIN_BYTES_MAX;
 
-const VERSION: u8 = 1;
+/// The format of a bucket's objects.
+pub const VERSION: u8 = 1;
 
 /// Why stored bytes are rejected.
 pub(crate) type Corrupt = &'static str;
@@ -75,7 +80,7 @@ impl Keys {
     /// what is encrypted, so it stays unique even if the compressor's output changes.
     pub(crate) fn seal(&self, purpose: Purpose, value: &impl Serialize) -> Vec<u8> {
         let plain = encode_canonical(value);
-        let mut body = zstd::bulk::compress(&plain, 1).expect("any bytes can be compressed");
+        let mut body = bulk::compress(&plain, 1).expect("any bytes can be compressed");
         let context = [VERSION, purpose as u8];
         let mac = keyed_hash(&self.nonce, &[&context, &body]);
         let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| mac[at]);
@@ -105,7 +110,7 @@ impl Keys {
             .cipher
             .open_in_place(nonce, Aad::from([VERSION, purpose as u8]), &mut body)
             .map_err(|_| "it does not decrypt")?;
-        let plain = zstd::bulk::decompress(compressed, PLAIN_BYTES_MAX)
+        let plain = bulk::decompress(compressed, PLAIN_BYTES_MAX)
             .map_err(|_| "it does not decompress within the size limit")?;
         match postcard::take_from_bytes(&plain) {
             Ok((value, [])) => Ok(value),

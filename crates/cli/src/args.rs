@@ -41,7 +41,8 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Global {
-    /// Directory for the node's key, store and token [default: ~/.local/share/osier]
+    /// Directory for the node's key, store and token [default: ~/.local/share/osier, on Windows
+    /// %LOCALAPPDATA%\osier]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     /// Settings file [default: osier.toml in the current directory, if there]

@@ -1,6 +1,7 @@
 //! The settings. `docs/reference/osier.toml` documents each one and supplies its default.
 
 mod bucket;
+mod feature;
 mod layer;
 mod log;
 mod relay;
@@ -22,7 +23,7 @@ pub(crate) use self::{
     log::filter as log_filter,
     relay::{NOT_A_KEY, RelayConfig},
 };
-use crate::failure::Result;
+use crate::{build_info, failure::Result};
 
 const REQUEST_BYTES_MIN: usize = 64 * 1024;
 
@@ -102,6 +103,7 @@ impl Config {
             ..layers.extract()?
         };
         config.validate(layers)?;
+        config.fit_to_features(layers, &build_info::features())?;
         config.read_relay_key(layers)?;
         Ok(config)
     }

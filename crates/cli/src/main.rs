@@ -6,6 +6,7 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `args` | the command line |
+//! | `build_info` | the version and features of this build |
 //! | `command` | one file per command |
 //! | `config` | settings and their origins |
 //! | `bridge`, `destination` | the Nostr relay, and the topics that receive its events |
@@ -16,6 +17,7 @@
 mod allocator;
 mod args;
 mod bridge;
+mod build_info;
 mod client;
 mod command;
 mod config;
@@ -46,7 +48,10 @@ use crate::{
 fn main() -> ExitCode {
     allocator::configure();
     // clap exits with 2 on a usage error, which is `Exit::Usage`.
-    let matches = Cli::command().after_help(exit::help()).get_matches();
+    let matches = Cli::command()
+        .long_version(build_info::long_version())
+        .after_help(exit::help())
+        .get_matches();
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let out = Output::detect(cli.global.json);
     match run(out, cli) {

@@ -9,6 +9,7 @@ use osier_store::{Projection, StoreOptions};
 use crate::{
     bucket::{BucketSettings, Buckets, offload::Lookups},
     error::Result,
+    feature,
     home::Home,
     node::Osier,
     page,
@@ -75,7 +76,8 @@ impl Builder {
         self
     }
 
-    /// Enables discovery on the local network. Default: on, unless listening on loopback.
+    /// Enables discovery on the local network. Default: on, unless listening on loopback or
+    /// built without the feature `mdns`.
     #[must_use]
     pub fn mdns(mut self, on: bool) -> Self {
         self.discovery.mdns = Some(on);
@@ -128,9 +130,10 @@ impl Builder {
     /// multi-threaded tokio runtime.
     ///
     /// # Errors
-    /// If the directory is unusable, the store is damaged, in use or without its key, or the
-    /// address cannot be bound.
+    /// If the directory is unusable, the store is damaged, in use or without its key, the
+    /// address cannot be bound, or a setting needs a cargo feature that this build lacks.
     pub async fn open(self) -> Result<Osier> {
+        self.require_features()?;
         let home = Home::at(&self.data_dir);
         let (opened, options) = (home.clone(), self.store);
         let (secret, store) = page::blocking(move || {
@@ -138,6 +141,13 @@ impl Builder {
             let secret = opened.key(|| Ok(new_secret()?))?;
             let fresh = StoreId::from_bytes(random_bytes()?);
             let store = options.open(&opened.store_path(), fresh)?;
+            // Without its bucket, such a store could not read its own history.
+            let needed_for = "a store whose older entries are in a bucket";
+            if let Err(missing) = feature::OBJECT_STORAGE.require(needed_for)
+                && store.has_offloaded_topics()?
+            {
+                return Err(missing);
+            }
             Ok((secret, store))
         })
         .await?;
@@ -154,5 +164,22 @@ impl Builder {
             osier.start_offloading();
         }
         Ok(osier)
+    }
+
+    fn require_features(&self) -> Result<()> {
+        if self.discovery.mdns == Some(true) {
+            feature::MDNS.require("discovery on the local network")?;
+        }
+        if self.discovery.port_mapping {
+            feature::PORT_MAPPING.require("port mapping")?;
+        }
+        let buckets = &self.buckets;
+        if buckets.destination.is_some()
+            || !buckets.allow.is_empty()
+            || buckets.instance_credentials
+        {
+            feature::OBJECT_STORAGE.require("using a bucket")?;
+        }
+        Ok(())
     }
 }

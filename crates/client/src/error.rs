@@ -133,6 +133,26 @@ pub enum Error {
     /// The node was shut down while the call ran.
     #[error("the node was shut down")]
     Stopped,
+    /// On Windows, the access control list of a secret file admits all users.
+    #[error(
+        "{} can be read by all users; remove their access under Properties, Security, and if \
+         others may have read it, start a new node", path.display()
+    )]
+    OpenToAllUsers {
+        /// The file.
+        path: PathBuf,
+    },
+    /// A call or setting needs a cargo feature that this build lacks.
+    #[error(
+        "{needed_for} needs the cargo feature `{feature}` of osier, and this program was built \
+         without it"
+    )]
+    FeatureMissing {
+        /// The feature's name.
+        feature: &'static str,
+        /// What was asked for.
+        needed_for: &'static str,
+    },
 }
 
 /// Who can fix an error.
@@ -175,6 +195,7 @@ impl Error {
             | Self::Listed { .. }
             | Self::Manifest(_)
             | Self::OtherKey { .. }
+            | Self::FeatureMissing { .. }
             | Self::Bucket(BucketError::Invalid(_))
             | Self::Node(NodeError::Command(
                 CommandError::MayNotWrite(_) | CommandError::Invalid(_),
@@ -200,6 +221,7 @@ impl Error {
             self,
             Self::File { .. }
                 | Self::TooOpen { .. }
+                | Self::OpenToAllUsers { .. }
                 | Self::KeyInvalid { .. }
                 | Self::KeyMissing { .. }
                 | Self::Store(_)
@@ -245,6 +267,7 @@ impl Error {
             Self::NoBucket(_) => "`osier archive TOPIC URL` sets one",
             Self::OtherKey { .. } => "restore into an empty data directory",
             Self::Stopped => "start it again",
+            Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",
             _ => "",
         }
     }

@@ -1,13 +1,14 @@
 //! The data directory: key, store, API token and run file.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io::{self, Read, Write},
     net::SocketAddr,
     path::{Path, PathBuf},
 };
 
 use osier_core::{NodeId, NodeSecret};
+use osier_fs::Exposure;
 use osier_store::{Compacted, Restored};
 use serde::{Deserialize, Serialize};
 
@@ -75,30 +76,10 @@ impl Home {
         self.key_path().exists()
     }
 
-    /// Creates the directory with mode 0700, unless it exists.
+    /// Creates the directory for its owner only, unless it exists.
     pub(crate) fn create(&self) -> Result<()> {
-        let mut builder = fs::DirBuilder::new();
-        builder.recursive(true);
-        #[cfg(unix)]
-        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-        let is_new = !self.dir.exists();
-        let made = builder.create(&self.dir);
-        let made = made.and_then(|()| if is_new { self.sync_parent() } else { Ok(()) });
-        made.map_err(|cause| Error::file("make the data directory", &self.dir, cause))
-    }
-
-    /// Makes the new directory itself survive a power cut.
-    #[cfg(unix)]
-    fn sync_parent(&self) -> io::Result<()> {
-        let parent = fs::canonicalize(&self.dir)?;
-        parent
-            .parent()
-            .map_or(Ok(()), |parent| File::open(parent)?.sync_all())
-    }
-
-    #[cfg(not(unix))]
-    fn sync_parent(&self) -> io::Result<()> {
-        Ok(())
+        osier_fs::create_private_dir(&self.dir)
+            .map_err(|cause| Error::file("make the data directory", &self.dir, cause))
     }
 
     /// Reads the node's key, generating it on first use.
@@ -234,13 +215,9 @@ fn read_small(path: &Path) -> io::Result<String> {
     Ok(text)
 }
 
-/// Creates a new file with mode 0600.
+/// Creates a new file that only its owner can read.
 fn write_private(path: &Path, content: &[u8]) -> Result<()> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let written = options.open(path).and_then(|mut file| {
+    let written = osier_fs::create_private_file(path).and_then(|mut file| {
         file.write_all(content)?;
         file.sync_all()
     });
@@ -249,18 +226,17 @@ fn write_private(path: &Path, content: &[u8]) -> Result<()> {
 
 /// Reads a file, unless other users have access to it.
 fn read_private(path: &Path) -> Result<String> {
-    #[cfg(unix)]
-    {
-        let found = fs::metadata(path).map_err(|cause| Error::file("read", path, cause))?;
-        let mode = std::os::unix::fs::PermissionsExt::mode(&found.permissions()) & 0o777;
-        if mode & 0o077 != 0 {
-            return Err(Error::TooOpen {
-                path: path.to_owned(),
-                mode,
-            });
-        }
+    let unreadable = |cause| Error::file("read", path, cause);
+    match osier_fs::exposure(path).map_err(unreadable)? {
+        None => read_small(path).map_err(unreadable),
+        Some(Exposure::Mode(mode)) => Err(Error::TooOpen {
+            path: path.to_owned(),
+            mode,
+        }),
+        Some(Exposure::AccessList) => Err(Error::OpenToAllUsers {
+            path: path.to_owned(),
+        }),
     }
-    read_small(path).map_err(|cause| Error::file("read", path, cause))
 }
 
 #[cfg(test)]

@@ -31,6 +31,17 @@
 //!
 //! Start with [`Builder`], which opens an [`Osier`] in a [`Home`] directory. A [`Topic`] is read as
 //! a [`Watch`] or a [`Page`] at a time, and a [`Space`] groups topics.
+//!
+//! # Cargo features
+//!
+//! All three are on by default. The API is the same without them, and a call or setting that needs
+//! a missing one fails with an error that names it.
+//!
+//! | feature | provides |
+//! | --- | --- |
+//! | `object-storage` | buckets: the clients for S3, Google Cloud Storage and Azure, and zstd |
+//! | `mdns` | finding peers on the local network |
+//! | `port-mapping` | asking the router to forward a port |
 
 #![deny(missing_docs, clippy::missing_errors_doc)]
 
@@ -39,6 +50,7 @@ mod builder;
 mod causal;
 mod error;
 mod event;
+mod feature;
 mod home;
 mod node;
 mod owner;
@@ -86,3 +98,12 @@ pub use self::{
 
 /// The result of a call.
 pub type Result<T> = std::result::Result<T, Error>;
+
+/// The newest version of each format that this crate reads and writes, for `osier --version`.
+#[doc(hidden)]
+pub const FORMATS: &[(&str, u32)] = &[
+    ("wire", osier_proto::WIRE_VERSION as u32),
+    ("ticket", osier_core::TICKET_VERSION as u32),
+    ("store", osier_store::FORMAT_VERSION),
+    ("bucket", osier_bucket::FORMAT_VERSION as u32),
+];

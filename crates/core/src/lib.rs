@@ -62,6 +62,8 @@ pub use note::{CompletenessRecord, KnownPeer, Note, TopicNotes};
 pub use rate::{Bucket, Rate};
 pub use refusal::RefuseReason;
 pub use set::{OrderKey, SetSum};
-pub use ticket::{Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url};
+pub use ticket::{
+    TICKET_VERSION, Ticket, TicketInvalid, TicketKind, TopicKeys, TopicSecret, check_bucket_url,
+};
 pub use time::{Duration, Instant, Timestamp};
 pub use writing::{RevocationPoint, WriteAccess, Writing};

@@ -10,7 +10,7 @@ use data_encoding::BASE32_NOPAD;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroize;
 
-pub use self::{bucket::check_bucket_url, kind::TicketKind};
+pub use self::{bucket::check_bucket_url, kind::TicketKind, wire::TICKET_VERSION};
 use crate::{
     codec::{Malformed, decode_canonical, encode_canonical},
     domain::{Domain, keyed_hash},

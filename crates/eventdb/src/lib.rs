@@ -100,6 +100,7 @@ pub use db::EventDb;
 pub use error::EventDbError;
 pub use index::{EventIndex, Fresh};
 pub use journal::{Changes, Journal};
+pub use meta::FORMAT as FORMAT_VERSION;
 pub use moderation::{Decision, LogCursor, Moderated, Reported, Reports};
 pub use outbox::OutboxBatch;
 pub use records::Records;

@@ -10,7 +10,7 @@ type Bytes = &'static [u8];
 type MetaTable<'txn> = Table<'txn, Text, Bytes>;
 
 /// An index of another format is rebuilt (`NOS-101`).
-pub(crate) const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 4;
 
 const STATE: &str = "state";
 const COMMIT: &str = "commit";

@@ -8,6 +8,7 @@ mod context;
 mod dial;
 mod endpoint;
 mod heartbeat;
+#[cfg(feature = "mdns")]
 mod local_network;
 mod own;
 mod reporter;

@@ -101,3 +101,9 @@ pub use proxies::{Network, NotANetwork, Proxies};
 pub use server::{Attached, Bridge, Server};
 pub use settings::Settings;
 pub use target::Target;
+
+/// The version of each index that the relay keeps, for `osier --version`.
+pub const FORMATS: &[(&str, u32)] = &[
+    ("event index", osier_eventdb::FORMAT_VERSION),
+    ("search index", osier_search::FORMAT_VERSION),
+];

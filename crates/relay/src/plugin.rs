@@ -6,6 +6,7 @@
 mod process;
 mod protocol;
 mod queue;
+mod shell;
 
 use std::{
     collections::BTreeMap,

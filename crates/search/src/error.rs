@@ -3,7 +3,6 @@
 use std::io;
 
 use osier_eventdb::EventDbError;
-use tantivy::TantivyError;
 
 use crate::limit;
 
@@ -20,8 +19,9 @@ pub enum SearchError {
     TooManyMatches,
 }
 
-impl From<TantivyError> for SearchError {
-    fn from(error: TantivyError) -> Self {
+#[cfg(feature = "search")]
+impl From<tantivy::TantivyError> for SearchError {
+    fn from(error: tantivy::TantivyError) -> Self {
         Self::Index(io::Error::other(error))
     }
 }

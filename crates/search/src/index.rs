@@ -2,7 +2,7 @@
 
 use std::{
     convert::Infallible,
-    fs, io,
+    io,
     panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     sync::{
@@ -50,7 +50,8 @@ pub struct Indexer {
 impl Indexer {
     /// Opens or builds the index in the background. Until then, searches report themselves partial.
     pub fn start(dir: PathBuf, events: EventIndex) -> Result<Self> {
-        create_dir(&dir)?;
+        // Private, since the index holds the words of private groups.
+        osier_fs::create_private_dir(&dir)?;
         let index = SearchIndex::new(&events)?;
         let (running, stopped) = sync_channel(0);
         let followed = index.clone();
@@ -106,22 +107,6 @@ fn follow(
 /// Returns whether to go on.
 fn pause(stopped: &Receiver<Infallible>, time: Duration) -> bool {
     stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
-}
-
-/// Only for its owner, since the index holds the words of private groups.
-pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
-    let mut builder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.recursive(true).create(dir)
-}
-
-/// Deletes the index in a directory, if there is one.
-pub fn remove(dir: &Path) -> Result<()> {
-    match fs::remove_dir_all(dir) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
-        _ => Ok(()),
-    }
 }
 
 impl SearchIndex {

@@ -13,26 +13,50 @@
 //! | --- | --- |
 //! | `index` | the handles, and the thread's life cycle |
 //! | `follower` | which events to add and remove |
-//! | `writer`, `segment` | the files: commits, merges, erasure, lookups |
+//! | `directory`, `writer`, `segment` | the files: commits, merges, erasure, lookups |
 //! | `schema` | events as documents, filters as queries |
 //! | `ranking`, `search`, `count` | queries, in bounded steps |
+//! | `absent` | stand-ins for a build without the feature `search` |
 //! | `limit`, `error` | limits with their reasons, errors |
 
+#[cfg(not(feature = "search"))]
+mod absent;
+#[cfg(feature = "search")]
 mod count;
+mod directory;
 mod error;
+#[cfg(feature = "search")]
 mod follower;
+#[cfg(feature = "search")]
 mod index;
+#[cfg_attr(
+    not(feature = "search"),
+    expect(dead_code, reason = "most limits are about the index")
+)]
 mod limit;
+#[cfg(feature = "search")]
 mod ranking;
+#[cfg(feature = "search")]
 mod schema;
+#[cfg(feature = "search")]
 mod search;
+#[cfg(feature = "search")]
 mod segment;
+#[cfg(feature = "search")]
 mod writer;
 
-pub use count::SearchCount;
-pub use error::SearchError;
-pub use index::{Indexer, SearchIndex, remove};
-pub use search::Search;
+#[cfg(not(feature = "search"))]
+pub use self::absent::{Indexer, Search, SearchCount, SearchIndex};
+#[cfg(feature = "search")]
+pub use self::{
+    count::SearchCount,
+    index::{Indexer, SearchIndex},
+    search::Search,
+};
+pub use self::{
+    directory::{FORMAT as FORMAT_VERSION, remove},
+    error::SearchError,
+};
 
 #[cfg(test)]
 mod tests;

@@ -9,8 +9,7 @@ use tantivy::{
     schema::{FAST, Field, INDEXED, IndexRecordOption, Schema, TextFieldIndexing, TextOptions},
 };
 
-/// Part of the schema, so that an index of another format is rebuilt.
-const FORMAT: u32 = 1;
+use crate::directory::FORMAT;
 
 const TEXT: Field = Field::from_field_id(0);
 /// The start of the id, to look a document up.

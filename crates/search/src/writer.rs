@@ -19,7 +19,7 @@ use tantivy::{
     indexer::{IndexWriterOptions, LogMergePolicy, MergePolicy, NoMergePolicy},
 };
 
-use crate::{error::Result, index, limit, schema, segment};
+use crate::{directory, error::Result, limit, schema, segment};
 
 pub(crate) struct Writer {
     inner: IndexWriter,
@@ -47,13 +47,13 @@ impl Writer {
                 return Err(error.into());
             }
             tracing::warn!(%error, "rebuilding the search index");
-            index::remove(dir)?;
+            directory::remove(dir)?;
             Ok(Self::try_open(dir, now)?)
         })
     }
 
     fn try_open(dir: &Path, now: Instant) -> tantivy::Result<Self> {
-        index::create_dir(dir)?;
+        osier_fs::create_private_dir(dir)?;
         let index = Index::open_or_create(MmapDirectory::open(dir)?, schema::schema())?;
         if let Some(file) = index.validate_checksum()?.into_iter().next() {
             let damage = DataCorruption::new(file, "wrong checksum".to_owned());

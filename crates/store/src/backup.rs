@@ -12,7 +12,7 @@ use redb::{Builder, ReadTransaction, backends::FileBackend};
 
 use crate::{
     error::{Cause, Result, StoreError},
-    file::{private, publish, with_suffix},
+    file::{publish, with_suffix},
     format, note,
     projection::Projection,
     schema,
@@ -96,7 +96,7 @@ fn create_temporary(to: &Path) -> Result<(PathBuf, File)> {
     let mut number = 0_u32;
     loop {
         let part = with_suffix(to, &format!(".part-{}-{number}", std::process::id()));
-        match private().create_new(true).open(&part) {
+        match osier_fs::create_private_file(&part) {
             Ok(file) => return Ok((part, file)),
             // Another backup, or a leftover from a crash.
             Err(error) if error.kind() == ErrorKind::AlreadyExists && number < PARTS_MAX => {

@@ -11,19 +11,8 @@ pub const FREE_BYTES_MIN: u64 = 128 * 1024 * 1024;
 
 /// Passes if the system does not report free space.
 pub(crate) fn check(path: &Path, least: u64) -> Result<(), StoreFault> {
-    match free(path).filter(|free| least > 0 && *free < least) {
+    match osier_fs::free_bytes(path).filter(|free| least > 0 && *free < least) {
         Some(free) => Err(StoreFault::NoRoom { free, least }),
         None => Ok(()),
     }
-}
-
-#[cfg(unix)]
-fn free(path: &Path) -> Option<u64> {
-    let found = rustix::fs::statvfs(path).ok()?;
-    Some(found.f_bavail.saturating_mul(found.f_frsize))
-}
-
-#[cfg(not(unix))]
-fn free(_: &Path) -> Option<u64> {
-    None
 }

@@ -1,11 +1,13 @@
-//! Crash-safe file operations.
+//! Crash-safe file operations. Every file is private, because stores contain topic secrets.
 
 use std::{
     fs,
-    fs::{File, OpenOptions},
-    io::ErrorKind,
+    fs::File,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
+
+use osier_fs::{create_private_file, sync_parent};
 
 use crate::{error::Result, format::foreign};
 
@@ -31,13 +33,8 @@ pub(crate) fn remove_if_exists(path: &Path) -> Result<()> {
     }
 }
 
-/// Options for a file that only its owner can read, because stores contain topic secrets.
-pub(crate) fn private() -> OpenOptions {
-    let mut options = File::options();
-    options.read(true).write(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options
+pub(crate) fn open_existing(path: &Path) -> io::Result<File> {
+    File::options().read(true).write(true).open(path)
 }
 
 pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
@@ -56,7 +53,7 @@ pub(crate) fn publish(temporary: &Path, path: &Path) -> Result<bool> {
     };
     if published {
         remove_if_exists(temporary)?;
-        sync_directory(path)?;
+        sync_parent(path)?;
     }
     Ok(published)
 }
@@ -64,7 +61,7 @@ pub(crate) fn publish(temporary: &Path, path: &Path) -> Result<bool> {
 /// Renames without overwriting, by first reserving the name with an empty file. A crash can leave
 /// that file, which is then refused as not a store.
 fn rename_new(from: &Path, to: &Path) -> Result<bool> {
-    match private().create_new(true).open(to) {
+    match create_private_file(to) {
         Ok(_) => {}
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
         Err(error) => return Err(error.into()),
@@ -74,29 +71,6 @@ fn rename_new(from: &Path, to: &Path) -> Result<bool> {
         remove_if_exists(to)?;
     }
     Ok(renamed.map(|()| true)?)
-}
-
-/// Makes the name of a new file durable.
-pub(crate) fn sync_directory(path: &Path) -> Result<()> {
-    let parent = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty());
-    let parent = parent.unwrap_or(Path::new("."));
-    if !cfg!(unix) {
-        return Ok(());
-    }
-    match File::open(parent)?.sync_all() {
-        // Some network file systems cannot sync a directory.
-        Err(error)
-            if matches!(
-                error.kind(),
-                ErrorKind::InvalidInput | ErrorKind::Unsupported
-            ) =>
-        {
-            Ok(())
-        }
-        synced => Ok(synced?),
-    }
 }
 
 /// Implements the locking methods of a redb backend through its field `file`.

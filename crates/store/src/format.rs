@@ -22,7 +22,8 @@ use crate::{
 const SELF_CONTAINED: u32 = 1;
 const WITH_WAL: u32 = 3;
 pub(crate) const WITH_STUBS: u32 = 4;
-pub(crate) const VERSION: u32 = WITH_STUBS;
+/// The newest format of a store.
+pub const VERSION: u32 = WITH_STUBS;
 
 // Rows of `meta` (`STO-2`).
 const MAGIC: (&str, &[u8]) = ("magic", b"osier store");

@@ -75,6 +75,7 @@ pub use control::{CONTROLS_KEPT_MAX, ControlRow};
 pub use disk_space::FREE_BYTES_MIN;
 pub use error::{StoreError, StoreFault};
 pub use fork::FORKS_SHOWN_MAX;
+pub use format::VERSION as FORMAT_VERSION;
 pub use item::{ItemLocation, ItemReader, ItemSource, LogEnd, LogItems};
 pub use key::TopicNo;
 pub use note::KNOWN_PEERS_MAX;

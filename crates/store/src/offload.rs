@@ -113,6 +113,11 @@ impl Store {
         self.read(DOING, |txn| has_stubs(&ReadTables::open(txn)?, topic))
     }
 
+    /// Whether that is so for any topic.
+    pub fn has_offloaded_topics(&self) -> Result<bool, StoreError> {
+        Ok(!self.topics_where(has_stubs)?.is_empty())
+    }
+
     fn topics_where(
         &self,
         matches: impl Fn(&ReadTables, TopicNo) -> Result<bool>,

@@ -14,7 +14,7 @@ use redb::{
 use crate::{
     disk_space::FREE_BYTES_MIN,
     error::{Cause, Result, StoreError, catch_corruption},
-    file::{private, publish, remove_if_exists, with_suffix},
+    file::{publish, remove_if_exists, with_suffix},
     format,
     probe::Probe,
     projection::Projection,
@@ -134,7 +134,7 @@ impl StoreOptions {
     fn create(&self, path: &Path, fresh: StoreId) -> Result<bool> {
         let temporary = with_suffix(path, &format!(".new-{}", std::process::id()));
         remove_if_exists(&temporary)?;
-        let file = private().create_new(true).open(&temporary)?;
+        let file = osier_fs::create_private_file(&temporary)?;
         let backend = FileBackend::new(file)?;
         format::init(&self.builder().create_with_backend(backend)?, fresh)?;
         let made = publish(&temporary, path)?;

@@ -8,7 +8,7 @@ use redb::{Builder, Database, StorageBackend, backends::FileBackend};
 
 use crate::{
     error::{Result, catch_corruption},
-    file::{check_kind, forward_locks, private},
+    file::{check_kind, forward_locks, open_existing},
     format,
 };
 
@@ -23,7 +23,7 @@ pub(crate) struct Probe(Database);
 
 impl Probe {
     pub(crate) fn open(path: &Path) -> Result<Self> {
-        let backend = CopyOnWrite::over(private().open(path)?)?;
+        let backend = CopyOnWrite::over(open_existing(path)?)?;
         let mut builder = Builder::new();
         builder.set_cache_size(CACHE_BYTES);
         catch_corruption(|| Ok(Self(builder.create_with_backend(backend)?)))

@@ -12,7 +12,7 @@ use redb::Builder;
 
 use crate::{
     error::{Cause, Result, StoreError, StoreFault, catch_corruption},
-    file::{check_kind, private, publish, sync_directory, with_suffix},
+    file::{check_kind, publish, remove_if_exists, with_suffix},
     format, note,
     probe::Probe,
     store::{Store, transact},
@@ -119,7 +119,8 @@ fn copy_wal(from: &Path, to: &Path) -> Result<bool> {
 }
 
 fn write_copy(source: &mut File, to: &Path) -> Result<()> {
-    let mut file = private().create(true).truncate(true).open(to)?;
+    remove_if_exists(to)?;
+    let mut file = osier_fs::create_private_file(to)?;
     io::copy(source, &mut file)?;
     Ok(file.sync_all()?)
 }
@@ -147,7 +148,7 @@ fn install(part: &Path, to: &Path, replace: bool) -> Result<Option<PathBuf>> {
     let before = preserve(to)?;
     copy_wal(to, &before)?;
     fs::rename(part, to)?;
-    sync_directory(to)?;
+    osier_fs::sync_parent(to)?;
     Ok(Some(before))
 }
 

@@ -22,7 +22,7 @@ use redb::{
 
 use crate::{
     error::{Result, StoreError, catch_corruption},
-    file::{forward_locks, private},
+    file::{forward_locks, open_existing},
     key,
     key::TopicNo,
     schema,
@@ -160,7 +160,7 @@ pub(crate) struct TrackedFile {
 
 impl TrackedFile {
     pub(crate) fn open(path: &Path) -> Result<Self> {
-        let file = private().open(path)?;
+        let file = open_existing(path)?;
         Ok(Self {
             handle: Arc::new(file.try_clone()?),
             file: Arc::new(FileBackend::new(file)?),

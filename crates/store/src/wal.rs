@@ -23,7 +23,7 @@ use self::record::Position;
 use crate::{
     batch::Batch,
     error::{Cause, Result, StoreFault},
-    file::{private, remove_if_exists, sync_directory, with_suffix},
+    file::{remove_if_exists, with_suffix},
     format,
     format::VERSION,
     store::commit_durably,
@@ -121,9 +121,9 @@ impl Wal {
             Location::Nowhere => return Ok(None),
             Location::File(path) => {
                 remove_if_exists(path)?;
-                let file = private().create_new(true).open(path)?;
+                let file = osier_fs::create_private_file(path)?;
                 file.set_len(FILE_BYTES)?;
-                sync_directory(path)?;
+                osier_fs::sync_parent(path)?;
                 Box::new(FileBackend::new(file)?)
             }
             #[cfg(any(test, feature = "testing"))]

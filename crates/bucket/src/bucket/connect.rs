@@ -18,19 +18,10 @@ use url::Url;
 
 use super::{Bucket, transport::Connector};
 use crate::{
+    credentials::Credentials,
     limit::{RETRIES_MAX, RETRY_WAIT_MAX},
     location::Location,
 };
-
-/// Which credentials may sign requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Credentials {
-    Anonymous,
-    /// Those in environment variables, if any.
-    Environment,
-    /// Also the role of the machine or container.
-    Instance,
-}
 
 impl Credentials {
     fn sign(self, is_in_environment: bool) -> bool {

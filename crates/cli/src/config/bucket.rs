@@ -9,12 +9,12 @@ use serde::{Deserialize, Deserializer, de::Error};
 #[serde(deny_unknown_fields)]
 pub(crate) struct BucketConfig {
     #[serde(deserialize_with = "optional_url")]
-    url: Option<BucketUrl>,
+    pub(super) url: Option<BucketUrl>,
     #[serde(deserialize_with = "optional_url")]
     read_url: Option<BucketUrl>,
     interval_s: NonZeroU32,
-    allow: Vec<BucketUrl>,
-    instance_credentials: bool,
+    pub(super) allow: Vec<BucketUrl>,
+    pub(super) instance_credentials: bool,
     cache_mib: u32,
 }
 

@@ -83,7 +83,7 @@ impl Layers {
         let mut settings = Vec::new();
         for (key, mut default, _) in parse(REFERENCE).expect("the reference is valid TOML") {
             if key == "data_dir" {
-                default = default_data_dir(&var).into();
+                default = default_data_dir(std::env::consts::OS, &var).into();
             }
             settings.push(Setting {
                 key,
@@ -238,13 +238,23 @@ fn parse_list(text: &str) -> Option<Value> {
     Some(items.collect::<Vec<_>>().into())
 }
 
-pub(super) fn default_data_dir(var: impl Fn(&str) -> Option<String>) -> String {
-    let set = |name: &str| var(name).filter(|value| !value.is_empty());
-    match (set("XDG_DATA_HOME"), set("HOME")) {
-        (Some(data), _) => format!("{data}/osier"),
-        (None, Some(home)) => format!("{home}/.local/share/osier"),
-        (None, None) => "osier-data".to_owned(),
+/// `os` is a value of [`std::env::consts::OS`].
+pub(super) fn default_data_dir(os: &str, var: impl Fn(&str) -> Option<String>) -> String {
+    let places = match os {
+        // Not `HOME`, which only some shells set, nor `APPDATA`, which roams: a key that is copied
+        // to a second machine forks its chain.
+        "windows" => [
+            ("LOCALAPPDATA", r"\osier"),
+            ("USERPROFILE", r"\AppData\Local\osier"),
+        ],
+        _ => [("XDG_DATA_HOME", "/osier"), ("HOME", "/.local/share/osier")],
+    };
+    for (variable, below) in places {
+        if let Some(base) = var(variable).filter(|value| !value.is_empty()) {
+            return base + below;
+        }
     }
+    "osier-data".to_owned()
 }
 
 fn suggest(typed: &str, known: impl Iterator<Item = String>) -> String {

@@ -8,7 +8,6 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use osier_relay::Audience;
-use tempfile::NamedTempFile;
 
 use super::{Config, Layers};
 use crate::{
@@ -69,22 +68,10 @@ impl Config {
 
 /// Writes a file that only its owner can read, completely or not at all.
 fn create(dir: &Path, path: &Path, secret: &str) -> io::Result<()> {
-    #[cfg(unix)]
-    let is_new = !dir.exists();
-    let mut builder = fs::DirBuilder::new();
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.recursive(true).create(dir)?;
-    let mut file = NamedTempFile::new_in(dir)?;
+    osier_fs::create_private_dir(dir)?;
+    let mut file = tempfile::Builder::new().make_in(dir, osier_fs::create_private_file)?;
     writeln!(file, "{secret}")?;
     file.as_file().sync_all()?;
     file.persist_noclobber(path)?;
-    #[cfg(unix)]
-    for dir in fs::canonicalize(dir)?
-        .ancestors()
-        .take(if is_new { 2 } else { 1 })
-    {
-        fs::File::open(dir)?.sync_all()?;
-    }
-    Ok(())
+    osier_fs::sync_parent(path)
 }

@@ -123,9 +123,24 @@ fn the_data_directory_follows_xdg() {
         _ => None,
     };
     let home = |name: &str| (name == "HOME").then(|| "/h".to_owned());
-    assert_eq!(default_data_dir(both), "/x/osier");
-    assert_eq!(default_data_dir(home), "/h/.local/share/osier");
-    assert_eq!(default_data_dir(nothing), "osier-data");
+    for os in ["linux", "macos"] {
+        assert_eq!(default_data_dir(os, both), "/x/osier");
+        assert_eq!(default_data_dir(os, home), "/h/.local/share/osier");
+        assert_eq!(default_data_dir(os, nothing), "osier-data");
+    }
+}
+
+#[test]
+fn the_data_directory_on_windows_is_the_same_in_every_shell() {
+    let git_bash = |name: &str| match name {
+        "LOCALAPPDATA" => Some(r"C:\Users\a\AppData\Local".to_owned()),
+        "HOME" => Some("/c/Users/a".to_owned()),
+        _ => None,
+    };
+    let profile = |name: &str| (name == "USERPROFILE").then(|| r"C:\Users\a".to_owned());
+    let expected = r"C:\Users\a\AppData\Local\osier";
+    assert_eq!(default_data_dir("windows", git_bash), expected);
+    assert_eq!(default_data_dir("windows", profile), expected);
 }
 
 /// NOS-32: routes are read from the example file and from the environment.
@@ -167,4 +182,39 @@ fn the_reference_names_every_variable() {
     for setting in layers.settings {
         assert!(REFERENCE.contains(&setting.variable()), "{}", setting.key);
     }
+}
+
+#[test]
+fn a_setting_whose_feature_is_missing_is_refused_by_name() {
+    let all = ["mdns", "object-storage", "port-mapping", "search"];
+    for (text, feature) in [
+        ("discovery.mdns = 'on'", "mdns"),
+        ("discovery.port_mapping = true", "port-mapping"),
+        ("bucket.url = 's3://ours'", "object-storage"),
+        ("bucket.allow = ['s3://ours']", "object-storage"),
+        ("bucket.instance_credentials = true", "object-storage"),
+        ("relay.search = true", "search"),
+    ] {
+        let layers = Layers::merge(&Flags::default(), nothing, Some(file(text))).unwrap();
+        let mut config: Config = layers.extract().unwrap();
+        config.fit_to_features(&layers, &[feature]).unwrap();
+        let mut config: Config = layers.extract().unwrap();
+        let others: Vec<&str> = all.into_iter().filter(|name| *name != feature).collect();
+        let error = config.fit_to_features(&layers, &others).unwrap_err();
+        let error = error.to_string();
+        let (key, _) = text.split_once(' ').unwrap();
+        assert!(
+            error.contains(&format!("{key} (line 1 of osier.toml)")),
+            "{error}"
+        );
+        assert!(error.contains(&format!("--features {feature}")), "{error}");
+    }
+}
+
+#[test]
+fn the_default_settings_need_no_feature() {
+    let layers = Layers::merge(&Flags::default(), nothing, None).unwrap();
+    let mut config: Config = layers.extract().unwrap();
+    config.fit_to_features(&layers, &[]).unwrap();
+    assert_eq!(config.discovery.mdns, Mdns::Off);
 }

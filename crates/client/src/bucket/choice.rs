@@ -16,6 +16,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, de::Deserializ
 
 use crate::{
     error::{Error, Result},
+    feature,
     home::Home,
 };
 
@@ -85,8 +86,9 @@ impl Home {
     /// or else for the owner's.
     ///
     /// # Errors
-    /// If the data directory cannot be written.
+    /// If the data directory cannot be written, or this build lacks the feature `object-storage`.
     pub fn allow_bucket(&self, ticket: &Ticket, url: &BucketUrl) -> Result<Ticket> {
+        feature::OBJECT_STORAGE.require("using a bucket")?;
         let named: Vec<_> = ticket.buckets().collect();
         let meant = named
             .iter()
@@ -149,14 +151,12 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
 fn write(path: &Path, value: &impl Serialize) -> Result<()> {
     let replace = || -> io::Result<()> {
         let (dir, fresh) = (path.with_file_name(""), path.with_added_extension("new"));
-        fs::create_dir_all(&dir)?;
+        fs::create_dir_all(dir)?;
         let mut file = File::create(&fresh)?;
         file.write_all(&serde_json::to_vec(value)?)?;
         file.sync_all()?;
         fs::rename(fresh, path)?;
-        #[cfg(unix)]
-        File::open(dir)?.sync_all()?;
-        Ok(())
+        osier_fs::sync_parent(path)
     };
     replace().map_err(|cause| Error::file("write", path, cause))
 }

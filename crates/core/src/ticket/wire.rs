@@ -15,6 +15,9 @@ const OPEN: u8 = 1;
 /// The same fields, followed by [`Writing`].
 const ANY: u8 = 2;
 
+/// The newest version of a ticket.
+pub const TICKET_VERSION: u8 = ANY;
+
 /// Reports an unknown version as such, instead of as a decoding error.
 pub(super) fn check_version(content: &[u8]) -> Result<(), Malformed> {
     match content.first() {

@@ -8,10 +8,7 @@ use iroh::{
     endpoint::{BindOpts, Builder, PortmapperConfig, presets},
 };
 
-use super::{
-    AddressBook, GOSSIP_ALPN, OwnAddresses, SYNC_ALPN, local_network::LocalNetwork,
-    transport::accepted,
-};
+use super::{AddressBook, GOSSIP_ALPN, OwnAddresses, SYNC_ALPN, transport::accepted};
 use crate::{config::NodeConfig, error::NodeError};
 
 #[derive(Debug)]
@@ -38,11 +35,9 @@ pub(crate) async fn bind(config: &NodeConfig) -> Result<Bound, NodeError> {
         .bind()
         .await
         .map_err(|error| fail(format!("{error:#}")))?;
+    #[cfg(feature = "mdns")]
     if config.uses_mdns() {
-        let announced = config.announce.iter().map(SocketAddr::ip);
-        let services = endpoint.address_lookup();
-        let services = services.map_err(|error| NodeError::Mdns(format!("{error:#}")))?;
-        services.add(LocalNetwork::new(endpoint.id(), announced));
+        super::local_network::start(&endpoint, config)?;
     }
     let own = OwnAddresses::new(endpoint.clone(), config, relays);
     Ok(Bound {

@@ -10,17 +10,27 @@ use std::{
 
 use futures_util::stream::BoxStream;
 use iroh::{
-    EndpointId,
+    Endpoint, EndpointId,
     address_lookup::{AddressLookup, EndpointData, Error, Item},
 };
 use iroh_mdns_address_lookup::MdnsAddressLookup;
 use parking_lot::Mutex;
 
+use crate::{config::NodeConfig, error::NodeError};
+
 /// Keeps our nodes apart from other iroh applications on the local network.
 const SERVICE: &str = "osier";
 
+pub(super) fn start(endpoint: &Endpoint, config: &NodeConfig) -> Result<(), NodeError> {
+    let announced = config.announce.iter().map(SocketAddr::ip);
+    let services = endpoint.address_lookup();
+    let services = services.map_err(|error| NodeError::Mdns(format!("{error:#}")))?;
+    services.add(LocalNetwork::new(endpoint.id(), announced));
+    Ok(())
+}
+
 #[derive(Debug)]
-pub(super) struct LocalNetwork {
+struct LocalNetwork {
     me: EndpointId,
     /// Configured external addresses, which do not show that a network is up.
     announced: BTreeSet<IpAddr>,
@@ -36,7 +46,7 @@ struct State {
 
 impl LocalNetwork {
     /// Inactive until the endpoint publishes its addresses.
-    pub(super) fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>) -> Self {
+    fn new(me: EndpointId, announced: impl IntoIterator<Item = IpAddr>) -> Self {
         Self {
             me,
             announced: announced.into_iter().collect(),

@@ -4,10 +4,10 @@ use std::{fs, io, process::Stdio, time::SystemTime};
 
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    process::{Child, ChildStdin, ChildStdout, Command},
+    process::{Child, ChildStdin, ChildStdout},
 };
 
-use super::{Decision, PluginError, Request};
+use super::{Decision, PluginError, Request, shell};
 use crate::limit;
 
 #[derive(Debug)]
@@ -23,15 +23,10 @@ pub(super) struct Process {
 impl Process {
     pub(super) fn start(command: &str) -> io::Result<Self> {
         let modified = modified(command);
-        let mut shell = Command::new("sh");
-        shell
-            .args(["-c", command])
+        let mut child = shell::command(command)
             .stdin(Stdio::piped())
-            .stdout(Stdio::piped());
-        // Ending only the shell would leave a stuck plugin behind.
-        #[cfg(unix)]
-        shell.process_group(0);
-        let mut child = shell.kill_on_drop(cfg!(not(unix))).spawn()?;
+            .stdout(Stdio::piped())
+            .spawn()?;
         Ok(Self {
             input: child.stdin.take().expect("it is piped"),
             output: BufReader::new(child.stdout.take().expect("it is piped")),
@@ -70,16 +65,11 @@ impl Process {
     }
 }
 
-#[cfg(unix)]
 impl Drop for Process {
     fn drop(&mut self) {
-        let Some(group) = self.child.id() else { return };
+        let Some(id) = self.child.id() else { return };
         // A healthy plugin gets the chance to save its state.
-        let signal = if self.owes_answer { "KILL" } else { "TERM" };
-        // The standard library cannot signal a process group.
-        let mut shell = std::process::Command::new("sh");
-        shell.args(["-c", &format!("kill -s {signal} -- -{group} 2>/dev/null")]);
-        if shell.status().is_err() {
+        if shell::end(id, self.owes_answer).is_err() {
             let _ = self.child.start_kill();
         }
     }

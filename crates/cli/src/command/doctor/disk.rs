@@ -1,6 +1,6 @@
 //! Checks of the data directory: write access, free space and permissions.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use osier::Home;
 
@@ -30,10 +30,9 @@ fn existing_ancestor(dir: &Path) -> &Path {
 
 pub(super) fn space(dir: &Path) -> Finding {
     let check = Check("disk");
-    let Ok(found) = rustix::fs::statvfs(existing_ancestor(dir)) else {
+    let Some(free) = osier_fs::free_bytes(existing_ancestor(dir)) else {
         return check.ok("free space unknown");
     };
-    let free = found.f_bavail.saturating_mul(found.f_frsize);
     let seen = format!("{} MiB free", free / (1024 * 1024));
     if free >= FREE_BYTES_MIN {
         return check.ok(seen);
@@ -55,26 +54,20 @@ pub(super) fn secrets(dir: &Path) -> Finding {
     }
     let open: Vec<String> = [home.key_path(), home.token_path()]
         .iter()
-        .filter(|path| is_exposed(path))
+        .filter(|path| matches!(osier_fs::exposure(path), Ok(Some(_))))
         .map(|path| path.display().to_string())
         .collect();
     if open.is_empty() {
         return check.ok("readable by their owner only");
     }
     let files = open.join(" ");
-    let hint = format!("chmod 600 {files}; if others may have read the key, start a new node");
+    let remedy = if cfg!(windows) {
+        "remove the access of other users under Properties, Security".to_owned()
+    } else {
+        format!("chmod 600 {files}")
+    };
+    let hint = format!("{remedy}; if others may have read the key, start a new node");
     check.report(Verdict::Bad, format!("readable by others: {files}"), &hint)
-}
-
-#[cfg(unix)]
-fn is_exposed(path: &Path) -> bool {
-    use std::os::unix::fs::PermissionsExt;
-    fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
-}
-
-#[cfg(not(unix))]
-fn is_exposed(_: &Path) -> bool {
-    false
 }
 
 #[cfg(test)]
@@ -93,7 +86,7 @@ mod tests {
     #[cfg(unix)]
     #[test]
     fn an_open_key_is_bad() {
-        use std::os::unix::fs::PermissionsExt;
+        use std::{fs, os::unix::fs::PermissionsExt};
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
         let key = dir.path().join("key");
