@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use osier::{Event, Osier, Position, Rank, Role, SyncEvent, Synced, Topic, Watch};
-use osier_api::{Coverage, Message};
+use osier_api::Message;
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -14,7 +14,7 @@ use super::Context;
 use crate::{
     failure::{Failure, Result},
     output::{Output, Tone},
-    progress, text,
+    progress,
 };
 
 const ENTRIES: usize = 1000;
@@ -49,12 +49,12 @@ async fn play(out: Output) -> Result {
     })?;
     let node = |name: &str| Osier::builder().data_dir(dir.path().join(name));
     let say = |text: &str| narrate(out, text);
-    say("one topic, three nodes in this process, on this machine only")?;
+    say("Three nodes share one topic, on this machine only.")?;
 
     let archive = node("archive").open().await?;
     let id = archive.id().short();
     say(&format!(
-        "archive {id} writes {ENTRIES} entries and keeps them all"
+        "1. The archive {id} writes {ENTRIES} entries and keeps all of them."
     ))?;
     let original = archive.create_topic("demo").await?;
     write_entries(out, &original).await?;
@@ -62,16 +62,13 @@ async fn play(out: Output) -> Result {
     let replay = node("replay").replay_entries(REPLAY_ENTRIES).open().await?;
     let id = replay.id().short();
     say(&format!(
-        "replay {id} syncs from the archive and keeps about the newest {REPLAY_ENTRIES}"
+        "2. The replay node {id} syncs, and keeps only the newest entries."
     ))?;
     let recent = replay.join_as(&original.ticket()?, Role::Replay).await?;
     let mut watch = recent.watch(Position::START).await?;
     next_synced(out, "replay", &recent, &mut watch).await?;
-    let info = recent.info().await?;
-    let (held, floor) = (info.entries, Coverage::from(info.coverage));
-    say(&format!("replay {id} now holds {held} entries, {floor}"))?;
 
-    say("the archive goes away")?;
+    say("3. The archive goes offline.")?;
     let restart = match archive.listens_on() {
         Some(address) => node("archive").listen(address),
         None => node("archive"),
@@ -80,10 +77,7 @@ async fn play(out: Output) -> Result {
     drop((archive, original, watch));
 
     let joiner = node("joiner").open().await?;
-    let id = joiner.id().short();
-    say(&format!(
-        "joiner {id} joins through the replay node, and trusts it (`osier trust add`)"
-    ))?;
+    say("4. A newcomer joins through the replay node, and trusts it.")?;
     let topic = joiner.join(&recent.ticket()?).await?;
     topic
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)
@@ -93,25 +87,26 @@ async fn play(out: Output) -> Result {
     if synced.coverage.is_complete() {
         return Err(Failure::other("partial history was reported as complete"));
     }
-    let verdict = out.paint(Tone::Warn, "not complete");
+    let verdict = out.paint(Tone::Warn, "Not complete");
+    let held = topic.info().await?.entries;
     say(&format!(
-        "{verdict}: a replay node can vouch for history only back to its floor"
+        "   {verdict}: it has {held} entries, and the replay node cannot vouch for older ones."
     ))?;
 
-    say("the archive comes back")?;
+    say("5. The archive comes back.")?;
     let archive = restart.open().await?;
     while !synced.coverage.is_complete() {
         synced = next_synced(out, "joiner", &topic, &mut watch).await?;
     }
-    let verdict = out.paint(Tone::Good, "complete");
+    let verdict = out.paint(Tone::Good, "Complete");
     let held = topic.info().await?.entries;
     say(&format!(
-        "{verdict}: {held} of {ENTRIES} entries are here, and proven linked"
+        "   {verdict}: it has {held} of {ENTRIES} entries, checked against the archive's signature."
     ))?;
 
     let seconds = started.elapsed().as_secs_f32();
     say(&format!(
-        "done in {seconds:.1} s; `osier run` starts a node of your own"
+        "Done in {seconds:.1} s. `osier run` starts a node of your own."
     ))?;
     let shutdown = async { tokio::join!(archive.shutdown(), replay.shutdown(), joiner.shutdown()) };
     drop(timeout(SHUTDOWN_TIMEOUT, shutdown).await);
@@ -132,28 +127,31 @@ async fn write_entries(out: Output, topic: &Topic) -> Result {
     Ok(())
 }
 
-/// Prints a node's sync events up to the next `HistorySynced`.
+/// Waits for a node's next `HistorySynced`, and says why if that takes long.
 async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) -> Result<Synced> {
     let bar = progress::spinner(out, node);
     let started = Instant::now();
+    let mut last_reason = String::new();
     while started.elapsed() < SYNC_TIMEOUT {
         let Ok(next) = timeout(QUIET_MAX, watch.next()).await else {
             let status = osier_api::Topic::new(&topic.info().await?).status;
-            let seconds = started.elapsed().as_secs();
-            bar.suspend(|| narrate(out, &format!("  {node}: {seconds} s: {}", status.text)))?;
+            if status.text != last_reason {
+                bar.suspend(|| narrate(out, &format!("   {}", status.text)))?;
+                last_reason = status.text;
+            }
             continue;
         };
         let Some(event) = next else { break };
         match &event {
             Event::Entry { .. } => bar.inc(1),
             Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}
-            _ => {
-                let message = Message::new(topic.id(), watch.position(), &event);
-                let line = format!("  {node}: {}", text::event(out, &message));
-                let mut json = json!(message);
+            // Programs get the events. They would only bury the story for a person.
+            _ if out.json => {
+                let mut json = json!(Message::new(topic.id(), watch.position(), &event));
                 json["node"] = node.into();
-                bar.suspend(|| out.print(&json, line))?;
+                out.json_line(&json)?;
             }
+            _ => {}
         }
         if let Event::Sync(SyncEvent::HistorySynced(synced)) = event {
             return Ok(synced);
