@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 
 use crate::{
-    arrows, format,
+    arrows, features, format, platforms,
     process::Cmd,
     report, spec, tidy,
     workspace::{MANIFESTS, Workspace},
@@ -23,12 +23,17 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
             .run()?;
     }
     // The binary and the library are both called `osier` and share an output directory. The
-    // library goes last, so that its pages remain.
-    for packages in ["--package osier-cli", "--workspace --exclude osier-cli"] {
-        Cmd::new(&format!("cargo doc --no-deps {packages}"))
-            .env("RUSTDOCFLAGS", "-D warnings")
-            .run()?;
+    // library goes last, so that its pages remain. `--examples` activates dev-dependencies, so the
+    // third-party crates that clippy has checked are used again.
+    for targets in ["--bins", "--lib"] {
+        Cmd::new(&format!(
+            "cargo doc --no-deps --workspace --examples {targets}"
+        ))
+        .env("RUSTDOCFLAGS", "-D warnings")
+        .run()?;
     }
+    features::run()?;
+    platforms::run(workspace)?;
     println!("\nall checks passed");
     Ok(())
 }

@@ -14,42 +14,68 @@ use crate::{
 pub(crate) fn run(workspace: &Workspace) -> Result<()> {
     // Report a missing tool before the long build.
     system::debhelper()?;
-    Cmd::new("cargo build --locked --release --package osier-cli").run()?;
+    build(workspace, "--package osier-cli")?;
     let out = workspace.target.join("dist");
-    package(&workspace.target.join("release/osier"), &out)?;
+    package(&out)?;
     println!("\nthe release files are in {out}");
     Ok(())
 }
 
+/// Builds programs into `target/dist`, with the profile of that name.
+pub(crate) fn build(workspace: &Workspace, programs: &str) -> Result<()> {
+    Cmd::new(&format!("cargo build --locked --profile dist {programs}"))
+        // Gigabytes of intermediate files would otherwise lie among the release files.
+        .env("CARGO_BUILD_BUILD_DIR", workspace.target.join("dist-build"))
+        .run()
+}
+
 /// Packages the development build, which the other suites share, and uses it in a clean root.
 pub(crate) fn test(workspace: &Workspace) -> Result<()> {
+    system::namespaces()?;
     system::debhelper()?;
     system::mmdebstrap()?;
-    system::network()?;
     let out = workspace.target.join("dist-test");
-    package(&workspace.binary("osier"), &out)?;
+    fs::create_dir_all(&out)?;
+    Cmd::new("strip -o")
+        .args([out.join("osier"), workspace.binary("osier")])
+        .run()?;
+    package(&out)?;
     Cmd::new("tests/package/install.sh").args([out]).run()
 }
 
-fn package(binary: &Utf8Path, out: &Utf8Path) -> Result<()> {
-    if out.exists() {
-        fs::remove_dir_all(out)?;
+/// Writes the other release files beside the stripped binary in `out`.
+fn package(out: &Utf8Path) -> Result<()> {
+    // Guides and scripts name the package by a wildcard, which an earlier version must not match.
+    for name in packages(out)? {
+        fs::remove_file(out.join(name))?;
     }
-    fs::create_dir_all(out)?;
-    let stripped = out.join("osier");
-    Cmd::new("strip -o").args([&stripped, binary]).run()?;
+    debian(&out.join("osier"), out)?;
     fs::copy("packaging/Containerfile", out.join("Containerfile"))?;
-    debian(&stripped, out)?;
-    let files = out.read_dir()?.map(|file| Ok(file?.file_name()));
-    let mut names = files.collect::<Result<Vec<_>>>()?;
-    names.sort();
-    let sums = Cmd::new("sha256sum").args(names).dir(out).output()?;
+    let sums = Cmd::new("sha256sum Containerfile osier")
+        .args(packages(out)?)
+        .dir(out)
+        .output()?;
     Ok(fs::write(out.join("SHA256SUMS"), sums)?)
+}
+
+/// The names of the Debian packages in a directory.
+fn packages(dir: &Utf8Path) -> Result<Vec<String>> {
+    let mut names = Vec::new();
+    for file in dir.read_dir_utf8()? {
+        let file = file?;
+        if file.path().extension() == Some("deb") {
+            names.push(file.file_name().to_owned());
+        }
+    }
+    Ok(names)
 }
 
 /// debhelper writes the package into the parent of the directory that it runs in.
 fn debian(binary: &Utf8Path, out: &Utf8Path) -> Result<()> {
     let stage = out.join("stage");
+    if stage.exists() {
+        fs::remove_dir_all(&stage)?;
+    }
     Cmd::new("cp -R packaging").args([&stage]).run()?;
     fs::copy(binary, stage.join("osier"))?;
     let licences = Cmd::new("cat LICENSE-MIT LICENSE-APACHE").output()?;

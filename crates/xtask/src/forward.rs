@@ -5,12 +5,12 @@ use std::env;
 use anyhow::Result;
 use clap::Args;
 
-use crate::{process::Cmd, workspace::Workspace};
+use crate::{dist, process::Cmd, workspace::Workspace};
 
 /// How to build, and what to pass on.
 #[derive(Debug, Args)]
 pub(crate) struct Forward {
-    /// Cargo profile to build with [default: release]; `dev` starts sooner, `release` runs faster
+    /// Cargo profile to build with [default: release for sim, dist for bench]; `dev` starts sooner
     #[arg(long)]
     profile: Option<String>,
     /// Passed on as they are; `-- --help` lists them
@@ -30,10 +30,13 @@ pub(crate) fn bench(workspace: &Workspace, forward: &Forward) -> Result<()> {
     if !has("--alone") && !has("--help") {
         install_peers(workspace)?;
     }
-    let profile = forward.profile.as_deref().unwrap_or("release");
-    Cmd::new("cargo build --workspace --bin osier --bin osier-bench --profile")
-        .args([profile])
-        .run()?;
+    let programs = "--workspace --bin osier --bin osier-bench";
+    let profile = forward.profile.as_deref().unwrap_or("dist");
+    if profile == "dist" {
+        dist::build(workspace, programs)?;
+    } else {
+        Cmd::new(&format!("cargo build {programs} --profile {profile}")).run()?;
+    }
     let folder = if profile == "dev" { "debug" } else { profile };
     Cmd::program(workspace.target.join(folder).join("osier-bench"))
         .args(&forward.args)

@@ -2,15 +2,16 @@
 
 use anyhow::Result;
 
-use crate::{process::Cmd, report, system, workspace::Workspace};
+use crate::{left_out::LeftOut, process::Cmd, report, system, workspace::Workspace};
 
-pub(crate) fn run(workspace: &Workspace) -> Result<()> {
+pub(crate) fn run(workspace: &Workspace, left_out: &mut LeftOut) -> Result<()> {
     let run = |tests: Cmd| tests.env("OSIER_BIN", workspace.binary("osier")).run();
-    report::all([
-        node().and_then(run),
+    let node = left_out.unless("interop, the JavaScript clients", node().and_then(run));
+    let python = left_out.unless(
+        "interop, the Python client",
         python(workspace).and_then(run),
-        run(rust(workspace)),
-    ])
+    );
+    report::all([node.map(drop), python.map(drop), run(rust(workspace))])
 }
 
 fn node() -> Result<Cmd> {

@@ -8,9 +8,13 @@ mod case;
 mod ci;
 mod clients;
 mod dist;
+mod end_to_end;
+mod features;
 mod format;
 mod forward;
 mod interop;
+mod left_out;
+mod platforms;
 mod process;
 mod released;
 mod report;
@@ -43,6 +47,9 @@ enum Task {
         /// Suites to run, in this order; all when none is named
         #[arg(value_enum)]
         suites: Vec<Suite>,
+        /// Fail if this machine cannot run some of them
+        #[arg(long)]
+        strict: bool,
     },
     /// Run every check that is not a test, cheapest first
     Ci,
@@ -56,6 +63,10 @@ enum Task {
     },
     /// Check crate layering and purity
     Arrows,
+    /// Check the build without default features
+    Features,
+    /// Lint the program for Windows and macOS
+    Platforms,
     /// Check spelling, links, scripts and dependencies (typos, lychee, shellcheck, cargo-deny)
     Tidy,
     /// Check that the code covers every rule, case and vector file of the specs
@@ -85,11 +96,13 @@ fn main() -> ExitCode {
 fn run(task: Task) -> Result<()> {
     let workspace = Workspace::enter()?;
     match task {
-        Task::Test { suites } => test::run(&workspace, &suites),
+        Task::Test { suites, strict } => test::run(&workspace, suites, strict),
         Task::Ci => ci::run(&workspace),
         Task::Dist => dist::run(&workspace),
         Task::Fmt { check } => format::run(check),
         Task::Arrows => arrows::run(),
+        Task::Features => features::run(),
+        Task::Platforms => platforms::run(&workspace),
         Task::Tidy => tidy::run(&workspace),
         Task::Spec => spec::run(),
         Task::Vectors { check } => vector::run(&workspace, check),

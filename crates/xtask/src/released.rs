@@ -1,43 +1,121 @@
-//! Builds the released `osier` from git history, for the compatibility tests.
+//! The released `osier` for the compatibility tests: built from git history once, and then kept.
 
 use std::fs;
 
 use anyhow::{Context, Result};
+use cargo_metadata::camino::Utf8Path;
 
 use crate::{
+    left_out::Unavailable,
     process::Cmd,
     workspace::{Workspace, git},
 };
 
 /// `Program::released` in `tests/it/support` names this commit too.
-const COMMIT: &str = "e7f97f7";
+const COMMIT: &str = "e7f97f795b01a2601d133ce835c670135ee691c9";
 
-/// Builds once per target directory. This displaces the current `osier`, so build that afterwards.
-pub(crate) fn build(workspace: &Workspace) -> Result<()> {
-    let name = format!("osier-{COMMIT}");
-    let binary = workspace.binary(&name);
-    if binary.exists() {
-        return Ok(());
+/// Puts the binary beside the tests. This may displace the current `osier`, so build that afterwards.
+pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
+    let name = format!("osier-{}", &COMMIT[..7]);
+    let kept = workspace.cache.join("released").join(&name);
+    if !kept.exists() {
+        build(workspace, &workspace.target.join(&name))?;
+        copy(&workspace.binary("osier"), &kept)?;
     }
-    let source = workspace.target.join(name);
-    fs::create_dir_all(&source)?;
-    git("archive --output")?
-        .args([source.join("source.tar").as_str(), COMMIT])
-        .run()
-        .context(
-            "cannot read the released commit; a shallow clone needs `git fetch --unshallow`",
-        )?;
-    Cmd::new("tar -xf source.tar").dir(&source).run()?;
-    // The example activates dev-dependency features, so the suites' third-party builds are reused.
+    let beside_the_tests = workspace.binary(&name);
+    if !beside_the_tests.exists() {
+        copy(&kept, &beside_the_tests)?;
+    }
+    Ok(())
+}
+
+fn build(workspace: &Workspace, source: &Utf8Path) -> Result<()> {
+    if source.exists() {
+        fs::remove_dir_all(source)?;
+    }
+    fs::create_dir_all(source)?;
+    unpack(source)?;
+    // With the current profiles, and the features that an example activates, the third-party crates
+    // that the suites have built are used again.
+    let manifest = source.join("Cargo.toml");
+    let (old, current) = (
+        fs::read_to_string(&manifest)?,
+        fs::read_to_string("Cargo.toml")?,
+    );
+    fs::write(manifest, with_profiles_of(&old, &current)?)?;
     Cmd::new("cargo build --locked --workspace --bin osier --example watch")
-        // A different profile keeps the old crates from overwriting the current ones, and compiles
-        // faster. Third-party crates override both settings.
-        .args(["--config", "profile.dev.opt-level=0"])
-        .args(["--config", "profile.dev.debug=0"])
         .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_TARGET_DIR", &workspace.target)
-        .dir(&source)
+        .dir(source)
         .run()?;
-    fs::rename(workspace.binary("osier"), binary).context("cannot move the released binary")?;
     Ok(fs::remove_dir_all(source)?)
+}
+
+fn unpack(into: &Utf8Path) -> Result<()> {
+    let mut archive = git("")?;
+    if git("cat-file -e")?.args([COMMIT]).output().is_err() {
+        let repository = into.join("fetched.git");
+        fetch(&repository).map_err(|error| {
+            Unavailable(format!(
+                "this clone lacks commit {COMMIT}, and its origin did not send it; try \
+                 `git fetch --unshallow` ({error:#})"
+            ))
+        })?;
+        archive = archive.args(["--git-dir", repository.as_str()]);
+    }
+    let tar = into.join("source.tar");
+    archive
+        .args(["archive", "--output", tar.as_str(), COMMIT])
+        .run()?;
+    Cmd::new("tar -xf source.tar").dir(into).run()
+}
+
+/// Fetches the commit into a new repository, so that a shallow clone stays as it is.
+fn fetch(repository: &Utf8Path) -> Result<()> {
+    let origin = git("remote get-url origin")?.output()?;
+    git("init --quiet --bare")?.args([repository]).run()?;
+    git("--git-dir")?
+        .args([
+            repository.as_str(),
+            "fetch",
+            "--depth=1",
+            origin.trim(),
+            COMMIT,
+        ])
+        .output()?;
+    Ok(())
+}
+
+/// Both manifests end with their profiles.
+fn with_profiles_of(old: &str, current: &str) -> Result<String> {
+    let start = |manifest: &str| manifest.find("\n[profile.").context("found no [profile]");
+    // Optimising the release's own crates would take longer than its tests do.
+    let profiles: Vec<&str> = current[start(current)?..]
+        .lines()
+        .filter(|line| !line.starts_with("osier"))
+        .collect();
+    Ok(format!("{}{}\n", &old[..start(old)?], profiles.join("\n")))
+}
+
+/// Copies under another name first, so that an interrupted copy is never taken for the binary.
+fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<()> {
+    let partial = to.with_extension(format!("part-{}", std::process::id()));
+    fs::create_dir_all(to.with_file_name(""))?;
+    fs::copy(from, &partial).with_context(|| format!("cannot copy {from} to {to}"))?;
+    Ok(fs::rename(partial, to)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_release_gets_the_current_profiles_for_third_party_crates() {
+        let old = "[workspace]\n[profile.dev]\nopt-level = 1\n";
+        let current = "[x]\n[profile.dev.package]\nosier-core.opt-level = 1\nredb.opt-level = 3\n";
+        assert_eq!(
+            with_profiles_of(old, current).unwrap(),
+            "[workspace]\n[profile.dev.package]\nredb.opt-level = 3\n"
+        );
+    }
 }

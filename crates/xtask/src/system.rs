@@ -1,21 +1,25 @@
-//! System packages: installed when running as root on Debian, named in an error elsewhere.
+//! System packages: installed when running as root on Debian, and [`Unavailable`] elsewhere.
 
 use std::env;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail};
 use cargo_metadata::semver::Version;
 
-use crate::process::Cmd;
+use crate::{left_out::Unavailable, process::Cmd};
 
-/// The JavaScript tests use `import.meta.dirname`.
-const NODE_MIN: Version = Version::new(20, 11, 0);
+/// The version in Debian 12.
+const NODE_MIN: Version = Version::new(18, 20, 0);
 
 pub(crate) fn git() -> Result<()> {
     install_unless(works("git --version"), "git")
 }
 
-/// Tools to create and partition network namespaces.
-pub(crate) fn network() -> Result<()> {
+/// The right to create network namespaces, and the tools to partition them.
+pub(crate) fn namespaces() -> Result<()> {
+    if !works("unshare --net true") {
+        let why = "network namespaces need root on Linux, and in a container CAP_SYS_ADMIN";
+        bail!(Unavailable(why.to_owned()));
+    }
     let present = works("ip -V") && works("nft --version");
     install_unless(present, "iproute2 nftables")
 }
@@ -41,10 +45,11 @@ pub(crate) fn node() -> Result<()> {
     install_unless(works("npm --version"), "nodejs npm")?;
     let version = Cmd::new("node --print process.versions.node").output()?;
     let version = Version::parse(version.trim())?;
-    ensure!(
-        version >= NODE_MIN,
-        "Node.js {version} is too old: put {NODE_MIN} or newer first on the PATH"
-    );
+    if version < NODE_MIN {
+        bail!(Unavailable(format!(
+            "Node.js {version} is too old; put {NODE_MIN} or newer first on the PATH"
+        )));
+    }
     Ok(())
 }
 
@@ -64,10 +69,12 @@ fn install_unless(present: bool, packages: &str) -> Result<()> {
     if present {
         return Ok(());
     }
-    ensure!(
-        works("apt-get --version") && Cmd::new("id -u").output()?.trim() == "0",
-        "install these Debian packages or their equivalents: {packages}"
-    );
+    if !works("apt-get --version") || Cmd::new("id -u").output()?.trim() != "0" {
+        bail!(Unavailable(format!(
+            "only root on Debian can have these packages installed; install them or their \
+             equivalents yourself: {packages}"
+        )));
+    }
     Cmd::new("apt-get update -qq").run()?;
     Cmd::new("apt-get install -y -qq --no-install-recommends")
         .args(packages.split(' '))

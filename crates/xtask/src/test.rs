@@ -1,4 +1,4 @@
-//! The test suites. None is ever skipped: a suite that cannot run has failed.
+//! The test suites. Each builds what it needs, and the run lists what this machine cannot test.
 //!
 //! Every build selects the whole workspace with dev-dependencies active. Selecting a package
 //! instead would resolve different features and compile the dependencies again.
@@ -9,15 +9,25 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 
 use crate::{
-    clients, dist, interop,
+    clients, dist, end_to_end, interop,
+    left_out::LeftOut,
     process::Cmd,
-    released, report, system,
-    tool::{self, Tool},
+    report, system,
+    tool::Tool,
     workspace::{self, Workspace, XTASK_MANIFEST},
 };
 
-#[derive(Debug, Clone, Copy, ValueEnum)]
+const UNIT_TESTS: &str = "not package(osier-tests)";
+
+/// Searches of every path, swarms, and the index's ten thousand cases for each property.
+const LONG_TESTS: &str = "test(/^(model|scenarios::(canary|storm|swarm))::/) \
+    | test(a_hundred_thousand_authors) \
+    | (package(osier-eventdb) & test(/^tests::property::/))";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Suite {
+    /// For everyday work: the short unit tests, and a few seeds of the simulator
+    Quick,
     /// Unit and property tests of every crate
     Unit,
     /// Examples in the documentation
@@ -36,65 +46,75 @@ pub(crate) enum Suite {
     Clients,
 }
 
-/// Runs `suites` in order, or all if none is named. A failure does not stop later suites.
-pub(crate) fn run(workspace: &Workspace, mut suites: &[Suite]) -> Result<()> {
+/// Runs `suites` in order, or every test if none is named. A failure does not stop later suites.
+pub(crate) fn run(workspace: &Workspace, mut suites: Vec<Suite>, strict: bool) -> Result<()> {
     if suites.is_empty() {
-        suites = Suite::value_variants();
+        suites = Suite::value_variants().to_vec();
+        // Its tests belong to other suites.
+        suites.retain(|suite| *suite != Suite::Quick);
     }
+    let mut left_out = LeftOut::default();
     let mut summary = Vec::new();
-    let result = report::all(suites.iter().map(|suite| {
+    let mut results = Vec::new();
+    for suite in suites {
         let name = format!("{suite:?}").to_lowercase();
         println!("\n== cargo xtask test {name}");
         let start = Instant::now();
-        let result = run_suite(workspace, *suite);
-        let outcome = if result.is_ok() { "passed" } else { "FAILED" };
+        let left_out_before = left_out.count();
+        let result = run_suite(workspace, suite, &mut left_out);
+        let result = left_out.unless(&name, result);
         let seconds = start.elapsed().as_secs();
-        summary.push(format!("suite {name:<7} {outcome} in {seconds} s"));
-        result.with_context(|| format!("suite {name}"))
-    }));
+        let outcome = match result {
+            Err(_) => format!("FAILED in {seconds} s"),
+            Ok(None) => "left out".to_owned(),
+            Ok(Some(())) if left_out.count() > left_out_before => {
+                format!("passed in {seconds} s, with parts left out")
+            }
+            Ok(Some(())) => format!("passed in {seconds} s"),
+        };
+        summary.push(format!("suite {name:<7} {outcome}"));
+        results.push(result.map(drop).with_context(|| format!("suite {name}")));
+    }
     println!("\n{}", summary.join("\n"));
-    result
+    results.push(left_out.report(strict));
+    report::all(results)
 }
 
-fn run_suite(workspace: &Workspace, suite: Suite) -> Result<()> {
+fn run_suite(workspace: &Workspace, suite: Suite, left_out: &mut LeftOut) -> Result<()> {
     match suite {
+        Suite::Quick => quick(workspace),
         Suite::Unit => report::all([
-            nextest(workspace, "not package(osier-tests)").and_then(Cmd::run),
+            nextest(workspace, UNIT_TESTS).and_then(Cmd::run),
             Cmd::new("cargo test --manifest-path")
                 .args([XTASK_MANIFEST])
                 .run(),
         ]),
         Suite::Doc => Cmd::new("cargo test --workspace --doc --no-fail-fast").run(),
-        // Most tests need neither of the first two steps, so they run even if those fail.
-        Suite::It => report::all([
-            system::network(),
-            released::build(workspace),
-            build().and_then(|()| end_to_end(workspace)),
-        ]),
-        Suite::Package => dist::test(workspace),
+        Suite::It => end_to_end::run(workspace, left_out),
+        Suite::Package => build().and_then(|()| dist::test(workspace)),
         Suite::Browser => build().and_then(|()| browser(workspace)),
         Suite::Sim => build().and_then(|()| sim(workspace)),
         Suite::Clients => build().and_then(|()| clients::run(workspace)),
-        Suite::Interop => build().and_then(|()| interop::run(workspace)),
+        Suite::Interop => build().and_then(|()| interop::run(workspace, left_out)),
     }
 }
 
+fn quick(workspace: &Workspace) -> Result<()> {
+    build()?;
+    report::all([
+        nextest(workspace, &format!("({UNIT_TESTS}) - ({LONG_TESTS})")).and_then(Cmd::run),
+        simulate(workspace, "--seeds 200"),
+    ])
+}
+
 /// Builds the programs that tests start. `--examples` also activates dev-dependencies.
-fn build() -> Result<()> {
+pub(crate) fn build() -> Result<()> {
     Cmd::new("cargo build --workspace --bins --examples").run()
 }
 
 pub(crate) fn nextest(workspace: &Workspace, filter: &str) -> Result<Cmd> {
     let args = "nextest run --profile ci --no-tests fail --workspace -E".split(' ');
     Ok(Tool::Nextest.command(workspace)?.args(args).args([filter]))
-}
-
-fn end_to_end(workspace: &Workspace) -> Result<()> {
-    let tests = nextest(workspace, "package(osier-tests)")?;
-    match tool::seaweedfs(workspace) {
-        Ok(weed) => tests.env("OSIER_TEST_WEED", weed).run(),
-        Err(error) => report::all([Err(error), tests.run()]),
-    }
 }
 
 fn browser(workspace: &Workspace) -> Result<()> {
@@ -108,17 +128,23 @@ fn browser(workspace: &Workspace) -> Result<()> {
 }
 
 fn sim(workspace: &Workspace) -> Result<()> {
-    let jobs = thread::available_parallelism().map_or(1, usize::from);
-    let run = |args: &str| {
-        Cmd::program(workspace.binary("sim"))
-            .args(format!("{args} --jobs {jobs}").split(' '))
-            .run()
-    };
     report::all([
-        run("--seeds 2000"),
-        // The time limit ends this run, not the number of seeds.
-        commit_seed().and_then(|seed| run(&format!("--seeds 1000000 --seconds 60 --from {seed}"))),
+        simulate(workspace, "--seeds 2000"),
+        commit_seed().and_then(|seed| {
+            // The time limit ends this run, not the number of seeds.
+            simulate(
+                workspace,
+                &format!("--seeds 1000000 --seconds 60 --from {seed}"),
+            )
+        }),
     ])
+}
+
+fn simulate(workspace: &Workspace, args: &str) -> Result<()> {
+    let jobs = thread::available_parallelism().map_or(1, usize::from);
+    Cmd::program(workspace.binary("sim"))
+        .args(format!("{args} --jobs {jobs}").split(' '))
+        .run()
 }
 
 /// The first 48 bits of the commit hash: new for each commit, yet reproducible.

@@ -1,11 +1,11 @@
-//! Third-party tools at pinned versions, installed under the target directory on first use.
+//! Third-party tools at pinned versions, installed into the cache on first use.
 
 use std::fs;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use cargo_metadata::{camino::Utf8Path, semver::Version};
 
-use crate::{process::Cmd, workspace::Workspace};
+use crate::{left_out::Unavailable, process::Cmd, workspace::Workspace};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tool {
@@ -34,7 +34,7 @@ impl Tool {
         if version_of(name).is_some_and(suitable) {
             return Ok(Cmd::program(name));
         }
-        let prefix = workspace.target.join(format!("tools/{name}-{pinned}"));
+        let prefix = workspace.cache.join(format!("tools/{name}-{pinned}"));
         let binary = prefix.join("bin").join(name);
         if version_of(binary.as_str()).is_none() {
             self.install(&prefix)
@@ -46,8 +46,8 @@ impl Tool {
     fn install(self, prefix: &Utf8Path) -> Result<()> {
         let (name, package, version) = self.pin();
         // A prebuilt binary takes seconds; compiling one takes minutes.
-        if Cmd::new("micromamba --version").output().is_ok() {
-            return conda_install(&format!("{name}=={version}"), prefix);
+        if has_micromamba() {
+            return conda_install(&[format!("{name}=={version}")], prefix);
         }
         Cmd::new(&format!(
             "cargo install --locked {package}@{version} --root"
@@ -64,22 +64,31 @@ pub(crate) fn seaweedfs(workspace: &Workspace) -> Result<String> {
     if works("weed") {
         return Ok("weed".to_owned());
     }
-    let prefix = workspace.target.join(format!("tools/seaweedfs-{VERSION}"));
+    let prefix = workspace.cache.join(format!("tools/seaweedfs-{VERSION}"));
     let binary = prefix.join("bin/weed").into_string();
     if !works(&binary) {
-        conda_install(&format!("seaweedfs=={VERSION}"), &prefix)
-            .context("the bucket tests need SeaweedFS: put `weed` or `micromamba` on the PATH")?;
+        if !has_micromamba() {
+            let why =
+                "it needs SeaweedFS, which Debian lacks; put `weed` or `micromamba` on the PATH";
+            bail!(Unavailable(why.to_owned()));
+        }
+        conda_install(&[format!("seaweedfs=={VERSION}")], &prefix)?;
     }
     Ok(binary)
 }
 
-fn conda_install(package: &str, prefix: &Utf8Path) -> Result<()> {
+pub(crate) fn has_micromamba() -> bool {
+    Cmd::new("micromamba --version").output().is_ok()
+}
+
+pub(crate) fn conda_install(packages: &[String], prefix: &Utf8Path) -> Result<()> {
     // micromamba refuses a directory that an interrupted installation left behind.
     if prefix.exists() {
         fs::remove_dir_all(prefix)?;
     }
     Cmd::new("micromamba create -y -q --override-channels -c conda-forge")
-        .args([package, "-p", prefix.as_str()])
+        .args(packages)
+        .args(["-p", prefix.as_str()])
         .run()
 }
 

@@ -1,6 +1,6 @@
 //! Locates the product's workspace, its files and its build output.
 
-use std::{env, path::Path};
+use std::{env, fs, path::Path};
 
 use anyhow::{Context, Result};
 use cargo_metadata::{MetadataCommand, camino::Utf8PathBuf};
@@ -16,6 +16,8 @@ pub(crate) const MANIFESTS: [&str; 2] = ["Cargo.toml", XTASK_MANIFEST];
 pub(crate) struct Workspace {
     /// Cargo's target directory, as an absolute path.
     pub(crate) target: Utf8PathBuf,
+    /// For tools and released binaries, which never change and so outlive `cargo clean`.
+    pub(crate) cache: Utf8PathBuf,
 }
 
 impl Workspace {
@@ -25,13 +27,28 @@ impl Workspace {
         let xtask = env::var_os("CARGO_MANIFEST_DIR").context("run this as `cargo xtask`")?;
         env::set_current_dir(Path::new(&xtask).join("../.."))?;
         let target = MetadataCommand::new().no_deps().exec()?.target_directory;
-        Ok(Self { target })
+        let cache = user_cache().unwrap_or_else(|| target.join("cache"));
+        Ok(Self { target, cache })
     }
 
     /// The path of a binary built with the dev profile.
     pub(crate) fn binary(&self, name: &str) -> Utf8PathBuf {
         self.target.join("debug").join(name)
     }
+}
+
+/// `None` if the user has no cache directory, or may not write to it.
+fn user_cache() -> Option<Utf8PathBuf> {
+    let absolute = |name| {
+        let path = Utf8PathBuf::from(env::var(name).ok()?);
+        path.is_absolute().then_some(path)
+    };
+    let cache = match absolute("XDG_CACHE_HOME") {
+        Some(cache) => cache.join("osier"),
+        None => absolute("HOME")?.join(".cache/osier"),
+    };
+    fs::create_dir_all(&cache).ok()?;
+    Some(cache)
 }
 
 /// Lists the tracked and new files that match git's `pathspecs`.

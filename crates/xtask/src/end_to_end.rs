@@ -1,0 +1,58 @@
+//! The `it` suite: real processes and sockets.
+
+use std::thread;
+
+use anyhow::Result;
+
+use crate::{left_out::LeftOut, released, report, system, test, tool, workspace::Workspace};
+
+/// The tests that call `Network::new`.
+const NEED_NAMESPACES: &str = "test(/^local_network::/) \
+    | test(=members::a_partition_heals_while_the_owner_is_away)";
+
+/// The tests that call `Program::released`.
+const NEED_A_RELEASE: &str = "(test(/^compat::/) - test(/^compat::kept::/)) \
+    | test(=moderation::one_command_removes_a_post_from_three_nodes_for_good) \
+    | test(=relay_transfer::case_n2_25_progress_saved_by_the_release_hides_nothing) \
+    | test(=ticket::an_unlabelled_topic_joined_as_a_space_does_not_wait_forever) \
+    | test(=ticket::space_tickets_work_across_versions) \
+    | test(=tier::readers_peers_and_nostr_clients_get_everything_or_an_error)";
+
+/// The tests that start an S3 server.
+const NEED_S3: &str = "test(/^bucket::s3::/)";
+
+/// Tests that run at once, for each core. They spend most of their time waiting for real clocks.
+const TESTS_PER_CORE: usize = 3;
+
+pub(crate) fn run(workspace: &Workspace, left_out: &mut LeftOut) -> Result<()> {
+    let namespaces = left_out.unless("it, the tests of network faults", system::namespaces());
+    let release = left_out.unless(
+        "it, the tests against a release",
+        released::provide(workspace),
+    );
+    let weed = left_out.unless("it, the test against S3", tool::seaweedfs(workspace));
+
+    // Most tests need none of the three, so they run even if providing one has failed.
+    let mut filter = "package(osier-tests)".to_owned();
+    for (is_there, tests) in [
+        (matches!(namespaces, Ok(Some(()))), NEED_NAMESPACES),
+        (matches!(release, Ok(Some(()))), NEED_A_RELEASE),
+        (matches!(weed, Ok(Some(_))), NEED_S3),
+    ] {
+        if !is_there {
+            filter = format!("{filter} - ({tests})");
+        }
+    }
+    test::build()?;
+    let threads = TESTS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
+    let mut tests = test::nextest(workspace, &filter)?.args(["-j", &threads.to_string()]);
+    if let Ok(Some(weed)) = &weed {
+        tests = tests.env("OSIER_TEST_WEED", weed);
+    }
+    report::all([
+        namespaces.map(drop),
+        release.map(drop),
+        weed.map(drop),
+        tests.run(),
+    ])
+}

@@ -1,0 +1,46 @@
+//! Checks the build without default features.
+
+use anyhow::Result;
+
+use crate::{process::Cmd, report};
+
+/// What the features of `osier` bring, and nothing else may.
+const OPTIONAL: [&str; 5] = [
+    "iroh-mdns-address-lookup",
+    "object_store",
+    "portmapper",
+    "tantivy",
+    "zstd",
+];
+
+/// The packages that may compile C code for an application that uses `osier` without them.
+const WITH_C: [&str; 2] = ["blake3", "ring"];
+
+pub(crate) fn run() -> Result<()> {
+    let mut findings = Vec::new();
+    for package in packages("")? {
+        if OPTIONAL.contains(&package.as_str()) {
+            findings.push(format!("osier without features still compiles {package}"));
+        }
+    }
+    for package in packages("--invert cc --depth 1")? {
+        if package != "cc" && !WITH_C.contains(&package.as_str()) {
+            findings.push(format!(
+                "osier without features compiles C code in {package}"
+            ));
+        }
+    }
+    report::findings(&findings)?;
+    // The program has all the features of the library, and `search` besides.
+    Cmd::new("cargo clippy --locked --package osier-cli --no-default-features -- -D warnings").run()
+}
+
+fn packages(flags: &str) -> Result<Vec<String>> {
+    let tree = Cmd::new(&format!(
+        "cargo tree --locked --package osier --no-default-features --edges normal,build \
+         --prefix none {flags}"
+    ));
+    let tree = tree.output()?;
+    let names = tree.lines().filter_map(|line| line.split(' ').next());
+    Ok(names.map(str::to_owned).collect())
+}
