@@ -17,6 +17,7 @@ mod local_network;
 mod members;
 mod moderation;
 mod publish;
+mod readme;
 mod relay;
 mod relay_case;
 mod relay_coverage;
