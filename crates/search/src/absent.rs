@@ -2,8 +2,9 @@
 //!
 //! Starting an indexer fails, so no value of these types exists and their methods cannot be called.
 //! The relay needs no conditional code.
+//! An empty enum would say the same, but the compiler would then warn of unreachable callers.
 
-use std::{io, path::PathBuf};
+use std::{convert::Infallible, io, path::PathBuf};
 
 use osier_eventdb::{EventIndex, EventView};
 use osier_nostr::{CountAnswer, Event, EventId, Filter, Page, Seconds, nip::nip17::Viewer};
@@ -11,16 +12,16 @@ use osier_nostr::{CountAnswer, Event, EventId, Filter, Page, Seconds, nip::nip17
 use crate::error::Result;
 
 #[derive(Debug)]
-pub enum Indexer {}
+pub struct Indexer(Infallible);
 
 #[derive(Debug, Clone)]
-pub enum SearchIndex {}
+pub struct SearchIndex(Infallible);
 
 #[derive(Debug)]
-pub enum Search {}
+pub struct Search(Infallible);
 
 #[derive(Debug)]
-pub enum SearchCount {}
+pub struct SearchCount(Infallible);
 
 impl Indexer {
     pub fn start(_: PathBuf, _: EventIndex) -> Result<Self> {
@@ -29,38 +30,38 @@ impl Indexer {
     }
 
     pub fn index(&self) -> SearchIndex {
-        match *self {}
+        match self.0 {}
     }
 
     pub fn stop(self) {
-        match self {}
+        match self.0 {}
     }
 }
 
 impl Search {
     pub fn new(index: &SearchIndex, _: &EventView, _: Vec<Page>, _: &Viewer, _: Seconds) -> Self {
-        match *index {}
+        match index.0 {}
     }
 
     pub fn step(&mut self) -> Result<Option<Vec<Event>>> {
-        match *self {}
+        match self.0 {}
     }
 
     pub fn has_returned(&self, _: &EventId) -> bool {
-        match *self {}
+        match self.0 {}
     }
 
     pub fn is_drained(&self) -> bool {
-        match *self {}
+        match self.0 {}
     }
 }
 
 impl SearchCount {
     pub fn new(index: &SearchIndex, _: &EventView, _: Vec<Filter>, _: &Viewer, _: Seconds) -> Self {
-        match *index {}
+        match index.0 {}
     }
 
     pub fn next(&mut self, _: usize) -> Result<Option<CountAnswer>> {
-        match *self {}
+        match self.0 {}
     }
 }

@@ -2,13 +2,14 @@
 //!
 //! Opening a bucket fails, so no value of [`Bucket`] exists and its methods cannot be called. The
 //! rest of the workspace needs no conditional code.
+//! An empty enum would say the same, but the compiler would then warn of unreachable callers.
 
 #![expect(
     clippy::unused_async,
     reason = "the signatures are those of the real module"
 )]
 
-use std::ops::Range;
+use std::{convert::Infallible, ops::Range};
 
 use bytes::Bytes;
 
@@ -20,7 +21,7 @@ use crate::{
 };
 
 #[derive(Debug, Clone)]
-pub enum Bucket {}
+pub struct Bucket(Infallible);
 
 #[derive(Debug)]
 pub(crate) struct UpdateVersion;
@@ -34,15 +35,15 @@ impl Bucket {
     }
 
     pub(crate) fn child(&self, _: &str) -> Self {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) fn received_bytes(&self) -> u64 {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) fn require_credentials(&self) -> Result<()> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn get(
@@ -50,35 +51,35 @@ impl Bucket {
         _: &str,
         _: Option<Range<u64>>,
     ) -> Result<(Bytes, UpdateVersion)> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn has(&self, _: &str, _: u64) -> Result<bool> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn put(&self, _: &str, _: Bytes) -> Result<()> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn replace(&self, _: &str, _: Bytes, _: Option<UpdateVersion>) -> Result<()> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn delete(&self, _: &str) -> Result<()> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) async fn list(&self) -> Result<Vec<String>> {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) fn remove_partial_files(&self) {
-        match *self {}
+        match self.0 {}
     }
 
     pub(crate) fn corrupt(&self, _: &str, _: Corrupt) -> BucketError {
-        match *self {}
+        match self.0 {}
     }
 }
 
