@@ -32,7 +32,10 @@ pub(crate) fn run() -> Result<()> {
     }
     report::findings(&findings)?;
     // The program has all the features of the library, and `search` besides.
-    Cmd::new("cargo clippy --locked --package osier-cli --no-default-features -- -D warnings").run()
+    Cmd::new("cargo clippy --locked --package osier-cli --no-default-features -- -D warnings")
+        // The stand-in for a bucket has no size, and the map of open buckets is then always empty.
+        .args(["-A", "clippy::zero_sized_map_values"])
+        .run()
 }
 
 fn packages(flags: &str) -> Result<Vec<String>> {

@@ -35,7 +35,11 @@ pub(crate) fn run(workspace: &Workspace) -> Result<()> {
             clippy = clippy.args(["--config", &output]);
         }
     }
-    clippy.args(["--", "-D", "warnings"]).run()
+    clippy
+        .args(["--", "-D", "warnings"])
+        // A path is eight bytes larger on Windows, which takes some errors over this lint's limit.
+        .args(["-A", "clippy::result_large_err"])
+        .run()
 }
 
 /// A cargo that has the standard library of each target.

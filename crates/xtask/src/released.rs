@@ -35,14 +35,14 @@ fn build(workspace: &Workspace, source: &Utf8Path) -> Result<()> {
     }
     fs::create_dir_all(source)?;
     unpack(source)?;
-    // With the current profiles, and the features that an example activates, the third-party crates
+    // With the current profile, and the features that an example activates, the third-party crates
     // that the suites have built are used again.
     let manifest = source.join("Cargo.toml");
     let (old, current) = (
         fs::read_to_string(&manifest)?,
         fs::read_to_string("Cargo.toml")?,
     );
-    fs::write(manifest, with_profiles_of(&old, &current)?)?;
+    fs::write(manifest, with_dev_profile_of(&old, &current)?)?;
     Cmd::new("cargo build --locked --workspace --bin osier --example watch")
         .env("CARGO_INCREMENTAL", "0")
         .env("CARGO_TARGET_DIR", &workspace.target)
@@ -86,12 +86,13 @@ fn fetch(repository: &Utf8Path) -> Result<()> {
     Ok(())
 }
 
-/// Both manifests end with their profiles.
-fn with_profiles_of(old: &str, current: &str) -> Result<String> {
+/// Both manifests end with their profiles, and `dev` is the first.
+fn with_dev_profile_of(old: &str, current: &str) -> Result<String> {
     let start = |manifest: &str| manifest.find("\n[profile.").context("found no [profile]");
     // Optimising the release's own crates would take longer than its tests do.
     let profiles: Vec<&str> = current[start(current)?..]
         .lines()
+        .take_while(|line| *line != "[profile.release]")
         .filter(|line| !line.starts_with("osier"))
         .collect();
     Ok(format!("{}{}\n", &old[..start(old)?], profiles.join("\n")))
@@ -110,11 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_release_gets_the_current_profiles_for_third_party_crates() {
+    fn the_release_gets_the_current_profile_for_third_party_crates() {
         let old = "[workspace]\n[profile.dev]\nopt-level = 1\n";
         let current = "[x]\n[profile.dev.package]\nosier-core.opt-level = 1\nredb.opt-level = 3\n";
         assert_eq!(
-            with_profiles_of(old, current).unwrap(),
+            with_dev_profile_of(old, current).unwrap(),
             "[workspace]\n[profile.dev.package]\nredb.opt-level = 3\n"
         );
     }
