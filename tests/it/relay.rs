@@ -437,8 +437,9 @@ fn events_sent_before_disconnecting_are_stored() {
     for note in &notes {
         hasty.text(&format!("[\"EVENT\",{}]", note.json()));
     }
+    // The socket stays open. Dropping it with unread answers would reset the connection, and TCP
+    // then discards what it has not yet delivered.
     hasty.message(Message::Close(None));
-    drop(hasty);
     let mut left: BTreeSet<String> = ids(&notes).into_iter().collect();
     while !left.is_empty() {
         let live = reader.expect("EVENT", "live");
