@@ -22,6 +22,7 @@ pub(crate) use self::{
     layer::{Flags, Layers},
     log::filter as log_filter,
     relay::{NOT_A_KEY, RelayConfig},
+    relay_key::RELAY_KEY_FILE,
 };
 use crate::{build_info, failure::Result};
 

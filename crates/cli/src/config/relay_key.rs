@@ -16,6 +16,9 @@ use crate::{
     output::Output,
 };
 
+/// In the data directory, unless `relay.key_file` is set.
+pub(crate) const RELAY_KEY_FILE: &str = "relay.key";
+
 impl Config {
     /// Like `from_layers`, but creates the relay's key if it is needed and none is configured.
     pub(crate) fn for_node(out: Output, layers: &Layers) -> Result<Self> {
@@ -62,7 +65,7 @@ impl Config {
     }
 
     fn default_key_file(&self) -> PathBuf {
-        self.data_dir.join("relay.key")
+        self.data_dir.join(RELAY_KEY_FILE)
     }
 }
 

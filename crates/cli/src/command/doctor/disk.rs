@@ -5,6 +5,7 @@ use std::path::Path;
 use osier::Home;
 
 use super::{Check, Finding, Verdict};
+use crate::config::RELAY_KEY_FILE;
 
 /// The store grows by doubling, so it needs generous headroom.
 const FREE_BYTES_MIN: u64 = 1024 * 1024 * 1024;
@@ -41,7 +42,7 @@ pub(super) fn space(dir: &Path) -> Finding {
     check.report(Verdict::Warn, seen, hint)
 }
 
-/// Key and token must not be readable by others.
+/// Keys, token and store must not be readable by others.
 pub(super) fn secrets(dir: &Path) -> Finding {
     let check = Check("secrets");
     let home = Home::at(dir);
@@ -52,9 +53,14 @@ pub(super) fn secrets(dir: &Path) -> Finding {
     if !home.is_initialised() {
         return check.ok("none yet");
     }
-    let open: Vec<String> = [home.key_path(), home.token_path()]
+    let mut files = vec![home.key_path(), home.token_path()];
+    // The node accepts these with any permissions, so a private directory is protection enough.
+    if is_exposed(dir) {
+        files.extend([home.store_path(), dir.join(RELAY_KEY_FILE)]);
+    }
+    let open: Vec<String> = files
         .iter()
-        .filter(|path| matches!(osier_fs::exposure(path), Ok(Some(_))))
+        .filter(|path| is_exposed(path))
         .map(|path| path.display().to_string())
         .collect();
     if open.is_empty() {
@@ -68,6 +74,10 @@ pub(super) fn secrets(dir: &Path) -> Finding {
     };
     let hint = format!("{remedy}; if others may have read the key, start a new node");
     check.report(Verdict::Bad, format!("readable by others: {files}"), &hint)
+}
+
+fn is_exposed(path: &Path) -> bool {
+    matches!(osier_fs::exposure(path), Ok(Some(_)))
 }
 
 #[cfg(test)]
@@ -95,5 +105,22 @@ mod tests {
         let finding = secrets(dir.path());
         assert_eq!(finding.verdict, Verdict::Bad);
         assert!(finding.hint.starts_with("chmod 600"));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn an_open_store_or_relay_key_is_bad_in_an_open_directory() {
+        use std::{fs, os::unix::fs::PermissionsExt};
+        let chmod = |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
+        for name in ["store.redb", "relay.key"] {
+            let dir = tempfile::tempdir().unwrap();
+            osier_fs::create_private_file(&dir.path().join("key")).unwrap();
+            fs::write(dir.path().join(name), "x").unwrap();
+            chmod(&dir.path().join(name), 0o644).unwrap();
+            chmod(dir.path(), 0o700).unwrap();
+            assert_eq!(secrets(dir.path()).verdict, Verdict::Ok);
+            chmod(dir.path(), 0o755).unwrap();
+            assert!(secrets(dir.path()).hint.contains(name));
+        }
     }
 }
