@@ -1,7 +1,5 @@
 //! The `it` suite: real processes and sockets.
 
-use std::thread;
-
 use anyhow::Result;
 
 use crate::{left_out::LeftOut, released, report, system, test, tool, workspace::Workspace};
@@ -44,7 +42,7 @@ pub(crate) fn run(workspace: &Workspace, left_out: &mut LeftOut) -> Result<()> {
         }
     }
     test::build()?;
-    let threads = TESTS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
+    let threads = TESTS_PER_CORE * system::cores();
     let mut tests = test::nextest(workspace, &filter)?.args(["-j", &threads.to_string()]);
     if let Ok(Some(weed)) = &weed {
         tests = tests.env("OSIER_TEST_WEED", weed);

@@ -35,13 +35,11 @@ fn build(workspace: &Workspace, source: &Utf8Path) -> Result<()> {
     }
     fs::create_dir_all(source)?;
     unpack(source)?;
-    // With the current profile, and the features that an example activates, the third-party crates
-    // that the suites have built are used again.
+    // With the current profile, and the features that an example activates, many third-party crates
+    // that the suites have built are used again. Those whose features differ are built once more.
     let manifest = source.join("Cargo.toml");
-    let (old, current) = (
-        fs::read_to_string(&manifest)?,
-        fs::read_to_string("Cargo.toml")?,
-    );
+    let old = fs::read_to_string(&manifest)?;
+    let current = fs::read_to_string("Cargo.toml")?;
     fs::write(manifest, with_dev_profile_of(&old, &current)?)?;
     Cmd::new("cargo build --locked --workspace --bin osier --example watch")
         .env("CARGO_INCREMENTAL", "0")

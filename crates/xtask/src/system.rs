@@ -1,6 +1,6 @@
 //! System packages: installed when running as root on Debian, and [`Unavailable`] elsewhere.
 
-use std::env;
+use std::{env, thread};
 
 use anyhow::{Result, bail};
 use cargo_metadata::semver::Version;
@@ -9,6 +9,10 @@ use crate::{left_out::Unavailable, process::Cmd};
 
 /// The version in Debian 12.
 const NODE_MIN: Version = Version::new(18, 20, 0);
+
+pub(crate) fn cores() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
+}
 
 pub(crate) fn git() -> Result<()> {
     install_unless(works("git --version"), "git")

@@ -3,7 +3,7 @@
 //! Every build selects the whole workspace with dev-dependencies active. Selecting a package
 //! instead would resolve different features and compile the dependencies again.
 
-use std::{thread, time::Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
@@ -141,7 +141,7 @@ fn sim(workspace: &Workspace) -> Result<()> {
 }
 
 fn simulate(workspace: &Workspace, args: &str) -> Result<()> {
-    let jobs = thread::available_parallelism().map_or(1, usize::from);
+    let jobs = system::cores();
     Cmd::program(workspace.binary("sim"))
         .args(format!("{args} --jobs {jobs}").split(' '))
         .run()
