@@ -10,6 +10,7 @@ mod history;
 pub(crate) mod liveness;
 mod marker;
 mod promise;
+pub(crate) mod property;
 mod resync;
 mod safety;
 
@@ -21,6 +22,7 @@ use history::History;
 use osier_core::{EntryHash, NodeId, OrderKey, SessionId, TopicId};
 use osier_engine::{CommandId, SyncEvent};
 use osier_proto::Lsn;
+use property::Truth;
 use resync::ResyncCheck;
 
 use crate::{
@@ -72,6 +74,7 @@ pub(crate) struct Checks {
     lies: Vec<Option<Lie>>,
     outsiders: Vec<bool>,
     history: History,
+    pub(crate) truth: Truth,
     checkpoints: Checkpoints,
     /// The owner of each granted topic.
     owners: BTreeMap<TopicId, NodeId>,
@@ -195,6 +198,14 @@ impl Checks {
         self.snapshots.insert(session, prefix);
     }
 
+    /// The provider, topic and entries of a session's snapshot.
+    pub(crate) fn snapshot(&self, session: SessionId) -> Option<(NodeIndex, TopicId, Vec<EntryHash>)> {
+        let prefix = self.snapshots.get(&session)?;
+        let log = &self.holdings.get(&(prefix.provider, prefix.topic))?.log[..prefix.len];
+        let entries = log.iter().map(|(hash, _)| *hash).collect();
+        Some((prefix.provider, prefix.topic, entries))
+    }
+
     pub(crate) fn has_lost_disk(&self, node: NodeIndex) -> bool {
         self.disks[node] > 0
     }
@@ -202,6 +213,7 @@ impl Checks {
     pub(crate) fn wiped(&mut self, node: NodeIndex) {
         self.disks[node] += 1;
         self.history.wiped(node);
+        self.truth.wiped(node);
         self.holdings.retain(|(of, _), _| *of != node);
         self.acknowledged.retain(|(of, _), _| *of != node);
         self.grants.retain(|(of, _), _| *of != node);

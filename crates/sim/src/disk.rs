@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{Entry, EntryHash, NodeId, Role, Seq, SignedEntry, TopicId, Verified};
+use osier_core::{Entry, EntryHash, NodeId, Role, Seq, SignedEntry, TopicId, Verified, WireEntry};
 use osier_engine::{BatchId, Commit, DiskError, TopicReport};
 use osier_eventdb::{EventDb, EventIndex};
 use osier_policy::Rank;
@@ -110,6 +110,30 @@ impl Storage {
         let cleared = self.store.lose_completeness(&topics);
         cleared.expect("memory can be written");
         true
+    }
+
+    /// Exchanges the disk and its backup, if there is one.
+    pub(crate) fn swap_with_backup(&mut self, seed: u64) -> bool {
+        let Some(backup) = self.backup.take() else {
+            return false;
+        };
+        self.back_up(seed);
+        self.image = backup;
+        (self.store, self.index) = open(&self.image, self.store.id(), self.index.is_some());
+        true
+    }
+
+    /// A copy of the disk. `unused` is the id that an empty one would get.
+    pub(crate) fn copy(&self, seed: u64, unused: StoreId) -> Self {
+        let image = self.image.crash(seed);
+        let (store, index) = open(&image, unused, self.index.is_some());
+        Self {
+            store,
+            index,
+            image,
+            backup: None,
+            trust: self.trust.clone(),
+        }
     }
 
     pub(crate) fn view(&self, topic: TopicId) -> Box<dyn View> {
@@ -223,11 +247,15 @@ pub(crate) fn read_log(view: &dyn View, after: Lsn) -> BTreeMap<Lsn, Verified<En
     let page = view
         .log(after, usize::MAX, usize::MAX)
         .expect("memory can be read");
-    let parse = |wire| SignedEntry::parse(wire).expect("a stored entry");
     page.entries
         .into_iter()
-        .map(|(lsn, wire)| (lsn, parse(wire).trust_stored()))
+        .map(|(lsn, wire)| (lsn, parse(wire)))
         .collect()
+}
+
+pub(crate) fn parse(stored: WireEntry) -> Verified<Entry> {
+    let entry = SignedEntry::parse(stored).expect("a stored entry");
+    entry.trust_stored()
 }
 
 pub(crate) fn tip(view: &dyn View, author: NodeId) -> Option<(Seq, EntryHash)> {
@@ -264,6 +292,8 @@ pub(crate) fn failed(commits: &[Commit], cause: &str) -> Outcomes {
 pub(crate) struct DiskState {
     /// Every write fails until this time.
     pub(crate) full_until: Time,
+    /// When a write last failed.
+    pub(crate) failed_at: Time,
     /// When the last transaction is reported to the engine.
     pub(crate) reported_at: Time,
 }

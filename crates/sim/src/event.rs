@@ -55,6 +55,7 @@ impl Timer {
 
     /// Returns false for a wake-up that was superseded.
     pub(crate) fn fire(&mut self, now: Time) -> bool {
-        self.0.take_if(|at| *at == now).is_some()
+        // A suspended node wakes up late.
+        self.0.take_if(|at| *at <= now).is_some()
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{NodeId, NodeSecret, RequestId, Role, TopicId};
-use osier_engine::SessionKey;
+use osier_engine::{Input, SessionKey};
 use osier_policy::{Rank, Rule};
 use osier_proto::{FrameDecoder, HelloAck, HistorySyncComplete, StoreId};
 
@@ -124,6 +124,16 @@ pub(crate) struct Running {
     pub(crate) disk: WriteQueue,
     pub(crate) sessions: BTreeMap<SessionKey, Transport>,
     pub(crate) timer: Timer,
+    pub(crate) sleep: Option<Sleep>,
+}
+
+/// A suspension.
+#[derive(Debug)]
+pub(crate) struct Sleep {
+    pub(crate) since: Time,
+    pub(crate) until: Time,
+    /// What the node finds when it resumes.
+    pub(crate) inputs: Vec<Input>,
 }
 
 impl Running {

@@ -9,12 +9,14 @@ macro_rules! trace {
 }
 
 mod bucket;
+mod claim;
 mod disk;
 mod dispatch;
 mod inject;
 mod lifecycle;
 mod link;
 mod meter;
+mod mishap;
 mod probe;
 mod receive;
 mod relay;
@@ -22,10 +24,10 @@ mod send;
 mod session;
 mod swarm;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use osier_core::{Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
+use osier_core::{EntryHash, Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
 use osier_engine::{Input, OpenSession, SessionKey};
 
 use crate::{
@@ -58,6 +60,8 @@ enum Event {
         connection: u64,
     },
     NeighborTimeout(TopicId, NodeIndex, NodeIndex),
+    /// A suspension may be over.
+    Resume(NodeIndex),
     Action(Action),
 }
 
@@ -121,6 +125,8 @@ pub struct World {
     pub(crate) meter: meter::Meter,
     /// Ephemeral items received, in order.
     pub(crate) ephemerals: Vec<(NodeIndex, Bytes)>,
+    /// The nodes that erased the text of an entry for a reason of their own.
+    dropped_text: BTreeSet<(NodeIndex, EntryHash)>,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
     /// Whether the fault phase is over.
@@ -145,6 +151,7 @@ impl World {
             topics: Vec::new(),
             overlay: Overlay::default(),
             ephemerals: Vec::new(),
+            dropped_text: BTreeSet::new(),
             disks: Vec::new(),
             buckets: BTreeMap::new(),
             rng: Rngs {
@@ -290,6 +297,10 @@ impl World {
     fn dispatch(&mut self, event: Event) {
         match event {
             Event::Node(node, epoch, _) if !self.is_current(node, epoch) => {}
+            Event::Node(node, _, event) if !self.is_awake(node) => {
+                let until = self.asleep_until(node).expect("it runs");
+                self.schedule(until + 1, node, event);
+            }
             Event::Node(node, _, event) => match event {
                 NodeEvent::Wake => self.wake(node),
                 NodeEvent::SessionWake(key) => self.session_wake(node, key),
@@ -305,6 +316,8 @@ impl World {
             Event::Arrive { stream, end } => self.arrive(stream, end),
             Event::IdleTimeout { connection } => self.idle_timeout(connection),
             Event::NeighborTimeout(topic, one, other) => self.neighbor_timeout(topic, one, other),
+            Event::Resume(node) if self.asleep_until(node) == Some(self.now) => self.resume(node),
+            Event::Resume(_) => {}
             Event::Action(action) => self.act(&action),
         }
     }
@@ -317,7 +330,8 @@ impl World {
             assert!(steps < 1_000_000, "livelock within one event");
             match work {
                 Work::Input(node, input) => self.feed_engine(node, *input),
-                Work::Drive(node, key) => self.drive(node, key),
+                Work::Drive(node, key) if self.is_awake(node) => self.drive(node, key),
+                Work::Drive(..) => {}
             }
         }
     }

@@ -1,15 +1,9 @@
-//! Checks "complete" against the disks of all honest archives, whichever provider vouched. A
-//! complete node must hold:
-//!
-//! - Under every rule, all entries that any archive held long enough for others to learn of them.
-//!   This exempts entries written just before an archive left, or behind a broken link.
-//! - Under `storage-first`, whatever the network does, all that a trusted archive held when the
-//!   application began to wait, unless that archive was reported as degraded or down.
+//! On a healthy network, news spreads: a complete node holds all entries that any honest archive
+//! held long enough for others to learn of them. `property` has the bound that holds on any network.
 
 use std::collections::BTreeMap;
 
-use osier_core::{NodeId, OrderKey, TopicId};
-use osier_engine::SyncEvent;
+use osier_core::{OrderKey, TopicId};
 use osier_proto::Lsn;
 
 use super::{Checks, LogPrefix};
@@ -106,7 +100,7 @@ impl Checks {
         self.history.unreliable_since.get_or_insert(now);
     }
 
-    /// Checks the first bound, which cannot hold in runs with liars.
+    /// The bound cannot hold in runs with liars.
     pub(super) fn lacks_history(
         &self,
         now: Time,
@@ -122,33 +116,6 @@ impl Checks {
             let known = self.history.known_until(now, uptimes).max(first_join);
             self.lacks_as_of(known, *archive, (node, topic, upto))
         })
-    }
-
-    /// Checks the second bound for one trusted archive.
-    pub(crate) fn lacks_reachable(
-        &self,
-        (archive, id): (NodeIndex, NodeId),
-        (node, topic, upto): Cursor,
-    ) -> Option<String> {
-        let mut waits_since = None;
-        let events = self.events.iter().rev();
-        for (at, .., event) in events.filter(|it| (it.1, it.2) == (node, topic)) {
-            match event {
-                SyncEvent::HistorySyncDegraded { provider, .. }
-                | SyncEvent::ProviderDown { provider }
-                    if *provider == id =>
-                {
-                    return None;
-                }
-                SyncEvent::Behind { .. } => waits_since = waits_since.or(Some(*at)),
-                SyncEvent::State(_) => {
-                    let since = waits_since.unwrap_or(*at);
-                    return self.lacks_as_of(since, archive, (node, topic, upto));
-                }
-                _ => {}
-            }
-        }
-        None
     }
 
     fn lacks_as_of(&self, time: Time, archive: NodeIndex, delivered: Cursor) -> Option<String> {

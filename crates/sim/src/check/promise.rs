@@ -31,6 +31,17 @@ impl Checks {
         self.published.retain(|(of, _), _| *of != node);
     }
 
+    /// A suspended node owes no events.
+    pub(crate) fn suspended(&mut self, node: NodeIndex, span: Time) {
+        for ((of, _), watch) in &mut self.watches {
+            if *of == node {
+                watch.due = watch.due.map(|due| due + span + START);
+                watch.due_max += span + START;
+                watch.bucket_due += span;
+            }
+        }
+    }
+
     /// Extends the deadline for a new session or provider search (`POL-17`).
     pub(crate) fn asked(&mut self, now: Time, node: NodeIndex, topic: TopicId) {
         if let Some(watch) = self.watches.get_mut(&(node, topic)) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use osier_core::{EntryHash, OrderKey, TopicId};
+use osier_core::{EntryHash, OrderKey, Timestamp, TopicId};
 use osier_engine::{CommandError, CommandId, Reply};
 use osier_proto::{Lsn, Summary};
 
@@ -17,7 +17,7 @@ use crate::{
 const DISK_QUEUE_MAX: usize = 20_000;
 
 impl Checks {
-    pub(crate) fn stored(&mut self, now: Time, node: NodeIndex, results: &Outcomes) {
+    pub(crate) fn stored(&mut self, (now, wall): (Time, Timestamp), node: NodeIndex, results: &Outcomes) {
         let reports = results
             .iter()
             .filter_map(|(_, result)| result.as_ref().ok());
@@ -46,6 +46,7 @@ impl Checks {
                 holdings.last = *lsn;
                 holdings.log.push((*hash, self.known[hash].key));
                 holdings.at.insert(*hash, *lsn);
+                self.truth.took((node, topic), *hash, now, wall);
             }
             self.history
                 .record_length(now, node, topic, holdings.log.len());
@@ -102,7 +103,7 @@ impl Checks {
     /// A restart must preserve everything stored. A write interrupted by a crash may survive too.
     pub(crate) fn started(
         &mut self,
-        now: Time,
+        (now, wall): (Time, Timestamp),
         node: NodeIndex,
         storage: &Storage,
         topics: &[TopicId],
@@ -125,7 +126,8 @@ impl Checks {
                 let (hash, key) = (entry.hash(), entry.order_key());
                 self.known.insert(hash, EntryInfo::of(&entry));
                 holdings.log.push((hash, key));
-                holdings.at.insert(entry.hash(), lsn);
+                holdings.at.insert(hash, lsn);
+                self.truth.took((node, *topic), hash, now, wall);
             }
             self.history
                 .record_length(now, node, *topic, holdings.log.len());

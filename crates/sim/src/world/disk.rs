@@ -45,6 +45,7 @@ impl World {
         let broken = self.rng.disk.below(100_000) < self.knobs.disk_fail_pcm;
         if broken || self.disks[index].full_until > self.now {
             trace!(self, index, "{} commits fail", commits.len());
+            self.disks[index].failed_at = self.now;
             return failed(&commits, "the disk is full");
         }
         let mut results = node.storage.write(&commits);
@@ -53,7 +54,8 @@ impl World {
         for commit in commits.iter().filter(|commit| !commit.control.is_empty()) {
             self.checks.asked(self.now, index, commit.topic);
         }
-        self.checks.stored(self.now, index, &results);
+        let wall = node.clock.read(self.now).wall;
+        self.checks.stored((self.now, wall), index, &results);
         if node.spec.role == Role::Replay {
             self.prune(index, &commits, &mut results);
         }

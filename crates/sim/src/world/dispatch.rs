@@ -18,6 +18,9 @@ impl World {
     pub(super) fn feed_engine(&mut self, index: NodeIndex, input: Input) {
         let node = &mut self.nodes[index];
         if let Some(up) = &mut node.up {
+            if let Some(sleep) = &mut up.sleep {
+                return sleep.inputs.push(input);
+            }
             trace!(self, index, "<- {}", Brief(&input));
             up.driver.handle(input, node.clock.read(self.now));
             self.poll_driver(index);
@@ -74,7 +77,8 @@ impl World {
             Output::Emit { topic, upto, event } => {
                 trace!(self, index, "-> {event:?} upto {}", upto.get());
                 if let SyncEvent::HistorySynced(synced) = &event {
-                    self.check_status(index, topic, upto, synced.coverage);
+                    self.check_status(index, topic, synced.coverage);
+                    self.check_complete(index, (topic, upto), synced);
                 }
                 self.checks.emitted(self.now, index, topic, upto, event);
             }

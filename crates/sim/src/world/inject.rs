@@ -80,9 +80,15 @@ impl World {
             Action::DamageBucket { node, damage } => {
                 self.buckets.entry(node).or_default().damage = damage;
             }
-            Action::WallJump { node, by_ms } => self.nodes[node].clock.jump_wall(by_ms),
+            Action::WallJump { node, by_ms } => self.set_clock(node, by_ms),
             _ => {}
         }
+    }
+
+    fn set_clock(&mut self, index: NodeIndex, by_ms: i64) {
+        let before = self.nodes[index].clock.read(self.now);
+        self.checks.truth.clock_showed(index, before.wall);
+        self.nodes[index].clock.jump_wall(by_ms);
     }
 
     /// Publishes `entries` entries in one command.
@@ -124,9 +130,9 @@ impl World {
         items.filter(|(node, _)| *node == index).count()
     }
 
-    /// Does nothing while the node is down.
+    /// Does nothing while the node is down or suspended.
     fn write(&mut self, index: NodeIndex, topic: usize, kind: Kind, entries: Vec<Vec<Bytes>>) {
-        if self.is_up(index) {
+        if self.is_awake(index) {
             self.command(index, topic, |command, topic| Input::Publish {
                 command,
                 topic,
@@ -137,6 +143,7 @@ impl World {
     }
 
     pub fn declare_complete(&mut self, index: NodeIndex, topic: usize) {
+        self.checks.declared(index, self.topic(topic));
         let input = |command, topic| Input::DeclareComplete { command, topic };
         self.command(index, topic, input);
     }
@@ -171,6 +178,9 @@ impl World {
         entry: Option<(u16, Role)>,
     ) {
         let node = self.node_id(other);
+        if entry.is_none_or(|(_, role)| role != Role::Archive) {
+            self.checks.truth.forgot(index, Some(other));
+        }
         self.command(index, topic, |command, topic| Input::Trust {
             command,
             topic,

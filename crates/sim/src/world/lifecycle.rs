@@ -32,10 +32,12 @@ impl World {
             disk: WriteQueue::default(),
             sessions: BTreeMap::new(),
             timer: Timer::default(),
+            sleep: None,
         });
         trace!(self, index, "starts, epoch {}", node.epoch);
         let (storage, topics) = (&self.nodes[index].storage, self.topics_of(index));
-        self.checks.started(self.now, index, storage, &topics);
+        let wall = self.nodes[index].clock.read(self.now).wall;
+        self.checks.started((self.now, wall), index, storage, &topics);
         self.check_index(index);
         for topic in topics {
             let setup = self.setup(index, topic);
@@ -98,6 +100,7 @@ impl World {
     /// Kills a node. Peers notice only by timeout.
     pub fn crash(&mut self, index: NodeIndex) {
         trace!(self, index, "crashes");
+        self.before_stop(index);
         let up = self.nodes[index].up.take();
         // Half of the crashes interrupt a write.
         let mut torn = up.map(|mut up| up.disk.finish()).unwrap_or_default();
@@ -119,6 +122,7 @@ impl World {
     /// Stops gracefully: flushes writes, then closes sessions and connections.
     pub fn stop(&mut self, index: NodeIndex) {
         trace!(self, index, "stops");
+        self.before_stop(index);
         self.push_input(index, Input::Stop);
         self.settle();
         self.flush(index);
@@ -132,6 +136,13 @@ impl World {
         self.settle();
         self.nodes[index].up = None;
         self.checks.stopped(self.now, index);
+    }
+
+    fn before_stop(&mut self, index: NodeIndex) {
+        self.resume(index);
+        self.goes_out_of_reach(index, None);
+        let healthy_since = self.disks[index].failed_at;
+        self.checks.truth.stopped(index, self.now, healthy_since);
     }
 
     /// Replaces a stopped node's disk with an empty one.
@@ -154,7 +165,8 @@ impl World {
         self.nodes[index].storage.put(&batch);
     }
 
-    pub(super) fn restore(&mut self, index: NodeIndex) {
+    /// Restores a stopped node from its last backup, if it has one.
+    pub fn restore(&mut self, index: NodeIndex) {
         let id = StoreId::from_bytes(self.rng.node.bytes());
         if self.nodes[index].storage.restore(id) {
             trace!(self, index, "is restored from a backup");

@@ -1,7 +1,7 @@
 //! Inspects a running world, for checkers and scenarios.
 
-use osier_core::{Coverage, EntryHash, NodeId, Role, Timestamp, TopicId};
-use osier_engine::{Rule, SyncEvent, TopicState};
+use osier_core::{Coverage, EntryHash, NodeId, Timestamp, TopicId};
+use osier_engine::{SyncEvent, TopicState};
 use osier_proto::{Lsn, View};
 
 use super::World;
@@ -50,7 +50,6 @@ impl World {
         &mut self,
         index: NodeIndex,
         topic: TopicId,
-        upto: Lsn,
         reported: Coverage,
     ) {
         let Some(state) = self.topic_state(index, topic) else {
@@ -60,18 +59,6 @@ impl World {
         let held = state.coverage;
         if !held.reaches(&reported) {
             self.fail(format!("n{index} reports {reported:?} and holds {held:?}"));
-        }
-        // No reachable archive is skipped (`POL-6`).
-        if reported.is_complete() && state.rule == Rule::StorageFirst {
-            for provider in &state.providers {
-                if provider.trusted
-                    && provider.role == Role::Archive
-                    && let Some(archive) = self.index_of(provider.node).zip(Some(provider.node))
-                    && let Some(what) = self.checks.lacks_reachable(archive, (index, topic, upto))
-                {
-                    self.fail(format!("n{index} skipped a reachable archive: {what}"));
-                }
-            }
         }
     }
 

@@ -17,6 +17,7 @@ mod relay;
 mod restart;
 mod ring;
 mod scale;
+mod situation;
 mod slow;
 mod split;
 mod stays_synced;

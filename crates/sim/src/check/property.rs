@@ -1,0 +1,207 @@
+//! The property of "complete", checked against every disk and not against the rules.
+//!
+//! When a node reports complete, it holds every entry that was durable on any trusted archive when
+//! its proof began, and everything that any trusted archive has announced to it. It holds their
+//! text too, unless it dropped that itself or reports it as withheld. There are two exceptions:
+//! entries that an archive listed as away took after its `since`, and entries that a person declared
+//! lost. `complete_until` and `as_of` are the same claim about an earlier time.
+//!
+//! "Away since" is a claim too: the archive went out of reach while another one was running.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{EntryHash, Timestamp, TopicId};
+use osier_proto::Lsn;
+
+use super::Checks;
+use crate::{
+    clock::{SEC, Time},
+    event::NodeIndex,
+};
+
+/// How long a node may take to store an announcement. A crash before that erases it.
+const REMEMBERED_AFTER: Time = 5 * SEC;
+
+/// What really happened.
+#[derive(Debug, Default)]
+pub(crate) struct Truth {
+    /// When each entry became durable on each node's present disk.
+    taken: BTreeMap<(NodeIndex, TopicId), BTreeMap<EntryHash, Moment>>,
+    /// By receiver: the archive, an entry that it announced, and when that first arrived.
+    announced: BTreeMap<(NodeIndex, TopicId), BTreeMap<(NodeIndex, EntryHash), Time>>,
+    /// Entries that were not on the node where a person declared the history complete.
+    declared_lost: BTreeSet<EntryHash>,
+    /// Archives that went out of reach while another one was running, or were declared lost.
+    seen_leaving: BTreeSet<NodeIndex>,
+    /// The latest time that each node's wall clock has shown before a jump.
+    clocks: BTreeMap<NodeIndex, Timestamp>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Moment {
+    time: Time,
+    /// The latest time that the node's wall clock had shown by then.
+    wall: Timestamp,
+}
+
+/// What a node tells its application.
+#[derive(Debug)]
+pub(crate) struct Claim {
+    pub(crate) node: NodeIndex,
+    pub(crate) topic: TopicId,
+    /// The last log position that the application has been given.
+    pub(crate) upto: Lsn,
+    /// Every other archive that the node trusts, and the time since which it is listed as away.
+    pub(crate) archives: Vec<(NodeIndex, Option<Timestamp>)>,
+    pub(crate) about: About,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum About {
+    /// The present. The application has been waiting for it since this time.
+    Now { began: Time },
+    /// This time, as each archive's clock showed it.
+    Earlier(Timestamp),
+}
+
+impl Truth {
+    pub(crate) fn took(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        hash: EntryHash,
+        time: Time,
+        wall: Timestamp,
+    ) {
+        let wall = wall.max(self.clocks.get(&node).copied().unwrap_or_default());
+        let taken = self.taken.entry((node, topic)).or_default();
+        taken.entry(hash).or_insert(Moment { time, wall });
+    }
+
+    /// Records a clock's reading before it is set.
+    pub(crate) fn clock_showed(&mut self, node: NodeIndex, wall: Timestamp) {
+        let latest = self.clocks.entry(node).or_default();
+        *latest = wall.max(*latest);
+    }
+
+    pub(crate) fn announced(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        archive: NodeIndex,
+        entries: impl Iterator<Item = EntryHash>,
+        now: Time,
+    ) {
+        let announced = self.announced.entry((node, topic)).or_default();
+        for hash in entries {
+            announced.entry((archive, hash)).or_insert(now);
+        }
+    }
+
+    /// A node stops. Its disk has been failing until `healthy_since`.
+    pub(crate) fn stopped(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
+        let is_stored = |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+        for ((of, _), announced) in &mut self.announced {
+            announced.retain(|_, heard| *of != node || is_stored(*heard));
+        }
+    }
+
+    /// A node stops trusting an archive, or loses its disk, and with that what it was told.
+    pub(crate) fn forgot(&mut self, node: NodeIndex, archive: Option<NodeIndex>) {
+        for ((of, _), announced) in &mut self.announced {
+            announced.retain(|(by, _), _| *of != node || archive.is_some_and(|it| it != *by));
+        }
+    }
+
+    pub(super) fn wiped(&mut self, node: NodeIndex) {
+        self.taken.retain(|(of, _), _| *of != node);
+        self.forgot(node, None);
+    }
+
+    pub(crate) fn was_seen_leaving(&mut self, archive: NodeIndex) {
+        self.seen_leaving.insert(archive);
+    }
+
+    /// Whether a node's disk had an entry before `time`.
+    pub(crate) fn had(&self, of: (NodeIndex, TopicId), hash: &EntryHash, time: Time) -> bool {
+        let taken = self.taken.get(&of).and_then(|taken| taken.get(hash));
+        taken.is_some_and(|moment| moment.time < time)
+    }
+}
+
+impl Checks {
+    /// A person gives up everything that `node` lacks.
+    pub(crate) fn declared(&mut self, node: NodeIndex, topic: TopicId) {
+        let lacking = self.known.keys().filter(|hash| !self.has(node, topic, hash));
+        let lacking: Vec<EntryHash> = lacking.copied().collect();
+        self.truth.declared_lost.extend(lacking);
+        self.truth.seen_leaving.extend(0..self.lies.len());
+    }
+
+    /// Says why a claim is false, if it is.
+    pub(crate) fn refutes(&self, claim: &Claim) -> Option<String> {
+        // A node that vouches falsely, or hides what it holds, is beyond any rule but a majority.
+        if self.lies.iter().any(Option::is_some) {
+            return None;
+        }
+        let mut archives = claim.archives.iter();
+        archives.find_map(|(archive, since)| {
+            self.lacks_durable(claim, *archive, *since)
+                .or_else(|| self.lacks_announced(claim, *archive, *since))
+        })
+    }
+
+    /// Says why a node that vouches for itself must not list its archives as away.
+    pub(crate) fn refutes_departures(&self, claim: &Claim) -> Option<String> {
+        let mut away = claim.archives.iter().filter(|(archive, since)| {
+            let was_reached = since.is_some_and(|since| since > Timestamp::default());
+            was_reached && !self.truth.seen_leaving.contains(archive)
+        });
+        let (archive, _) = away.next()?;
+        Some(format!("no running archive saw n{archive} go away"))
+    }
+
+    fn lacks_durable(
+        &self,
+        claim: &Claim,
+        archive: NodeIndex,
+        since: Option<Timestamp>,
+    ) -> Option<String> {
+        let taken = self.truth.taken.get(&(archive, claim.topic))?;
+        let is_claimed = |moment: &Moment| {
+            let is_in_time = match claim.about {
+                About::Now { began } => moment.time < began,
+                About::Earlier(time) => moment.wall < time,
+            };
+            is_in_time && since.is_none_or(|since| moment.wall < since)
+        };
+        let mut claimed = taken.iter().filter(|(_, moment)| is_claimed(moment));
+        let (hash, _) = claimed.find(|(hash, _)| self.is_missing(claim, hash))?;
+        Some(format!("{hash:?} was durable on n{archive} and is not held"))
+    }
+
+    /// An archive that is not listed as away was synced with after the proof began. What it has
+    /// announced since then is newer than the proof.
+    fn lacks_announced(
+        &self,
+        claim: &Claim,
+        archive: NodeIndex,
+        since: Option<Timestamp>,
+    ) -> Option<String> {
+        let About::Now { began } = claim.about else {
+            return None;
+        };
+        let announced = self.truth.announced.get(&(claim.node, claim.topic))?;
+        let mut claimed = announced
+            .iter()
+            .filter(|((by, _), heard)| *by == archive && (since.is_some() || **heard < began));
+        let ((_, hash), _) = claimed.find(|((_, hash), _)| self.is_missing(claim, hash))?;
+        Some(format!("n{archive} announced {hash:?}, which is not held"))
+    }
+
+    fn is_missing(&self, claim: &Claim, hash: &EntryHash) -> bool {
+        let holdings = self.holdings.get(&(claim.node, claim.topic));
+        let position = holdings.and_then(|holdings| holdings.at.get(hash));
+        position.is_none_or(|position| *position > claim.upto)
+            && !self.withdrawn.contains(hash)
+            && !self.truth.declared_lost.contains(hash)
+    }
+}

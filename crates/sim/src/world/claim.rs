@@ -1,0 +1,145 @@
+//! Feeds the property of "complete" with what happens, and with what nodes say.
+
+use osier_core::{Away, EntryHash, Role, SessionId, TopicId};
+use osier_engine::{SyncEvent, Synced, TopicState};
+use osier_proto::Lsn;
+
+use super::World;
+use crate::{
+    check::property::{About, Claim},
+    clock::Time,
+    event::NodeIndex,
+};
+
+impl World {
+    /// Checks a `HistorySynced` that is about to be emitted.
+    pub(super) fn check_complete(
+        &mut self,
+        index: NodeIndex,
+        (topic, upto): (TopicId, Lsn),
+        synced: &Synced,
+    ) {
+        let Some(state) = self.topic_state(index, topic) else {
+            return;
+        };
+        if !synced.coverage.is_complete() {
+            return;
+        }
+        let began = self.waiting_since(index, topic);
+        let claim = Claim {
+            node: index,
+            topic,
+            upto,
+            archives: self.archives_in(&state, &synced.away),
+            about: synced.as_of.map_or(About::Now { began }, About::Earlier),
+        };
+        let mut wrong = self.checks.refutes(&claim);
+        if synced.session.is_none() {
+            wrong = wrong.or_else(|| self.checks.refutes_departures(&claim));
+        }
+        if let Some(what) = wrong.or_else(|| self.lacks_text(&claim)) {
+            self.fail(format!("n{index}: HistorySynced, complete, and {what}"));
+        }
+    }
+
+    /// Finds text that a trusted archive had, and that a complete node lacks.
+    fn lacks_text(&self, claim: &Claim) -> Option<String> {
+        let About::Now { began } = claim.about else {
+            return None;
+        };
+        let (node, topic) = (claim.node, claim.topic);
+        for (_, hash) in &self.dropped_text {
+            let is_own_choice = self.dropped_text.contains(&(node, *hash));
+            let was_held = self.checks.truth.had((node, topic), hash, self.now + 1);
+            if is_own_choice || !was_held || self.has_text(node, topic, hash) {
+                continue;
+            }
+            for (archive, since) in &claim.archives {
+                if since.is_none()
+                    && self.checks.truth.had((*archive, topic), hash, began)
+                    && self.has_text(*archive, topic, hash)
+                {
+                    return Some(format!("n{archive} has the text of {hash:?}, which is not held"));
+                }
+            }
+        }
+        None
+    }
+
+    /// Whether a node holds an entry with all its text.
+    pub fn has_text(&self, index: NodeIndex, topic: TopicId, hash: &EntryHash) -> bool {
+        let entry = self.nodes[index].storage.view(topic).entry(hash);
+        let entry = entry.expect("memory can be read").map(crate::disk::parse);
+        entry.is_some_and(|entry| entry.items().iter().all(|item| item.bytes().is_some()))
+    }
+
+    /// When the application last started, or was told that the topic is behind.
+    fn waiting_since(&self, index: NodeIndex, topic: TopicId) -> Time {
+        let mut events = self.checks.events.iter().rev();
+        let last = events.find(|(_, node, of, event)| {
+            let is_doubt = matches!(event, SyncEvent::Behind { .. } | SyncEvent::State(_));
+            (*node, *of) == (index, topic) && is_doubt
+        });
+        last.map_or(0, |(at, ..)| *at)
+    }
+
+    /// The archives that a node trusts, with their times in `away`.
+    fn archives_in(
+        &self,
+        state: &TopicState,
+        away: &[Away],
+    ) -> Vec<(NodeIndex, Option<osier_core::Timestamp>)> {
+        let providers = state.providers.iter();
+        let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
+        let listed = archives.filter_map(|archive| {
+            let since = away.iter().find(|it| it.node == archive.node);
+            Some((self.index_of(archive.node)?, since.map(|it| it.since)))
+        });
+        listed.collect()
+    }
+
+    /// Records that a provider has described a session's snapshot to its client.
+    pub(super) fn snapshot_announced(&mut self, client: NodeIndex, session: SessionId) {
+        if let Some((provider, topic, entries)) = self.checks.snapshot(session) {
+            self.announce((client, topic), provider, entries);
+        }
+    }
+
+    pub(super) fn announce(
+        &mut self,
+        (node, topic): (NodeIndex, TopicId),
+        by: NodeIndex,
+        entries: Vec<EntryHash>,
+    ) {
+        let Some(state) = self.topic_state(node, topic) else {
+            return;
+        };
+        if self.archives_in(&state, &[]).contains(&(by, None)) {
+            let truth = &mut self.checks.truth;
+            truth.announced((node, topic), by, entries.into_iter(), self.now);
+        }
+    }
+
+    /// Records that a node goes out of reach of all others, or only of one.
+    pub(super) fn goes_out_of_reach(&mut self, index: NodeIndex, of: Option<NodeIndex>) {
+        let is_witness = |other: &NodeIndex| {
+            let is_archive = self.nodes[*other].spec.role == Role::Archive || *other == 0;
+            *other != index
+                && of.is_none_or(|of| of == *other)
+                && is_archive
+                && self.is_awake(*other)
+        };
+        if (0..self.nodes.len()).any(|other| is_witness(&other)) {
+            self.checks.truth.was_seen_leaving(index);
+        }
+    }
+
+    /// Records trouble on the link between two nodes.
+    pub(super) fn link_fails(&mut self, one: NodeIndex, other: NodeIndex) {
+        self.checks.network_fault(self.now);
+        if self.is_awake(one) && self.is_awake(other) {
+            self.goes_out_of_reach(one, Some(other));
+            self.goes_out_of_reach(other, Some(one));
+        }
+    }
+}

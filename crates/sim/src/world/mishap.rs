@@ -1,0 +1,125 @@
+//! The mishaps of ordinary life: sleep, copies of a disk, commands on a stopped node, lost text.
+
+use osier_core::{DropReason, EntryHash};
+use osier_engine::Input;
+use osier_proto::{Lsn, StoreId};
+use osier_store::ItemLocation;
+
+use super::{Event, Work, World};
+use crate::{
+    clock::Time,
+    disk::read_log,
+    event::NodeIndex,
+    node::{NodeSpec, Sleep},
+};
+
+impl World {
+    /// Freezes a node, as a closed lid or a paused virtual machine does. Its clocks go on.
+    pub fn suspend(&mut self, index: NodeIndex, span: Time) {
+        if !self.is_awake(index) {
+            return;
+        }
+        trace!(self, index, "is suspended");
+        self.goes_out_of_reach(index, None);
+        let until = self.now + span;
+        self.nodes[index].running().sleep = Some(Sleep {
+            since: self.now,
+            until,
+            inputs: Vec::new(),
+        });
+        self.checks.suspended(index, span);
+        let others = self.others(index);
+        self.partition(&[index], &others);
+        self.queue.push(until, Event::Resume(index));
+    }
+
+    /// Ends a suspension, if there is one.
+    pub(super) fn resume(&mut self, index: NodeIndex) {
+        let up = self.nodes[index].up.as_mut();
+        let Some(sleep) = up.and_then(|up| up.sleep.take()) else {
+            return;
+        };
+        trace!(self, index, "resumes");
+        if !self.calm {
+            let others = self.others(index);
+            self.reconnect(&[index], &others);
+        }
+        self.push_input(index, Input::Tick);
+        for input in sleep.inputs {
+            self.push_input(index, input);
+        }
+        let sessions = self.nodes[index].running().sessions.keys();
+        let sessions: Vec<Work> = sessions.map(|key| Work::Drive(index, *key)).collect();
+        self.work.extend(sessions);
+        self.settle();
+    }
+
+    /// Whether a node is running and not suspended.
+    pub fn is_awake(&self, index: NodeIndex) -> bool {
+        let up = self.nodes[index].up.as_ref();
+        up.is_some_and(|up| up.sleep.is_none())
+    }
+
+    /// When a suspended node resumes.
+    pub(super) fn asleep_until(&self, index: NodeIndex) -> Option<Time> {
+        Some(self.nodes[index].up.as_ref()?.sleep.as_ref()?.until)
+    }
+
+    fn others(&self, index: NodeIndex) -> Vec<NodeIndex> {
+        (0..self.nodes.len()).filter(|it| *it != index).collect()
+    }
+
+    /// Runs a command as the command line does on a stopped node: it starts, acts and stops.
+    pub fn while_stopped(&mut self, index: NodeIndex, command: impl FnOnce(&mut Self)) {
+        self.start(index);
+        command(self);
+        self.stop(index);
+    }
+
+    /// Puts the last backup in place of a stopped node's disk, and tells the node nothing. The disk
+    /// that it replaces becomes the backup, so the two can take turns like clones.
+    pub fn roll_back(&mut self, index: NodeIndex) {
+        assert!(!self.is_up(index), "n{index} is running");
+        let seed = self.rng.disk.bits();
+        if self.nodes[index].storage.swap_with_backup(seed) {
+            trace!(self, index, "is rolled back");
+            self.checks.wiped(index);
+        }
+    }
+
+    /// Adds a second node with the key of `original` and a copy of its disk. Dials reach only the
+    /// original.
+    pub fn clone_node(&mut self, original: NodeIndex) -> NodeIndex {
+        let spec: NodeSpec = self.nodes[original].spec.clone();
+        let index = self.add_node(spec);
+        let seed = self.rng.disk.bits();
+        let unused = StoreId::from_bytes(self.rng.node.bytes());
+        self.nodes[index].storage = self.nodes[original].storage.copy(seed, unused);
+        self.nodes[index].secret = self.nodes[original].secret.clone();
+        self.nodes[index].id = self.nodes[original].id;
+        index
+    }
+
+    /// Has a node erase the text of one entry of the first topic for a reason of its own, as a local
+    /// moderation rule does. Returns the entry, unless the node holds none with text.
+    pub fn drop_text(&mut self, index: NodeIndex, choice: usize) -> Option<EntryHash> {
+        let (topic, store) = (self.topic(0), &self.nodes[index].storage.store);
+        let mut log = read_log(&*self.view(index, 0), Lsn::START);
+        log.retain(|_, entry| entry.header().kind() == osier_core::Kind::APPLICATION);
+        let (lsn, entry) = log.iter().nth(choice % log.len().max(1))?;
+        let txn = store.begin_read().expect("memory can be read");
+        let number = store.topic_number(&txn, &topic).expect("memory can be read");
+        let location = ItemLocation {
+            topic: number?,
+            lsn: *lsn,
+            item: 0,
+        };
+        let choose = |_: &_, _: &osier_store::LogItems<'_>| Ok(vec![(location, DropReason::Deleted)]);
+        let dropped = store.drop_items("drop text in", choose);
+        if dropped.expect("memory can be written") == 0 {
+            return None;
+        }
+        self.dropped_text.insert((index, entry.hash()));
+        Some(entry.hash())
+    }
+}
