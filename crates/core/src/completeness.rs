@@ -27,12 +27,13 @@ pub enum Completeness {
     },
 }
 
-/// An unreachable archive that was in sync when it left.
+/// An archive whose entries are proven only up to some time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Away {
     /// The archive's id.
     pub node: NodeId,
-    /// When it left, by the reporting node's clock.
+    /// The time of its last checkpoint that is held, or 0 if there is none. It may be early, but
+    /// is never late.
     pub since: Timestamp,
 }
 

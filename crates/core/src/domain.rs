@@ -39,7 +39,7 @@ pub enum Domain {
     PublicTopic,
     /// Id of a granted topic from owner, secret and name.
     GrantedTopic,
-    /// A signed checkpoint: the marker in a bucket.
+    /// The signed summary in a bucket's head.
     Checkpoint,
     /// Keys and object names of a bucket, from the topic's secret.
     BucketKey,
@@ -47,6 +47,8 @@ pub enum Domain {
     BucketRecovery,
     /// The signed head of a bucket's manifest.
     BucketHead,
+    /// A signed checkpoint.
+    CheckpointV2,
 }
 
 impl Domain {
@@ -74,6 +76,7 @@ impl Domain {
             Self::BucketKey => "osier 2026 bucket key v1",
             Self::BucketRecovery => "osier 2026 bucket recovery v1",
             Self::BucketHead => "osier bucket head v1",
+            Self::CheckpointV2 => "osier checkpoint v2",
         }
     }
 

@@ -74,6 +74,11 @@ impl SignedEntry {
         self.0.header().prev
     }
 
+    /// See [`Entry::has_all_text`].
+    pub fn has_all_text(&self) -> bool {
+        self.0.has_all_text()
+    }
+
     /// The predecessor and dependencies.
     pub fn claimed_links(&self) -> impl Iterator<Item = EntryHash> + '_ {
         self.0.header().links()
@@ -164,6 +169,17 @@ impl Entry {
     /// The body, item by item.
     pub fn items(&self) -> &[Item] {
         &self.0.items
+    }
+
+    /// Whether the item with this number has its bytes.
+    pub fn has_text(&self, item: u16) -> bool {
+        let item = self.items().get(usize::from(item));
+        item.is_some_and(|item| item.bytes().is_some())
+    }
+
+    /// Whether no item was dropped.
+    pub fn has_all_text(&self) -> bool {
+        self.items().iter().all(|item| item.bytes().is_some())
     }
 
     /// The key in range order, with the time clamped to [`OrderKey::TIME_MAX`] (`ENT-14`).

@@ -181,6 +181,11 @@ impl<T: Payload> Signed<T> {
         })
     }
 
+    /// The size of the encoded payload.
+    pub fn payload_bytes(&self) -> usize {
+        self.payload.len()
+    }
+
     /// Unverified: never base trust on it.
     pub fn claimed_signer(&self) -> NodeId {
         self.signer

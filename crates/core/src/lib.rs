@@ -5,7 +5,7 @@
 //! | `entry`, `authentic`, `fork` | entries and their validation |
 //! | `envelope`, `domain`, `codec` | signatures, hashes and canonical encoding |
 //! | `frontier`, `set` | fingerprints of a history |
-//! | `coverage`, `completeness` | how much of a history a node has |
+//! | `coverage`, `completeness`, `checkpoint` | how much of a history a node has |
 //! | `ticket`, `control`, `writing` | read access, trust and write access |
 //! | `note` | stored metadata of a topic |
 //! | `id`, `time`, `rate`, `refusal`, `limit` | small shared types and bounds |
@@ -13,6 +13,7 @@
 //! `deny(missing_docs)` marks the parts that the crate `osier` exposes.
 
 mod authentic;
+mod checkpoint;
 #[deny(missing_docs)]
 mod codec;
 #[deny(missing_docs)]
@@ -42,6 +43,7 @@ mod time;
 mod writing;
 
 pub use authentic::{Authenticity, authenticate};
+pub use checkpoint::{Checkpoint, Cover, Currency, Sequel, StoreId, Tips, Version};
 pub use codec::{Malformed, decode_canonical, encode_canonical};
 pub use completeness::{Away, Completeness};
 pub use control::{Control, Manifest, SpaceTopic};

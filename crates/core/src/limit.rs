@@ -50,6 +50,12 @@ pub const ENVELOPE_PAYLOAD_BYTES_MAX: usize = 32 * 1024;
 /// Archives listed in a marker. Topics have a handful; beyond this the smallest ids are listed.
 pub const AWAY_LISTED_MAX: usize = 32;
 
+/// Tips in a checkpoint, which must fit in a gossip message. The most recently written are listed.
+pub const CHECKPOINT_TIPS_MAX: usize = 48;
+
+/// Stores listed in a checkpoint, for the same reason. The most recently heard are listed.
+pub const CHECKPOINT_COVERS_MAX: usize = 24;
+
 /// Decompressed keys per verifier. A full cache is cleared.
 pub const KEY_CACHE_MAX: usize = 4096;
 

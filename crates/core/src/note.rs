@@ -1,4 +1,4 @@
-//! A topic's stored metadata: its completeness and known peers.
+//! A topic's stored metadata: its completeness, ledger and known peers.
 
 use crate::{id::NodeId, time::Timestamp};
 
@@ -7,6 +7,10 @@ pub struct TopicNotes {
     /// `None` in stores from older releases.
     pub completeness: Option<CompletenessRecord>,
     pub peers: Vec<KnownPeer>,
+    /// What is known of the archives' checkpoints. Only the engine reads it.
+    pub ledger: Option<Vec<u8>>,
+    /// Whether the store was restored or found damaged since the ledger was written (`STO-22`).
+    pub has_lost_entries: bool,
 }
 
 /// An update that replaces the previous record.
@@ -14,12 +18,13 @@ pub struct TopicNotes {
 pub enum Note {
     Completeness(CompletenessRecord),
     Peer(KnownPeer),
+    Ledger(Vec<u8>),
 }
 
 /// Whether this node has the whole history (`CMP-3`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompletenessRecord {
-    /// Set by creating the topic or draining a complete archive. Cleared by joining, restoring a
+    /// Set by creating the topic, or by being complete once. Cleared by joining, restoring a
     /// backup, retention and corruption.
     pub has_everything: bool,
     /// The last time that no other node was known to have more.
@@ -47,8 +52,8 @@ pub struct KnownPeer {
     pub addresses: Vec<String>,
     /// The last contact, by this node or by the peer that shared the address.
     pub reached: Timestamp,
-    /// For an unreachable archive: until when we are known to have had all its entries.
+    /// When an archive left in sync. Only releases without a ledger write this.
     pub in_sync_until: Option<Timestamp>,
-    /// The time of the newest checkpoint seen in its bucket. An older one is a rollback.
+    /// The time of the newest head seen in its bucket. An older one is a rollback.
     pub checkpoint: Option<Timestamp>,
 }

@@ -110,6 +110,10 @@ impl TopicNotes {
                 self.peers.retain(|known| known.node != peer.node);
                 self.peers.push(peer.clone());
             }
+            Note::Ledger(ledger) => {
+                self.ledger = Some(ledger.clone());
+                self.has_lost_entries = false;
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ use osier_core::{Completeness, Coverage, NodeId, OrderKey, StateHash, limit::AWA
 
 use crate::{
     facts::{Facts, ProviderFacts},
+    ledger::Account,
     outcome::{Outcome, Proof},
     trust::Standing,
     verdict::AgreementGroup,
@@ -12,6 +13,27 @@ use crate::{
 /// The number of trusted, connected providers whose outcome is still open (`POL-6`).
 pub fn still_pending<P: Proof>(facts: &Facts<P>) -> u32 {
     count(&open(&candidates(facts)))
+}
+
+/// A drained archive that is complete, if nothing that any archive has announced is missing.
+pub fn confirming_archive<P: Proof>(facts: &Facts<P>) -> Option<NodeId> {
+    let candidates = candidates(facts);
+    if ahead(facts, &candidates) > 0 {
+        return None;
+    }
+    let mut complete = candidates
+        .iter()
+        .filter(|it| it.is_archive() && it.is_complete);
+    complete.next().map(|candidate| candidate.node)
+}
+
+/// How many nodes have announced entries that are not held. This node's earlier stores count.
+pub(crate) fn ahead<P>(facts: &Facts<P>, candidates: &[Candidate<'_, P>]) -> usize {
+    let accounts = candidates.iter().map(|it| it.provider.account);
+    let accounts = accounts.chain([facts.me.account]);
+    accounts
+        .filter(|account| *account == Account::Ahead)
+        .count()
 }
 
 /// A trusted provider.
@@ -77,13 +99,14 @@ pub(crate) fn candidates<P: Proof>(facts: &Facts<P>) -> Vec<Candidate<'_, P>> {
 }
 
 /// An outdated provider lacks only entries of the nodes that it lists. If we have drained those
-/// too, we need not wait for it to catch up.
+/// too, we need not wait for it to catch up. That takes the very store that it has not seen: a node
+/// that has lost entries since does not answer for it.
 fn completes<P: Proof>(proof: &P, facts: &Facts<P>) -> bool {
     let has_drained = |node| {
-        facts
-            .providers
-            .get(node)
-            .is_some_and(|it| it.proof().is_some())
+        facts.providers.get(node).is_some_and(|unseen| {
+            let is_whole = |proof: &P| *proof.completeness() != Completeness::Partial;
+            unseen.account == Account::Settled && unseen.proof().is_some_and(is_whole)
+        })
     };
     match proof.completeness() {
         Completeness::Partial => false,

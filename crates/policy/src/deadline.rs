@@ -2,11 +2,12 @@
 
 use osier_core::{Duration, Instant};
 
-/// Timeout for first progress: enough for a relayed dial, a handshake and a busy disk.
-pub const SILENT_AFTER_START: Duration = Duration::from_secs(5);
+/// Timeout for any progress: enough for a relayed dial, a busy disk or a pause on Wi-Fi.
+pub const SILENT_AFTER: Duration = Duration::from_secs(5);
 
-/// Timeout between later steps of progress: enough for a retransmission at a 150 ms round trip.
-pub const SILENT_AFTER_PROGRESS: Duration = Duration::from_millis(500);
+/// A pause after which a second provider is asked. It allows for a retransmission at a 150 ms round
+/// trip, and is no failure.
+pub const HEDGE_AFTER_PROGRESS: Duration = Duration::from_millis(500);
 
 /// Delay before a second provider is asked. A working one shows progress within a second.
 pub const HEDGE_AFTER_START: Duration = Duration::from_secs(1);
@@ -17,22 +18,20 @@ pub const NO_PROVIDER_AFTER: Duration = Duration::from_secs(5);
 /// How long an untrusted provider's evidence is kept in case its grant arrives (`POL-2`).
 pub const UNTRUSTED_MARKER_TTL: Duration = Duration::from_secs(60);
 
-const _: () = assert!(SILENT_AFTER_PROGRESS.as_nanos() < SILENT_AFTER_START.as_nanos());
-const _: () = assert!(HEDGE_AFTER_START.as_nanos() < SILENT_AFTER_START.as_nanos());
-const _: () = assert!(NO_PROVIDER_AFTER.as_nanos() >= SILENT_AFTER_START.as_nanos());
+const _: () = assert!(HEDGE_AFTER_PROGRESS.as_nanos() < SILENT_AFTER.as_nanos());
+const _: () = assert!(HEDGE_AFTER_START.as_nanos() < SILENT_AFTER.as_nanos());
+const _: () = assert!(NO_PROVIDER_AFTER.as_nanos() >= SILENT_AFTER.as_nanos());
 
-/// When a session that started at `since` times out.
-pub fn silent_at(since: Instant, last_progress: Instant) -> Instant {
-    since
-        .after(SILENT_AFTER_START)
-        .max(last_progress.after(SILENT_AFTER_PROGRESS))
+/// When a session times out. Its start counts as progress.
+pub const fn silent_at(last_progress: Instant) -> Instant {
+    last_progress.after(SILENT_AFTER)
 }
 
 /// When the session counts as slow, and another provider is asked in parallel.
 pub fn hedge_at(since: Instant, last_progress: Instant) -> Instant {
     since
         .after(HEDGE_AFTER_START)
-        .max(last_progress.after(SILENT_AFTER_PROGRESS))
+        .max(last_progress.after(HEDGE_AFTER_PROGRESS))
 }
 
 /// When the search for providers ends.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use osier_core::{Coverage, Instant, NodeId, OrderKey, StateHash};
 
-use crate::{deadline::no_provider_at, outcome::Outcome, trust::Standing};
+use crate::{deadline::no_provider_at, ledger::Account, outcome::Outcome, trust::Standing};
 
 /// The current facts about a topic, without their history (`POL-6`).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,8 +26,8 @@ pub struct ProviderFacts<P> {
     /// Local jitter or backoff, ignored by the verdict. With `None`, an unasked provider is ready
     /// at once, and a cut, silent or lost one is not retried.
     pub ask_after: Option<Instant>,
-    /// Whether we have everything that it had at last contact.
-    pub in_sync: bool,
+    /// What the ledger says of it. Always settled unless it is a trusted archive.
+    pub account: Account,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub may_be_ahead: bool,
 }
@@ -46,6 +46,10 @@ impl<P> ProviderFacts<P> {
 pub struct LocalFacts {
     /// Whether this is an archive with the whole history, which may vouch for itself (`POL-5`).
     pub has_everything: bool,
+    /// What the ledger says of this node's earlier stores.
+    pub account: Account,
+    /// Whether it is still looking whether its own bucket is ahead of it.
+    pub is_checking_bucket: bool,
     /// Whether a suspected loss is unresolved.
     pub is_behind: bool,
     pub state: StateHash,

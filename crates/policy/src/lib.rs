@@ -7,6 +7,7 @@
 //! | modules | contents |
 //! | --- | --- |
 //! | `facts`, `outcome` | the input |
+//! | `ledger` | the archives' checkpoints, and how much of each is held |
 //! | `trust`, `access_list` | which providers count |
 //! | `rule`, `self_check`, `candidate`, `fallback` | the completion rules |
 //! | `verdict`, `reason`, `space` | the result, for a topic or a group of topics |
@@ -20,6 +21,7 @@ mod candidate;
 mod deadline;
 mod facts;
 mod fallback;
+mod ledger;
 pub mod limit;
 mod outcome;
 mod plan;
@@ -35,13 +37,14 @@ mod verdict;
 
 pub use access_list::AccessList;
 pub use backoff::{Backoff, start_jitter};
-pub use candidate::still_pending;
+pub use candidate::{confirming_archive, still_pending};
 pub use deadline::{
-    HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER_PROGRESS, SILENT_AFTER_START,
-    UNTRUSTED_MARKER_TTL, hedge_at, no_provider_at, silent_at,
+    HEDGE_AFTER_PROGRESS, HEDGE_AFTER_START, NO_PROVIDER_AFTER, SILENT_AFTER, UNTRUSTED_MARKER_TTL,
+    hedge_at, no_provider_at, silent_at,
 };
 pub use facts::{Contiguous, Facts, LocalFacts, ProviderFacts, Search};
 pub use fallback::{BucketFacts, Fallback, fallback};
+pub use ledger::{Account, Change, Heard, Ledger, Recovery, StoreKey, TextSource, TipsToCheck};
 pub use outcome::{CutReason, Outcome, Phase, Proof, RefuseReason};
 pub use plan::{next_to_ask, wake_at};
 pub use reason::{Failure, Reason};

@@ -14,6 +14,17 @@ pub const ACCESS_LIST_MAX: usize = 65_536;
 /// Buckets per topic, each of which a node may poll. Further ones are ignored.
 pub const BUCKETS_MAX: usize = 16;
 
+/// Stores in a ledger: a handful of archives, and those that they have replaced. The settled one
+/// that was heard from longest ago is evicted.
+pub const LEDGER_STORES_MAX: usize = 64;
+
+/// Sequence numbers that a start skips. A run stores its own long before it has used so many.
+pub const SEQUENCES_PER_RUN: u64 = 1 << 24;
+
+/// A checkpoint at most this much later than the last one known from a store that left was signed
+/// before it left. Archives exchange checkpoints every minute, and this allows for one lost.
+pub const SIGNED_BEFORE_LEAVING_MS: u64 = 120_000;
+
 /// Short enough to reconnect to a restarted provider while the user still watches. Wild guess.
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(500);
 

@@ -94,7 +94,7 @@ pub fn wake_at<P>(facts: &Facts<P>, now: Instant) -> Option<Instant> {
                 last_progress,
                 ..
             } => (
-                Some(silent_at(*since, *last_progress)),
+                Some(silent_at(*last_progress)),
                 Some(hedge_at(*since, *last_progress)),
             ),
             Outcome::Refused { retry_at, .. } => (*retry_at, provider.ask_after),

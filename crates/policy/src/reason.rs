@@ -33,6 +33,8 @@ pub enum Reason {
     },
     /// Drained, but it may lack history itself (`POL-5`).
     Incomplete,
+    /// Drained and complete as far as it knows, but another archive has announced more (`POL-5`).
+    Outdone,
     /// Drained, but there is a gap between its floor and the local history (`POL-6`).
     TooShallow {
         floor: OrderKey,
@@ -65,6 +67,7 @@ fn drained<P: Proof>(candidate: &Candidate<'_, P>, rule: Rule) -> Reason {
         (_, None) if candidate.is_incomplete_archive() => Reason::Incomplete,
         (_, None) => Reason::NotConnected,
         (Rule::StorageFirst, Some(Coverage::From { floor })) => Reason::TooShallow { floor },
+        (Rule::StorageFirst | Rule::FirstTrusted, Some(Coverage::Complete)) => Reason::Outdone,
         (_, Some(_)) => Reason::NotEnough,
     }
 }

@@ -60,6 +60,12 @@ impl Rule {
         }
     }
 
+    /// Whether so many nodes in one state override those that have announced more (`POL-6`).
+    /// Otherwise one liar could block a topic that has a majority against it.
+    pub(crate) const fn outvotes(self, agreeing: usize, ahead: usize) -> bool {
+        self.requires_agreement() && agreeing > ahead
+    }
+
     /// Whether a disagreement can keep it from being satisfied (`POL-6`).
     pub(crate) const fn requires_agreement(self) -> bool {
         matches!(self, Self::StrictMajority | Self::Quorum { .. })

@@ -7,14 +7,16 @@ use osier_core::{Coverage, NodeId, Role};
 use crate::{
     candidate::{self, Candidate},
     facts::{Facts, Search},
+    ledger::Account,
     outcome::Proof,
+    rule::Rule,
 };
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum SelfCheck {
     /// It holds everything that any archive was known to hold.
     Complete,
-    /// Undecided until these nodes answer; never empty.
+    /// Undecided until these nodes answer or, if there are none, its own bucket does.
     Pending(Vec<NodeId>),
     /// It lacks part of the history, or an unreachable archive may have more.
     Insufficient,
@@ -29,11 +31,12 @@ pub(crate) fn self_check<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_,
     if !open.is_empty() {
         return SelfCheck::Pending(open);
     }
-    if !archives().all(Candidate::is_accounted_for) {
+    let accounts = archives().map(|archive| archive.provider.account);
+    if accounts.chain([facts.me.account]).max() != Some(Account::Settled) {
         return SelfCheck::Insufficient;
     }
     let others = still_to_compare(facts, facts.me.is_behind);
-    if others.is_empty() {
+    if others.is_empty() && !facts.me.is_checking_bucket {
         SelfCheck::Complete
     } else {
         SelfCheck::Pending(others)
@@ -42,17 +45,22 @@ pub(crate) fn self_check<P: Proof>(facts: &Facts<P>, candidates: &[Candidate<'_,
 
 /// The sorted nodes that may have history we lack, as listed in our markers (`CMP-3`). A marker
 /// cannot wait, so this ignores open sessions with in-sync archives, and writers' latest entries.
-pub fn unseen<P: Proof>(facts: &Facts<P>) -> Vec<NodeId> {
+pub fn unseen<P: Proof>(rule: Rule, facts: &Facts<P>) -> Vec<NodeId> {
     let candidates = candidate::candidates(facts);
     // A complete archive has accounted for the nodes that this one cannot reach.
     let is_vouched_for = candidates
         .iter()
         .any(|it| it.coverage() == Some(Coverage::Complete));
-    let archives = candidates.iter().filter(|candidate| {
-        candidate.is_archive()
-            && !candidate.is_accounted_for()
-            && (candidate.is_open() || !is_vouched_for)
-    });
+    let groups = candidate::groups_by_state(&candidates);
+    let agreeing = 1 + candidate::members_in(&groups, facts.me.state).len();
+    let outvotes = rule.outvotes(agreeing, candidate::ahead(facts, &candidates));
+    let archives = candidates
+        .iter()
+        .filter(|candidate| match candidate.provider.account {
+            Account::Settled => false,
+            Account::Open => candidate.is_open() || !is_vouched_for,
+            Account::Ahead => !outvotes,
+        });
     let mut unseen: BTreeSet<NodeId> = archives.map(|candidate| candidate.node).collect();
     if !is_vouched_for {
         unseen.extend(still_to_compare(facts, false));
@@ -76,10 +84,5 @@ fn still_to_compare<P: Proof>(facts: &Facts<P>, is_behind: bool) -> Vec<NodeId> 
 impl<P: Proof> Candidate<'_, P> {
     pub(crate) fn is_archive(&self) -> bool {
         self.standing.role == Role::Archive
-    }
-
-    /// Whether it is drained, or was in sync at last contact.
-    fn is_accounted_for(&self) -> bool {
-        self.proof().is_some() || self.provider.in_sync
     }
 }

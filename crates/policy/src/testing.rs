@@ -6,7 +6,8 @@ use osier_core::{
 };
 
 use crate::{
-    Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, Rank, Search, Standing,
+    Account, Contiguous, Facts, LocalFacts, Outcome, Phase, Proof, ProviderFacts, Rank, Search,
+    Standing,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,7 +115,7 @@ pub(crate) const fn provider(rank: u16, role: Role, outcome: TestOutcome) -> Tes
         connected: true,
         outcome,
         ask_after: None,
-        in_sync: false,
+        account: Account::Settled,
         may_be_ahead: false,
     }
 }
@@ -138,6 +139,8 @@ pub(crate) fn facts(providers: impl IntoIterator<Item = (NodeId, TestProvider)>)
         providers: providers.into_iter().collect(),
         me: LocalFacts {
             has_everything: false,
+            account: Account::Settled,
+            is_checking_bucket: false,
             is_behind: false,
             state: state(1),
             held: Contiguous::Nothing,

@@ -5,6 +5,7 @@ use osier_core::{Coverage, NodeId, StateHash};
 use crate::{
     candidate::{self, Candidate},
     facts::{Facts, Search},
+    ledger::Account,
     outcome::Proof,
     reason::{Failure, Reason, reason},
     rule::{Rule, RuleResult},
@@ -110,6 +111,9 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
         }
     }
     match rule.evaluate(&candidates, facts.me.held) {
+        RuleResult::Synced(voucher) if is_outdone(rule, voucher, facts, &candidates) => {
+            outdone(rule, facts.search, &candidates, still_pending)
+        }
         RuleResult::Synced(candidate) => synced(candidate, &candidates, still_pending),
         RuleResult::Pending(waiting) => Verdict::Pending {
             waiting,
@@ -120,6 +124,44 @@ pub fn verdict<P: Proof>(rule: Rule, facts: &Facts<P>) -> Verdict<P> {
             still_pending,
         },
         RuleResult::Ended => ended(rule, &candidates, still_pending),
+    }
+}
+
+/// Whether the voucher says "complete" although an archive has announced more (`POL-5`).
+fn is_outdone<P: Proof>(
+    rule: Rule,
+    voucher: &Candidate<'_, P>,
+    facts: &Facts<P>,
+    candidates: &[Candidate<'_, P>],
+) -> bool {
+    let ahead = candidate::ahead(facts, candidates);
+    if ahead == 0 || voucher.coverage() != Some(Coverage::Complete) {
+        return false;
+    }
+    let state = voucher.proof().map(Proof::state);
+    let agreeing = candidates.iter().filter(|candidate| {
+        rule.counts(candidate.standing.role) && candidate.proof().map(Proof::state) == state
+    });
+    !rule.outvotes(agreeing.count(), ahead)
+}
+
+/// Waits for the archives that have announced more, and fails if they cannot send it.
+fn outdone<P: Proof>(
+    rule: Rule,
+    search: Search,
+    candidates: &[Candidate<'_, P>],
+    still_pending: u32,
+) -> Verdict<P> {
+    let ahead = candidates
+        .iter()
+        .filter(|it| it.provider.account == Account::Ahead);
+    let waiting = candidate::open(ahead);
+    if waiting.is_empty() && search == Search::Over {
+        return failed(rule, candidates, still_pending);
+    }
+    Verdict::Pending {
+        waiting,
+        still_pending,
     }
 }
 

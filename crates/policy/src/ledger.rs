@@ -1,0 +1,534 @@
+//! What a node knows of each archive's store: the newest checkpoint, how much of it is held here,
+//! and whether the store was seen to go away (`POL-5`).
+//!
+//! The caller feeds in only checkpoints of trusted archives, and of this node's earlier stores.
+
+mod record;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use osier_core::{
+    Checkpoint, Cover, Currency, EntryHash, NodeId, SetSum, Signed, StateHash, StoreId, Timestamp,
+    Version, decode_canonical, encode_canonical, limit::CHECKPOINT_COVERS_MAX,
+};
+use serde::{Deserialize, Serialize};
+
+pub use self::record::Heard;
+use self::record::Record;
+use crate::limit::{LEDGER_STORES_MAX, SEQUENCES_PER_RUN};
+
+/// The version of the stored form.
+const FORMAT: u8 = 1;
+
+/// Whether this node has all that another may hold. Worse ones sort later.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Account {
+    /// Each of its stores is covered, and is in reach or was seen to go away. A node that was never
+    /// heard of counts too: nothing shows that it holds anything.
+    #[default]
+    Settled,
+    /// Everything announced is held, but a store went out of reach while nobody was watching.
+    Open,
+    /// It has announced entries that are not known to be held.
+    Ahead,
+}
+
+/// How soon a change must be stored. More urgent ones sort later.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Change {
+    /// Nothing, or only times have moved on.
+    #[default]
+    None,
+    /// An archive holds more than before, or this node covers more.
+    Progress,
+    /// A store came or went, or this node's own changed.
+    Standing,
+}
+
+/// A store, by its node and id.
+pub type StoreKey = (NodeId, StoreId);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ledger {
+    /// This node's present store.
+    store: StoreId,
+    /// The last sequence number that it has signed.
+    sequence: u64,
+    records: BTreeMap<StoreKey, Record>,
+    hints: BTreeMap<NodeId, Hint>,
+    /// The local log position up to which each source was asked for missing text (`CMP-43`).
+    text_asked: BTreeMap<(NodeId, TextSource), u64>,
+    recovery: Option<Recovery>,
+    /// When a person last declared the history complete.
+    declared: Option<Timestamp>,
+    #[serde(skip)]
+    change: Change,
+}
+
+/// An announcement without a checkpoint, from an older release or in passing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Hint {
+    entries: u64,
+    state: Option<StateHash>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum TextSource {
+    Node,
+    Bucket,
+}
+
+/// This node has lost entries, perhaps its own, and has yet to get back what is left of them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recovery {
+    /// The members that it has not synced with since.
+    pub unmet: BTreeSet<NodeId>,
+    /// Whether a person has accepted that a write may fork its chain.
+    pub allows_writes: bool,
+}
+
+/// A checkpoint that is covered if the local store holds these entries and their chains.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TipsToCheck {
+    pub store: StoreKey,
+    pub version: Version,
+    pub tips: Vec<EntryHash>,
+}
+
+/// This node's own store.
+impl Ledger {
+    pub fn new(store: StoreId) -> Self {
+        Self {
+            store,
+            sequence: 0,
+            records: BTreeMap::new(),
+            hints: BTreeMap::new(),
+            text_asked: BTreeMap::new(),
+            recovery: None,
+            declared: None,
+            change: Change::None,
+        }
+    }
+
+    /// Reads what [`Self::encode`] wrote in an earlier run, unless a later release wrote it.
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (format, mut ledger): (u8, Self) =
+            decode_canonical("ledger", bytes, bytes.len()).ok()?;
+        // The earlier run went on signing after it had stored this number.
+        ledger.sequence = ledger.sequence.saturating_add(SEQUENCES_PER_RUN);
+        (format == FORMAT).then_some(ledger)
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        encode_canonical(&(FORMAT, self))
+    }
+
+    /// The most urgent change since the last call.
+    pub fn take_change(&mut self) -> Change {
+        std::mem::take(&mut self.change)
+    }
+
+    pub const fn store(&self) -> StoreId {
+        self.store
+    }
+
+    pub const fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
+    /// Numbers this node's next checkpoint.
+    pub fn next_sequence(&mut self) -> u64 {
+        self.sequence = self.sequence.saturating_add(1);
+        self.sequence
+    }
+
+    /// Continues after a number that an earlier run used but did not store.
+    pub fn skip_sequence(&mut self, used: u64) {
+        self.sequence = self.sequence.max(used);
+    }
+
+    /// Starts a new store, because this one has lost entries (`STO-22`).
+    pub fn renew(&mut self, store: StoreId) {
+        self.store = store;
+        self.note(Change::Standing);
+    }
+
+    /// Forgets what was held, because it may be gone. What was announced is remembered.
+    pub fn forget_coverage(&mut self) {
+        let mut has_changed = !self.text_asked.is_empty();
+        self.text_asked.clear();
+        for record in self.records.values_mut() {
+            has_changed |= record.forget_coverage();
+        }
+        if has_changed {
+            self.note(Change::Standing);
+        }
+    }
+
+    pub const fn recovery(&self) -> Option<&Recovery> {
+        self.recovery.as_ref()
+    }
+
+    pub fn set_recovery(&mut self, recovery: Recovery) {
+        if self.recovery.as_ref() != Some(&recovery) {
+            self.recovery = Some(recovery);
+            self.note(Change::Standing);
+        }
+    }
+
+    /// Ends the recovery. Nothing more is expected of the earlier stores of this node, `me`.
+    pub fn end_recovery(&mut self, me: NodeId) {
+        self.recovery = None;
+        for (_, record) in self.records.range_mut(stores_of(me)) {
+            record.mark_left();
+        }
+        self.note(Change::Standing);
+    }
+
+    fn note(&mut self, change: Change) {
+        self.change = self.change.max(change);
+    }
+}
+
+/// What happens to the stores of others.
+impl Ledger {
+    /// Remembers a checkpoint, whoever delivered it. An older one never replaces a newer.
+    pub fn learn(&mut self, heard: &Heard) {
+        // The checkpoint says the same as the hint, and can be verified.
+        self.cover_hint(heard.node, heard.checkpoint.set.count());
+        let change = if let Some(record) = self.records.get_mut(&heard.key()) {
+            record.learn(heard)
+        } else {
+            self.make_room();
+            self.records.insert(heard.key(), Record::new(heard.clone()));
+            Change::Standing
+        };
+        self.note(change);
+        self.inherit_all();
+    }
+
+    /// Like [`Self::learn`], for an earlier store of this node. A declaration has given up all of
+    /// those, including the ones that this node did not know of then.
+    pub fn learn_own(&mut self, heard: &Heard) {
+        self.learn(heard);
+        let is_given_up = Some(heard.checkpoint.time) <= self.declared;
+        if let Some(record) = self.records.get_mut(&heard.key()).filter(|_| is_given_up)
+            && record.account(false) != Account::Settled
+        {
+            record.declare_lost();
+            self.note(Change::Standing);
+        }
+    }
+
+    /// Records that a node has presented its own checkpoint in a session, and so is in reach.
+    pub fn meet(&mut self, heard: &Heard) {
+        self.learn(heard);
+        let mut change = Change::None;
+        for (key, record) in self.records.range_mut(stores_of(heard.node)) {
+            let made = if *key == heard.key() {
+                record.visit(heard)
+            } else {
+                // The node has a new store, so this node has seen the old one go away.
+                record.leave()
+            };
+            change = change.max(made);
+        }
+        self.note(change);
+    }
+
+    /// Records that a node went out of reach while this one was running.
+    pub fn leave(&mut self, node: NodeId) {
+        let records = self.records.range_mut(stores_of(node));
+        let change = records.map(|(_, record)| record.leave()).max();
+        self.note(change.unwrap_or_default());
+    }
+
+    /// Records that this node was not running, and so saw nothing.
+    pub fn sleep(&mut self) {
+        self.records.values_mut().for_each(Record::lose_contact);
+    }
+
+    /// Records that a node holds at least this many entries. Returns whether that is news.
+    pub fn hint(&mut self, node: NodeId, entries: u64, state: Option<StateHash>) -> bool {
+        let is_news = entries > self.announced(node);
+        if is_news {
+            self.hints.insert(node, Hint { entries, state });
+            self.note(Change::Progress);
+        }
+        is_news
+    }
+
+    /// Records that this node holds a snapshot of `node` with so many entries. Returns whether that
+    /// settles a hint.
+    pub fn cover_hint(&mut self, node: NodeId, entries: u64) -> bool {
+        let is_covered = self
+            .hints
+            .get(&node)
+            .is_some_and(|it| it.entries <= entries);
+        if is_covered {
+            self.hints.remove(&node);
+            self.note(Change::Progress);
+        }
+        is_covered
+    }
+
+    /// Records that this node holds everything in a checkpoint, because a session has proved it.
+    pub fn cover(&mut self, heard: &Heard) {
+        self.learn(heard);
+        if let Some(record) = self.records.get_mut(&heard.key()) {
+            let change = record.cover(heard);
+            self.note(change);
+        }
+        // It may have been superseded meanwhile, and then `inherit_all` would not see it.
+        self.inherit(&heard.checkpoint.covers);
+        self.inherit_all();
+    }
+
+    /// Covers the checkpoints that describe exactly this history. Returns whether there were any.
+    pub fn cover_state(&mut self, set: SetSum, state: StateHash) -> bool {
+        let hints = self.hints.len();
+        self.hints.retain(|_, hint| hint.state != Some(state));
+        let is_equal = |it: &&Heard| it.checkpoint.set == set && it.checkpoint.state == state;
+        let uncovered = self.records.values().flat_map(Record::uncovered);
+        let equal: Vec<Heard> = uncovered.filter(is_equal).cloned().collect();
+        equal.iter().for_each(|heard| self.cover(heard));
+        !equal.is_empty() || self.hints.len() < hints
+    }
+
+    /// The uncovered checkpoints that a store with so many entries may turn out to hold.
+    pub fn tips_to_check(&self, entries: u64) -> Vec<TipsToCheck> {
+        let mut found = Vec::new();
+        for (store, record) in &self.records {
+            for heard in record.uncovered() {
+                let Checkpoint { tips, version, .. } = &heard.checkpoint;
+                if heard.checkpoint.set.count() <= entries
+                    && tips.after <= record.covered_position()
+                {
+                    found.push(TipsToCheck {
+                        store: *store,
+                        version: *version,
+                        tips: tips.hashes.clone(),
+                    });
+                }
+            }
+        }
+        found
+    }
+
+    /// Covers a checkpoint whose tips are held.
+    pub fn cover_tips(&mut self, checked: &TipsToCheck) {
+        let found = self.records.get(&checked.store).and_then(|record| {
+            let mut uncovered = record.uncovered();
+            uncovered
+                .find(|it| it.checkpoint.version == checked.version)
+                .cloned()
+        });
+        if let Some(heard) = found {
+            self.cover(&heard);
+        }
+    }
+
+    /// Gives up whatever the stores that are out of reach may hold.
+    pub fn declare_lost(&mut self, now: Timestamp) {
+        self.hints.clear();
+        self.recovery = None;
+        self.declared = Some(now);
+        for record in self.records.values_mut() {
+            if record.account(false) != Account::Settled {
+                record.declare_lost();
+            }
+        }
+        self.note(Change::Standing);
+    }
+
+    /// Forgets the nodes that are no longer trusted as archives.
+    pub fn retain(&mut self, counts: impl Fn(NodeId) -> bool) {
+        let before = self.records.len() + self.hints.len();
+        self.records.retain(|(node, _), _| counts(*node));
+        self.hints.retain(|node, _| counts(*node));
+        self.text_asked.retain(|(node, _), _| counts(*node));
+        if self.records.len() + self.hints.len() < before {
+            self.note(Change::Standing);
+        }
+    }
+
+    pub fn text_asked(&self, node: NodeId, source: TextSource) -> u64 {
+        self.text_asked.get(&(node, source)).copied().unwrap_or(0)
+    }
+
+    pub fn set_text_asked(&mut self, node: NodeId, source: TextSource, position: u64) {
+        if position > self.text_asked(node, source) {
+            self.text_asked.insert((node, source), position);
+            self.note(Change::Progress);
+        }
+    }
+
+    /// Adopts what the covered checkpoints say of other stores, until nothing more follows.
+    fn inherit_all(&mut self) {
+        loop {
+            let covered = self.records.values().filter_map(Record::newest_covered);
+            let covers = covered.flat_map(|heard| &heard.checkpoint.covers);
+            let covers: Vec<Cover> = covers.copied().collect();
+            if !self.inherit(&covers) {
+                break;
+            }
+        }
+        self.retire_unnamed();
+    }
+
+    /// A cover counts only up to the newest checkpoint known here, so that a false one cannot
+    /// outlive the trust in its signer. Returns whether anything changed.
+    fn inherit(&mut self, covers: &[Cover]) -> bool {
+        let mut has_changed = false;
+        for cover in covers {
+            let Some(record) = self.records.get_mut(&(cover.node, cover.store)) else {
+                continue;
+            };
+            let Some(change) = record.inherit(cover) else {
+                continue;
+            };
+            if record.is_lost() {
+                self.hints.remove(&cover.node);
+            }
+            self.note(change);
+            has_changed = true;
+        }
+        has_changed
+    }
+
+    /// After an upgrade a store has a name. One that is not partial is the same store as before.
+    fn retire_unnamed(&mut self) {
+        let mut continued = Vec::new();
+        for ((node, store), record) in &self.records {
+            if *store != StoreId::UNNAMED
+                && let Some(heard) = record.newest_covered()
+                && heard.checkpoint.currency != Currency::Partial
+                && let Some(unnamed) = self.records.get(&(*node, StoreId::UNNAMED))
+                && unnamed.entries() <= record.entries()
+            {
+                continued.push(*node);
+            }
+        }
+        for node in continued {
+            self.records.remove(&(node, StoreId::UNNAMED));
+            self.note(Change::Standing);
+        }
+    }
+
+    /// Evicts the store that was heard from longest ago, preferring a settled one.
+    fn make_room(&mut self) {
+        if self.records.len() < LEDGER_STORES_MAX {
+            return;
+        }
+        let records = self.records.iter();
+        let oldest = records.min_by_key(|(_, it)| (it.account(true), it.newest().time()));
+        if let Some(key) = oldest.map(|(key, _)| *key) {
+            self.records.remove(&key);
+        }
+    }
+}
+
+/// What follows from it.
+impl Ledger {
+    /// `is_drained` says that a session with the node is valid evidence. What it has announced
+    /// since is on its way by gossip, or the topic falls behind (`GOS-8`).
+    pub fn account(&self, node: NodeId, is_drained: bool) -> Account {
+        if !is_drained && self.hints.contains_key(&node) {
+            return Account::Ahead;
+        }
+        let accounts = self.records_of(node).map(|it| it.account(is_drained));
+        accounts.max().unwrap_or_default()
+    }
+
+    /// Whether anything announced is not known to be held.
+    pub fn has_uncovered(&self) -> bool {
+        let mut records = self.records.values();
+        !self.hints.is_empty() || records.any(|it| it.account(false) == Account::Ahead)
+    }
+
+    /// Whether a node has signed any checkpoint that is known here.
+    pub fn has_signed(&self, node: NodeId) -> bool {
+        self.records_of(node).any(|it| it.newest().signed.is_some())
+    }
+
+    /// The most entries that a node has shown.
+    pub fn announced(&self, node: NodeId) -> u64 {
+        let hinted = self.hints.get(&node).map_or(0, |hint| hint.entries);
+        let signed = self.records_of(node).filter(|it| !it.is_lost());
+        signed.map(Record::entries).fold(hinted, u64::max)
+    }
+
+    /// Until when this node is proven to have all that a node took. `None` if it knows no store.
+    pub fn since(&self, node: NodeId) -> Option<Timestamp> {
+        self.latest_stores(node).map(Record::covered_time).min()
+    }
+
+    /// Whether a node that is in reach has a second store that is not, as a clone would.
+    pub fn has_absent_store(&self, node: NodeId) -> bool {
+        let mut stores = self.latest_stores(node);
+        stores.any(|record| !record.is_visiting() && !record.is_lost())
+    }
+
+    /// The latest time at which a covered archive was complete.
+    pub fn complete_until(&self) -> Option<Timestamp> {
+        self.records
+            .values()
+            .filter_map(Record::complete_until)
+            .max()
+    }
+
+    /// The time up to which a node that is complete `now` can prove it. The stores that are in
+    /// reach have gone on since their last checkpoints.
+    pub fn proven_until(&self, now: Timestamp) -> Timestamp {
+        let open = self.records.values().filter(|record| !record.has_ended());
+        open.map(Record::covered_time).fold(now, Timestamp::min)
+    }
+
+    /// The list for this node's next checkpoint, most recently heard stores first.
+    pub fn covers(&self) -> Vec<Cover> {
+        let mut covers: Vec<Cover> = self.by_age().into_iter().flat_map(Record::covers).collect();
+        covers.truncate(CHECKPOINT_COVERS_MAX);
+        covers
+    }
+
+    /// The checkpoints to pass on, most recently heard stores first.
+    pub fn to_pass_on(&self) -> impl Iterator<Item = &Signed<Checkpoint>> {
+        let known = self.by_age().into_iter().flat_map(Record::checkpoints);
+        known.filter_map(|heard| heard.signed.as_ref())
+    }
+
+    /// Whether this very envelope is known, which saves verifying it.
+    pub fn knows(&self, signed: &Signed<Checkpoint>) -> bool {
+        let mut known = self
+            .records_of(signed.claimed_signer())
+            .flat_map(Record::checkpoints);
+        known.any(|heard| heard.signed.as_ref() == Some(signed))
+    }
+
+    fn by_age(&self) -> Vec<&Record> {
+        let mut records: Vec<&Record> = self.records.values().collect();
+        records.sort_by_key(|record| std::cmp::Reverse(record.newest().time()));
+        records
+    }
+
+    fn records_of(&self, node: NodeId) -> impl Iterator<Item = &Record> {
+        self.records
+            .range(stores_of(node))
+            .map(|(_, record)| record)
+    }
+
+    /// A node's stores, without those that it has replaced. A successor lists its predecessor,
+    /// whereas clones list each other.
+    fn latest_stores(&self, node: NodeId) -> impl Iterator<Item = &Record> {
+        self.records_of(node).filter(move |record| {
+            let mut others = self.records_of(node);
+            !others.any(|other| other.lists(record) && !record.lists(other))
+        })
+    }
+}
+
+fn stores_of(node: NodeId) -> std::ops::RangeInclusive<StoreKey> {
+    (node, StoreId::UNNAMED)..=(node, StoreId::from_bytes([u8::MAX; 16]))
+}

@@ -1,0 +1,400 @@
+//! What is known of one store.
+
+use osier_core::{
+    Checkpoint, Cover, Currency, NodeId, Sequel, SetSum, Signed, StateHash, StoreId, Timestamp,
+    Tips, TopicId, Version,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Account, Change, StoreKey};
+use crate::limit::SIGNED_BEFORE_LEAVING_MS;
+
+/// A verified checkpoint, and when it arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Heard {
+    pub node: NodeId,
+    pub checkpoint: Checkpoint,
+    /// For passing it on. `None` if it stands in for a release that signs no checkpoints.
+    pub signed: Option<Signed<Checkpoint>>,
+    /// By the local clock. It caps the signed times, in case the signer's clock is ahead.
+    pub at: Timestamp,
+}
+
+impl Heard {
+    /// Stands in for the checkpoint of a release that signs none. A session that began at `time`
+    /// showed this history.
+    pub fn unsigned(
+        (topic, node): (TopicId, NodeId),
+        (set, state): (SetSum, StateHash),
+        currency: Currency,
+        time: Timestamp,
+    ) -> Self {
+        let checkpoint = Checkpoint {
+            topic,
+            store: StoreId::UNNAMED,
+            run: 0,
+            // Such a release does not say where its log ends, and the count is the closest thing.
+            version: Version {
+                position: set.count(),
+                sequence: 0,
+            },
+            time,
+            set,
+            state,
+            tips: Tips {
+                after: set.count(),
+                hashes: Vec::new(),
+            },
+            currency,
+            complete_until: (currency == Currency::Current).then_some(time),
+            covers: Vec::new(),
+        };
+        Self {
+            node,
+            checkpoint,
+            signed: None,
+            at: time,
+        }
+    }
+
+    pub(super) fn key(&self) -> StoreKey {
+        (self.node, self.checkpoint.store)
+    }
+
+    pub(super) fn time(&self) -> Timestamp {
+        self.checkpoint.time.min(self.at)
+    }
+
+    fn version(&self) -> Version {
+        self.checkpoint.version
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    newest: Heard,
+    /// Kept while `newest` is not covered, so that the history stays provable up to some time.
+    earlier: Option<Heard>,
+    covered: Option<Covered>,
+    /// What the last covered checkpoint said of its own completeness.
+    complete_until: Option<Timestamp>,
+    /// Set if the store was seen to go away, and has not been met since.
+    left: Option<Departure>,
+    /// A person gave up everything up to this version, and the store has not been met since.
+    lost: Option<Version>,
+    /// Not stored: a node that was not running saw nothing.
+    #[serde(skip)]
+    contact: Contact,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Covered {
+    version: Version,
+    time: Timestamp,
+}
+
+/// The last checkpoint before a store went away.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct Departure {
+    run: u64,
+    time: Timestamp,
+}
+
+/// What this node has seen of the store since it last started or woke up.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Contact {
+    #[default]
+    None,
+    /// It is in reach, and first presented this checkpoint.
+    Visiting { run: u64, version: Version },
+    /// It was in reach, and has been out of reach ever since.
+    SawLeave,
+}
+
+impl Record {
+    pub(super) fn new(newest: Heard) -> Self {
+        Self {
+            newest,
+            earlier: None,
+            covered: None,
+            complete_until: None,
+            left: None,
+            lost: None,
+            contact: Contact::None,
+        }
+    }
+
+    pub(super) fn account(&self, is_drained: bool) -> Account {
+        if self.is_lost() {
+            return Account::Settled;
+        }
+        let present_run = match self.contact {
+            Contact::Visiting { run, version } if self.covers_version(version) => Some(run),
+            _ => None,
+        };
+        if self.newest_covered().is_none() {
+            let is_on_its_way = is_drained && present_run == Some(self.newest.checkpoint.run);
+            return if is_on_its_way {
+                Account::Settled
+            } else {
+                Account::Ahead
+            };
+        }
+        if present_run.is_some() || self.has_ended() {
+            Account::Settled
+        } else {
+            Account::Open
+        }
+    }
+
+    pub(super) fn learn(&mut self, heard: &Heard) -> Change {
+        if heard.signed.is_none() {
+            return self.learn_unsigned(heard);
+        }
+        if heard.version() <= self.newest.version() {
+            let is_useful = heard.version() < self.newest.version()
+                && !self.covers_version(heard.version())
+                && self
+                    .earlier
+                    .as_ref()
+                    .is_none_or(|it| it.version() < heard.version());
+            if is_useful {
+                self.earlier = Some(heard.clone());
+            }
+            return Change::None;
+        }
+        let was_covered = self.newest_covered().is_some();
+        let previous = std::mem::replace(&mut self.newest, heard.clone());
+        let is_same = previous.version().position == heard.version().position
+            && previous.checkpoint.state == heard.checkpoint.state;
+        if was_covered || self.earlier.is_none() {
+            self.earlier = Some(previous);
+        }
+        if was_covered && is_same {
+            self.cover(heard);
+        }
+        let progress = if is_same {
+            Change::None
+        } else {
+            Change::Progress
+        };
+        progress.max(self.review_departure())
+    }
+
+    /// Only sessions produce these, so the latest one holds. But a partial store that has shrunk
+    /// is another store.
+    fn learn_unsigned(&mut self, heard: &Heard) -> Change {
+        let (old, new) = (self.newest.version(), heard.version());
+        if new < old && heard.checkpoint.currency == Currency::Partial {
+            return Change::None;
+        }
+        self.newest = heard.clone();
+        self.covered.take_if(|covered| covered.version > new);
+        if new == old {
+            Change::None
+        } else {
+            Change::Progress
+        }
+    }
+
+    /// Decides whether a newer checkpoint shows that the store came back after it left.
+    fn review_departure(&mut self) -> Change {
+        let Some(left) = self.left else {
+            return Change::None;
+        };
+        if self.contact == Contact::SawLeave {
+            // Whatever it has done since, it has been out of this node's reach all along.
+            self.mark_left();
+            return Change::None;
+        }
+        // Every session signs a checkpoint, so other nodes often have a slightly later one.
+        let Checkpoint { run, time, .. } = self.newest.checkpoint;
+        let latest_ms = left
+            .time
+            .as_millis()
+            .saturating_add(SIGNED_BEFORE_LEAVING_MS);
+        if run == left.run && time.as_millis() <= latest_ms {
+            return Change::None;
+        }
+        self.left = None;
+        Change::Standing
+    }
+
+    /// The store has presented `heard` in a session.
+    pub(super) fn visit(&mut self, heard: &Heard) -> Change {
+        let (run, version) = (heard.checkpoint.run, heard.version());
+        let is_same_process = heard.signed.is_some() && run == self.newest.checkpoint.run;
+        if version.position < self.newest.version().position && !is_same_process {
+            // A rolled-back copy does not answer for the store whose id it still has.
+            return Change::None;
+        }
+        if !matches!(self.contact, Contact::Visiting { run: known, .. } if known == run) {
+            self.contact = Contact::Visiting { run, version };
+        }
+        let had_ended = self.has_ended();
+        self.left = None;
+        self.lost = None;
+        if had_ended {
+            Change::Standing
+        } else {
+            Change::None
+        }
+    }
+
+    pub(super) fn leave(&mut self) -> Change {
+        if !self.is_visiting() {
+            return Change::None;
+        }
+        self.contact = Contact::SawLeave;
+        self.mark_left();
+        Change::Standing
+    }
+
+    pub(super) fn mark_left(&mut self) {
+        let Checkpoint { run, time, .. } = self.newest.checkpoint;
+        self.left = Some(Departure { run, time });
+    }
+
+    pub(super) fn lose_contact(&mut self) {
+        self.contact = Contact::None;
+    }
+
+    pub(super) fn declare_lost(&mut self) {
+        self.lost = Some(self.newest.version());
+    }
+
+    pub(super) fn cover(&mut self, heard: &Heard) -> Change {
+        if self.covered.is_some_and(|it| it.version > heard.version()) {
+            return Change::None;
+        }
+        let position = self.covered.map(|covered| covered.version.position);
+        self.covered = Some(Covered {
+            version: heard.version(),
+            time: heard.time(),
+        });
+        let until = heard.checkpoint.complete_until;
+        self.complete_until = until.map(|it| it.min(heard.at)).or(self.complete_until);
+        if self.newest_covered().is_some() {
+            self.earlier = None;
+        }
+        if position == Some(heard.version().position) {
+            Change::None
+        } else {
+            Change::Progress
+        }
+    }
+
+    /// Adopts what a covered checkpoint says of this store. Returns `None` if that is nothing new.
+    pub(super) fn inherit(&mut self, cover: &Cover) -> Option<Change> {
+        let reaches_newest = cover.version >= self.newest.version();
+        let is_last_word = reaches_newest && !self.is_visiting();
+        if cover.sequel == Sequel::Lost {
+            let is_news = is_last_word && !self.is_lost();
+            return is_news.then(|| {
+                self.declare_lost();
+                Change::Standing
+            });
+        }
+        let included = self.uncovered().find(|it| it.version() <= cover.version);
+        let mut change = included.cloned().map(|heard| self.cover(&heard));
+        if !reaches_newest && !self.covers_version(cover.version) {
+            self.covered = Some(Covered {
+                version: cover.version,
+                time: cover.time.min(self.newest.at),
+            });
+            change = Some(Change::Progress);
+        }
+        if cover.sequel == Sequel::Left && is_last_word && self.left.is_none() {
+            self.mark_left();
+            change = Some(Change::Standing);
+        }
+        change
+    }
+
+    /// Returns whether anything was covered.
+    pub(super) fn forget_coverage(&mut self) -> bool {
+        self.complete_until = None;
+        self.covered.take().is_some()
+    }
+
+    /// What this node's own checkpoint says of the store.
+    pub(super) fn covers(&self) -> impl Iterator<Item = Cover> {
+        let (node, store) = self.newest.key();
+        let has_left = self.has_ended() && self.newest_covered().is_some();
+        let held = self.covered.map(|Covered { version, time }| Cover {
+            node,
+            store,
+            version,
+            time,
+            sequel: if has_left { Sequel::Left } else { Sequel::Open },
+        });
+        let given_up = self.lost.map(|version| Cover {
+            node,
+            store,
+            version,
+            time: Timestamp::default(),
+            sequel: Sequel::Lost,
+        });
+        held.into_iter().chain(given_up)
+    }
+
+    /// Whether this store's newest checkpoint knows of `other`.
+    pub(super) fn lists(&self, other: &Self) -> bool {
+        let mut covers = self.newest.checkpoint.covers.iter();
+        covers.any(|cover| (cover.node, cover.store) == other.newest.key())
+    }
+
+    /// Newest first.
+    pub(super) fn checkpoints(&self) -> impl Iterator<Item = &Heard> {
+        std::iter::once(&self.newest).chain(&self.earlier)
+    }
+
+    pub(super) fn uncovered(&self) -> impl Iterator<Item = &Heard> {
+        self.checkpoints()
+            .filter(|heard| !self.covers_version(heard.version()))
+    }
+
+    pub(super) const fn newest(&self) -> &Heard {
+        &self.newest
+    }
+
+    pub(super) fn newest_covered(&self) -> Option<&Heard> {
+        self.covers_version(self.newest.version())
+            .then_some(&self.newest)
+    }
+
+    pub(super) fn entries(&self) -> u64 {
+        self.newest.checkpoint.set.count()
+    }
+
+    pub(super) fn covered_position(&self) -> u64 {
+        self.covered.map_or(0, |covered| covered.version.position)
+    }
+
+    /// The start of 1970 if nothing is covered.
+    pub(super) fn covered_time(&self) -> Timestamp {
+        self.covered.map(|covered| covered.time).unwrap_or_default()
+    }
+
+    pub(super) const fn complete_until(&self) -> Option<Timestamp> {
+        self.complete_until
+    }
+
+    pub(super) const fn is_visiting(&self) -> bool {
+        matches!(self.contact, Contact::Visiting { .. })
+    }
+
+    pub(super) const fn has_ended(&self) -> bool {
+        self.left.is_some() || self.lost.is_some()
+    }
+
+    /// Whether everything that it has announced was given up.
+    pub(super) fn is_lost(&self) -> bool {
+        self.lost >= Some(self.newest.version())
+    }
+
+    fn covers_version(&self, version: Version) -> bool {
+        self.covered
+            .is_some_and(|covered| covered.version >= version)
+    }
+}
