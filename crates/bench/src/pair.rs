@@ -41,6 +41,8 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
     let begun = Wall::now();
     let now = || Instant::from_nanos(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(0));
     let config = ClientConfig {
+        checkpoints: None,
+        text: osier_proto::TextRequest::default(),
         me: me.node_id(),
         provider: them.node_id(),
         topic,
@@ -59,6 +61,7 @@ pub(crate) fn session(client: &Store, provider: &Store, token: Option<Token>) ->
         bail!("a client session begins with its Hello");
     };
     let config = ProviderConfig {
+        checkpoints: None,
         seal: TokenSeal::new(&them),
         me: them.clone(),
         client: me.node_id(),

@@ -1,9 +1,9 @@
-//! Checkpoints: markers at rest, which a node signs for the snapshot in its bucket (`CMP-40`).
+//! The marker in a bucket's head, which describes the snapshot that the bucket holds (`CMP-40`).
 
 mod reader;
 
 use osier_core::{Completeness, Domain, EntryHash, OrderKey, Payload, SetSum, Timestamp, TopicId};
-pub use reader::{BucketReader, CheckpointEvidence, LastCheckpoint, ReadEnd, ReadEvent};
+pub use reader::{BucketEvidence, BucketReader, LastRead, ReadEnd, ReadEvent, ReadGoal};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -12,12 +12,12 @@ use crate::{
     view::{View, ViewError},
 };
 
-/// A node's statement about what it held at one time. Unlike a marker it answers no request, so it
-/// says nothing about the present.
+/// A node's statement about what it held at one time. Unlike a session's marker it answers no
+/// request, so it says nothing about the present.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Checkpoint {
+pub struct BucketMarker {
     pub topic: TopicId,
-    /// Must exceed that of the signer's previous checkpoint, even if its clock went back.
+    /// Must exceed that of the signer's previous one, even if its clock went back.
     pub time: Timestamp,
     pub summary: Summary,
     /// The first 64 holes, in hash order.
@@ -25,7 +25,7 @@ pub struct Checkpoint {
     pub completeness: Completeness,
 }
 
-impl Checkpoint {
+impl BucketMarker {
     /// `completeness` and `time` must predate the snapshot, or they could vouch for entries that it
     /// lacks.
     pub fn of(
@@ -44,12 +44,12 @@ impl Checkpoint {
     }
 }
 
-impl Payload for Checkpoint {
+impl Payload for BucketMarker {
     const DOMAIN: Domain = Domain::Checkpoint;
     const WHAT: &'static str = "checkpoint";
 }
 
-/// A piece of a checkpoint's snapshot that can be fetched alone. Its source must authenticate it as
+/// A piece of a bucket's snapshot that can be fetched alone. Its source must authenticate it as
 /// the signer's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {

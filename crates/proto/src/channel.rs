@@ -1,16 +1,18 @@
-//! The state that both sides of a session share: pending outputs, liveness and peer exchange.
+//! The state that both sides of a session share: pending outputs, liveness, and the exchange of
+//! peers and checkpoints.
 
 use std::collections::VecDeque;
 
 use osier_core::Instant;
 
 use crate::{
+    checkpoints::Checkpoints,
     fault::Rule,
     liveness::Liveness,
     message::Message,
     output::SessionOutput,
     peer_address::{self, PeerAddress},
-    version::WIRE_VERSION_1,
+    version::{WIRE_VERSION_1, WIRE_VERSION_2},
 };
 
 pub(crate) struct Channel {
@@ -19,6 +21,7 @@ pub(crate) struct Channel {
     sends: usize,
     pub(crate) liveness: Liveness,
     peers_received: bool,
+    checkpoints_received: bool,
 }
 
 impl Channel {
@@ -28,6 +31,7 @@ impl Channel {
             sends: 0,
             liveness: Liveness::new(now),
             peers_received: false,
+            checkpoints_received: false,
         }
     }
 
@@ -48,6 +52,26 @@ impl Channel {
         }
         peer_address::check(&peers)?;
         self.push(SessionOutput::Peers(peers));
+        Ok(())
+    }
+
+    pub(crate) fn send_checkpoints(
+        &mut self,
+        sent: Option<Checkpoints>,
+        version: u16,
+        now: Instant,
+    ) {
+        if let Some(checkpoints) = sent.filter(|_| version > WIRE_VERSION_2) {
+            self.send(Message::Checkpoints(checkpoints), now);
+        }
+    }
+
+    pub(crate) fn on_checkpoints(&mut self, checkpoints: Checkpoints) -> Result<(), Rule> {
+        if std::mem::replace(&mut self.checkpoints_received, true) {
+            return Err(Rule::CheckpointsForm);
+        }
+        checkpoints.check()?;
+        self.push(SessionOutput::Checkpoints(checkpoints));
         Ok(())
     }
 

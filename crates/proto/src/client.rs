@@ -7,6 +7,7 @@
 //! `ClientEnded` is emitted as soon as the marker is checked. Uploads may continue after that.
 
 mod receive;
+mod text;
 mod upload;
 mod verify;
 
@@ -16,6 +17,8 @@ use osier_core::{
     EntryHash, Instant, NodeId, OrderKey, RequestId, Role, StateHash, TopicId, TopicKeys,
 };
 use receive::{Finding, Remote};
+use text::Text;
+pub use text::TextRequest;
 use upload::Upload;
 pub use verify::Evidence;
 pub(crate) use verify::Withheld;
@@ -23,6 +26,7 @@ use verify::{Counted, ParkedMarker, Repair, Verification};
 
 use crate::{
     channel::Channel,
+    checkpoints::Checkpoints,
     fault::{Fault, Incompatible, Rule},
     intake::Intake,
     liveness::Moved,
@@ -55,6 +59,9 @@ pub struct ClientConfig {
     pub source: Arc<dyn Source>,
     /// Other members to share with the provider.
     pub peers: Vec<PeerAddress>,
+    /// Must predate the snapshot, or the provider could cover entries that it was never sent.
+    pub checkpoints: Option<Checkpoints>,
+    pub text: TextRequest,
 }
 
 impl ClientConfig {
@@ -135,6 +142,7 @@ struct Granted {
     counted: Option<Counted>,
     repair: Repair,
     withheld: Withheld,
+    text: Text,
 }
 
 impl Granted {
@@ -276,6 +284,8 @@ impl ClientSession {
         self.config.check_ack(&ack)?;
         let ours = self.view.summary();
         check_mode(&ours, &ack, self.config.token.is_some())?;
+        let checkpoints = self.config.checkpoints.take();
+        self.channel.send_checkpoints(checkpoints, ack.version, now);
         let peers = std::mem::take(&mut self.config.peers);
         self.channel.send_peers(peers, ack.version, now);
         self.channel.push(SessionOutput::Started((&ack).into()));
@@ -298,6 +308,7 @@ impl ClientSession {
             counted: None,
             repair: Repair::Unused,
             withheld: Withheld::default(),
+            text: Text::new(self.config.text),
             ack,
             ours,
         }));

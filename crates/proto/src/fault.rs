@@ -85,6 +85,8 @@ pub enum Rule {
     HolesForm,
     #[error("at most 32 peers with 8 addresses each, told of once")]
     PeersForm,
+    #[error("checkpoints are few and small, and sent once")]
+    CheckpointsForm,
     #[error("a token of at most 256 bytes")]
     TokenForm,
     #[error("the marker's signature does not hold")]
@@ -137,6 +139,7 @@ impl Rule {
             Self::MarkerSnapshot | Self::MarkerContent => "CMP-7",
             Self::MarkerTwice | Self::ReceivedSession => "CMP-8",
             Self::PeersForm => "SES-21",
+            Self::CheckpointsForm => "SES-23",
         }
     }
 }

@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use osier_core::{
-    Domain, EntryHash, EnvelopeError, KeyCache, Kind, Malformed, NodeId, NodeSecret, Payload, Role,
-    Seq, Signed, TopicId, Verified, WireEntry, decode_canonical, encode_canonical,
+    Checkpoint, Domain, EntryHash, EnvelopeError, KeyCache, Kind, Malformed, NodeId, NodeSecret,
+    Payload, Role, Seq, Signed, TopicId, Verified, WireEntry, decode_canonical, encode_canonical,
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,8 @@ pub enum Gossip {
         kind: Kind,
         item: Bytes,
     },
+    /// An archive's watermark in a form that can be passed on (`CMP-42`).
+    Checkpoint(Signed<Checkpoint>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +58,10 @@ pub fn encode_gossip(secret: &NodeSecret, message: &GossipMessage, room: usize) 
     let fits = match &message.body {
         Gossip::Live(entry) => entry.size() <= room,
         Gossip::Ephemeral { item, .. } => item.len() <= EPHEMERAL_BYTES_MAX,
-        Gossip::Announce { .. } | Gossip::Watermark(_) | Gossip::Provider { .. } => true,
+        Gossip::Announce { .. }
+        | Gossip::Watermark(_)
+        | Gossip::Provider { .. }
+        | Gossip::Checkpoint(_) => true,
     };
     if !fits || encode_canonical(message).len() > room {
         return None;

@@ -26,19 +26,20 @@
 //!
 //! | modules | contents |
 //! | --- | --- |
-//! | `message`, `frame`, `version`, `marker`, `token`, `peer_address` | the wire format |
+//! | `message`, `frame`, `version`, `marker`, `token`, `peer_address`, `checkpoints` | the wire format |
 //! | `client`, `provider`, `channel` | the state machines; the client produces [`Evidence`] |
 //! | `session`, `output`, `view`, `fault` | their interface to the driver |
 //! | `slice` | a client that fetches only part of the history |
-//! | `checkpoint` | the marker in a bucket, and its verification |
+//! | `bucket` | the marker in a bucket, and its verification |
 //! | `heads`, `window` | finding the difference |
 //! | `transfer`, `intake` | sending and receiving entries |
 //! | `proof`, `liveness`, `limit` | membership proofs, timeouts and bounds |
 //! | `gossip`, `watermark` | gossip messages |
 //! | `testing` | an in-memory store and session pair (feature `testing`) |
 
+mod bucket;
 mod channel;
-mod checkpoint;
+mod checkpoints;
 mod client;
 mod fault;
 mod frame;
@@ -66,11 +67,12 @@ mod view;
 mod watermark;
 mod window;
 
-pub use checkpoint::{
-    BucketFault, BucketReader, Checkpoint, CheckpointEvidence, LastCheckpoint, Part, ReadEnd,
-    ReadEvent,
+pub use bucket::{
+    BucketEvidence, BucketFault, BucketMarker, BucketReader, LastRead, Part, ReadEnd, ReadEvent,
+    ReadGoal,
 };
-pub use client::{ClientConfig, ClientSession, Evidence};
+pub use checkpoints::Checkpoints;
+pub use client::{ClientConfig, ClientSession, Evidence, TextRequest};
 pub use fault::{CloseCode, Fault, Incompatible, MalformedBytes, Rule};
 pub use frame::{FrameDecoder, FrameError, encode_frame};
 pub use gossip::{Gossip, GossipMessage, decode_gossip, encode_gossip};
@@ -82,6 +84,7 @@ pub use message::{
     Alive, Entries, Expect, Heads, Hello, HelloAck, Message, Mode, Phase, RangeFrame, Received,
     Refuse, RefuseReason, Summary, Verdict, Want, Window,
 };
+pub use osier_core::StoreId;
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;
 pub use proof::find_topic;
@@ -89,6 +92,6 @@ pub use provider::{ProviderConfig, ProviderSession};
 pub use session::Session;
 pub use slice::{SliceSession, Span};
 pub use token::{ResumePoint, Token, TokenSeal};
-pub use version::{WIRE_VERSION, WIRE_VERSION_1};
-pub use view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item};
+pub use version::{WIRE_VERSION, WIRE_VERSION_1, WIRE_VERSION_2};
+pub use view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item};
 pub use watermark::Watermark;

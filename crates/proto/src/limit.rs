@@ -149,6 +149,14 @@ pub const GOSSIP_PAYLOAD_BYTES_MAX: usize = 4096 - 39;
 /// Fits a gossip message with its envelope. Larger items are neither sent nor accepted.
 pub const EPHEMERAL_BYTES_MAX: usize = 3840;
 
+/// Checkpoints of other nodes in one session: two for each store that a checkpoint can list, and
+/// the receiver's own. More are a fault.
+pub const CHECKPOINTS_PASSED_ON_MAX: usize = 2 * osier_core::limit::CHECKPOINT_COVERS_MAX + 1;
+
+/// Entries that a session remembers having received without their text, 32 bytes each. The text
+/// of further ones is requested from the same provider again.
+pub const TEXTLESS_TRACKED_MAX: usize = 1 << 20;
+
 const _: () = assert!(FRAME_BYTES_MAX > osier_core::limit::ENTRY_WIRE_BYTES_MAX + 4096);
 const _: () = assert!(RANGE_FRAME_BYTES_MAX < FRAME_BYTES_MAX);
 const _: () = assert!(WANT_HASHES_MAX * 32 < FRAME_BYTES_MAX);

@@ -9,6 +9,7 @@ use osier_core::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    checkpoints::Checkpoints,
     marker::{HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed},
     peer_address::PeerAddress,
     token::Token,
@@ -49,6 +50,8 @@ pub enum Message {
     Complete(Signed<HistorySyncComplete>),
     /// Both, once: addresses of other members.
     Peers(Vec<PeerAddress>),
+    /// Both, once: what the sender and the archives hold.
+    Checkpoints(Checkpoints),
 }
 
 /// A client's request (`SES-2`).

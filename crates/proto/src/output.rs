@@ -3,6 +3,7 @@
 use osier_core::{Entry, Role, SessionId, StateHash, Verified};
 
 use crate::{
+    checkpoints::Checkpoints,
     client::Evidence,
     fault::{CloseCode, Fault},
     marker::FailureReason,
@@ -28,6 +29,8 @@ pub enum SessionOutput {
     },
     /// Members shared by the peer. At most once, after `Started`.
     Peers(Vec<PeerAddress>),
+    /// The peer's checkpoints. At most once, after `Started`.
+    Checkpoints(Checkpoints),
     /// Emitted once. Uploads may remain, so keep driving the session until `is_over`.
     ClientEnded(ClientEnd),
     /// Emitted once.

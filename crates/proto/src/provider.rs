@@ -24,6 +24,7 @@ use upload::Uploads;
 
 use crate::{
     channel::Channel,
+    checkpoints::Checkpoints,
     fault::{Fault, Rule},
     limit::VERSIONS_MAX,
     liveness::Moved,
@@ -61,6 +62,8 @@ pub struct ProviderConfig {
     pub completeness: Completeness,
     /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
+    /// Must predate the snapshot too.
+    pub checkpoints: Option<Checkpoints>,
 }
 
 impl std::fmt::Debug for ProviderConfig {
@@ -197,6 +200,9 @@ impl ProviderSession {
             window: self.window,
         };
         self.channel.send(Message::HelloAck(ack), now);
+        let checkpoints = self.config.checkpoints.take();
+        self.channel
+            .send_checkpoints(checkpoints, self.version, now);
         let peers = std::mem::take(&mut self.config.peers);
         self.channel.send_peers(peers, self.version, now);
         self.channel.push(SessionOutput::Started(Started {
@@ -285,6 +291,7 @@ impl ProviderSession {
             Message::Want(want) => self.on_want(&want),
             Message::Received(received) => self.on_received(received),
             Message::Peers(peers) => Ok(self.channel.on_peers(peers)?),
+            Message::Checkpoints(checkpoints) => Ok(self.channel.on_checkpoints(checkpoints)?),
             Message::Hello(_)
             | Message::HelloAck(_)
             | Message::Refuse(_)

@@ -79,7 +79,7 @@ impl SliceSession {
     fn on_message(&mut self, message: Message, now: Instant) -> Result<(), Fault> {
         match (self.state.clone(), message) {
             (State::Storing | State::Over, _)
-            | (_, Message::Alive(_) | Message::Peers(_))
+            | (_, Message::Alive(_) | Message::Peers(_) | Message::Checkpoints(_))
             | (State::Receiving(_), Message::Want(_) | Message::Expect(_) | Message::Holes(_)) => {}
             (State::Asked, Message::HelloAck(ack)) => {
                 self.config.check_ack(&ack)?;

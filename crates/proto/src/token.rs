@@ -1,14 +1,11 @@
 //! Resume tokens (`CMP-20`): opaque to the client, sealed by the provider's own key.
 
 use osier_core::{
-    Domain, NodeSecret, SetSum, TopicId, decode_canonical, encode_canonical, keyed_hash,
+    Domain, NodeSecret, SetSum, StoreId, TopicId, decode_canonical, encode_canonical, keyed_hash,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    limit,
-    view::{Lsn, StoreId},
-};
+use crate::{limit, view::Lsn};
 
 /// Opaque bytes that the client stores and presents in its next session.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

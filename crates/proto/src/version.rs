@@ -4,15 +4,19 @@
 //! | --- | --- |
 //! | 1 | |
 //! | 2 | a marker says how complete the provider's history is (`CMP-3`); `Peers` |
+//! | 3 | `Checkpoints` (`SES-23`) |
 
 /// The newest supported version. Bump it for any change that an older node would misread.
-pub const WIRE_VERSION: u16 = 2;
+pub const WIRE_VERSION: u16 = 3;
+
+/// The last version without checkpoints.
+pub const WIRE_VERSION_2: u16 = 2;
 
 /// The version whose markers say nothing of completeness.
 pub const WIRE_VERSION_1: u16 = 1;
 
 /// All supported versions, best first.
-pub(crate) const SUPPORTED: [u16; 2] = [WIRE_VERSION, WIRE_VERSION_1];
+pub(crate) const SUPPORTED: [u16; 3] = [WIRE_VERSION, WIRE_VERSION_2, WIRE_VERSION_1];
 
 /// The retry delay after a store error: about the time that a restart takes.
 pub(crate) const STORE_RETRY_AFTER_MS: u64 = 10_000;

@@ -1,6 +1,6 @@
 //! The read-only store interface that sessions use.
 
-use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
+use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq, StoreId, TopicId, WireEntry};
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
 
@@ -28,18 +28,12 @@ impl Lsn {
     }
 }
 
-/// A random id chosen when a store is created. A wiped store gets a new one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct StoreId([u8; 16]);
-
-impl StoreId {
-    pub const fn from_bytes(bytes: [u8; 16]) -> Self {
-        Self(bytes)
-    }
-
-    pub const fn as_bytes(&self) -> &[u8; 16] {
-        &self.0
-    }
+/// The items that arrived without their bytes (`CMP-43`). Those dropped here do not count.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MissingText {
+    pub items: u64,
+    /// The position of the last entry with such an item, or [`Lsn::START`].
+    pub last: Lsn,
 }
 
 /// A snapshot's position in its store's log.
@@ -129,6 +123,25 @@ pub trait View: Send {
 
     /// The owner's control entries below `floor`, in chain order (`SES-9`).
     fn control_below(&self, _floor: &OrderKey) -> Result<Vec<EntryHash>, ViewError> {
+        Ok(Vec::new())
+    }
+
+    /// How much text is missing; O(1).
+    fn missing_text(&self) -> Result<MissingText, ViewError> {
+        Ok(MissingText::default())
+    }
+
+    /// Up to `max` entries that lack text, in log order from `after`.
+    fn missing_text_after(
+        &self,
+        _after: Lsn,
+        _max: usize,
+    ) -> Result<Vec<(Lsn, EntryHash)>, ViewError> {
+        Ok(Vec::new())
+    }
+
+    /// The numbers of an entry's items that arrived without their bytes.
+    fn missing_items(&self, _hash: &EntryHash) -> Result<Vec<u16>, ViewError> {
         Ok(Vec::new())
     }
 

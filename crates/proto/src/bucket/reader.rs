@@ -1,17 +1,19 @@
-//! Verifies a checkpoint against the local store, fetching the parts that it lacks (`CMP-41`).
+//! Verifies a bucket's marker against the local store, fetching the parts that it lacks (`CMP-41`).
 
 use std::{collections::VecDeque, fmt, ops::Deref, sync::Arc};
 
 use osier_core::{
-    EntryHash, Instant, KeyCache, NodeId, SetSum, Signed, Timestamp, TopicId, WireEntry,
+    Checkpoint, EntryHash, Instant, KeyCache, NodeId, OrderKey, SetSum, Signed, SignedEntry,
+    Timestamp, TopicId, WireEntry,
 };
 
-use super::{BucketFault, Checkpoint, Part};
+use super::{BucketFault, BucketMarker, Part};
 use crate::{
     client::Withheld,
     intake::Intake,
+    limit::WANT_HASHES_MAX,
     output::Ingest,
-    view::{Source, View, ViewError},
+    view::{Lsn, Source, View, ViewError},
 };
 
 /// One read of a bucket, without I/O.
@@ -21,7 +23,7 @@ use crate::{
 pub struct BucketReader {
     topic: TopicId,
     writer: NodeId,
-    last: Option<LastCheckpoint>,
+    goal: ReadGoal,
     source: Arc<dyn Source>,
     state: State,
     parts: Vec<SetSum>,
@@ -35,23 +37,41 @@ pub struct BucketReader {
 #[derive(Debug)]
 enum State {
     Opening,
-    Fetching(Checkpoint),
+    Fetching(BucketMarker),
     /// All parts have arrived, and their last batches are being committed.
-    Storing(Checkpoint),
+    Storing(BucketMarker),
     Over,
 }
 
-/// The newest checkpoint seen from a writer.
+/// What a read is for.
 #[derive(Debug, Clone)]
-pub struct LastCheckpoint {
+pub enum ReadGoal {
+    /// Only to see what the bucket announces.
+    Manifest,
+    /// To fetch whatever is missing.
+    Entries {
+        last: Option<LastRead>,
+        /// The bucket was already searched for the missing text of entries up to here (`CMP-43`).
+        text_after: Lsn,
+    },
+}
+
+/// The newest marker seen from a writer.
+#[derive(Debug, Clone)]
+pub struct LastRead {
     pub time: Timestamp,
     /// The last evidence, whose parts need not be fetched again.
-    pub verified: Option<Box<CheckpointEvidence>>,
+    pub verified: Option<Box<BucketEvidence>>,
 }
 
 #[derive(Debug)]
 pub enum ReadEvent {
-    /// The checkpoint is authentic, and this many entries will be fetched.
+    /// The marker is authentic and counts so many entries. The checkpoint is not yet verified.
+    Announced {
+        entries: u64,
+        checkpoint: Option<Signed<Checkpoint>>,
+    },
+    /// The marker is new, and this many entries will be fetched.
     Opened {
         time: Timestamp,
         expected: u64,
@@ -66,39 +86,34 @@ pub enum ReadEvent {
 
 #[derive(Debug)]
 pub enum ReadEnd {
-    Verified(Box<CheckpointEvidence>),
-    /// The bucket still has the checkpoint that was verified last.
+    Verified(Box<BucketEvidence>),
+    /// The bucket still has the marker that was verified last, or only its manifest was wanted.
     Unchanged,
     Failed(BucketFault),
 }
 
-/// Proof that a checkpoint's whole snapshot is stored locally.
+/// Proof that a bucket's whole snapshot is stored locally.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CheckpointEvidence {
-    checkpoint: Checkpoint,
+pub struct BucketEvidence {
+    marker: BucketMarker,
     parts: Vec<SetSum>,
 }
 
-impl Deref for CheckpointEvidence {
-    type Target = Checkpoint;
+impl Deref for BucketEvidence {
+    type Target = BucketMarker;
 
-    fn deref(&self) -> &Checkpoint {
-        &self.checkpoint
+    fn deref(&self) -> &BucketMarker {
+        &self.marker
     }
 }
 
 impl BucketReader {
-    pub fn new(
-        topic: TopicId,
-        writer: NodeId,
-        last: Option<LastCheckpoint>,
-        source: Arc<dyn Source>,
-    ) -> Self {
+    pub fn new(topic: TopicId, writer: NodeId, goal: ReadGoal, source: Arc<dyn Source>) -> Self {
         let intake = Intake::new(topic, None).paced(source.offloads(topic));
         Self {
             topic,
             writer,
-            last,
+            goal,
             source,
             state: State::Opening,
             parts: Vec::new(),
@@ -110,23 +125,29 @@ impl BucketReader {
     }
 
     /// Checks the manifest and returns the indexes of the parts to fetch.
-    pub fn open(&mut self, checkpoint: Signed<Checkpoint>, parts: &[Part]) -> Vec<usize> {
+    pub fn open(
+        &mut self,
+        marker: Signed<BucketMarker>,
+        checkpoint: Option<Signed<Checkpoint>>,
+        parts: &[Part],
+    ) -> Vec<usize> {
         assert!(matches!(self.state, State::Opening), "a read opens once");
-        self.plan(checkpoint, parts).unwrap_or_else(|fault| {
-            self.fail(fault);
-            Vec::new()
-        })
+        self.plan(marker, checkpoint, parts)
+            .unwrap_or_else(|fault| {
+                self.fail(fault);
+                Vec::new()
+            })
     }
 
     /// Takes the next batch, or `None` after the last. An empty batch only shows progress.
     pub fn handle(&mut self, batch: Option<Result<Vec<WireEntry>, BucketFault>>, now: Instant) {
-        let State::Fetching(checkpoint) = &self.state else {
+        let State::Fetching(marker) = &self.state else {
             return;
         };
         let handled = if let Some(batch) = batch {
             batch.and_then(|entries| self.on_entries(entries, now))
         } else {
-            self.state = State::Storing(checkpoint.clone());
+            self.state = State::Storing(marker.clone());
             self.flush()
         };
         self.advance(handled);
@@ -162,32 +183,49 @@ impl BucketReader {
 
     fn plan(
         &mut self,
-        signed: Signed<Checkpoint>,
+        signed: Signed<BucketMarker>,
+        announced: Option<Signed<Checkpoint>>,
         parts: &[Part],
     ) -> Result<Vec<usize>, BucketFault> {
-        let checkpoint = signed.verify(&mut KeyCache::new()).map_err(corrupt)?;
-        if checkpoint.signer() != self.writer || checkpoint.topic != self.topic {
+        let marker = signed.verify(&mut KeyCache::new()).map_err(corrupt)?;
+        if marker.signer() != self.writer || marker.topic != self.topic {
             return Err(corrupt("its manifest belongs to another node or topic"));
         }
-        if sum(parts) != checkpoint.summary.set || !checkpoint.completeness.is_well_formed() {
+        if sum(parts) != marker.summary.set || !marker.completeness.is_well_formed() {
             return Err(corrupt("its manifest contradicts itself"));
         }
-        let time = checkpoint.time;
-        if self.last.as_ref().is_some_and(|last| time < last.time) {
+        self.events.push_back(ReadEvent::Announced {
+            entries: marker.summary.set.count(),
+            checkpoint: announced,
+        });
+        let ReadGoal::Entries { last, text_after } = self.goal.clone() else {
+            self.end(ReadEnd::Unchanged);
+            return Ok(Vec::new());
+        };
+        let time = marker.time;
+        if last.as_ref().is_some_and(|last| time < last.time) {
             return Err(BucketFault::RolledBack);
         }
-        let verified = self.last.take().and_then(|last| last.verified);
-        if verified.as_ref().is_some_and(|it| it.time == time) {
+        let view = self.source.view(self.topic)?;
+        let oldest_textless = oldest_textless(&*view, text_after)?;
+        let verified = last.and_then(|last| last.verified);
+        if oldest_textless.is_none() && verified.as_ref().is_some_and(|it| it.time == time) {
             self.end(ReadEnd::Unchanged);
             return Ok(Vec::new());
         }
-        let mut missing = missing_parts(&*self.source.view(self.topic)?, &checkpoint, parts)?;
+        let mut missing = missing_parts(&*view, &marker, parts)?;
         if let Some(verified) = verified {
             missing.retain(|at| !verified.parts.contains(&parts[*at].set));
         }
+        if let Some(oldest) = oldest_textless {
+            // A manifest does not say which part has an entry, only which cannot.
+            missing.extend((0..parts.len()).filter(|at| parts[*at].newest >= oldest));
+            missing.sort_unstable();
+            missing.dedup();
+        }
         self.parts = parts.iter().map(|part| part.set).collect();
         self.expected = sum(missing.iter().map(|at| &parts[*at]));
-        self.state = State::Fetching(checkpoint.into_inner());
+        self.state = State::Fetching(marker.into_inner());
         let expected = self.expected.count();
         self.events.push_back(ReadEvent::Opened { time, expected });
         Ok(missing)
@@ -227,29 +265,29 @@ impl BucketReader {
     fn advance(&mut self, handled: Result<(), BucketFault>) {
         match (handled, &self.state) {
             (Err(fault), _) => self.fail(fault),
-            (Ok(()), State::Storing(checkpoint)) if self.intake.is_settled() => {
-                let verified = self.verify(checkpoint).map(Box::new);
+            (Ok(()), State::Storing(marker)) if self.intake.is_settled() => {
+                let verified = self.verify(marker).map(Box::new);
                 self.end(verified.map_or_else(ReadEnd::Failed, ReadEnd::Verified));
             }
             (Ok(()), _) => {}
         }
     }
 
-    fn verify(&self, checkpoint: &Checkpoint) -> Result<CheckpointEvidence, BucketFault> {
+    fn verify(&self, marker: &BucketMarker) -> Result<BucketEvidence, BucketFault> {
         let view = self.source.view(self.topic)?;
         if self.withheld.is_open(&*view)? {
             return Err(BucketFault::Withheld);
         }
         // Set sums can be forged by mining, but the state hash cannot.
-        let (ours, theirs) = (view.summary(), checkpoint.summary);
+        let (ours, theirs) = (view.summary(), marker.summary);
         let whole = ours.coverage.is_complete() && theirs.coverage.is_complete();
         let is_forged = whole && ours.set == theirs.set && ours.state != theirs.state;
         // Only authentic entries are counted.
         if self.intake.counted() != self.expected || is_forged {
             return Err(corrupt("its entries do not match its manifest"));
         }
-        Ok(CheckpointEvidence {
-            checkpoint: checkpoint.clone(),
+        Ok(BucketEvidence {
+            marker: marker.clone(),
             parts: self.parts.clone(),
         })
     }
@@ -268,22 +306,37 @@ impl fmt::Debug for BucketReader {
     }
 }
 
+/// The first in range order of the entries after `after` that lack text.
+fn oldest_textless(view: &dyn View, after: Lsn) -> Result<Option<OrderKey>, ViewError> {
+    let textless = view.missing_text_after(after, WANT_HASHES_MAX)?;
+    if textless.len() == WANT_HASHES_MAX {
+        return Ok(Some(OrderKey::MIN));
+    }
+    let mut keys = Vec::new();
+    for (_, hash) in textless {
+        let stored = view
+            .entry(&hash)?
+            .and_then(|wire| SignedEntry::parse(wire).ok());
+        keys.extend(stored.map(|entry| entry.trust_stored().order_key()));
+    }
+    Ok(keys.into_iter().min())
+}
+
 /// The parts that may have entries which `view` lacks.
 ///
 /// Every entry of a part precedes one of its tips. With the tips stored, a missing entry would
 /// therefore leave a hole that the writer does not have.
 fn missing_parts(
     view: &dyn View,
-    checkpoint: &Checkpoint,
+    marker: &BucketMarker,
     parts: &[Part],
 ) -> Result<Vec<usize>, ViewError> {
     let ours = view.summary();
-    if ours == checkpoint.summary {
+    if ours == marker.summary {
         return Ok(Vec::new());
     }
-    let holes = view.holes(None, checkpoint.holes.len() + 1)?;
-    let is_closed =
-        ours.coverage.is_complete() && holes.iter().all(|it| checkpoint.holes.contains(it));
+    let holes = view.holes(None, marker.holes.len() + 1)?;
+    let is_closed = ours.coverage.is_complete() && holes.iter().all(|it| marker.holes.contains(it));
     let mut missing = Vec::new();
     for (at, part) in parts.iter().enumerate() {
         let mut is_held = is_closed && !part.tips.is_empty();

@@ -92,6 +92,7 @@ impl Granted {
             }
             Message::Complete(marker) => self.on_complete(SignedMarker::V2(marker), config, now)?,
             Message::Peers(peers) => channel.on_peers(peers)?,
+            Message::Checkpoints(checkpoints) => channel.on_checkpoints(checkpoints)?,
             other => return Err(self.unexpected(other.name())),
         }
         Ok(())
@@ -244,6 +245,7 @@ impl Granted {
         if let Some(parked) = &mut self.parked {
             parked.on_entries(&entries, now);
         }
+        self.text.note(&entries);
         self.intake.buffer(entries, batch.token, now)?;
         Ok(SessionOutput::Progress {
             received: self.intake.arrived().count(),

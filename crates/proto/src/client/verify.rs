@@ -197,7 +197,7 @@ impl Granted {
                 Count::Short => return self.repair_or_cut(config),
             },
         };
-        self.check_heads_and_holes(parked, counted, config)
+        self.check_heads_and_holes(counted, config)
     }
 
     /// Checks the number of entries, the last entry and the set sum (`CMP-8`).
@@ -279,10 +279,10 @@ impl Granted {
         Ok(Verification::Ask(missing.into_iter().collect()))
     }
 
-    /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`).
+    /// Checks on a fresh snapshot that we have the provider's heads and no extra holes (`CMP-8`),
+    /// and asks for missing text on the way (`CMP-43`).
     fn check_heads_and_holes(
-        &self,
-        parked: &ParkedMarker,
+        &mut self,
         counted: Counted,
         config: &ClientConfig,
     ) -> Result<Verification, Fault> {
@@ -293,7 +293,15 @@ impl Granted {
         let asked = !matches!(self.repair, Repair::Unused);
         let heads = uncovered(&*view, self.vouched_heads())?;
         let Holes { open, dangling } = holes(&*view, self)?;
-        let missing: BTreeSet<EntryHash> = heads.union(&open).copied().collect();
+        let mut missing: BTreeSet<EntryHash> = heads.union(&open).copied().collect();
+        let may_ask = !asked && !self.remote.closed;
+        let room = if may_ask {
+            WANT_HASHES_MAX.saturating_sub(missing.len())
+        } else {
+            0
+        };
+        missing.extend(self.text.take_wanted(&*view, room)?);
+        let parked = self.parked.as_deref().expect("a marker is being verified");
         if missing.is_empty() {
             let (now, covers) = (view.summary(), &parked.marker.covers);
             // Set sums can be forged by mining, but the state hash cannot. Rings are exempt: they

@@ -11,14 +11,14 @@ use std::{
 };
 
 use osier_core::{
-    Coverage, Entry, EntryHash, Head, NodeId, OrderKey, Seq, StateHash, TopicId, Verified,
+    Coverage, Entry, EntryHash, Head, NodeId, OrderKey, Seq, StateHash, StoreId, TopicId, Verified,
     WireEntry, limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 
 use crate::{
     message::Summary,
-    view::{LogPage, Lsn, Source, StoreId, StorePoint, View, ViewError, range_item},
+    view::{LogPage, Lsn, Source, StorePoint, View, ViewError, range_item},
 };
 
 /// An in-memory [`Source`].

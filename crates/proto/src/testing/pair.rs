@@ -50,6 +50,8 @@ pub struct PairConfig {
     /// The test node whose key signs the marker.
     pub provider_node: u64,
     pub completeness: Completeness,
+    /// Sent by both sides.
+    pub checkpoints: Option<crate::Checkpoints>,
     /// Nodes of the topic that both sides know.
     pub peers: Vec<PeerAddress>,
 }
@@ -74,6 +76,7 @@ impl PairConfig {
             token: None,
             nonce: 1,
             provider_node: 2,
+            checkpoints: None,
             completeness: Completeness::Complete { away: Vec::new() },
             peers: Vec::new(),
         }
@@ -93,6 +96,8 @@ impl PairConfig {
 
     pub fn client_config(&self) -> ClientConfig {
         ClientConfig {
+            checkpoints: self.checkpoints.clone(),
+            text: crate::TextRequest::default(),
             me: secret(1).node_id(),
             provider: secret(2).node_id(),
             topic: self.topic.topic(),
@@ -110,6 +115,7 @@ impl PairConfig {
         let me = secret(self.provider_node);
         let keys = self.provider_topic.as_ref().unwrap_or(&self.topic);
         ProviderConfig {
+            checkpoints: self.checkpoints.clone(),
             seal: TokenSeal::new(&me),
             me,
             client: secret(1).node_id(),
@@ -151,6 +157,7 @@ pub struct Pair {
     pub progress: Vec<(u64, Option<u64>)>,
     /// Nodes of the topic that each side was told of.
     pub peers_told: Vec<(Direction, Vec<PeerAddress>)>,
+    pub checkpoints_told: Vec<(Direction, crate::Checkpoints)>,
     /// Entries that the client stored.
     pub stored: u64,
     /// The newest token that came with entries.
@@ -200,6 +207,7 @@ impl Pair {
             started: Vec::new(),
             progress: Vec::new(),
             peers_told: Vec::new(),
+            checkpoints_told: Vec::new(),
             stored: 0,
             token: None,
             disks_answer: true,
@@ -365,6 +373,9 @@ impl Pair {
                 }
             }
             SessionOutput::Peers(peers) => self.peers_told.push((Direction::ToClient, peers)),
+            SessionOutput::Checkpoints(told) => {
+                self.checkpoints_told.push((Direction::ToClient, told))
+            }
             SessionOutput::ClientEnded(end) => self.client_ends.push(end),
             SessionOutput::ProviderEnded(end) => panic!("a client's end: {end:?}"),
         }
@@ -407,6 +418,9 @@ impl Pair {
                 }
             }
             SessionOutput::Peers(peers) => self.peers_told.push((Direction::ToProvider, peers)),
+            SessionOutput::Checkpoints(told) => {
+                self.checkpoints_told.push((Direction::ToProvider, told))
+            }
             SessionOutput::ProviderEnded(end) => self.provider_ends.push(end),
             SessionOutput::ClientEnded(end) => panic!("a provider's end: {end:?}"),
         }

@@ -7,6 +7,7 @@ use crate::{
     marker::HistorySyncComplete,
     message::{Mode, Window},
     token::Token,
+    view::Lsn,
 };
 
 /// Witness that count, last entry and set sum match (`CMP-8`).
@@ -56,6 +57,7 @@ pub struct Evidence {
     resume: Token,
     version: u16,
     completeness: Completeness,
+    text_asked: Lsn,
 }
 
 impl Evidence {
@@ -82,6 +84,7 @@ impl Evidence {
             resume: marker.resume.clone(),
             version: granted.ack.version,
             completeness: marker.completeness.clone(),
+            text_asked: granted.text.asked_upto(),
         }
     }
 
@@ -96,6 +99,11 @@ impl Evidence {
     /// The provider's statement about its own history; always `Partial` in wire version 1.
     pub fn completeness(&self) -> &Completeness {
         &self.completeness
+    }
+
+    /// The local log position up to which the provider has no text that is missing (`CMP-43`).
+    pub fn text_asked(&self) -> Lsn {
+        self.text_asked
     }
 
     /// The wire version of the session.

@@ -1,7 +1,7 @@
 //! The payload of a checkpoint: `checkpoint.json`.
 
 use osier_core::decode_canonical;
-use osier_proto::Checkpoint;
+use osier_proto::BucketMarker;
 use serde_json::{Value, json};
 
 use super::{
@@ -38,7 +38,7 @@ fn checkpoint_vectors_hold() {
 
 fn judge(vector: &mut Value) {
     let bytes = unannotated(&vector["hex"]);
-    match decode_canonical::<Checkpoint>("checkpoint", &bytes, bytes.len()) {
+    match decode_canonical::<BucketMarker>("checkpoint", &bytes, bytes.len()) {
         Ok(checkpoint) => vector["yay"] = readable(json!(checkpoint)),
         Err(error) => vector["nay"] = json!(error.to_string()),
     }
