@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use osier_core::{Entry, EntryHash, ForkProof, NodeId, Note, TopicId, Verified};
-use osier_proto::{Lsn, StoreId, StorePoint, Summary, Token};
+use osier_proto::{Lsn, MissingText, StoreId, StorePoint, Summary, Token};
 
 use crate::{control::ControlRow, row::TopicStats, trust::TrustRow};
 
@@ -32,12 +32,14 @@ impl TopicBatch {
         // Exhaustive, so that the write-ahead log cannot lose a field added later.
         let Self {
             entries: _,
-            notes: _,
+            notes,
             tokens,
             controls,
             trust,
         } = self;
-        !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
+        // Older releases could not replay a record with a ledger.
+        let has_ledger = notes.iter().any(|note| matches!(note, Note::Ledger(_)));
+        has_ledger || !(tokens.is_empty() && controls.is_empty() && trust.is_empty())
     }
 }
 
@@ -165,6 +167,8 @@ pub struct CommittedTopic {
     /// Write access changed after the quarantine had overflowed, so permitted entries may need
     /// fetching again.
     pub missed: bool,
+    /// The topic's missing text after the batch, unless that cannot have changed.
+    pub missing_text: Option<MissingText>,
 }
 
 impl CommittedTopic {
@@ -185,6 +189,7 @@ impl CommittedTopic {
             released: Vec::new(),
             removed: Vec::new(),
             missed: false,
+            missing_text: None,
         }
     }
 }
@@ -192,7 +197,7 @@ impl CommittedTopic {
 /// The result of a commit for one entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum InsertOutcome {
-    /// Stored at this log position.
+    /// Stored at this log position, or moved there because it gained text (`CMP-43`).
     New(Lsn),
     /// Already stored, or repeated within the batch.
     Duplicate,

@@ -2,7 +2,7 @@
 //!
 //! Only LSNs depend on arrival order. Tips, holes and sums are functions of the set (`STO-2`).
 
-mod append;
+pub(crate) mod append;
 mod causal;
 pub(crate) mod chain;
 pub(crate) mod pending;
@@ -19,7 +19,7 @@ use crate::{
     error::Result,
     frontier_tree, hole,
     key::TopicNo,
-    note, retention,
+    missing_text, note, retention,
     schema::Tables,
     store::WriteTxn,
     token, topic,
@@ -75,8 +75,11 @@ pub(crate) fn insert(
     hole::mark_boundaries(topic, pending.rejected().map(|entry| entry.hash()))?;
 
     topic.remove_entries(&pending.evicted)?;
+    // 6. Text: complete the stored entries of which the batch has fuller copies.
+    missing_text::fill(topic, entries, &mut pending.outcomes)?;
     topic.save()?;
     Ok(CommittedTopic {
+        missing_text: Some(topic.tables.missing_text(topic.no)?),
         forked,
         opened,
         closed,

@@ -196,7 +196,7 @@ impl ChainEnd {
     }
 
     fn push(&mut self, entry: &Entry) -> Option<Lsn> {
-        self.is_continued_by(entry).then(|| {
+        (self.is_continued_by(entry) && entry.has_all_text()).then(|| {
             self.tip = (entry.header().seq(), entry.hash());
             self.stats.set.insert(&entry.hash());
             self.stats.last = Lsn::new(self.stats.last.get() + 1);

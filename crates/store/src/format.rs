@@ -13,7 +13,7 @@ use crate::{
     codec,
     codec::{Field, Row},
     error::{Cause, Result, StoreFault, ensure},
-    schema,
+    missing_text, schema,
     schema::{Blob, ReadTables, Tables},
     store::transact,
     wal::record::Position,
@@ -37,7 +37,9 @@ pub(crate) fn init(db: &Database, id: StoreId) -> Result<()> {
         return Ok(());
     }
     transact(db, |txn| {
-        let meta = &mut Tables::open(txn)?.meta;
+        let mut tables = Tables::open(txn)?;
+        missing_text::mark_listed(&mut tables)?;
+        let meta = &mut tables.meta;
         meta.insert(MAGIC.0, MAGIC.1)?;
         meta.insert(FORMAT, SELF_CONTAINED.to_be_bytes().as_slice())?;
         meta.insert(STORE_ID, id.as_bytes().as_slice())?;

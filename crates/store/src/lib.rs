@@ -9,6 +9,7 @@
 //! | `wal`, `deferred` | make small commits durable cheaply |
 //! | `topic_txn`, `author`, `fork`, `order`, `frontier_tree`, `hole` | state derived from the log |
 //! | `retention`, `offload`, `acl` | optional per topic: pruning, a bucket, write access |
+//! | `missing_text` | items that arrived without their bytes |
 //! | `snapshot`, `lookup` | the read path |
 //! | `schema`, `table`, `codec`, `key`, `row`, `log` | tables and their encoding |
 //! | `topic`, `token`, `trust`, `control`, `note` | topic metadata |
@@ -40,6 +41,7 @@ mod item;
 mod key;
 mod log;
 mod lookup;
+mod missing_text;
 mod note;
 mod offload;
 mod open;

@@ -181,6 +181,17 @@ pub(crate) fn item(
     }
 }
 
+/// The numbers of the items that a row lacks. A stub or a damaged row yields none: reads and
+/// `check` report damage, and it must not keep the store from opening.
+pub(crate) fn absent_items(mut row: &[u8]) -> Vec<u16> {
+    if preamble(&mut row).is_none() {
+        return Vec::new();
+    }
+    let items = std::iter::from_fn(|| next_item(&mut row)).zip(0..u16::MAX);
+    let absent = items.filter(|(item, _)| matches!(item, StoredItem::Absent(_)));
+    absent.map(|(_, number)| number).collect()
+}
+
 /// Returns `None` if the entry is on disk or absent.
 pub(crate) fn stub_at(log: &impl Scan<12, Blob>, no: TopicNo, lsn: Lsn) -> Result<Option<Stub>> {
     let row = log.get(&key::log(no, lsn))?;

@@ -1,4 +1,4 @@
-//! A topic's completeness record and known peers (`STO-22`).
+//! A topic's completeness record, ledger and known peers (`STO-22`).
 //!
 //! Completeness cannot be derived from the stored entries. A joined, restored or copied topic is
 //! incomplete until a session proves otherwise.
@@ -23,10 +23,34 @@ use crate::{
 /// Peers kept per topic, more than joining ever needs. The least recently reached is evicted.
 pub const KNOWN_PEERS_MAX: usize = 512;
 
+/// A row of `meta`.
+const P2P_PORT: &str = "p2p port";
+
 impl Store {
-    /// A topic's completeness record and known peers.
+    /// A topic's completeness record, ledger and known peers.
     pub fn notes(&self, topic: TopicId) -> Result<TopicNotes, StoreError> {
         self.read_topic("read the notes of a topic in", topic, read)
+    }
+
+    /// The UDP port at which members last reached this node. A backup keeps it.
+    pub fn p2p_port(&self) -> Result<Option<u16>, StoreError> {
+        self.read("read the port of", |txn| {
+            let row = txn.open_table(crate::schema::meta)?.get(P2P_PORT)?;
+            row.map(|row| codec::decode(P2P_PORT, row.value()))
+                .transpose()
+        })
+    }
+
+    pub fn set_p2p_port(&self, port: u16) -> Result<(), StoreError> {
+        if self.p2p_port()? == Some(port) {
+            return Ok(());
+        }
+        self.write("keep the port in", |txn| {
+            txn.tables
+                .meta
+                .insert(P2P_PORT, port.to_be_bytes().as_slice())?;
+            Ok(())
+        })
     }
 
     /// Marks topics as incomplete because entries may have been lost.
@@ -37,7 +61,7 @@ impl Store {
         self.write("record lost entries in", |txn| {
             for topic in of {
                 if let Some(no) = txn.tables.number(topic)? {
-                    clear_completeness(&mut txn.tables, no)?;
+                    record_loss(&mut txn.tables, no)?;
                 }
             }
             Ok(())
@@ -47,9 +71,12 @@ impl Store {
 
 pub(crate) fn read(tables: &ReadTables, no: TopicNo) -> Result<TopicNotes> {
     let row = tables.completeness.get(&key::topic(no))?;
+    let ledger = tables.ledger.get(&key::topic(no))?;
     Ok(TopicNotes {
         completeness: row.map(|row| decode(*row.value())).transpose()?,
         peers: tables.known_peer.rows(no, decode_peer)?,
+        ledger: ledger.map(|row| row.value().to_vec()),
+        has_lost_entries: tables.loss.contains(&key::topic(no))?,
     })
 }
 
@@ -66,6 +93,11 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
                 evict_peer(tables, no)?;
             }
         }
+        Note::Ledger(ledger) => {
+            tables.ledger.insert(&key::topic(no), ledger.as_slice())?;
+            // The engine has taken the loss into account.
+            tables.loss.remove(&key::topic(no))?;
+        }
     }
     Ok(())
 }
@@ -74,9 +106,14 @@ pub(crate) fn put(tables: &mut Tables<'_>, no: TopicNo, note: &Note) -> Result<(
 pub(crate) fn clear_all_completeness(txn: &WriteTransaction) -> Result<()> {
     let mut tables = Tables::open(txn)?;
     for (_, no) in tables.numbers()? {
-        clear_completeness(&mut tables, no)?;
+        record_loss(&mut tables, no)?;
     }
     Ok(())
+}
+
+fn record_loss(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {
+    tables.loss.insert(&key::topic(no), ())?;
+    clear_completeness(tables, no)
 }
 
 pub(crate) fn clear_completeness(tables: &mut Tables<'_>, no: TopicNo) -> Result<()> {

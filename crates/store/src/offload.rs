@@ -248,6 +248,8 @@ impl Store {
         for (lsn, entry) in entries {
             let copy = self.cold().find(no, &entry.order_key());
             match copy.map_err(|cause| self.error(DOING, cause))? {
+                // A stub would hide the copy's text for good. The entry stays until it is filled.
+                Some(copy) if self.has_missing_text(topic, lsn, &entry, &copy)? => {}
                 Some(copy) if reproduces(&copy, &entry) => {
                     bytes += entry.size();
                     confirmed.push((lsn, entry));
@@ -266,6 +268,21 @@ impl Store {
         }
         sweep.after = last;
         Ok(())
+    }
+
+    /// Whether `copy` has text that `entry` arrived without (`CMP-43`).
+    fn has_missing_text(
+        &self,
+        topic: TopicId,
+        lsn: Lsn,
+        entry: &Entry,
+        copy: &Entry,
+    ) -> Result<bool, StoreError> {
+        if entry.has_all_text() {
+            return Ok(false);
+        }
+        let missing = self.read_topic(DOING, topic, |tables, no| tables.missing_items(no, lsn))?;
+        Ok(missing.into_iter().any(|item| copy.has_text(item)))
     }
 
     fn recall(&self, topic: TopicId, sweep: &mut Sweep, due: Lsn) -> Result<(), StoreError> {

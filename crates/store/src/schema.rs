@@ -122,6 +122,12 @@ tables! {
     completeness: Fixed<4> => Fixed<17>;
     /// Topic and node to where and when it was reached.
     known_peer: Fixed<36> => Blob;
+    /// Topic to what is known of the archives' checkpoints.
+    ledger: Fixed<4> => Blob;
+    /// Topic that has lost entries since its ledger was written.
+    loss: Fixed<4> => ();
+    /// Topic and lsn to the items that arrived without their bytes.
+    missing_text: Fixed<12> => Blob;
 }
 
 fn copy_table<K: Key + 'static, V: Value + 'static>(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use osier_core::{EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
-use osier_proto::{LogPage, Lsn, StorePoint, Summary, View, ViewError};
+use osier_proto::{LogPage, Lsn, MissingText, StorePoint, Summary, View, ViewError};
 use osier_reconcile::Storage;
 use redb::ReadTransaction;
 
@@ -244,6 +244,31 @@ impl View for Snapshot {
                 }
             }
             Ok(below)
+        })
+    }
+
+    fn missing_text(&self) -> Result<MissingText, ViewError> {
+        view("counting missing text", || {
+            self.tables.missing_text(self.no)
+        })
+    }
+
+    fn missing_text_after(
+        &self,
+        after: Lsn,
+        max: usize,
+    ) -> Result<Vec<(Lsn, EntryHash)>, ViewError> {
+        view("listing missing text", || {
+            self.tables.missing_text_after(self.no, after, max)
+        })
+    }
+
+    fn missing_items(&self, hash: &EntryHash) -> Result<Vec<u16>, ViewError> {
+        let Some(lsn) = self.place(hash)? else {
+            return Ok(Vec::new());
+        };
+        view("listing missing text", || {
+            self.tables.missing_items(self.no, lsn)
         })
     }
 

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_core::{NodeId, OrderKey, TopicId};
+use osier_core::{EntryHash, EntryHeader, NodeId, OrderKey, TopicId, WireEntry};
 use osier_proto::{Lsn, range_item};
 use osier_reconcile::Item as RangeItem;
 use redb::WriteTransaction;
@@ -18,6 +18,7 @@ use crate::{
     item::LogItems,
     key,
     key::TopicNo,
+    missing_text,
     order::{OrderIndex, OrderTables},
     projection::LogChange,
     row::{HeadRow, TopicStats},
@@ -101,9 +102,6 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         if lsns.is_empty() {
             return Ok(());
         }
-        // A projection that is absent during replay can catch up with new entries, but would never
-        // learn of removed ones.
-        *self.redo = None;
         let no = self.no;
         let mut dropped = Vec::new();
         let mut items = Vec::new();
@@ -113,29 +111,54 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
                 let entry = self.tables.local_entry_at(no, lsn)?;
                 dropped.extend(entry.map(|entry| (lsn, entry)));
             }
-            let (author, tables) = self.author(header.author())?;
-            ensure(!author.new, HeadRow::NAME)?;
-            author.record_dropped(header.seq());
-            let chain_key = key::chain(no, author.row.number, header.seq().get(), lsn);
-            tables.chain.remove(&chain_key)?;
-            tables.by_hash.remove(&key::by_hash(no, &hash, lsn))?;
-            tables.log.remove(&key::log(no, lsn))?;
-            remove_range(&mut tables.body, key::prefix((no, lsn)))?;
+            self.remove_rows(lsn, &header, &hash)?;
+            self.author(header.author())?.0.record_dropped(header.seq());
             hole::unlink(self, &header, lsn)?;
-            self.stats.set.remove(&hash);
-            self.stats.pruned += 1;
             let time = header.time();
             items.push(range_item(&OrderKey { time, hash }));
         }
+        self.report_dropped(&dropped, is_revocation)?;
+        items.sort_unstable();
+        self.edit_order(&[], &items)
+    }
+
+    /// Removes the rows that name an entry by its position.
+    pub(crate) fn remove_rows(
+        &mut self,
+        lsn: Lsn,
+        header: &EntryHeader,
+        hash: &EntryHash,
+    ) -> Result<()> {
+        let no = self.no;
+        let (author, tables) = self.author(header.author())?;
+        ensure(!author.new, HeadRow::NAME)?;
+        let chain_key = key::chain(no, author.row.number, header.seq().get(), lsn);
+        tables.chain.remove(&chain_key)?;
+        tables.by_hash.remove(&key::by_hash(no, hash, lsn))?;
+        tables.log.remove(&key::log(no, lsn))?;
+        remove_range(&mut tables.body, key::prefix((no, lsn)))?;
+        missing_text::set(tables, no, lsn, &[])?;
+        self.stats.set.remove(hash);
+        self.stats.pruned += 1;
+        Ok(())
+    }
+
+    pub(crate) fn report_dropped(
+        &mut self,
+        entries: &[(Lsn, WireEntry)],
+        is_revocation: bool,
+    ) -> Result<()> {
+        // A projection that is absent during replay can catch up with new entries, but would never
+        // learn of removed ones.
+        *self.redo = None;
         for projection in self.store.projections() {
             let change = LogChange {
                 is_revocation,
                 ..self.log_change()
             };
-            projection.dropped(&change, &dropped)?;
+            projection.dropped(&change, entries)?;
         }
-        items.sort_unstable();
-        self.edit_order(&[], &items)
+        Ok(())
     }
 
     pub(crate) fn log_change(&self) -> LogChange<'_> {

@@ -3,10 +3,10 @@
 use std::ops::Bound;
 
 use super::Stored;
-use crate::{error::Result, key, log, topic_txn::TopicTxn};
+use crate::{error::Result, key, log, missing_text, topic_txn::TopicTxn};
 
-/// Writes `log`, `body`, `by_hash` and `chain`, then notifies the projections.
-pub(super) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
+/// Writes `log`, `body`, `by_hash`, `chain` and `missing_text`, then notifies the projections.
+pub(crate) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Result<()> {
     let (no, tables) = (topic.no, &mut *topic.tables);
     let mut by_hash = Vec::with_capacity(stored.len());
     let mut chain = Vec::with_capacity(stored.len());
@@ -26,6 +26,9 @@ pub(super) fn append(topic: &mut TopicTxn<'_, '_>, stored: &[Stored<'_>]) -> Res
         topic.stats.set.insert(&entry.hash());
     }
     cursor.close()?;
+    for &(lsn, entry) in stored {
+        missing_text::note(tables, no, lsn, entry)?;
+    }
     by_hash.sort_unstable();
     chain.sort_unstable();
     for key in &by_hash {

@@ -106,12 +106,14 @@ pub(crate) fn encode(batch: &Batch, deferred: bool) -> Option<Vec<u8>> {
         payload
             .entries
             .extend(part.entries.iter().map(|entry| entry.to_wire()));
-        payload
-            .notes
-            .extend(part.notes.iter().map(|note| match note {
-                Note::Completeness(record) => (topic, NoteRow::Completeness(note::encode(record))),
-                Note::Peer(peer) => (topic, NoteRow::Peer(peer.node, note::encode_peer(peer))),
-            }));
+        for note in &part.notes {
+            let row = match note {
+                Note::Completeness(record) => NoteRow::Completeness(note::encode(record)),
+                Note::Peer(peer) => NoteRow::Peer(peer.node, note::encode_peer(peer)),
+                Note::Ledger(_) => return None,
+            };
+            payload.notes.push((topic, row));
+        }
     }
     Some(encode_canonical(&payload))
 }
