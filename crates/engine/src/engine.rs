@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use osier_core::{Completeness, Instant, KeyCache, NodeId, NodeSecret, Timestamp, TopicId};
+use osier_core::{
+    Checkpoint, Completeness, Instant, KeyCache, NodeId, NodeSecret, Signed, Timestamp, TopicId,
+};
 use osier_proto::{FailureReason, RefuseReason};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
 
 use crate::{
     context::Context,
+    detail::CompletionDetail,
     event::TopicState,
     input::{BatchId, CommandId, DiskError, Input, TopicReport, TopicSetup},
     output::{CommandError, Output, Reply},
@@ -79,6 +82,8 @@ impl Engine {
             Input::Open(setup) => self.open(*setup, now),
             Input::Close { topic } => self.close(topic, now),
             Input::PeerLost { peer } => self.dispatch_all(|| Input::PeerLost { peer }, now),
+            Input::Replaced { peer } => self.dispatch_all(|| Input::Replaced { peer }, now),
+            Input::Slept => self.dispatch_all(|| Input::Slept, now),
             Input::Stop => self.dispatch_all(|| Input::Stop, now),
             input => match self.recipient(&input) {
                 Some(topic) => self.dispatch(topic, TopicEvent::Input(input), now),
@@ -106,10 +111,21 @@ impl Engine {
         Some(topic.state(self.me, now.at))
     }
 
-    /// The completeness to state in a checkpoint, whose snapshot must be taken afterwards.
-    pub fn completeness(&self, topic: TopicId, now: Now) -> Option<Completeness> {
-        let topic = self.topics.get(&topic)?;
-        Some(topic.completeness_for(NodeId::NOBODY, self.me, now.at))
+    /// The evidence behind [`Self::state`].
+    pub fn detail(&self, topic: TopicId, now: Now) -> Option<CompletionDetail> {
+        Some(self.topics.get(&topic)?.detail(self.me, now))
+    }
+
+    /// What to state in a bucket, whose snapshot must be taken afterwards.
+    pub fn checkpoint(
+        &mut self,
+        topic: TopicId,
+        now: Now,
+    ) -> Option<(Completeness, Signed<Checkpoint>)> {
+        let topic = self.topics.get_mut(&topic)?;
+        let completeness = topic.completeness_at_rest(self.me, now.at);
+        let signed = topic.sign_checkpoint(&completeness, &self.secret, now.wall);
+        Some((completeness, signed))
     }
 
     /// The open topics.
@@ -150,6 +166,10 @@ impl Engine {
             | Input::PassOn { topic, .. }
             | Input::Trust { topic, .. }
             | Input::DeclareComplete { topic, .. }
+            | Input::DeclareRestored { topic, .. }
+            | Input::AllowWrites { topic, .. }
+            | Input::BucketAhead { topic, .. }
+            | Input::Inspected { topic, .. }
             | Input::SetRule { topic, .. }
             | Input::Neighbor { topic, .. }
             | Input::Reached { topic, .. }
@@ -171,7 +191,12 @@ impl Engine {
                 let keys = self.topics.values().map(|topic| topic.keys());
                 osier_proto::find_topic(hello, *peer, self.me, binding, keys)?
             }
-            Input::Open(_) | Input::PeerLost { .. } | Input::Stop | Input::Tick => return None,
+            Input::Open(_)
+            | Input::PeerLost { .. }
+            | Input::Replaced { .. }
+            | Input::Slept
+            | Input::Stop
+            | Input::Tick => return None,
         };
         self.topics.contains_key(&topic).then_some(topic)
     }
@@ -182,6 +207,8 @@ impl Engine {
             Input::Publish { command, topic, .. }
             | Input::PassOn { command, topic, .. }
             | Input::Trust { command, topic, .. }
+            | Input::DeclareRestored { command, topic }
+            | Input::AllowWrites { command, topic }
             | Input::DeclareComplete { command, topic } => {
                 self.reply(command, Err(CommandError::UnknownTopic(topic)));
             }

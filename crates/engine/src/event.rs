@@ -157,7 +157,7 @@ pub struct Synced {
     pub state_hash: StateHash,
     /// Referenced entries that no asked provider has. They do not prevent completion.
     pub dangling: u64,
-    /// Archives that cannot be reached: what they wrote since is not known to anybody here.
+    /// Archives that were not synced with: what they took since is not known to anybody here.
     pub away: Vec<Away>,
     /// Set if the provider vouches through its bucket: the history is complete as of this time.
     pub as_of: Option<Timestamp>,

@@ -2,13 +2,16 @@
 
 use bytes::Bytes;
 use osier_core::{
-    Entry, EntryHash, ForkProof, Forks, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
+    Entry, EntryHash, ForkProof, Forks, Head, Kind, NodeId, OrderKey, Role, Seq, SessionId, Ticket,
     TopicId, TopicNotes, Verified,
 };
 use osier_policy::{AccessList, Rank, Rule};
 use osier_proto::{
-    ClientEnd, Hello, Lsn, Mode, PeerAddress, ProviderEnd, ReadEvent, StorePoint, Summary, Token,
+    Checkpoints, ClientEnd, Hello, Lsn, MissingText, Mode, PeerAddress, ProviderEnd, ReadEvent,
+    StorePoint, Summary, Token,
 };
+
+use crate::inspection::Inspected;
 
 /// Matches a command with its [`crate::Output::Reply`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,6 +68,8 @@ pub enum Input {
     },
     /// A connection closed. Each of its sessions reports its own end.
     PeerLost { peer: NodeId },
+    /// A peer closed this node's connection because it has a newer one with the same key.
+    Replaced { peer: NodeId },
     /// A member is reachable at this address, whichever side dialled.
     Reached {
         topic: TopicId,
@@ -105,6 +110,17 @@ pub enum Input {
     /// The operator declares the local history complete, because any node that held more is gone.
     /// Answered once durable.
     DeclareComplete { command: CommandId, topic: TopicId },
+    /// The operator has restored the only archive from its bucket. It is complete once it has met
+    /// its members. Answered once durable.
+    DeclareRestored { command: CommandId, topic: TopicId },
+    /// The operator lets a recovering node write, although that may fork its chain.
+    AllowWrites { command: CommandId, topic: TopicId },
+    /// An upload found entries or text in this node's bucket that the store lacks.
+    BucketAhead { topic: TopicId, url: String },
+    /// The answer to [`crate::Output::Inspect`].
+    Inspected { topic: TopicId, found: Inspected },
+    /// The node was not running for a while ([`crate::has_slept`]). Must precede all other input.
+    Slept,
     /// Shutdown has begun: no new sessions, and no peer is blamed for those that end.
     Stop,
     /// A deadline may have passed.
@@ -132,6 +148,11 @@ pub struct TopicSetup {
     pub own_tip: Option<(Seq, EntryHash)>,
     pub notes: TopicNotes,
     pub forks: Forks,
+    /// All tips, or none if there are more authors than a checkpoint can list.
+    pub heads: Vec<Head>,
+    pub missing_text: MissingText,
+    /// Where this node uploads the topic.
+    pub own_bucket: Option<String>,
 }
 
 #[derive(Debug)]
@@ -163,12 +184,15 @@ pub enum SessionEvent {
     },
     /// Other members that the peer knows.
     Peers(Vec<PeerAddress>),
+    Checkpoints(Checkpoints),
     /// A session that this node opened has ended.
     ClientEnded(ClientEnd),
     /// A session that this node granted has ended.
     ProviderEnded(ProviderEnd),
     /// No connection could be made, or it closed before the session was granted.
-    Unreachable { cause: String },
+    Unreachable {
+        cause: String,
+    },
     /// The only event of a session that [`crate::Output::ReadBucket`] started.
     Bucket(ReadEvent),
 }
@@ -204,6 +228,8 @@ pub struct TopicReport {
     pub removed: Vec<EntryHash>,
     /// An author's access changed, and entries that may now be valid were dropped earlier.
     pub missed: bool,
+    /// `None` if it cannot have changed.
+    pub missing_text: Option<MissingText>,
 }
 
 /// A ring's state after pruning.

@@ -19,8 +19,11 @@
 //! | `topic::peer`, `topic::link`, `topic::known_peer` | each peer, its link and its addresses |
 //! | `topic::compare`, `topic::claim`, `topic::behind` | when to compare again, and why |
 //! | `topic::completion`, `topic::completeness`, `proof` | facts, verdict, what watchers are told |
-//! | `topic::bucket`, `topic::checkpoint` | when to read a bucket, and what it proves |
-//! | `topic::status`, `word` | a topic at one moment; reasons for people |
+//! | `topic::checkpoint`, `tips` | checkpoints out and in |
+//! | `topic::covering`, `inspection`, `topic::text` | which checkpoints are held, with their text |
+//! | `topic::recovery`, `topic::own_bucket`, `sleep` | what this node has lost or missed |
+//! | `topic::bucket`, `topic::as_of` | when to read a bucket, and what it proves |
+//! | `topic::status`, `topic::next_step`, `detail`, `word` | a topic at one moment; reasons for people |
 //! | `context`, `routes`, `schedule` | what a topic shares with others: names, timers, outputs |
 //! | `limit` | every bound |
 //!
@@ -31,10 +34,12 @@
 #![deny(missing_docs)]
 
 mod context;
+mod detail;
 mod engine;
 mod event;
 #[expect(missing_docs, reason = "most fields are explained by their names")]
 mod input;
+mod inspection;
 pub mod limit;
 #[expect(missing_docs, reason = "most fields are explained by their names")]
 mod output;
@@ -46,11 +51,14 @@ mod schedule;
 mod sequence;
 #[expect(missing_docs, reason = "most fields are explained by their names")]
 mod session_driver;
+mod sleep;
+mod tips;
 mod topic;
 mod trickle;
 mod unauthentic;
 mod word;
 
+pub use detail::{CompletionDetail, NextStep};
 pub use engine::{Engine, EngineConfig, Now};
 pub use event::{
     BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase,
@@ -60,6 +68,7 @@ pub use input::{
     AskId, BatchId, CommandId, DiskError, Input, RingReport, SessionEvent, SessionKey, TopicReport,
     TopicSetup,
 };
+pub use inspection::{Inspected, Inspection};
 // The driver and the application's library name these without depending on the policy.
 pub use osier_policy::{AccessList, Rank, Rule, RuleTextInvalid};
 pub use output::{
@@ -67,4 +76,5 @@ pub use output::{
     Output, PassedOn, ReadBucket, Reply,
 };
 pub use session_driver::{Capacity, SessionAction, SessionCommand, SessionDriver, SessionInput};
+pub use sleep::has_slept;
 pub use trickle::Trickle;

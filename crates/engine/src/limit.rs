@@ -59,6 +59,51 @@ pub const PEER_SAVE_DELAY: Duration = Duration::from_secs(2);
 /// How stale the stored `complete_until` may get during writes. A crash moves it back this far.
 pub const COMPLETE_SAVE_EVERY_MS: u64 = 60_000;
 
+/// How stale the stored ledger may get while everything in it is covered. Each write is a full
+/// transaction, and a crash only moves `since` back this far.
+pub const LEDGER_SAVE_EVERY: Duration = Duration::from_secs(60);
+
+/// How long "complete" outlasts a checkpoint that is not covered yet. Its entries are usually on
+/// their way, or its tips are being looked up.
+pub const ANNOUNCEMENT_SETTLE: Duration = Duration::from_secs(1);
+
+/// Minimum gap between two lookups of the same tips.
+pub const INSPECTION_GAP: Duration = Duration::from_millis(250);
+
+/// Holes that a lookup examines. With more, only a session or the state hash covers a checkpoint.
+pub const HOLES_INSPECTED_MAX: usize = 64;
+
+/// Checkpoints kept in case their signers are granted. The oldest is dropped; a later session
+/// brings it again.
+pub const UNTRUSTED_CHECKPOINTS_MAX: usize = 32;
+
+/// An archive without news adds a checkpoint to its watermark this often, to refresh its time.
+pub const CHECKPOINT_REPEATED_AFTER: Duration = Duration::from_secs(120);
+
+/// A node adds its role to its watermark at most this often, except for a new neighbour.
+pub const ROLE_REPEATED_AFTER: Duration = Duration::from_secs(120);
+
+/// Connected archives exchange checkpoints this often, so that `since` is less than a minute early.
+/// They do it in a session, because gossip would cost every member.
+pub const CHECKPOINT_EXCHANGE_EVERY: Duration = Duration::from_secs(45);
+
+/// How often a driver looks at its clocks, to notice that the node was not running.
+pub const AWAKE_CHECK_EVERY: Duration = Duration::from_secs(2);
+
+/// A gap this long between two such looks counts as a stop. Peers drop a link only after longer.
+pub const SLEEP_MIN: Duration = Duration::from_secs(5);
+const _: () = assert!(2 * AWAKE_CHECK_EVERY.as_millis() < SLEEP_MIN.as_millis());
+
+/// How long a write waits for a recovery before it is refused: a search and a short session.
+pub const WRITE_HELD_MAX: Duration = Duration::from_secs(10);
+
+/// How long a duplicate of this node's key is reported after its last sign.
+pub const DUPLICATE_REPORTED_FOR: Duration = Duration::from_secs(120);
+
+/// Delay before asking a peer that has given this node's connection to another with the same key.
+/// Two such nodes take turns at this pace.
+pub const REPLACED_RETRY: Duration = Duration::from_secs(2);
+
 /// Initial delay before re-checking an incomplete archive. Doubles up to [`PERIODIC_MIN`].
 pub const INCOMPLETE_RETRY: Duration = Duration::from_millis(500);
 

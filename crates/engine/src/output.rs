@@ -9,13 +9,14 @@ use osier_core::{
 };
 use osier_policy::Rank;
 use osier_proto::{
-    BucketReader, FailureReason, Hello, LastCheckpoint, Lsn, PeerAddress, Refuse, RefuseReason,
-    Source, Span, Token,
+    BucketReader, Checkpoints, FailureReason, Hello, Lsn, PeerAddress, ReadGoal, Refuse,
+    RefuseReason, Source, Span, TextRequest, Token,
 };
 
 use crate::{
     event::SyncEvent,
     input::{AskId, BatchId, CommandId, SessionKey},
+    inspection::Inspection,
 };
 
 /// An action for the driver to execute.
@@ -26,6 +27,8 @@ pub enum Output {
     OpenSession(OpenSession),
     AdmitSession(AdmitSession),
     ReadBucket(ReadBucket),
+    /// Answered by [`crate::Input::Inspected`].
+    Inspect(Inspection),
     RefuseSession {
         ask: AskId,
         refuse: Refuse,
@@ -142,6 +145,8 @@ pub struct OpenSession {
     pub peers: Vec<PeerAddress>,
     /// Fetch only these spans, without evidence.
     pub slice: Option<Vec<Span>>,
+    pub checkpoints: Option<Checkpoints>,
+    pub text: TextRequest,
 }
 
 /// Fetch a bucket's manifest and the entries that are missing. Takes a session's commands.
@@ -151,13 +156,13 @@ pub struct ReadBucket {
     pub ticket: Ticket,
     pub writer: NodeId,
     pub url: String,
-    pub last: Option<LastCheckpoint>,
+    pub goal: ReadGoal,
 }
 
 impl ReadBucket {
     /// Creates the machine that verifies what the driver fetches.
     pub fn reader(&self, source: Arc<dyn Source>) -> BucketReader {
-        BucketReader::new(self.ticket.topic(), self.writer, self.last.clone(), source)
+        BucketReader::new(self.ticket.topic(), self.writer, self.goal.clone(), source)
     }
 }
 
@@ -172,6 +177,7 @@ pub struct AdmitSession {
     pub session: SessionId,
     pub role: Role,
     pub completeness: Completeness,
+    pub checkpoints: Checkpoints,
     /// Other members to share with the client.
     pub peers: Vec<PeerAddress>,
 }
@@ -244,6 +250,12 @@ pub enum CommandError {
     Invalid(String),
     #[error("too many writes are waiting for the disk; try again in a moment")]
     Overloaded,
+    /// The node has lost entries and has not got them back yet (`STO-22`).
+    #[error(
+        "this node has lost entries of the topic, perhaps its own, and a write before it has them \
+         back could fork its chain"
+    )]
+    Recovering,
     #[error("the disk did not take the write: {0}")]
     Disk(String),
 }

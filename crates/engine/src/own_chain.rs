@@ -99,6 +99,10 @@ impl OwnChain {
         Ok(())
     }
 
+    pub(crate) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     /// Signs the queued writes, unless a commit is in flight.
     pub(crate) fn next_commit(&mut self, secret: &NodeSecret, wall: Timestamp) -> Written {
         let mut written = Written::default();

@@ -1,7 +1,7 @@
 //! Adapts a session's [`Evidence`] to the policy's [`Proof`] trait.
 
-use osier_core::{Completeness, Coverage, Instant, SessionId, StateHash};
-use osier_policy::Proof;
+use osier_core::{Checkpoint, Completeness, Coverage, Instant, Sequel, SessionId, StateHash};
+use osier_policy::{Proof, StoreKey};
 use osier_proto::{Evidence, Mode, WIRE_VERSION_1};
 
 /// Evidence that a provider was drained, with the time of the session.
@@ -30,10 +30,36 @@ impl Drained {
         }
     }
 
+    /// A provider that has yet to sync with this very store lacks nothing that this node does. But
+    /// if it has yet to see what became of an earlier store of this node, both may lack entries.
+    pub(crate) fn discount(&mut self, (me, store): StoreKey, providers: &Checkpoint) {
+        let Completeness::Outdated { unseen, .. } = &mut self.completeness else {
+            return;
+        };
+        let mut covers = providers.covers.iter();
+        let misses_earlier_store =
+            covers.any(|it| it.node == me && it.store != store && it.sequel == Sequel::Open);
+        if misses_earlier_store || !unseen.contains(&me) {
+            return;
+        }
+        unseen.retain(|node| *node != me);
+        if unseen.is_empty() {
+            self.completeness = Completeness::Complete { away: Vec::new() };
+        }
+    }
+
     /// Whether this adds nothing to `old`. Leaving the `disputed` state does count as news.
     pub(crate) fn repeats(&self, old: &Self, disputed: Option<StateHash>) -> bool {
         let has_settled = disputed == Some(old.state()) && self.state() != old.state();
-        self.evidence.mode() == Mode::Equal && self.completeness == old.completeness && !has_settled
+        let says_the_same = match (&self.completeness, &old.completeness) {
+            // The times move on with every checkpoint.
+            (Completeness::Complete { away: new }, Completeness::Complete { away: old }) => new
+                .iter()
+                .map(|it| it.node)
+                .eq(old.iter().map(|it| it.node)),
+            (new, old) => new == old,
+        };
+        self.evidence.mode() == Mode::Equal && says_the_same && !has_settled
     }
 }
 

@@ -20,6 +20,14 @@ pub(crate) enum TopicTimer {
     Holes,
     /// Flush peer records that found no commit to share.
     SavePeers,
+    /// The ledger may need storing.
+    SaveLedger,
+    /// The tips of uncovered checkpoints may be looked up again.
+    Inspect,
+    /// The deadline of the look at this node's own bucket.
+    OwnBucket,
+    /// Writes have waited long enough for a recovery.
+    HeldWrites,
     /// This provider's backoff is over.
     Retry(NodeId),
     /// The deadline of the session with this provider.

@@ -74,6 +74,7 @@ impl SessionDriver {
                 SessionEvent::Progress { received, expected }
             }
             SessionOutput::Peers(peers) => SessionEvent::Peers(peers),
+            SessionOutput::Checkpoints(checkpoints) => SessionEvent::Checkpoints(checkpoints),
             SessionOutput::ClientEnded(end) => SessionEvent::ClientEnded(end),
             SessionOutput::ProviderEnded(end) => SessionEvent::ProviderEnded(end),
         };
@@ -180,6 +181,8 @@ impl OpenSession {
             token: self.token,
             source,
             peers: self.peers,
+            checkpoints: self.checkpoints,
+            text: self.text,
         };
         let Some(spans) = self.slice else {
             return SessionDriver::connect(config, now);
@@ -208,6 +211,7 @@ impl AdmitSession {
             session: self.session,
             role: self.role,
             completeness: self.completeness,
+            checkpoints: Some(self.checkpoints),
             peers: self.peers,
             source,
             seal,

@@ -4,6 +4,7 @@
 //! completion is evaluated once, afterwards.
 
 mod access;
+mod as_of;
 mod behind;
 mod bucket;
 mod checkpoint;
@@ -11,18 +12,23 @@ mod claim;
 mod compare;
 mod completeness;
 mod completion;
+mod covering;
 mod gossip;
 mod inbound;
 mod ingest;
 mod known_peer;
 mod link;
 mod local;
+mod next_step;
 mod outbound;
+mod own_bucket;
 mod peer;
+mod recovery;
 mod replicated;
 mod session_result;
 mod split;
 mod status;
+mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,14 +36,23 @@ use osier_core::{
     Bucket, CompletenessRecord, Coverage, Entry, Forks, Instant, NodeId, OrderKey, Role, Ticket,
     Timestamp, TopicId, TopicKeys, Verified,
 };
-use osier_policy::{AccessList, Contiguous, Rule, TrustList};
-use osier_proto::{Lsn, Summary, Token};
+use osier_policy::{AccessList, Contiguous, Ledger, Rule, TrustList};
+use osier_proto::{Lsn, MissingText, Summary, Token};
 use rand_chacha::ChaCha20Rng;
 use rand_core::Rng;
 
 use self::{
-    bucket::RemoteBucket, compare::Comparisons, completion::Completion, inbound::InboundSession,
-    ingest::Batch, peer::Peer, split::Split,
+    bucket::RemoteBucket,
+    checkpoint::Run,
+    compare::Comparisons,
+    completeness::Declaration,
+    completion::Completion,
+    covering::{Inspections, LedgerFile},
+    inbound::InboundSession,
+    ingest::Batch,
+    own_bucket::OwnBucket,
+    peer::Peer,
+    split::Split,
 };
 use crate::{
     context::Context,
@@ -49,6 +64,7 @@ use crate::{
     own_chain::{OwnChain, Write},
     schedule::TopicTimer,
     sequence::Sequencer,
+    tips::OwnTips,
     trickle::Trickle,
     unauthentic::Unauthentic,
 };
@@ -67,6 +83,15 @@ pub(crate) struct StoreState {
     pub(crate) summary: Summary,
     pub(crate) last: Lsn,
     pub(crate) holes: u64,
+    pub(crate) missing_text: MissingText,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Loss {
+    /// It was restored, or found damaged.
+    Entries,
+    /// The owner has joined its own topic, so its disk is new.
+    Everything,
 }
 
 #[derive(Debug)]
@@ -82,8 +107,9 @@ pub(crate) struct Topic {
     peers: BTreeMap<NodeId, Box<Peer>>,
     /// By writer.
     buckets: BTreeMap<NodeId, RemoteBucket>,
-    /// The time of the newest checkpoint seen from each writer. An older one is a rollback.
-    checkpoints: BTreeMap<NodeId, Timestamp>,
+    own_bucket: OwnBucket,
+    /// The time of the newest head seen in each writer's bucket. An older one is a rollback.
+    bucket_times: BTreeMap<NodeId, Timestamp>,
     /// Peers whose record goes to disk with the next commit.
     unsaved: BTreeSet<NodeId>,
     inbound: BTreeMap<SessionKey, InboundSession>,
@@ -96,6 +122,17 @@ pub(crate) struct Topic {
     completeness: CompletenessRecord,
     /// The `complete_until` that was last written to disk.
     completeness_saved_ms: u64,
+    ledger: Ledger,
+    ledger_file: LedgerFile,
+    /// What the notes say that this store has lost. Acted on when the topic starts.
+    loss: Option<Loss>,
+    run: Run,
+    tips: OwnTips,
+    inspections: Inspections,
+    /// The last sign of another process with this node's key.
+    duplicate_seen: Option<Instant>,
+    /// When this node last gossiped its role. `None` if a neighbour has yet to hear it.
+    role_gossiped: Option<Instant>,
     comparisons: Comparisons,
     trickle: Trickle,
     unauthentic: Unauthentic,
@@ -109,6 +146,8 @@ pub(crate) struct Topic {
     /// Local entries to gossip once they are durable.
     own_in_flight: Vec<Verified<Entry>>,
     forks: Forks,
+    /// Whether any chain has forked. `forks` follows a commit only after a while.
+    has_forks: bool,
     /// Set by a handler to have completion evaluated after the current event.
     facts_changed: bool,
     /// During shutdown no session starts, and no peer is blamed for one that ends.
@@ -126,7 +165,33 @@ impl Topic {
             .notes
             .completeness
             .unwrap_or(CompletenessRecord::new(made_here, now.wall));
+        let stored = setup.notes.ledger.as_deref().map(Ledger::decode);
+        let is_upgraded = stored.is_none() && completeness.has_everything;
+        let loss = match &stored {
+            _ if setup.notes.has_lost_entries => Some(Loss::Entries),
+            // A later release wrote it, so nothing is known of what this store has announced.
+            Some(None) => Some(Loss::Entries),
+            None if owner == me
+                && !completeness.has_everything
+                && setup.summary.coverage.is_complete() =>
+            {
+                Some(Loss::Everything)
+            }
+            _ => None,
+        };
+        let ledger = stored
+            .flatten()
+            .unwrap_or_else(|| Ledger::new(setup.point.store));
         let mut topic = Self {
+            run: Run::new(random.next_u64(), ledger.sequence(), now.wall),
+            ledger,
+            ledger_file: LedgerFile::default(),
+            loss,
+            tips: OwnTips::new(&setup.heads, setup.point.last),
+            inspections: Inspections::default(),
+            duplicate_seen: None,
+            role_gossiped: None,
+            own_bucket: OwnBucket::new(setup.own_bucket),
             trust,
             access: setup.access,
             own: OwnChain::new(keys.topic(), setup.own_tip),
@@ -136,7 +201,7 @@ impl Topic {
             tokens: setup.tokens.into_iter().collect(),
             peers: BTreeMap::new(),
             buckets: BTreeMap::new(),
-            checkpoints: BTreeMap::new(),
+            bucket_times: BTreeMap::new(),
             unsaved: BTreeSet::new(),
             inbound: BTreeMap::new(),
             split: None,
@@ -145,6 +210,7 @@ impl Topic {
                 summary: setup.summary,
                 last: setup.point.last,
                 holes: setup.holes,
+                missing_text: setup.missing_text,
             },
             completion: Completion::new(contiguous(setup.newest), setup.holes, now.at),
             completeness,
@@ -157,19 +223,26 @@ impl Topic {
             sequencer: Sequencer::new(random.next_u64()),
             ephemeral: Bucket::default(),
             own_in_flight: Vec::new(),
+            has_forks: !setup.forks.shown.is_empty(),
             forks: setup.forks,
             facts_changed: true,
             stopping: false,
             ticket: setup.ticket,
         };
+        if !topic.is_whole() {
+            topic.ledger.forget_coverage();
+        } else if is_upgraded {
+            topic.migrate_archives(&setup.notes.peers);
+        }
         topic.load_peers(setup.notes.peers, me, now.at);
         topic
     }
 
     /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
-        if self.completion.is_complete() {
-            self.completeness.complete_until = cx.wall;
+        let was_awake = !matches!(event, TopicEvent::Input(Input::Slept));
+        if was_awake && self.completion.is_complete() {
+            self.completeness.complete_until = self.ledger.proven_until(cx.wall);
         }
         match event {
             TopicEvent::Start => self.start(cx),
@@ -179,14 +252,21 @@ impl Topic {
             TopicEvent::Timer(TopicTimer::Compare(peer)) => self.comparison_due(peer, cx),
             TopicEvent::Timer(TopicTimer::Periodic) => self.periodic_due(cx),
             TopicEvent::Timer(TopicTimer::SavePeers) => self.save_notes(cx),
+            TopicEvent::Timer(TopicTimer::SaveLedger) => self.ledger_due(cx),
+            TopicEvent::Timer(TopicTimer::Inspect) => {}
+            TopicEvent::Timer(TopicTimer::OwnBucket) => self.end_own_check(cx),
+            TopicEvent::Timer(TopicTimer::HeldWrites) => self.refuse_held_writes(cx),
             TopicEvent::Timer(TopicTimer::Holes) => self.holes_due(cx),
             TopicEvent::Timer(TopicTimer::Retry(peer)) => self.retry(peer, cx),
             TopicEvent::Timer(TopicTimer::Silence(peer)) => self.on_session_timeout(peer, cx),
             TopicEvent::Timer(TopicTimer::Bucket(writer)) => self.bucket_due(writer, cx),
         }
+        self.inspect(cx);
         if std::mem::take(&mut self.facts_changed) && !self.stopping {
             self.evaluate_completion(cx);
+            self.release_writes(cx);
         }
+        self.store_ledger(cx);
     }
 
     fn on_input(&mut self, input: Input, cx: &mut Context<'_>) {
@@ -217,7 +297,17 @@ impl Topic {
                 entry,
                 ..
             } => self.change_trust(command, (node, entry), cx),
-            Input::DeclareComplete { command, .. } => self.declare_complete(command, cx),
+            Input::DeclareComplete { command, .. } => {
+                self.declare(command, Declaration::Complete, cx)
+            }
+            Input::DeclareRestored { command, .. } => {
+                self.declare(command, Declaration::Restored, cx)
+            }
+            Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
+            Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),
+            Input::Inspected { found, .. } => self.on_inspected(found),
+            Input::Slept => self.on_wake(cx),
+            Input::Replaced { peer } => self.connection_replaced(peer, cx),
             Input::SetRule { rule, .. } => (self.rule, self.facts_changed) = (rule, true),
             Input::Neighbor { peer, up: true, .. } => self.neighbor_up(peer, cx),
             Input::Neighbor { peer, .. } => self.neighbor_down(peer, cx),
@@ -230,16 +320,22 @@ impl Topic {
             } => self.on_session_request(ask, peer, &hello, cx),
             Input::Session { key, event } => self.on_session_event(key, event, cx),
             Input::Durable { batch, result } => self.durable(batch, result, cx),
-            Input::Pruned(report) => self.pruned(&report, cx),
+            Input::Pruned(report) => self.pruned(&report),
             Input::Forks { forks, .. } => self.forks = forks,
-            Input::LossFound { .. } => self.lose_completeness(cx),
+            Input::LossFound { .. } => self.on_loss(cx),
             Input::Open(_) | Input::Tick => {}
         }
     }
 
     fn start(&mut self, cx: &mut Context<'_>) {
+        match self.loss.take() {
+            Some(Loss::Entries) => self.on_loss(cx),
+            Some(Loss::Everything) => self.begin_recovery(cx),
+            None => {}
+        }
         self.pace_restart(cx);
         self.update_buckets(cx);
+        self.check_own_bucket(cx);
         cx.push(Output::JoinGossip {
             topic: self.id(),
             swarm: self.keys.gossip_topic(),
@@ -255,10 +351,12 @@ impl Topic {
         if std::mem::replace(&mut self.stopping, true) {
             return;
         }
+        self.refuse_held_writes(cx);
+        self.end_own_check(cx);
         self.cancel_reads(cx);
         // If gossip lost our last writes, peers must not conclude that they were in sync.
         self.broadcast_watermark(cx);
-        self.save_notes(cx);
+        self.save_at_stop(cx);
     }
 
     /// Collects ids, so that the caller can mutate `self` while iterating.

@@ -59,11 +59,16 @@ pub(crate) fn unproven(cut: Cut) -> String {
     }
 }
 
-pub(crate) fn away(in_sync_until: Option<Timestamp>) -> String {
-    match in_sync_until.map(time) {
-        Some(since) => format!("it has been away since {since}, and nothing was missing then"),
-        None => "it may hold entries that this node has not seen".to_owned(),
-    }
+pub(crate) fn away(since: Timestamp) -> String {
+    format!(
+        "it has been away since {}, and nothing was missing then",
+        time(since)
+    )
+}
+
+pub(crate) fn ahead(entries: u64) -> String {
+    let noun = if entries == 1 { "entry" } else { "entries" };
+    format!("it showed {entries} {noun}, and this node lacks some of them")
 }
 
 /// Why an archive's history does not complete that of others; none if it does.
@@ -74,6 +79,9 @@ pub(crate) fn incomplete(proof: &Drained) -> Option<String> {
             "it runs a release that cannot say whether it has everything: upgrade it".to_owned()
         }
         Completeness::Partial => "it is still syncing itself".to_owned(),
+        Completeness::Outdated { unseen, .. } if unseen.is_empty() => {
+            "it is making sure that it has not lost entries".to_owned()
+        }
         Completeness::Outdated {
             complete_until,
             unseen,

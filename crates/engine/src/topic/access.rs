@@ -33,6 +33,11 @@ fn set_trust(trust: &mut TrustList, node: NodeId, entry: OwnEntry) -> Result<(),
     trust.mark(node, mark)
 }
 
+pub(super) fn is_archive(trust: &TrustList, node: NodeId) -> bool {
+    let standing = trust.trusted(node);
+    standing.is_some_and(|standing| standing.role == Role::Archive)
+}
+
 fn list_full_error() -> CommandError {
     let cause = "the trust list is full: take a node off it first";
     CommandError::Invalid(cause.to_owned())
@@ -44,8 +49,7 @@ impl Topic {
     }
 
     pub(super) fn is_archive(&self, node: NodeId) -> bool {
-        let standing = self.trust.trusted(node);
-        standing.is_some_and(|standing| standing.role == Role::Archive)
+        is_archive(&self.trust, node)
     }
 
     /// Whether this node both acts as an archive and is trusted as one.
@@ -118,7 +122,7 @@ impl Topic {
 
     /// Counts the existing evidence of newly trusted providers, unless it is too old (`POL-2`).
     fn trust_changed(&mut self, before: &TrustList, cx: &mut Context<'_>) {
-        let is_complete = self.completion.is_complete();
+        let mut new_archives = Vec::new();
         let last_loss = self.completion.last_loss;
         self.facts_changed = true;
         for (standing, node) in self.trust.entries() {
@@ -130,12 +134,14 @@ impl Topic {
             if role_before.is_none() {
                 peer.drop_old_marker(cx.now, last_loss);
             }
-            if let Some(proof) = peer.proof().cloned() {
-                self.inherit_completeness(node, &proof, cx);
-            } else if is_complete {
-                // It was not an archive until now, so history was complete without it.
-                self.set_in_sync_until(node, Some(cx.wall), cx);
+            let text_asked = peer.proof().map(|proof| proof.evidence.text_asked());
+            if text_asked.is_some_and(|upto| self.note_text_asked(node, upto)) {
+                self.peer_mut(node, cx.now).reset_outcome();
+            }
+            if standing.role == Role::Archive {
+                new_archives.push(node);
             }
         }
+        self.update_ledger_trust(&new_archives, cx);
     }
 }

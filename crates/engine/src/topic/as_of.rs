@@ -1,11 +1,11 @@
-//! What a bucket's verified checkpoint is worth, and what watchers are told of it (`POL-40`).
+//! What a bucket's verified snapshot is worth, and what watchers are told of it (`POL-40`).
 //!
-//! A checkpoint never sets `has_everything`. Any amount may have been written since, so a node that
-//! relies on one must not confirm the history to others.
+//! It speaks of the past. Any amount may have been written since, so a node that relies on one
+//! must not confirm the history to others.
 
-use osier_core::{Away, Completeness, Instant, NodeId, SessionId};
+use osier_core::{Completeness, Instant, NodeId, SessionId};
 use osier_policy::{BucketFacts, Facts, Fallback, Verdict, fallback};
-use osier_proto::Checkpoint;
+use osier_proto::BucketMarker;
 
 use super::{Topic, bucket::RemoteBucket};
 use crate::{
@@ -27,8 +27,8 @@ impl Topic {
             return None;
         }
         let verified = self.buckets.keys().filter_map(|writer| {
-            let (_, checkpoint) = self.valid_checkpoint(*writer)?;
-            Some((*writer, (checkpoint.time, checkpoint.summary.state)))
+            let (_, marker) = self.valid_marker(*writer, me)?;
+            Some((*writer, (marker.time, marker.summary.state)))
         });
         let buckets = BucketFacts {
             open: self.buckets_where(|writer, it| it.is_open() && self.needs_bucket(writer, me)),
@@ -38,7 +38,7 @@ impl Topic {
     }
 
     /// Whether buckets have nothing to add. A ring's evidence begins at its own floor, and a
-    /// checkpoint could reach no further.
+    /// marker could reach no further.
     pub(super) fn is_conclusive(&self, verdict: &Verdict<Drained>) -> bool {
         match verdict {
             Verdict::Synced { coverage, .. } => coverage.reaches(&self.held.summary.coverage),
@@ -48,7 +48,7 @@ impl Topic {
 
     /// Shortens the deadline of an unanswered dial whose archive has vouched through its bucket.
     pub(super) fn time_out_writers(&mut self, cx: &mut Context<'_>) {
-        for writer in self.buckets_where(|writer, _| self.valid_checkpoint(writer).is_some()) {
+        for writer in self.buckets_where(|writer, _| self.valid_marker(writer, cx.me).is_some()) {
             let peer = self.peers.get(&writer);
             if peer.is_some_and(|it| {
                 it.is_connected() && !it.is_reached() && it.outcome.is_slow(cx.now)
@@ -59,65 +59,57 @@ impl Topic {
         }
     }
 
-    /// A writer's checkpoint and the read that verified it, if it can confirm the history.
-    pub(super) fn valid_checkpoint(&self, writer: NodeId) -> Option<(SessionId, &Checkpoint)> {
-        let (session, checkpoint) = self.buckets.get(&writer)?.evidence.as_ref()?;
-        let is_valid = self.objection(writer, checkpoint).is_none();
-        is_valid.then_some((*session, &**checkpoint))
+    /// A writer's marker and the read that verified it, if it can confirm the history.
+    pub(super) fn valid_marker(
+        &self,
+        writer: NodeId,
+        me: NodeId,
+    ) -> Option<(SessionId, &BucketMarker)> {
+        let (session, marker) = self.buckets.get(&writer)?.evidence.as_ref()?;
+        let is_valid = self.objection(writer, marker, me).is_none();
+        is_valid.then_some((*session, &**marker))
     }
 
-    /// Why a verified checkpoint cannot confirm the history, if it cannot.
-    fn objection(&self, writer: NodeId, checkpoint: &Checkpoint) -> Option<String> {
+    /// Why a verified marker cannot confirm the history, if it cannot.
+    fn objection(&self, writer: NodeId, marker: &BucketMarker, me: NodeId) -> Option<String> {
         let live = self.peers.get(&writer).and_then(|peer| peer.proof());
         let why = if !self.is_archive(writer) {
             "it is not trusted as an archive".to_owned()
-        } else if !checkpoint.completeness.is_complete()
-            || !checkpoint.summary.coverage.is_complete()
-        {
+        } else if !marker.completeness.is_complete() || !marker.summary.coverage.is_complete() {
             "it could not confirm the whole history then".to_owned()
         } else if live.is_some_and(|it| matches!(it.completeness, Completeness::Outdated { .. })) {
             "it has fallen behind since".to_owned()
+        } else if writer == me && !self.unmet().is_empty() {
+            "members may hold more".to_owned()
         } else {
-            let ahead = self.archive_ahead_of(checkpoint)?;
+            let ahead = self.archives_ahead(me).pop()?;
             format!("that is stale: {} was seen with more", ahead.short())
         };
-        let time = word::time(checkpoint.time);
+        let time = word::time(marker.time);
         Some(format!("its bucket has what it held at {time}, but {why}"))
     }
 
-    /// An archive that showed entries which neither the checkpoint nor anybody else has supplied.
-    fn archive_ahead_of(&self, checkpoint: &Checkpoint) -> Option<NodeId> {
-        let held = self
-            .held
-            .summary
-            .set
-            .count()
-            .max(checkpoint.summary.set.count());
-        let mut ahead = self.peers_where(|node, peer| {
-            peer.entries > held && !peer.is_in_sync() && self.is_archive(node)
-        });
-        ahead.pop()
+    /// Whether a writer's bucket was read, and said that it had the whole history.
+    pub(super) fn has_complete_bucket(&self, writer: NodeId) -> bool {
+        let evidence = self
+            .buckets
+            .get(&writer)
+            .and_then(|it| it.evidence.as_ref());
+        evidence.is_some_and(|(_, it)| {
+            it.completeness.is_complete() && it.summary.coverage.is_complete()
+        })
     }
 
     /// Builds the payload of `HistorySynced` for [`Fallback::Confirmed`].
     pub(super) fn synced_as_of(&self, writer: NodeId, still_pending: u32, me: NodeId) -> Synced {
-        let (session, checkpoint) = self
-            .valid_checkpoint(writer)
-            .expect("only a valid checkpoint confirms");
-        // Archives that the writer does not list were in sync with it at the time.
-        let since = checkpoint.time;
-        let archives = self.peers_where(|node, _| self.is_archive(node));
-        let mut away: Vec<_> = archives
-            .into_iter()
-            .map(|node| Away { node, since })
-            .collect();
-        away.extend(
-            checkpoint
-                .completeness
-                .away()
-                .iter()
-                .filter(|it| it.node != me),
-        );
+        let (session, marker) = self
+            .valid_marker(writer, me)
+            .expect("only a valid marker confirms");
+        let mut away = self.list_away(marker.completeness.away(), |_, _| true);
+        away.retain(|it| it.node != me);
+        if let Some(listed) = away.iter_mut().find(|it| it.node == writer) {
+            listed.since = listed.since.max(marker.time);
+        }
         Synced {
             provider: writer,
             session: Some(session),
@@ -125,25 +117,28 @@ impl Topic {
             coverage: self.held.summary.coverage,
             convergence: Convergence::Unverified,
             entries: self.held.summary.set.count(),
-            state_hash: checkpoint.summary.state,
+            state_hash: marker.summary.state,
             dangling: self.held.holes,
-            away: self.away(&away),
-            as_of: Some(checkpoint.time),
+            away,
+            as_of: Some(marker.time),
         }
     }
 
     /// Why each bucket falls short, for `HistorySyncFailed`.
-    pub(super) fn bucket_failures(&self) -> impl Iterator<Item = (NodeId, DegradedReason)> {
+    pub(super) fn bucket_failures(
+        &self,
+        me: NodeId,
+    ) -> impl Iterator<Item = (NodeId, DegradedReason)> {
         let ended = self.buckets.iter().filter(|(_, it)| !it.is_open());
-        ended.map(|(writer, bucket)| {
-            let problem = self.bucket_problem(*writer, bucket);
+        ended.map(move |(writer, bucket)| {
+            let problem = self.bucket_problem(*writer, bucket, me);
             let reason =
                 problem.unwrap_or_else(|| "its bucket is not enough for the rule".to_owned());
             (*writer, DegradedReason::Failed { reason })
         })
     }
 
-    pub(super) fn bucket_states(&self, now: Instant) -> Vec<BucketState> {
+    pub(super) fn bucket_states(&self, me: NodeId, now: Instant) -> Vec<BucketState> {
         let states = self.buckets.iter().map(|(writer, bucket)| BucketState {
             writer: *writer,
             url: bucket.url().to_owned(),
@@ -156,16 +151,16 @@ impl Topic {
             as_of: bucket.evidence.as_ref().map(|(_, it)| it.time),
             received: bucket.progress.received,
             expected: bucket.progress.expected,
-            problem: self.bucket_problem(*writer, bucket),
+            problem: self.bucket_problem(*writer, bucket, me),
             retry_ms: (!bucket.is_open()).then(|| bucket.due.since(now).as_millis()),
         });
         states.collect()
     }
 
-    fn bucket_problem(&self, writer: NodeId, bucket: &RemoteBucket) -> Option<String> {
+    fn bucket_problem(&self, writer: NodeId, bucket: &RemoteBucket, me: NodeId) -> Option<String> {
         match &bucket.fault {
             Some(fault) => Some(word::bucket_fault(fault)),
-            None => self.objection(writer, &bucket.evidence.as_ref()?.1),
+            None => self.objection(writer, &bucket.evidence.as_ref()?.1, me),
         }
     }
 }

@@ -57,12 +57,6 @@ impl Topic {
         if was_synced {
             self.completion.resync_backoff.fell_behind(cx.now);
         }
-        if matches!(cause, BehindCause::GossipLagged | BehindCause::Gap) {
-            // The lost messages could be from any peer.
-            for peer in self.peers.values_mut() {
-                (peer.comparison.in_sync, peer.comparison.summary) = (false, None);
-            }
-        }
         let lag_entries = self.take_trusted_claims(cx);
         if !self.ask_trusted_again(cx) {
             // No trusted provider is reachable, but other members may have the entries.
@@ -92,7 +86,6 @@ impl Topic {
         for node in self.peers_where(|id, it| it.comparison.claim.is_some() && self.trusts(id)) {
             if let Some(claim) = self.unresolved_claim(node) {
                 most = most.max(claim.entries());
-                self.set_in_sync(node, false, cx);
             }
             self.peer_mut(node, cx.now).comparison.claim = None;
         }

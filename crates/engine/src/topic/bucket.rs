@@ -1,14 +1,14 @@
 //! Reads buckets while no reachable archive confirms the history (`POL-40`).
 //!
 //! To the driver and to watchers, a read is a session with the bucket's writer. What its result is
-//! worth is decided in `checkpoint`.
+//! worth is decided in `as_of`.
 
 use std::collections::BTreeMap;
 
 use osier_core::{Instant, NodeId, SessionId, Timestamp};
-use osier_policy::{Backoff, HEDGE_AFTER_START, SILENT_AFTER_START};
+use osier_policy::{Backoff, HEDGE_AFTER_START, Heard, SILENT_AFTER, TextSource};
 use osier_proto::{
-    BucketFault, CheckpointEvidence, FailureReason, LastCheckpoint, Mode, ReadEnd, ReadEvent,
+    BucketEvidence, BucketFault, FailureReason, LastRead, Lsn, Mode, ReadEnd, ReadEvent, ReadGoal,
 };
 
 use super::{Topic, ingest::Origin, near_future, peer::SessionProgress};
@@ -31,8 +31,10 @@ pub(super) struct RemoteBucket {
     failures: usize,
     pub(super) read: Option<Read>,
     pub(super) progress: SessionProgress,
-    /// The last verified checkpoint, and the read that verified it.
-    pub(super) evidence: Option<(SessionId, CheckpointEvidence)>,
+    /// The checkpoint that came with the manifest being read.
+    checkpoint: Option<Box<Heard>>,
+    /// The last verified marker, and the read that verified it.
+    pub(super) evidence: Option<(SessionId, BucketEvidence)>,
     /// Why the last read failed. It stands until a retry brings something new.
     pub(super) fault: Option<BucketFault>,
     /// The earliest time for the next read.
@@ -74,6 +76,11 @@ impl Topic {
                 urls.dedup();
             }
         }
+        // A node that has never had the history cannot have uploaded it.
+        let may_have_uploaded = self.completeness.has_everything || self.is_recovering();
+        if let Some(url) = self.own_bucket.url.clone().filter(|_| may_have_uploaded) {
+            named.entry(cx.me).or_insert_with(|| vec![url]);
+        }
         self.buckets
             .retain(|writer, it| it.read.is_some() || named.contains_key(writer));
         let due = cx.now.after(if self.held.summary.set.is_empty() {
@@ -96,7 +103,7 @@ impl Topic {
         let is_busy = |it: &RemoteBucket| it.read.as_ref().is_some_and(|read| !read.is_stalled);
         if self.buckets.is_empty()
             || self.buckets.values().any(is_busy)
-            || self.has_active_archive()
+            || self.has_active_archive() && !self.own_bucket.is_ahead
         {
             return;
         }
@@ -113,7 +120,7 @@ impl Topic {
 
     /// A node's own bucket has nothing for it, unless it has lost history.
     pub(super) fn needs_bucket(&self, writer: NodeId, me: NodeId) -> bool {
-        writer != me || !self.has_everything()
+        writer != me || !self.has_everything() || self.is_recovering() || self.own_bucket.is_ahead
     }
 
     fn has_active_archive(&self) -> bool {
@@ -144,11 +151,12 @@ impl Topic {
 
     fn start_read(&mut self, writer: NodeId, cx: &mut Context<'_>) {
         let key = cx.next_session(writer, Side::Bucket);
-        let seen = self.checkpoints.get(&writer).copied();
+        let seen = self.bucket_times.get(&writer).copied();
         let (held, ticket) = (self.held.summary.set.count(), self.ticket.clone());
+        let text_after = Lsn::new(self.ledger.text_asked(writer, TextSource::Bucket));
         let bucket = self.bucket_mut(writer);
         let verified = bucket.evidence.as_ref().map(|(_, it)| Box::new(it.clone()));
-        let last = seen.map(|time| LastCheckpoint { time, verified });
+        let last = seen.map(|time| LastRead { time, verified });
         bucket.read = Some(Read {
             key,
             held,
@@ -157,13 +165,13 @@ impl Topic {
         });
         bucket.progress = SessionProgress::default();
         let url = bucket.url().to_owned();
-        cx.wake_at(TopicTimer::Bucket(writer), cx.now.after(SILENT_AFTER_START));
+        cx.wake_at(TopicTimer::Bucket(writer), cx.now.after(SILENT_AFTER));
         cx.push(Output::ReadBucket(ReadBucket {
             key,
             ticket,
             writer,
             url,
-            last,
+            goal: ReadGoal::Entries { last, text_after },
         }));
     }
 
@@ -173,11 +181,22 @@ impl Topic {
         event: ReadEvent,
         cx: &mut Context<'_>,
     ) {
+        if self.own_bucket.check == Some(key) {
+            return self.on_check_event(event, cx);
+        }
         cx.wake_at(
             TopicTimer::Bucket(writer),
             cx.now.after(limit::BUCKET_STALLED),
         );
         match event {
+            ReadEvent::Announced { checkpoint, .. } => {
+                let signed = checkpoint.filter(|it| it.claimed_signer() == writer);
+                let heard = signed.clone().and_then(|signed| self.verify(signed, cx));
+                self.bucket_mut(writer).checkpoint = heard.map(Box::new);
+                if let Some(signed) = signed {
+                    self.on_checkpoint(signed, cx);
+                }
+            }
             ReadEvent::Opened { time, .. } if time > near_future(cx.wall) => {
                 let time = word::time(time);
                 let why = format!("it is dated {time}; check this node's clock and its writer's");
@@ -190,10 +209,10 @@ impl Topic {
                 self.commit(ingest.entries, origin, cx);
             }
             // Commits are ordered. After this one, watchers have seen every entry that the evidence
-            // covers, and a restart cannot forget the checkpoint.
+            // covers, and a restart cannot forget the marker's time.
             ReadEvent::Ended(ReadEnd::Verified(evidence)) => {
                 self.unsaved.insert(writer);
-                self.commit(Vec::new(), Origin::Checkpoint(key, evidence), cx);
+                self.commit(Vec::new(), Origin::BucketRead(key, evidence), cx);
             }
             ReadEvent::Ended(ReadEnd::Unchanged) => self.read_succeeded(writer, cx),
             ReadEvent::Ended(ReadEnd::Failed(fault)) => self.read_failed(writer, fault, cx),
@@ -207,7 +226,7 @@ impl Topic {
         expected: u64,
         cx: &mut Context<'_>,
     ) {
-        if self.checkpoints.insert(writer, time) != Some(time) {
+        if self.bucket_times.insert(writer, time) != Some(time) {
             self.save_peer(writer, cx);
             self.facts_changed |= self.bucket_mut(writer).fault.take().is_some();
         }
@@ -262,10 +281,10 @@ impl Topic {
     }
 
     /// Ends a verified read with the result of its final commit, unless it was cancelled meanwhile.
-    pub(super) fn checkpoint_stored(
+    pub(super) fn read_stored(
         &mut self,
         key: SessionKey,
-        stored: Result<CheckpointEvidence, BucketFault>,
+        stored: Result<BucketEvidence, BucketFault>,
         cx: &mut Context<'_>,
     ) {
         let Some(route) = cx.routes.session(key) else {
@@ -273,11 +292,35 @@ impl Topic {
         };
         match stored {
             Ok(evidence) => {
+                self.cover_snapshot(route.peer, &evidence, cx.me);
                 let bucket = self.bucket_mut(route.peer);
                 bucket.evidence = bucket.progress.session.zip(Some(evidence));
                 self.read_succeeded(route.peer, cx);
             }
             Err(fault) => self.read_failed(route.peer, fault, cx),
+        }
+    }
+
+    /// Records in the ledger that a bucket's whole snapshot is held, with all of its text.
+    fn cover_snapshot(&mut self, writer: NodeId, snapshot: &BucketEvidence, me: NodeId) {
+        if writer == me {
+            self.own_bucket.is_ahead = false;
+        } else if !self.is_archive(writer) {
+            return;
+        }
+        let searched = self.held.missing_text.last.get();
+        self.ledger
+            .set_text_asked(writer, TextSource::Bucket, searched);
+        let Some(heard) = self.bucket_mut(writer).checkpoint.take() else {
+            return;
+        };
+        // The checkpoint is an object of its own, and may be from a later upload than the head.
+        let (checkpoint, held) = (&heard.checkpoint, snapshot.summary.set);
+        let is_included = checkpoint.set == held
+            || checkpoint.time <= snapshot.time && checkpoint.set.count() <= held.count();
+        let is_own_store = writer == me && checkpoint.store == self.ledger.store();
+        if is_included && !is_own_store && (writer != me || self.ledger.has_signed(me)) {
+            self.cover(&heard);
         }
     }
 
@@ -324,7 +367,7 @@ impl Topic {
         let bucket = self.bucket_mut(writer);
         let (session, reason) = (bucket.progress.session, word::bucket_fault(&fault));
         if session.is_some() {
-            // There is a newer checkpoint, whose entries we are known to lack.
+            // There is a newer snapshot, whose entries we are known to lack.
             bucket.evidence = None;
         }
         if bucket.fault.replace(fault).is_none() {

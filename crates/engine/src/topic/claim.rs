@@ -71,7 +71,6 @@ impl Topic {
         let known = &mut self.peer_mut(node, cx.now).comparison;
         let claim = known.claim.get_or_insert(new);
         (claim.named, claim.holds) = (new.named.or(claim.named), new.holds.or(claim.holds));
-        known.summary = new.holds.map(|(_, summary)| summary);
         self.schedule_comparison(node, cx);
     }
 
@@ -97,18 +96,12 @@ impl Topic {
         self.unanswered(node, claim)?.without(&self.held.summary)
     }
 
-    /// Marks peers whose summary matches ours as in sync, before the next commit changes ours.
-    pub(super) fn settle_claims(&mut self, cx: &mut Context<'_>) {
+    /// Drops the claims that the local state satisfies, before the next commit changes it.
+    pub(super) fn settle_claims(&mut self) {
         let mine = self.held.summary;
-        let mut in_sync = Vec::new();
-        for (node, peer) in &mut self.peers {
+        for peer in self.peers.values_mut() {
             let comparison = &mut peer.comparison;
             comparison.claim = comparison.claim.and_then(|claim| claim.without(&mine));
-            let matched = comparison.summary.take_if(|theirs| agree(&mine, theirs));
-            in_sync.extend(matched.map(|_| *node));
-        }
-        for node in in_sync {
-            self.set_in_sync(node, true, cx);
         }
     }
 
@@ -125,7 +118,6 @@ impl Topic {
             self.fall_behind(BehindCause::Watermark, cx);
         } else if drained.is_none_or(|at| cx.now.since(at) >= limit::UNTRUSTED_RESYNC_GAP) {
             self.peer_mut(node, cx.now).comparison.claim = None;
-            self.set_in_sync(node, false, cx);
             if self.has_room_to_ask(node, cx.now) && !self.is_serving(node) {
                 self.open_session(node, false, cx);
             }

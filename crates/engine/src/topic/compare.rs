@@ -4,6 +4,7 @@
 //! checked again when the timer fires, because most resolve themselves.
 
 use osier_core::{Duration, Instant, NodeId, StateHash};
+use osier_policy::Account;
 use osier_proto::Summary;
 
 use super::{Topic, claim::Claim};
@@ -15,6 +16,12 @@ enum ResyncReason {
     ClaimsMore,
     /// It is an archive that was incomplete when it was drained (`POL-5`).
     Incomplete,
+    /// It is an archive that has lost entries, or whose completeness has changed, since it drained.
+    Changed,
+    /// It has given this node's connection to another process with the same key.
+    Replaced,
+    /// Both are archives, and their checkpoints of each other are getting old (`CMP-42`).
+    Refresh,
     /// Trusted providers disagree, perhaps only because of a write between sessions (`POL-6`).
     Differs,
     /// It holds less and does not catch up, so gossip may not reach it (`GOS-8`).
@@ -22,9 +29,12 @@ enum ResyncReason {
 }
 
 /// Every reason, with its grace period.
-const REASONS: [(ResyncReason, Duration); 4] = [
+const REASONS: [(ResyncReason, Duration); 7] = [
     (ResyncReason::ClaimsMore, limit::BEHIND_SETTLE),
     (ResyncReason::Incomplete, limit::INCOMPLETE_RETRY),
+    (ResyncReason::Changed, limit::INCOMPLETE_RETRY),
+    (ResyncReason::Replaced, limit::REPLACED_RETRY),
+    (ResyncReason::Refresh, limit::INCOMPLETE_RETRY),
     (ResyncReason::Differs, limit::DIVERGENCE_AFTER),
     (ResyncReason::Stale, limit::STALE_PEER_AFTER),
 ];
@@ -45,12 +55,16 @@ pub(super) struct Comparisons {
 pub(crate) struct Comparison {
     /// When it was last asked; periodic comparisons take turns.
     pub(super) asked: Instant,
-    /// Its latest summary, until we match it or it becomes outdated.
-    pub(super) summary: Option<Summary>,
+    /// When it last announced entries without a checkpoint.
+    pub(super) announced: Instant,
+    /// When it last presented a checkpoint.
+    pub(super) exchanged: Instant,
+    /// Whether a later checkpoint says something else of its completeness.
+    pub(super) has_new_currency: bool,
+    /// Whether it has replaced this node's connection since the last request.
+    pub(super) has_replaced: bool,
     /// Its unresolved claim.
     pub(super) claim: Option<Claim>,
-    /// Whether we are known to have all its entries. Only set while it is reachable.
-    pub(super) in_sync: bool,
     /// When a watermark or session last showed equal histories.
     pub(super) agreed: Option<Instant>,
     /// Its state and ours when its watermark last differed.
@@ -94,6 +108,13 @@ impl Comparison {
             asked: now,
             ..Self::default()
         }
+    }
+
+    /// When to ask again a provider that has been unsatisfactory since `began`. Waiting for as long
+    /// as it has been so doubles the wait each time.
+    fn next_retry(&self, began: Instant) -> Instant {
+        let last = self.probe.map_or(began, |it| it.at.max(began));
+        last.after(last.since(began).min(limit::PERIODIC_MIN))
     }
 
     /// The earliest time for a probe, given their state and ours. `None` if neither has changed
@@ -142,10 +163,23 @@ impl Topic {
                 let live = self.completion.synced().filter(|it| it.as_of.is_none());
                 let voucher = live.map(|synced| synced.provider);
                 let is_needed = voucher.is_none_or(|it| it != me && !self.is_archive(it));
-                // Waiting for as long as it has been incomplete doubles the wait each time.
-                let last = known.probe.map_or(proof.began, |it| it.at.max(proof.began));
-                let from = last.after(last.since(proof.began).min(limit::PERIODIC_MIN));
+                let from = known.next_retry(proof.began);
                 (is_needed && self.is_archive(node)).then(|| (from, proof.evidence.state()))
+            }
+            ResyncReason::Changed => {
+                let proof = peer.proof().filter(|_| self.is_archive(node))?;
+                if known.has_new_currency {
+                    return Some((Instant::START, proof.evidence.state()));
+                }
+                let is_unsettled = self.account(node) != Account::Settled;
+                is_unsettled.then(|| (known.next_retry(proof.began), proof.evidence.state()))
+            }
+            ResyncReason::Replaced => known.has_replaced.then_some((Instant::START, ours)),
+            ResyncReason::Refresh => {
+                peer.proof()
+                    .filter(|_| self.is_archive(node) && self.vouches_for_itself(me))?;
+                let last = known.exchanged.max(known.asked);
+                Some((last.after(limit::CHECKPOINT_EXCHANGE_EVERY), ours))
             }
             ResyncReason::Differs => {
                 let theirs = peer.proof()?.evidence.state();
@@ -180,7 +214,9 @@ impl Topic {
                 self.comparisons.last_nudge = at;
             }
             let peer = self.peer_mut(node, at);
-            peer.comparison.probe = Some(DivergenceProbe { at, theirs, ours });
+            if !matches!(reason, ResyncReason::Refresh | ResyncReason::Replaced) {
+                peer.comparison.probe = Some(DivergenceProbe { at, theirs, ours });
+            }
             let verifies = peer.proof().is_some();
             self.open_session(node, verifies, cx);
         }

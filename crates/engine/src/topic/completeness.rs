@@ -1,36 +1,42 @@
-//! Tracks whether this node has the whole history (`CMP-3`).
-//!
-//! The flag is stored. It is set by creating the topic, by draining an archive that has it, or by
-//! an operator's declaration. Only a node with the flag can confirm completeness.
+//! What this node says of its own history, and a person's declaration (`CMP-3`, `POL-5`).
 
 use std::collections::BTreeMap;
 
 use osier_core::{
-    Away, Completeness, CompletenessRecord, Instant, NodeId, Note, Role, Timestamp,
-    limit::AWAY_LISTED_MAX,
+    Away, Completeness, CompletenessRecord, Currency, Instant, KnownPeer, NodeId, Note, Role,
+    SetSum, StateHash, Timestamp, limit::AWAY_LISTED_MAX,
 };
-use osier_policy::Proof;
+use osier_policy::{Facts, Heard, Search};
 use osier_proto::Summary;
 
-use super::{Topic, claim::Claim, ingest::Origin};
+use super::{Topic, claim::Claim, ingest::Origin, peer::Peer};
 use crate::{
     context::Context, event::BehindCause, input::CommandId, limit::COMPLETE_SAVE_EVERY_MS,
     output::CommandError, proof::Drained,
 };
 
+/// A person's decision about lost entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Declaration {
+    /// What this node holds is all there is.
+    Complete,
+    /// Its own bucket and its members have all that is left.
+    Restored,
+}
+
 impl Topic {
-    /// The stored flag, unless retention has pruned entries since.
+    /// Whether this store has been complete once, and has dropped nothing since.
     pub(super) fn has_everything(&self) -> bool {
-        self.completeness.has_everything && self.held.summary.coverage.is_complete()
+        self.completeness.has_everything && self.is_whole()
     }
 
     /// Only an archive may be complete without a provider.
     pub(super) fn vouches_for_itself(&self, me: NodeId) -> bool {
-        self.acts_as_archive(me) && self.has_everything()
+        self.acts_as_archive(me) && self.has_everything() && !self.has_lost_entries()
     }
 
     /// A trusted archive stays one when it moves its old entries to its own bucket (`TIE-1`).
-    fn acts_as_archive(&self, me: NodeId) -> bool {
+    pub(super) fn acts_as_archive(&self, me: NodeId) -> bool {
         match self.role {
             Role::Archive => true,
             Role::Replay => self.is_archive(me) && self.buckets.contains_key(&me),
@@ -38,8 +44,12 @@ impl Topic {
         }
     }
 
+    fn has_lost_entries(&self) -> bool {
+        self.is_recovering() || self.own_bucket.is_ahead
+    }
+
     /// The completeness to state in a marker for `client`.
-    pub(crate) fn completeness_for(
+    pub(super) fn completeness_for(
         &self,
         client: NodeId,
         me: NodeId,
@@ -48,86 +58,88 @@ impl Topic {
         if !self.has_everything() {
             return Completeness::Partial;
         }
-        let mut unseen = osier_policy::unseen(&self.facts(me, now));
-        // The client cannot be missing its own entries.
-        unseen.retain(|node| *node != client);
+        self.completeness_given(&self.facts(me, now), client)
+    }
+
+    /// The completeness to state in a bucket. It ignores the comparisons that follow a start, which
+    /// a command on a stopped node does not outlive. They guard against a rollback, and an upload
+    /// refuses to replace what this node lacks anyway.
+    pub(crate) fn completeness_at_rest(&self, me: NodeId, now: Instant) -> Completeness {
+        if !self.has_everything() {
+            return Completeness::Partial;
+        }
+        let mut facts = self.facts(me, now);
+        facts.search = Search::Over;
+        facts.me.is_checking_bucket = false;
+        self.completeness_given(&facts, NodeId::NOBODY)
+    }
+
+    fn completeness_given(&self, facts: &Facts<Drained>, client: NodeId) -> Completeness {
+        let complete_until = self.complete_until().unwrap_or_default();
+        // Draining other nodes would not make up for these, so the list stays empty.
+        if self.has_lost_entries() || facts.me.is_checking_bucket {
+            return Completeness::Outdated {
+                complete_until,
+                unseen: Vec::new(),
+            };
+        }
+        let mut unseen = osier_policy::unseen(self.rule, facts);
+        // A member that is only awaited after a start cannot be missing its own entries. An archive
+        // can, and finds out from the checkpoint whether it is the store that was not seen.
+        unseen.retain(|node| *node != client || self.is_archive(client));
         if unseen.is_empty() {
-            let away = listed(self.peers.iter().filter_map(|(&node, peer)| {
-                let since = peer.in_sync_until?;
-                (node != client && self.is_archive(node)).then_some((node, since))
-            }));
-            return Completeness::Complete { away };
+            let is_away = |node, peer: &Peer| node != client && !peer.is_reached();
+            return Completeness::Complete {
+                away: self
+                    .list_away(&[], is_away)
+                    .into_iter()
+                    .take(AWAY_LISTED_MAX)
+                    .collect(),
+            };
         }
         Completeness::Outdated {
-            complete_until: self.completeness.complete_until,
+            complete_until,
             unseen: unseen.into_iter().take(AWAY_LISTED_MAX).collect(),
         }
     }
 
-    /// The unreachable archives: the voucher's list, corrected by local knowledge.
+    /// The latest time up to which the history is proven (`CMP-44`).
+    pub(super) fn complete_until(&self) -> Option<Timestamp> {
+        let own = self
+            .has_everything()
+            .then_some(self.completeness.complete_until);
+        own.max(self.ledger.complete_until())
+            .filter(|time| *time > Timestamp::default())
+    }
+
+    /// The archives that this node has no valid session with, and those that its voucher lists.
     pub(super) fn away(&self, of_voucher: &[Away]) -> Vec<Away> {
+        self.list_away(of_voucher, |node, peer| {
+            let is_drained = peer.is_reached() && peer.proof().is_some();
+            !is_drained || self.is_whole() && self.ledger.has_absent_store(node)
+        })
+    }
+
+    /// Each time comes from a covered checkpoint, or else from the voucher. An archive of which
+    /// nothing is known has been away since 1970.
+    pub(super) fn list_away(
+        &self,
+        of_voucher: &[Away],
+        is_away: impl Fn(NodeId, &Peer) -> bool,
+    ) -> Vec<Away> {
         let mut away: BTreeMap<_, _> = of_voucher.iter().map(|it| (it.node, it.since)).collect();
         for (node, peer) in &self.peers {
-            let answers = peer.proof().is_some() || peer.outcome.is_open();
-            let since = peer.in_sync_until.unwrap_or(peer.reached);
-            if peer.is_reached() && answers || self.is_serving(*node) {
+            if !is_away(*node, peer) {
                 away.remove(node);
-            } else if self.is_archive(*node) && since > Timestamp::default() {
-                away.insert(*node, since);
+            } else if self.is_archive(*node) {
+                let proven = self.ledger.since(*node).filter(|_| self.is_whole());
+                let since = proven.or(away.get(node).copied());
+                away.insert(*node, since.unwrap_or_default());
             }
         }
-        listed(away.into_iter())
-    }
-
-    /// Adopts a drained archive's completeness. Its entries are durable before the flag is.
-    pub(super) fn inherit_completeness(
-        &mut self,
-        provider: NodeId,
-        proof: &Drained,
-        cx: &mut Context<'_>,
-    ) {
-        let complete_until = match proof.completeness {
-            _ if !self.is_archive(provider) || !proof.coverage().is_complete() => return,
-            Completeness::Partial => return,
-            Completeness::Outdated { complete_until, .. } => complete_until,
-            Completeness::Complete { .. } => cx.wall,
-        };
-        if !std::mem::replace(&mut self.completeness.has_everything, true) {
-            self.completeness.complete_until = complete_until;
-            self.update_buckets(cx);
-            self.save_notes(cx);
-        }
-        for away in proof.completeness.away() {
-            self.set_in_sync_until(away.node, Some(away.since.min(cx.wall)), cx);
-        }
-    }
-
-    /// Records whether we have all of a peer's entries.
-    pub(super) fn set_in_sync(&mut self, node: NodeId, in_sync: bool, cx: &mut Context<'_>) {
-        let peer = self.peer_mut(node, cx.now);
-        peer.comparison.in_sync = in_sync && peer.is_reached();
-        let until = Some(peer.reached).filter(|at| in_sync && *at > Timestamp::default());
-        self.set_in_sync_until(node, until, cx);
-    }
-
-    /// Stores until when we were in sync with an unreachable archive. Nothing is stored for a
-    /// reachable one, which may keep writing after we stop.
-    pub(super) fn set_in_sync_until(
-        &mut self,
-        node: NodeId,
-        until: Option<Timestamp>,
-        cx: &mut Context<'_>,
-    ) {
-        let counts = self.is_archive(node);
-        let Some(peer) = self.peers.get_mut(&node) else {
-            return;
-        };
-        let until = until.filter(|_| counts && !peer.is_reached());
-        if until != peer.in_sync_until && (until.is_none() || until > peer.in_sync_until) {
-            peer.in_sync_until = until;
-            self.save_peer(node, cx);
-            self.facts_changed = true;
-        }
+        away.into_iter()
+            .map(|(node, since)| Away { node, since })
+            .collect()
     }
 
     /// Handles the summary in a session's handshake. An archive that arrives with more entries ends
@@ -138,18 +150,16 @@ impl Topic {
         theirs: Summary,
         cx: &mut Context<'_>,
     ) {
+        self.note_summary(node, &theirs, cx.now);
         let has_more = theirs.set.count() > self.held.summary.set.count();
         let peer = self.peer_mut(node, cx.now);
-        (peer.comparison.summary, peer.comparison.stale) = (Some(theirs), None);
-        peer.entries = theirs.set.count();
-        peer.comparison.in_sync &= !has_more;
-        let is_news =
-            has_more && peer.proof().is_none() && self.held.summary.coverage.is_complete();
+        peer.comparison.stale = None;
+        let is_news = has_more && peer.proof().is_none() && self.is_whole();
         if is_news && self.is_archive(node) && self.completion.is_synced() {
             self.record_claim(node, Claim::all(cx.now, theirs), cx);
             self.fall_behind(BehindCause::Watermark, cx);
         }
-        self.settle_claims(cx);
+        self.settle_claims();
     }
 
     /// Returns the record to add to a commit, if the stored one is stale.
@@ -161,42 +171,69 @@ impl Topic {
         })
     }
 
-    /// Entries may be lost, so every earlier comparison is void.
-    pub(super) fn lose_completeness(&mut self, cx: &mut Context<'_>) {
-        self.completeness.has_everything = false;
-        self.reset_buckets(cx);
-        self.save_notes(cx);
-        for node in self.peers_where(|_, peer| peer.is_in_sync()) {
-            self.set_in_sync(node, false, cx);
+    /// Fills the ledger from what a release without one has stored. An archive that had left in
+    /// sync counts as seen to go away, and one that was in reach does not.
+    pub(super) fn migrate_archives(&mut self, known: &[KnownPeer]) {
+        for peer in known {
+            if !self.is_archive(peer.node) || peer.reached == Timestamp::default() {
+                continue;
+            }
+            let until = self.completeness.complete_until;
+            let time = peer.in_sync_until.map_or(until, |left| left.min(until));
+            let nothing = (SetSum::EMPTY, StateHash::empty());
+            let heard = Heard::unsigned((self.id(), peer.node), nothing, Currency::Outdated, time);
+            self.ledger.meet(&heard);
+            self.ledger.cover(&heard);
+            if peer.in_sync_until.is_some() {
+                self.ledger.leave(peer.node);
+            }
         }
-        self.fall_behind(BehindCause::Gap, cx);
-        self.facts_changed = true;
+        self.ledger.sleep();
     }
 
-    /// Handles an operator's declaration that the local history is all there is.
-    pub(super) fn declare_complete(&mut self, command: CommandId, cx: &mut Context<'_>) {
-        if !self.acts_as_archive(cx.me) || !self.held.summary.coverage.is_complete() {
-            let cause = "only an archive that has dropped nothing can be declared complete; join \
-                         the topic with the role archive, or declare it on a node that did";
-            return cx.reply(command, Err(CommandError::Invalid(cause.to_owned())));
-        }
-        let mut record = CompletenessRecord::new(true, cx.wall);
+    /// Handles a person's declaration. It takes effect once it is durable.
+    pub(super) fn declare(&mut self, command: CommandId, what: Declaration, cx: &mut Context<'_>) {
+        let mut record = CompletenessRecord::new(true, self.completeness.complete_until);
         record.declared = Some(cx.wall);
-        self.commit(Vec::new(), Origin::Declared(command, record), cx);
+        let refusal = if !self.acts_as_archive(cx.me) || !self.is_whole() {
+            "only an archive that has dropped nothing can be declared complete; join the topic \
+             with the role archive, or declare it on a node that did"
+        } else if what == Declaration::Restored && !self.is_only_archive(cx.me) {
+            "another archive can confirm this history"
+        } else if what == Declaration::Restored && !self.has_complete_bucket(cx.me) {
+            "this node's bucket does not have the whole history"
+        } else {
+            return self.commit(Vec::new(), Origin::Declared(command, record, what), cx);
+        };
+        cx.reply(command, Err(CommandError::Invalid(refusal.to_owned())));
     }
 
-    /// Applies a durable declaration, writing off whatever unreachable archives hold.
-    pub(super) fn declared(&mut self, record: CompletenessRecord, cx: &mut Context<'_>) {
-        (self.completeness, self.facts_changed) = (record, true);
+    /// The notes that make a declaration durable.
+    pub(super) fn declaration_notes(
+        &self,
+        record: CompletenessRecord,
+        what: Declaration,
+    ) -> [Note; 2] {
+        let mut ledger = self.ledger.clone();
+        if let (Declaration::Complete, Some(now)) = (what, record.declared) {
+            ledger.declare_lost(now);
+        }
+        [Note::Completeness(record), Note::Ledger(ledger.encode())]
+    }
+
+    pub(super) fn declared(
+        &mut self,
+        record: CompletenessRecord,
+        what: Declaration,
+        cx: &mut Context<'_>,
+    ) {
+        self.completeness = record;
+        if let (Declaration::Complete, Some(now)) = (what, record.declared) {
+            self.ledger.declare_lost(now);
+            self.own_bucket.give_up();
+        }
         // A note queued after the declaration may have overwritten it with the old record.
         self.save_notes(cx);
-        for node in self.peers_where(|_, peer| !peer.is_in_sync()) {
-            self.set_in_sync_until(node, record.declared, cx);
-        }
+        self.facts_changed = true;
     }
-}
-
-fn listed(away: impl Iterator<Item = (NodeId, Timestamp)>) -> Vec<Away> {
-    let away = away.map(|(node, since)| Away { node, since });
-    away.take(AWAY_LISTED_MAX).collect()
 }

@@ -6,8 +6,8 @@
 
 use osier_core::{Coverage, Instant, NodeId, StateHash};
 use osier_policy::{
-    AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof, ProviderFacts,
-    Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
+    Account, AgreementGroup, Contiguous, CutReason, Facts, Fallback, LocalFacts, Proof,
+    ProviderFacts, Reason, Search, Verdict, Voucher, next_to_ask, no_provider_at, verdict, wake_at,
 };
 
 use super::{
@@ -51,6 +51,8 @@ pub(super) struct Completion {
     /// How many holes are explained by a session or have already caused a resync.
     pub(super) holes_accepted: u64,
     pub(super) resync_backoff: ResyncBackoff,
+    /// Until when "complete" outlasts an announcement that is not covered yet.
+    settles_until: Option<Instant>,
 }
 
 impl Completion {
@@ -65,6 +67,7 @@ impl Completion {
             has_provider: false,
             holes_accepted: holes,
             resync_backoff: ResyncBackoff::default(),
+            settles_until: None,
         }
     }
 
@@ -151,7 +154,7 @@ impl Topic {
                 connected: peer.is_connected(),
                 outcome: peer.outcome.clone(),
                 ask_after: peer.retry_at,
-                in_sync: peer.is_in_sync(),
+                account: self.account(*node),
                 may_be_ahead: peer.may_be_ahead,
             };
             (*node, facts)
@@ -160,11 +163,18 @@ impl Topic {
             providers: providers.collect(),
             me: LocalFacts {
                 has_everything: self.vouches_for_itself(me),
+                account: self.account(me),
+                is_checking_bucket: self.own_bucket.check.is_some(),
                 is_behind: self.completion.is_behind(),
                 state: self.held.summary.state,
                 held: self.contiguous(),
             },
-            search: Search::at(self.completion.search_since, now),
+            // Failure would be premature while a lookup may be about to cover an announcement.
+            search: if self.inspections.awaited_until() > Some(now) {
+                Search::Looking
+            } else {
+                Search::at(self.completion.search_since, now)
+            },
         }
     }
 
@@ -183,9 +193,11 @@ impl Topic {
         self.update_search(cx.now);
         self.dial_lost(cx);
         self.time_out_writers(cx);
+        self.update_recovery(cx);
+        self.let_announcements_settle(cx);
         let facts = self.facts(cx.me, cx.now);
         let verdict = verdict(self.rule, &facts);
-        if self.is_conclusive(&verdict) {
+        if self.is_conclusive(&verdict) && !self.own_bucket.is_ahead {
             self.reset_buckets(cx);
         } else {
             self.read_buckets(cx);
@@ -199,6 +211,16 @@ impl Topic {
         }
         self.schedule_comparisons(cx);
         self.open_planned_sessions(cx);
+    }
+
+    /// Gives a new announcement time to be covered, and the archives time to answer if it is not.
+    fn let_announcements_settle(&mut self, cx: &Context<'_>) {
+        if self.archives_ahead(cx.me).is_empty() {
+            self.completion.settles_until = None;
+        } else if self.completion.settles_until.is_none() && self.completion.is_complete() {
+            self.completion.settles_until = Some(cx.now.after(limit::ANNOUNCEMENT_SETTLE));
+            self.completion.search_since = cx.now;
+        }
     }
 
     /// Restarts the search when the last trusted provider leaves.
@@ -220,10 +242,18 @@ impl Topic {
                 self.open_session(node, false, cx);
             }
         }
-        let search_ends = no_provider_at(self.completion.search_since);
-        let search_ends = Some(search_ends).filter(|at| *at > cx.now);
-        let wake = wake_at(&self.facts(cx.me, cx.now), cx.now);
-        if let Some(at) = wake.into_iter().chain(search_ends).min() {
+        let deadlines = [
+            Some(no_provider_at(self.completion.search_since)),
+            self.completion.settles_until,
+            self.inspections.awaited_until(),
+            wake_at(&self.facts(cx.me, cx.now), cx.now),
+        ];
+        if let Some(at) = deadlines
+            .into_iter()
+            .flatten()
+            .filter(|at| *at > cx.now)
+            .min()
+        {
             cx.wake_at(TopicTimer::Evaluate, at);
         }
     }
@@ -260,10 +290,10 @@ impl Topic {
                 report_synced(&self.completion, self.held.summary.coverage, synced)
             }
             (Some(Fallback::Pending(waiting)), _) | (None, Verdict::Pending { waiting, .. }) => {
-                (self.while_pending(&waiting), Vec::new())
+                (self.while_pending(&waiting, cx), Vec::new())
             }
             (None, Verdict::Diverged { camps, .. }) => report_diverged(&before, camps),
-            (None, Verdict::Failed { reasons, .. }) => self.report_failed(&reasons),
+            (None, Verdict::Failed { reasons, .. }) => self.report_failed(&reasons, cx.me),
         };
         // Only fresh evidence resolves a suspected loss; a failure does not.
         let behind = self.completion.behind.take_if(|_| is_settled);
@@ -284,6 +314,12 @@ impl Topic {
 
     /// Retracts "synced" and asks the providers again.
     fn withdraw(&mut self, cause: BehindCause, cx: &mut Context<'_>) {
+        let is_outdone = !self.archives_ahead(cx.me).is_empty();
+        let cause = if is_outdone {
+            BehindCause::Watermark
+        } else {
+            cause
+        };
         self.ask_trusted_again(cx);
         let behind = self.completion.behind.get_or_insert(Behind {
             since: cx.now,
@@ -361,14 +397,14 @@ impl Topic {
     }
 
     /// What to keep reporting while the verdict is pending.
-    fn while_pending(&self, waiting: &[NodeId]) -> Report {
+    fn while_pending(&self, waiting: &[NodeId], cx: &Context<'_>) -> Report {
         match &self.completion.reported {
             // Kept during a resync, for comparison with its result.
             reported @ (Report::Synced(_) | Report::Diverged(_)) if self.completion.is_behind() => {
                 reported.clone()
             }
             // Opening another session does not retract valid evidence (`CMP-33`).
-            reported @ Report::Synced(synced) if self.is_still_vouched_for(synced) => {
+            reported @ Report::Synced(synced) if self.is_still_vouched_for(synced, cx) => {
                 reported.clone()
             }
             // Neither a retry nor a new search ends a failure (`POL-17`).
@@ -388,16 +424,19 @@ impl Topic {
     }
 
     /// Whether the evidence behind `synced` is still valid. A node's claim about itself holds while
-    /// it has everything and no archive has left out of sync.
-    fn is_still_vouched_for(&self, synced: &Synced) -> bool {
-        let Some(session) = synced.session else {
-            let is_missed = |peer: &Peer| !peer.is_connected() && !peer.is_in_sync();
-            let missed = self.peers_where(|id, peer| is_missed(peer) && self.is_archive(id));
-            return self.has_everything() && missed.is_empty();
-        };
+    /// it has lost nothing and no archive has gone out of reach unseen.
+    fn is_still_vouched_for(&self, synced: &Synced, cx: &Context<'_>) -> bool {
         if synced.as_of.is_some() {
-            return self.valid_checkpoint(synced.provider).is_some();
+            return self.valid_marker(synced.provider, cx.me).is_some();
         }
+        if synced.coverage.is_complete() && self.lacks_announced(cx) {
+            return false;
+        }
+        let Some(session) = synced.session else {
+            let is_missed =
+                |node, peer: &Peer| !peer.is_connected() && self.account(node) == Account::Open;
+            return self.vouches_for_itself(cx.me) && self.peers_where(is_missed).is_empty();
+        };
         self.peers
             .get(&synced.provider)
             .filter(|peer| peer.is_connected() && self.trusts(synced.provider))
@@ -405,14 +444,27 @@ impl Topic {
             .is_some_and(|proof| proof.session() == session)
     }
 
-    fn report_failed(&self, reasons: &[(NodeId, Reason)]) -> (Report, Vec<SyncEvent>) {
+    /// Whether an announcement has stayed uncovered for too long. An archive with fewer entries may
+    /// have nothing new, so the session with it gets to show that.
+    fn lacks_announced(&self, cx: &Context<'_>) -> bool {
+        if self.completion.settles_until > Some(cx.now) {
+            return false;
+        }
+        self.archives_ahead(cx.me).into_iter().any(|node| {
+            let peer = self.peers.get(&node);
+            let is_syncing = peer.is_some_and(|it| it.is_reached() && it.outcome.is_open());
+            !is_syncing || self.ledger.announced(node) > self.held.summary.set.count()
+        })
+    }
+
+    fn report_failed(&self, reasons: &[(NodeId, Reason)], me: NodeId) -> (Report, Vec<SyncEvent>) {
         if self.completion.is_failed() {
             return (Report::Failed, Vec::new());
         }
         let reasons = reasons
             .iter()
             .map(|(node, reason)| (*node, self.degraded_reason(*node, reason)))
-            .chain(self.bucket_failures())
+            .chain(self.bucket_failures(me))
             .collect();
         (
             Report::Failed,
@@ -429,6 +481,11 @@ impl Topic {
             reason: reason.to_owned(),
         };
         match reason {
+            Reason::NotConnected | Reason::Lost if self.account(node) == Account::Ahead => {
+                let showed = word::ahead(self.ledger.announced(node));
+                lost(&format!("it is not connected; {showed}"))
+            }
+            Reason::Outdone => cut("it lacks entries that another archive has shown".to_owned()),
             Reason::NotConnected => lost("it is not connected"),
             Reason::Lost => lost("the connection went"),
             Reason::Silent { .. } => DegradedReason::Timeout,

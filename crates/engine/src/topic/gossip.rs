@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     context::Context,
-    limit::{EPHEMERAL_RECEIVED, GOSSIP_PAYLOAD_BYTES_MAX},
+    limit::{EPHEMERAL_RECEIVED, GOSSIP_PAYLOAD_BYTES_MAX, ROLE_REPEATED_AFTER},
     output::Output,
     schedule::TopicTimer,
 };
@@ -71,12 +71,18 @@ impl Topic {
     pub(super) fn watermark_due(&mut self, cx: &mut Context<'_>) {
         if self.trickle.on_time(cx.now, cx.random_u64()) && self.neighbors() > 0 {
             self.broadcast_watermark(cx);
-            self.broadcast(Gossip::Provider { role: self.role }, cx);
+            let last = self.role_gossiped;
+            if last.is_none_or(|at| cx.now.since(at) >= ROLE_REPEATED_AFTER) {
+                self.role_gossiped = Some(cx.now);
+                self.broadcast(Gossip::Provider { role: self.role }, cx);
+            }
         }
         self.schedule_watermark(cx);
     }
 
     pub(super) fn broadcast_watermark(&mut self, cx: &mut Context<'_>) {
+        // First, so that receivers need not remember the watermark as an unsigned announcement.
+        self.gossip_checkpoint(cx);
         let (summary, last) = (self.held.summary, self.held.last);
         self.broadcast(Gossip::Watermark(Watermark { summary, last }), cx);
     }
@@ -109,11 +115,12 @@ impl Topic {
         peer.heard = cx.now;
         match message.body {
             Gossip::Live(wire) => self.on_gossip_entry(wire, cx),
-            Gossip::Announce { .. } => self.record_claim(signer, Claim::entry(cx.now), cx),
-            Gossip::Watermark(watermark) => {
-                peer.entries = watermark.summary.set.count();
-                self.on_watermark(signer, &watermark, cx);
+            Gossip::Announce { .. } => {
+                self.note_announced_entry(signer, cx.now);
+                self.record_claim(signer, Claim::entry(cx.now), cx);
             }
+            Gossip::Watermark(watermark) => self.on_watermark(signer, &watermark, cx),
+            Gossip::Checkpoint(signed) => self.on_checkpoint(signed, cx),
             Gossip::Provider { role } => peer.claimed_role = role,
             Gossip::Ephemeral { kind, item } => {
                 // Excess items cost us only the signature check.
@@ -156,13 +163,15 @@ impl Topic {
 
     fn on_watermark(&mut self, signer: NodeId, heard: &Watermark, cx: &mut Context<'_>) {
         let (mine, theirs) = (self.held.summary, heard.summary);
+        if theirs.set.count() >= mine.set.count() {
+            self.note_summary(signer, &theirs, cx.now);
+        }
         if agree(&mine, &theirs) {
             match self.weight_of(signer) {
                 WatermarkWeight::Enough => self.trickle.hear_enough(),
                 WatermarkWeight::Half => self.trickle.hear_consistent(),
                 WatermarkWeight::Nothing => {}
             }
-            self.set_in_sync(signer, true, cx);
             return self.on_matching_watermark(signer, cx);
         }
         let claim = Claim::all(cx.now, theirs);

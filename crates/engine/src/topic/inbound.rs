@@ -1,8 +1,12 @@
 //! Admission and bookkeeping for the sessions that this node serves.
 
-use osier_core::{NodeId, Seq, SessionId};
-use osier_policy::Outcome;
-use osier_proto::{FailureReason, Hello, ProviderEnd, RefuseReason, Verdict};
+use std::sync::Arc;
+
+use osier_core::{Currency, Instant, NodeId, Seq, SessionId};
+use osier_policy::{Heard, Outcome};
+use osier_proto::{
+    Checkpoints, FailureReason, Hello, ProviderEnd, RefuseReason, Verdict, WIRE_VERSION_2,
+};
 
 use super::{Topic, peer::Link, replicated::keeps_all, session_result::SessionResult};
 use crate::{
@@ -13,13 +17,20 @@ use crate::{
     routes::Side,
 };
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 pub(crate) struct InboundSession {
     client: NodeId,
     /// Whether the client never prunes, and so counts as a replica.
     keeps_all: bool,
     /// The last local entry when the session started.
     own: Option<Seq>,
+    opened: Instant,
+    /// The entries in the client's `Hello`.
+    entries: u64,
+    /// The client's checkpoint once it has come, or the stand-in for an older release.
+    checkpoint: Option<Arc<Heard>>,
+    /// Whether this node is known to hold all that the client does.
+    is_covered: bool,
 }
 
 impl Topic {
@@ -99,7 +110,14 @@ impl Topic {
             cx.push(Output::CancelSession { key, reason });
         }
         let key = cx.next_session(client, Side::Provider);
+        let is_older_release = hello.versions.iter().all(|it| *it <= WIRE_VERSION_2);
+        let shown = (hello.summary.set, hello.summary.state);
+        let stand_in = Heard::unsigned((self.id(), client), shown, Currency::Partial, cx.wall);
         let session = InboundSession {
+            opened: cx.now,
+            entries: hello.summary.set.count(),
+            checkpoint: is_older_release.then(|| Arc::new(stand_in)),
+            is_covered: false,
             client,
             keeps_all: keeps_all(hello.role, &hello.summary),
             own: self.last_own(cx.me),
@@ -127,6 +145,7 @@ impl Topic {
         }
         let name = SessionId::from_bytes(cx.random_bytes());
         let completeness = self.completeness_for(client, cx.me, cx.now);
+        let checkpoints = self.checkpoints_for(client, &completeness, cx);
         let peers = self.peers_to_share(client, cx);
         cx.push(Output::AdmitSession(AdmitSession {
             ask,
@@ -136,10 +155,48 @@ impl Topic {
             session: name,
             role: self.role,
             completeness,
+            checkpoints,
             peers,
         }));
         self.connected(client, cx);
         self.on_session_summary(client, hello.summary, cx);
+    }
+
+    pub(super) fn on_client_checkpoints(
+        &mut self,
+        key: SessionKey,
+        checkpoints: Checkpoints,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(began) = self.inbound.get(&key).map(|it| (it.client, it.opened)) else {
+            return;
+        };
+        let heard = self.on_checkpoints(began, checkpoints, cx);
+        if let Some(session) = self.inbound.get_mut(&key) {
+            session.checkpoint = heard;
+            if session.is_covered {
+                self.cover_client(key, cx);
+            }
+        }
+    }
+
+    /// Records that this node holds all that a client had when it asked.
+    pub(super) fn cover_client(&mut self, key: SessionKey, cx: &mut Context<'_>) {
+        let Some(session) = self.inbound.get_mut(&key) else {
+            return;
+        };
+        session.is_covered = true;
+        let (client, opened, entries) = (session.client, session.opened, session.entries);
+        if let Some(heard) = session.checkpoint.clone() {
+            if heard.signed.is_none() {
+                self.present(&heard, opened, cx);
+            }
+            self.cover_presented(&heard);
+        }
+        self.ledger.cover_hint(client, entries);
+        self.peer_mut(client, cx.now).may_be_ahead = false;
+        self.mark_met(client);
+        self.facts_changed = true;
     }
 
     pub(super) fn inbound_ended(
@@ -149,13 +206,17 @@ impl Topic {
         cx: &mut Context<'_>,
     ) {
         cx.routes.forget_session(key);
+        let is_served =
+            matches!(end, ProviderEnd::Served { verdict, .. } if *verdict == Verdict::Drained);
+        if is_served {
+            // Its uploads are durable here.
+            self.cover_client(key, cx);
+        }
         let Some(session) = self.inbound.remove(&key) else {
             return;
         };
-        if matches!(end, ProviderEnd::Served { verdict, .. } if *verdict == Verdict::Drained) {
-            // Its uploads are durable here.
+        if is_served {
             let peer = self.peer_mut(session.client, cx.now);
-            peer.may_be_ahead = false;
             // Our own request yielded to this session, and need not wait any longer.
             if peer.unanswered.is_some() && peer.session.is_none() {
                 self.retry_at(session.client, cx.now, cx);

@@ -3,15 +3,16 @@
 //! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
 //! gossiped or shown to watchers before that.
 
-use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Seq, Verified};
-use osier_proto::{CheckpointEvidence, Summary, Token, ViewError};
+use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Verified};
+use osier_proto::{BucketEvidence, Summary, Token, ViewError};
 
-use super::{Topic, access::TrustChange, near_future};
+use super::{Topic, access::TrustChange, completeness::Declaration, near_future};
 use crate::{
     context::Context,
     event::{BehindCause, EntryPhase, SyncEvent},
     input::{BatchId, CommandId, DiskError, RingReport, SessionKey, TopicReport},
     output::{CommandError, Commit, ControlRecord, Output, Reply},
+    tips::{ChainLink, OwnTips},
 };
 
 /// The source of a batch, which is notified of the result.
@@ -23,21 +24,23 @@ pub(super) enum Origin {
     Session((NodeId, SessionKey), u64, Option<Token>),
     /// The final resume token of a drained session.
     Token(NodeId, Token),
-    /// The end of a read that verified a checkpoint.
-    Checkpoint(SessionKey, Box<CheckpointEvidence>),
+    /// The end of a read that verified a bucket.
+    BucketRead(SessionKey, Box<BucketEvidence>),
     Trust(CommandId, TrustChange),
     /// An operator's declaration that history is complete.
-    Declared(CommandId, CompletenessRecord),
+    Declared(CommandId, CompletenessRecord, Declaration),
     /// Only the completeness record and known peers.
     Notes,
+    /// Those and the ledger.
+    Ledger,
 }
 
 /// A commit in flight.
 #[derive(Debug)]
 pub(super) struct Batch {
     origin: Origin,
-    /// Author, hash and seq of each entry, for the dependencies of later local entries.
-    authors: Vec<(NodeId, EntryHash, Seq)>,
+    /// Each entry's place, for this node's tips and the dependencies of its later entries.
+    links: Vec<ChainLink>,
     /// The greatest order key among the entries.
     newest: Option<OrderKey>,
     /// Applied once the batch is durable.
@@ -47,7 +50,7 @@ pub(super) struct Batch {
 impl Batch {
     pub(super) fn is_of(&self, session: SessionKey) -> bool {
         match self.origin {
-            Origin::Session((_, key), ..) | Origin::Checkpoint(key, _) => key == session,
+            Origin::Session((_, key), ..) | Origin::BucketRead(key, _) => key == session,
             _ => false,
         }
     }
@@ -71,17 +74,28 @@ impl Topic {
             Origin::Session((peer, _), _, it) => token = it.clone().map(|it| (*peer, it)),
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
-            Origin::Declared(_, record) => notes.push(Note::Completeness(*record)),
-            Origin::Checkpoint(..) => {}
+            Origin::Declared(_, record, what) => {
+                notes.extend(self.declaration_notes(*record, *what))
+            }
+            Origin::Ledger => notes.extend([
+                Note::Completeness(self.completeness),
+                Note::Ledger(self.ledger.encode()),
+            ]),
+            Origin::BucketRead(..) => {}
             Origin::Notes => notes.push(Note::Completeness(self.completeness)),
             Origin::Own | Origin::Gossip => notes.extend(self.completeness_due()),
         }
         let control = self.control_records(&entries);
         let pending = Batch {
             origin,
-            authors: entries
+            links: entries
                 .iter()
-                .map(|entry| (entry.signer(), entry.hash(), entry.header().seq()))
+                .map(|entry| ChainLink {
+                    author: entry.signer(),
+                    hash: entry.hash(),
+                    seq: entry.header().seq(),
+                    prev: entry.header().prev(),
+                })
                 .collect(),
             newest: places().max(),
             control: control.clone(),
@@ -111,7 +125,7 @@ impl Topic {
 
     /// The commits in flight that contain entries, oldest first.
     pub(super) fn batches_with_entries(&self) -> impl DoubleEndedIterator<Item = BatchId> {
-        let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.authors.is_empty();
+        let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.links.is_empty();
         let pending = self.batches.iter().filter(with_entries);
         pending.map(|(batch, _)| *batch)
     }
@@ -141,9 +155,11 @@ impl Topic {
         let (mut opened_holes, mut missed) = (false, false);
         let mut withheld = Vec::new();
         let mut dropped = Vec::new();
-        let (sent, mut known) = (pending.authors.len() as u64, 0);
+        let mut missing_text = None;
+        let (sent, mut known) = (pending.links.len() as u64, 0);
         if let Some(mut report) = report {
             (opened_holes, missed) = (report.holes_opened > 0, report.missed);
+            missing_text = report.missing_text;
             withheld = std::mem::take(&mut report.withheld);
             known = sent.saturating_sub((report.appended.len() + withheld.len()) as u64);
             if matches!(pending.origin, Origin::Own) {
@@ -151,21 +167,28 @@ impl Topic {
             }
             self.apply_report(report, is_live, &pending, &withheld, cx);
         }
+        if let Some(missing) = missing_text {
+            let sender = match &pending.origin {
+                Origin::Session((peer, key), ..) if !self.inbound.contains_key(key) => Some(*peer),
+                _ => None,
+            };
+            self.set_missing_text(missing, sender, cx);
+        }
         self.apply_control(pending.control, cx);
         match pending.origin {
             Origin::Own => self.on_own_committed(&withheld, &dropped, cx),
             Origin::Gossip if opened_holes => self.schedule_hole_check(cx),
-            Origin::Gossip | Origin::Notes => {}
+            Origin::Gossip | Origin::Notes | Origin::Ledger => {}
             Origin::Token(peer, token) => self.tokens.extend([(peer, token)]),
             Origin::Session(session, batch, token) => {
                 self.tokens.extend(token.map(|token| (session.0, token)));
                 self.session_stored(session, batch, Ok(withheld), cx);
                 self.update_split(session, sent, known, cx);
             }
-            Origin::Checkpoint(key, evidence) => self.checkpoint_stored(key, Ok(*evidence), cx),
+            Origin::BucketRead(key, evidence) => self.read_stored(key, Ok(*evidence), cx),
             Origin::Trust(command, change) => self.trust_stored(command, change, cx),
-            Origin::Declared(command, record) => {
-                self.declared(record, cx);
+            Origin::Declared(command, record, what) => {
+                self.declared(record, what, cx);
                 cx.reply(command, Ok(Reply::Done));
             }
         }
@@ -178,9 +201,9 @@ impl Topic {
     }
 
     /// Applies a pruning report, unless it dates from before the topic was reopened.
-    pub(super) fn pruned(&mut self, report: &RingReport, cx: &mut Context<'_>) {
+    pub(super) fn pruned(&mut self, report: &RingReport) {
         if self.held.last == report.last {
-            self.set_store_state(report.summary, report.holes, cx);
+            self.set_store_state(report.summary, report.holes);
         }
     }
 
@@ -195,13 +218,22 @@ impl Topic {
     ) {
         assert!(report.last >= self.held.last, "the log only grows");
         self.held.last = report.last;
-        self.set_store_state(report.summary, report.holes, cx);
+        self.set_store_state(report.summary, report.holes);
         self.newest = self.newest.max(pending.newest);
         let has_removed = !report.removed.is_empty();
         if has_removed {
             self.own.forget_deps();
+            self.tips = OwnTips::unknown_before(report.last);
+        } else {
+            self.has_forks |= !report.forked.is_empty();
+            let is_linear = report.holes == 0 && !self.has_forks;
+            self.tips
+                .append(&pending.links, &report.appended, is_linear);
         }
-        for (author, hash, seq) in &pending.authors {
+        for ChainLink {
+            author, hash, seq, ..
+        } in &pending.links
+        {
             if withheld.contains(hash) {
                 continue;
             }
@@ -250,28 +282,35 @@ impl Topic {
             }
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
-            Origin::Trust(command, _) | Origin::Declared(command, _) => cx.reply(command, failed()),
-            Origin::Checkpoint(key, _) => {
-                let (doing, cause) = ("recording a checkpoint", error.to_string());
-                self.checkpoint_stored(key, Err(ViewError { doing, cause }.into()), cx);
+            Origin::Trust(command, _) | Origin::Declared(command, ..) => {
+                cx.reply(command, failed())
             }
+            Origin::BucketRead(key, _) => {
+                let (doing, cause) = ("recording a bucket's marker", error.to_string());
+                self.read_stored(key, Err(ViewError { doing, cause }.into()), cx);
+            }
+            Origin::Ledger => self.ledger_not_saved(cx),
             // Losing a token or a note only slows down a later start.
             Origin::Token(..) | Origin::Notes => {}
         }
     }
 
-    fn set_store_state(&mut self, summary: Summary, holes: u64, cx: &mut Context<'_>) {
+    fn set_store_state(&mut self, summary: Summary, holes: u64) {
+        if self.is_whole() && !summary.coverage.is_complete() {
+            self.ledger.forget_coverage();
+        }
         self.held.summary = summary;
         self.held.holes = holes;
         // A closed hole must not leave an allowance for a new one.
         self.completion.holes_accepted = self.completion.holes_accepted.min(holes);
-        self.settle_claims(cx);
+        self.settle_claims();
+        self.cover_by_state();
     }
 }
 
 /// The entries that a ring rejected as older than its floor (`STO-12`).
 fn not_appended(pending: &Batch, report: &TopicReport, withheld: &[EntryHash]) -> Vec<EntryHash> {
-    let hashes = pending.authors.iter().map(|(_, hash, _)| hash);
+    let hashes = pending.links.iter().map(|link| &link.hash);
     let is_taken = |hash: &EntryHash| report.appended.iter().any(|(_, taken)| taken == hash);
     let missing = hashes.filter(|hash| !is_taken(hash) && !withheld.contains(hash));
     missing.copied().collect()

@@ -25,14 +25,11 @@ impl Topic {
     /// Fills the peer table from the store, the ticket and the trust list.
     pub(super) fn load_peers(&mut self, stored: Vec<KnownPeer>, me: NodeId, now: Instant) {
         for known in stored {
-            self.checkpoints
+            self.bucket_times
                 .extend(known.checkpoint.map(|time| (known.node, time)));
             let peer = self.peer_mut(known.node, now);
             peer.addresses = known.addresses;
             (peer.reached, peer.reached_saved) = (known.reached, known.reached);
-            peer.in_sync_until = known.in_sync_until;
-
-            peer.may_be_ahead = known.in_sync_until.is_some();
         }
         for node in self.recent_peers() {
             self.peer_mut(node, now).may_be_ahead = true;
@@ -150,7 +147,7 @@ impl Topic {
         }
     }
 
-    /// Stores an archive's record at once, since completeness and tickets depend on it. Others wait
+    /// Stores an archive's record at once, since tickets depend on it. Others wait
     /// for the next commit, to avoid a disk sync per joining peer.
     pub(super) fn save_peer(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if self.unsaved.is_empty() {
@@ -166,7 +163,7 @@ impl Topic {
         cx.cancel(TopicTimer::SavePeers);
         let unsaved = std::mem::take(&mut self.unsaved).into_iter();
         let notes = unsaved.filter_map(|node| {
-            let checkpoint = self.checkpoints.get(&node).copied();
+            let checkpoint = self.bucket_times.get(&node).copied();
             let Some(peer) = self.peers.get_mut(&node) else {
                 // A bucket's writer may be a stranger, or this node.
                 return checkpoint.map(|_| {
@@ -184,7 +181,7 @@ impl Topic {
                 node,
                 addresses: peer.addresses.clone(),
                 reached: peer.reached,
-                in_sync_until: peer.in_sync_until,
+                in_sync_until: None,
                 checkpoint,
             }))
         });

@@ -36,18 +36,14 @@ impl Topic {
             (peer.unanswered, peer.retry_at) = (None, None);
             peer.invalidate_evidence();
         }
-        let (event, in_sync) = if was_reached {
-            (
-                SyncEvent::ProviderDown { provider: node },
-                peer.is_in_sync(),
-            )
+        let event = if was_reached {
+            peer.lose_contact();
+            self.ledger.leave(node);
+            SyncEvent::ProviderDown { provider: node }
         } else {
-            // It may have written anything while it was away.
-            peer.comparison.summary = None;
             peer.retrying = None;
-            (SyncEvent::ProviderUp { provider: node }, false)
+            SyncEvent::ProviderUp { provider: node }
         };
-        self.set_in_sync(node, in_sync, cx);
         self.emit(event, cx);
     }
 
@@ -59,6 +55,7 @@ impl Topic {
             peer.reset_outcome();
         }
         self.update_link(node, |peer| peer.neighbor = true, cx);
+        self.role_gossiped = None;
         self.reset_trickle(cx);
         self.on_new_link(node, cx);
     }
@@ -102,6 +99,26 @@ impl Topic {
         }
     }
 
+    /// Another process with this node's key has taken its connection. A session takes it back, and
+    /// shows each of the two the other's checkpoint.
+    pub(super) fn connection_replaced(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.comparison.has_replaced = true;
+            self.schedule_comparison(node, cx);
+        }
+    }
+
+    /// The node was not running, so it did not see who came and went (`POL-5`). Its links may be
+    /// dead, and only new sessions can tell.
+    pub(super) fn on_wake(&mut self, cx: &mut Context<'_>) {
+        self.run.awake_since = cx.now;
+        self.ledger.sleep();
+        self.peers.values_mut().for_each(|peer| peer.lose_contact());
+        self.completion.search_since = cx.now;
+        self.fall_behind(BehindCause::LinkLost, cx);
+        self.facts_changed = true;
+    }
+
     /// An archive lets a new untrusted peer ask first: simultaneous sessions would transfer the
     /// history twice (`POL-17`).
     fn on_new_link(&mut self, node: NodeId, cx: &mut Context<'_>) {
@@ -120,6 +137,7 @@ impl Topic {
     fn wanted_peers(&self, me: NodeId) -> Vec<NodeId> {
         let mut wanted = self.peers_where(|id, _| self.trusts(id));
         wanted.extend(self.ticket.bootstrap().map(|(node, _)| node));
+        wanted.extend(self.unmet());
         if !self.completion.has_provider && !self.is_trusted_archive(me) {
             let has_address = |id: &NodeId| !self.peers[id].addresses.is_empty();
             wanted.extend(self.recent_peers().into_iter().filter(has_address));

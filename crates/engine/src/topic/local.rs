@@ -23,7 +23,7 @@ impl Topic {
         } else if let Err(error) = self.own.queue(write) {
             cx.reply(command, Err(error));
         } else {
-            self.write_own(cx);
+            self.release_writes(cx);
         }
     }
 
@@ -34,6 +34,9 @@ impl Topic {
             for command in self.own.refuse_waiting() {
                 cx.reply(command, Err(CommandError::MayNotWrite(why)));
             }
+            return;
+        }
+        if self.holds_writes() {
             return;
         }
         let written = self.own.next_commit(cx.secret, self.stamp(cx.wall));

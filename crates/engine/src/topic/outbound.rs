@@ -2,9 +2,11 @@
 //!
 //! The events of inbound sessions also enter here, in `on_session_event`.
 
-use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId};
-use osier_policy::{Outcome, Phase, silent_at};
-use osier_proto::{ClientEnd, FailureReason, Mode, Summary};
+use std::sync::Arc;
+
+use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
+use osier_policy::{Heard, Outcome, Phase, silent_at};
+use osier_proto::{Checkpoints, ClientEnd, FailureReason, Mode, Summary};
 
 use super::{
     Topic,
@@ -35,8 +37,10 @@ pub(crate) struct OutboundSession {
     pub(crate) verifies: bool,
     /// Whether the transfer is too slow to wait for (`POL-17`).
     is_crawling: bool,
-    /// Whether the provider resumed after missing a deadline.
-    was_silent: bool,
+    /// The wall clock at `opened`.
+    pub(super) opened_wall: Timestamp,
+    /// The provider's own checkpoint, unless it is an older release.
+    pub(super) checkpoint: Option<Arc<Heard>>,
     reported: EventThrottle,
     /// Commits in flight. While there are any, a pause is not the provider's fault.
     pub(super) storing: u32,
@@ -84,9 +88,13 @@ impl Topic {
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
         let peers = self.peers_to_share(provider, cx);
+        let completeness = self.completeness_for(provider, cx.me, cx.now);
+        let checkpoints = self.checkpoints_for(provider, &completeness, cx);
         let peer = self.peer_mut(provider, cx.now);
         assert!(peer.session.is_none(), "one session a provider and topic");
         (peer.comparison.asked, peer.comparison.stale) = (cx.now, None);
+        peer.comparison.has_replaced = false;
+        peer.comparison.has_new_currency = false;
         peer.retry_at = None;
         peer.progress = SessionProgress::default();
         let since = *peer.unanswered.get_or_insert(cx.now);
@@ -106,7 +114,8 @@ impl Topic {
             last_progress: cx.now,
             verifies,
             is_crawling: false,
-            was_silent: false,
+            opened_wall: cx.wall,
+            checkpoint: None,
             reported: EventThrottle::default(),
             storing: 0,
             volume: Volume::default(),
@@ -114,7 +123,7 @@ impl Topic {
         });
         let addresses = peer.addresses.clone();
         cx.cancel(TopicTimer::Retry(provider));
-        cx.wake_at(TopicTimer::Silence(provider), silent_at(since, since));
+        cx.wake_at(TopicTimer::Silence(provider), silent_at(since));
         cx.push(Output::OpenSession(OpenSession {
             key,
             topic: self.id(),
@@ -126,6 +135,8 @@ impl Topic {
             token,
             peers,
             slice: None,
+            checkpoints: Some(checkpoints),
+            text: self.text_request(provider),
         }));
     }
 
@@ -158,13 +169,17 @@ impl Topic {
             }
             SessionEvent::Bucket(event) => self.on_read_event((peer, key), event, cx),
             SessionEvent::Peers(peers) => self.on_shared_peers(peers, cx),
+            SessionEvent::Checkpoints(checkpoints) if side == Side::Provider => {
+                self.on_client_checkpoints(key, checkpoints, cx);
+            }
+            SessionEvent::Checkpoints(checkpoints) => {
+                self.on_provider_checkpoints(peer, checkpoints, cx)
+            }
             SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
             SessionEvent::Started { mode, .. } if side == Side::Provider => {
                 // These modes are chosen only for a client that has nothing to add.
-                if matches!(mode, Mode::Empty | Mode::Resume) {
-                    self.peer_mut(peer, cx.now).may_be_ahead = false;
-                    self.facts_changed = true;
-                    self.set_in_sync(peer, true, cx);
+                if matches!(mode, Mode::Equal | Mode::Empty | Mode::Resume) {
+                    self.cover_client(key, cx);
                 }
             }
             _ if side == Side::Provider => {}
@@ -196,6 +211,21 @@ impl Topic {
 
     fn outbound_mut(&mut self, provider: NodeId) -> Option<&mut OutboundSession> {
         self.peers.get_mut(&provider)?.session.as_mut()
+    }
+
+    fn on_provider_checkpoints(
+        &mut self,
+        provider: NodeId,
+        checkpoints: Checkpoints,
+        cx: &mut Context<'_>,
+    ) {
+        let Some(opened) = self.outbound_mut(provider).map(|session| session.opened) else {
+            return;
+        };
+        let heard = self.on_checkpoints((provider, opened), checkpoints, cx);
+        if let Some(session) = self.outbound_mut(provider) {
+            session.checkpoint = heard;
+        }
     }
 
     /// Passes a commit's result, with the withheld entries, back to its session.
@@ -361,8 +391,7 @@ impl Topic {
         peer.is_some_and(|peer| peer.outcome.is_streaming_well(now)) && self.trusts(node)
     }
 
-    /// Extends the session's deadline (`POL-17`). A provider that resumes after a timeout gets the
-    /// longer initial timeout from then on, so that its status does not flap.
+    /// Extends the session's deadline (`POL-17`).
     fn extend_deadline(&mut self, provider: NodeId, cx: &mut Context<'_>) {
         let Some(peer) = self.peers.get_mut(&provider) else {
             return;
@@ -372,21 +401,15 @@ impl Topic {
             return;
         };
         session.last_progress = cx.now;
-        session.was_silent |= resumes;
-        let since = if session.was_silent {
-            cx.now
-        } else {
-            session.opened
-        };
         if resumes || matches!(peer.outcome, Outcome::Streaming { .. }) {
             peer.outcome = Outcome::Streaming {
-                since,
+                since: session.opened,
                 last_progress: cx.now,
                 phase: session.phase(),
             };
         }
         self.facts_changed |= resumes;
-        cx.wake_at(TopicTimer::Silence(provider), silent_at(since, cx.now));
+        cx.wake_at(TopicTimer::Silence(provider), silent_at(cx.now));
     }
 
     /// Called when a session's deadline expires.
@@ -412,7 +435,7 @@ impl Topic {
 
     /// Extends the deadline, because the delay is local, and reports a stalled disk once.
     fn on_slow_disk(&mut self, provider: NodeId, cx: &mut Context<'_>) {
-        let again = cx.now.after(osier_policy::SILENT_AFTER_PROGRESS);
+        let again = cx.now.after(osier_policy::HEDGE_AFTER_PROGRESS);
         cx.wake_at(TopicTimer::Silence(provider), again);
         let Some(session) = self.outbound_mut(provider) else {
             return;

@@ -4,7 +4,7 @@ use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
 use osier_policy::{Backoff, Outcome, Phase, UNTRUSTED_MARKER_TTL};
 use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
-use super::{compare::Comparison, outbound::OutboundSession};
+use super::{checkpoint::Presented, compare::Comparison, outbound::OutboundSession};
 use crate::{input::BatchId, proof::Drained, sequence::ReplayFilter};
 
 /// The state of the connection used for sessions.
@@ -57,10 +57,7 @@ pub(crate) struct Peer {
     pub(crate) reached: Timestamp,
     /// [`Peer::reached`] as it is on disk.
     pub(crate) reached_saved: Timestamp,
-    /// For an unreachable archive: until when we are known to have had all its entries (`POL-5`).
-    pub(crate) in_sync_until: Option<Timestamp>,
-    /// How many entries it last said that it holds.
-    pub(crate) entries: u64,
+    pub(crate) presented: Option<Presented>,
     /// Known from an earlier run and not compared since, so it may have new entries.
     pub(crate) may_be_ahead: bool,
     /// Whether it was asked for a slice since we last served it.
@@ -95,8 +92,7 @@ impl Peer {
             addresses: Vec::new(),
             reached: Timestamp::default(),
             reached_saved: Timestamp::default(),
-            in_sync_until: None,
-            entries: 0,
+            presented: None,
             may_be_ahead: false,
             has_helped: false,
             neighbor: false,
@@ -148,9 +144,11 @@ impl Peer {
         }
     }
 
-    /// Whether this node holds everything that the peer is known to hold.
-    pub(crate) fn is_in_sync(&self) -> bool {
-        self.in_sync_until.is_some() || self.comparison.in_sync && self.comparison.claim.is_none()
+    /// Called when the peer goes out of reach, or this node has slept.
+    pub(crate) fn lose_contact(&mut self) {
+        if let Some(presented) = &mut self.presented {
+            presented.is_in_reach = false;
+        }
     }
 
     /// Discards evidence gathered while the peer was untrusted, if it has expired (`POL-2`) or
@@ -166,13 +164,14 @@ impl Peer {
         }
     }
 
-    /// Detects replayed gossip (`GOS-4`). Entries are idempotent, and ephemeral items rate-limited.
+    /// Detects replayed gossip (`GOS-4`). Entries and checkpoints are idempotent, and ephemeral
+    /// items rate-limited.
     pub(crate) fn is_replay(&mut self, message: &GossipMessage, now: Instant) -> bool {
         let [holdings, role] = &mut self.replay_filters;
         let latest = match message.body {
             Gossip::Watermark(_) | Gossip::Announce { .. } => holdings,
             Gossip::Provider { .. } => role,
-            Gossip::Live(_) | Gossip::Ephemeral { .. } => return false,
+            Gossip::Live(_) | Gossip::Checkpoint(_) | Gossip::Ephemeral { .. } => return false,
         };
         !latest.accept(message.sequence, now)
     }

@@ -1,12 +1,17 @@
 //! Turns the end of an outbound session into a provider outcome, events and a retry time.
 
-use osier_core::{Duration, NodeId, SessionId};
-use osier_policy::{CutReason, Outcome, Phase};
+use std::sync::Arc;
+
+use osier_core::{Completeness, Duration, NodeId, SessionId};
+use osier_policy::{CutReason, Heard, Outcome, Phase};
 use osier_proto::{
     ClientEnd, CutReason as Cut, Evidence, FailureReason, Fault, Mode, RefuseReason,
 };
 
-use super::{Topic, ingest::Origin, outbound::OutboundSession, peer::Link, status::outcome_kind};
+use super::{
+    Topic, checkpoint::currency, ingest::Origin, outbound::OutboundSession, peer::Link,
+    status::outcome_kind,
+};
 use crate::{
     context::Context,
     event::{DegradedReason, ProviderOutcome, SyncEvent},
@@ -156,26 +161,65 @@ impl Topic {
             self.commit(Vec::new(), Origin::Token(node, token), cx);
         }
         let agrees = evidence.state() == self.held.summary.state;
-        let proof = Drained::new(
+        let mut proof = Drained::new(
             evidence,
             self.ticket.owner() == node,
             session.opened,
             cx.now,
         );
-        self.inherit_completeness(node, &proof, cx);
+        let heard = self.cover_provider(node, session, &proof, cx);
+        proof.discount((cx.me, self.ledger.store()), &heard.checkpoint);
+        let needs_text = self.note_text_asked(node, proof.evidence.text_asked());
         let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);
         peer.comparison.agreed = agrees.then_some(cx.now).or(peer.comparison.agreed);
         // The snapshot predates the latest sign of loss, so it proves nothing.
-        if Some(session.opened) < last_loss {
+        if Some(session.opened) < last_loss || needs_text {
             return peer.reset_outcome();
         }
         let disputed = peer.comparison.probe.map(|probe| probe.theirs);
         if !peer.proof().is_some_and(|old| proof.repeats(old, disputed)) {
             peer.outcome = Outcome::Drained(proof);
         }
-        self.set_in_sync(node, true, cx);
+    }
+
+    /// Records that a drained provider's snapshot is held, and returns its checkpoint.
+    fn cover_provider(
+        &mut self,
+        node: NodeId,
+        session: &OutboundSession,
+        proof: &Drained,
+        cx: &mut Context<'_>,
+    ) -> Arc<Heard> {
+        let evidence = &proof.evidence;
+        let heard = session.checkpoint.clone().unwrap_or_else(|| {
+            let (shown, currency) = (
+                (evidence.set(), evidence.state()),
+                currency(&proof.completeness),
+            );
+            let stand_in = Arc::new(Heard::unsigned(
+                (cx.topic, node),
+                shown,
+                currency,
+                session.opened_wall,
+            ));
+            self.present(&stand_in, session.opened, cx);
+            stand_in
+        });
+        self.cover_presented(&heard);
+        // A hint only guesses the count, and a revocation lowers it. A store that is not partial
+        // has everything that it ever announced, unless it has announced that during the session.
+        let is_quiet = self
+            .peers
+            .get(&node)
+            .is_some_and(|peer| peer.comparison.announced <= session.opened);
+        if is_quiet && proof.completeness != Completeness::Partial {
+            self.ledger.cover_hint(node, u64::MAX);
+        }
+        self.ledger.cover_hint(node, evidence.entries());
+        self.mark_met(node);
+        heard
     }
 
     /// Emits [`SyncEvent::HistorySyncDegraded`], for trusted providers only.

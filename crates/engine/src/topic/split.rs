@@ -184,6 +184,8 @@ impl Topic {
             token: None,
             peers: Vec::new(),
             slice: Some(spans.clone()),
+            checkpoints: None,
+            text: osier_proto::TextRequest::default(),
         }));
         split.asked.insert(helper);
         split.slices.insert(
@@ -211,13 +213,7 @@ impl Topic {
                     self.end_slice(session, cx);
                 }
             }
-            SessionEvent::Ingest {
-                batch, mut entries, ..
-            } => {
-                // A dropped item is never fetched again, so a stranger could blank history for good.
-                if !self.trusts(session.0) {
-                    entries.retain(|entry| entry.items().iter().all(|it| it.bytes().is_some()));
-                }
+            SessionEvent::Ingest { batch, entries, .. } => {
                 self.commit(entries, Origin::Session(session, batch, None), cx);
             }
             SessionEvent::ClientEnded(ClientEnd::Sliced { missing }) => {

@@ -1,7 +1,9 @@
 //! Snapshots of a topic, for new watchers and `status`.
 
 use osier_core::{Instant, NodeId, StateHash};
-use osier_policy::{Convergence, Fallback, Outcome, Verdict, no_provider_at, silent_at, verdict};
+use osier_policy::{
+    Account, Convergence, Fallback, Outcome, Verdict, no_provider_at, silent_at, verdict,
+};
 
 use super::{Topic, completion::groups_as_pairs, peer::Peer};
 use crate::{
@@ -43,17 +45,23 @@ impl Topic {
             has_everything: self.has_everything(),
             declared: self.completeness.declared,
             forks: self.forks.clone(),
-            buckets: self.bucket_states(now),
+            buckets: self.bucket_states(me, now),
         }
     }
 
     /// Why an archive cannot confirm the whole history, if it is incomplete or away.
     pub(super) fn caveat(&self, node: NodeId) -> Option<String> {
         let peer = self.peers.get(&node).filter(|_| self.is_archive(node))?;
-        match peer.proof() {
-            Some(proof) => word::incomplete(proof),
-            None if peer.is_connected() || !self.has_everything() => None,
-            None => Some(word::away(peer.in_sync_until)),
+        let is_waited_for = peer.is_connected() && peer.reported_outcome().is_open();
+        match (self.account(node), peer.proof()) {
+            (Account::Ahead, _) if !is_waited_for => Some(word::ahead(self.ledger.announced(node))),
+            (Account::Open, Some(_)) => {
+                Some("it has lost entries, and no archive saw how many it had".to_owned())
+            }
+            (_, Some(proof)) => word::incomplete(proof),
+            (_, None) if peer.is_connected() || !self.has_everything() => None,
+            (Account::Settled, None) => self.ledger.since(node).map(word::away),
+            (_, None) => Some("it may hold entries that this node has not seen".to_owned()),
         }
     }
 }
@@ -98,7 +106,7 @@ fn provider(topic: &Topic, node: NodeId, peer: &Peer, now: Instant) -> ProviderS
         .session
         .as_ref()
         .filter(|_| peer.is_answering() && !in_background);
-    let deadline = session.map(|it| silent_at(it.opened, it.last_progress));
+    let deadline = session.map(|it| silent_at(it.last_progress));
     ProviderState {
         node,
         trusted: standing.is_some(),

@@ -1,0 +1,42 @@
+//! What a topic's state has no field for: how far its history is proven, and what to do next.
+
+use osier_core::{Away, NodeId, Timestamp};
+
+/// The evidence behind a topic's phase.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CompletionDetail {
+    /// The history is proven complete up to this time, in every phase. It comes from the archives'
+    /// signed checkpoints, and may be early but is never late.
+    pub complete_until: Option<Timestamp>,
+    /// The archives whose entries are proven only up to a time before `complete_until`.
+    pub away: Vec<Away>,
+    /// Items that arrived without their text, which no archive has supplied so far. Deleted and
+    /// replaced items count too, if they were dropped before they reached this node.
+    pub withheld_items: u64,
+    /// Whether this node has lost entries and has yet to get them back. It does not write
+    /// meanwhile, unless a person allows it.
+    pub is_recovering: bool,
+    /// Whether another process was running with this node's key a short while ago.
+    pub has_duplicate: bool,
+    /// What a person can do to make the history complete. `None` if it is, or if waiting will do.
+    pub next_step: Option<NextStep>,
+}
+
+/// The one thing that helps a topic to become complete.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NextStep {
+    /// Start these archives, or make them reachable.
+    ReachArchives(Vec<NodeId>),
+    /// Start these members, or make them reachable. They may hold what this node has lost.
+    ReachMembers(Vec<NodeId>),
+    /// Make this node's own bucket readable.
+    RepairBucket,
+    /// Trust this node, which is connected and says that it is a complete archive.
+    TrustArchive(NodeId),
+    /// Follow the next step of this archive, which is not complete itself.
+    AskArchive(NodeId),
+    /// Declare the history complete here. No node is left that could add to it.
+    DeclareComplete,
+}
