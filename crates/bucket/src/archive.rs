@@ -117,8 +117,8 @@ impl Archive {
     /// Verifies a head and fetches its lists.
     pub(crate) async fn resolve(&self, sealed: &[u8]) -> Result<Manifest> {
         let corrupt = |why| self.bucket.corrupt(HEAD, why);
-        let (head, checkpoint) = Head::open(&self.keys, self.writer, sealed).map_err(corrupt)?;
-        if checkpoint.topic != self.topic {
+        let (head, marker) = Head::open(&self.keys, self.writer, sealed).map_err(corrupt)?;
+        if marker.topic != self.topic {
             return Err(corrupt("it describes another topic"));
         }
         let (mut segments, mut lists, mut bytes) = (Vec::new(), BTreeMap::new(), 0);
@@ -136,12 +136,12 @@ impl Archive {
             lists.insert(name, sealed);
         }
         segments.extend_from_slice(&head.newest);
-        if manifest::sum(&segments) != checkpoint.summary.set {
-            return Err(corrupt("its segments do not add up to its checkpoint"));
+        if manifest::sum(&segments) != marker.summary.set {
+            return Err(corrupt("its segments do not add up to its marker"));
         }
         *self.lists.lock() = lists;
         Ok(Manifest {
-            checkpoint,
+            marker,
             segments,
             head,
         })

@@ -31,7 +31,7 @@ pub enum BucketError {
     /// Only a node with the whole history may describe it.
     #[error("this node does not have the topic's whole history")]
     Incomplete,
-    /// An upload would remove this entry from the bucket.
+    /// An upload would remove this entry, or its text, from the bucket.
     #[error("the bucket holds entry {0}, which this node lacks")]
     Ahead(EntryHash),
     /// This node's store failed, or the node is stopping.
@@ -51,7 +51,9 @@ impl BucketError {
             }
             Self::Conflict => "make sure that no other node runs with this key, and try again",
             Self::Incomplete => "let it sync first; `osier status` says what it waits for",
-            Self::Ahead(_) => "let it sync, or run `osier restore URL` on an empty data directory",
+            Self::Ahead(_) => {
+                "a running node fetches it from the bucket; `osier status` shows how far it is"
+            }
         }
     }
 }

@@ -5,6 +5,7 @@
 //! | `archive` | reads one writer's copy of one topic: **start here** |
 //! | `upload`, `merge`, `garbage` | keep that copy up to date |
 //! | `lookup`, `cache` | fetch single entries that a store has offloaded |
+//! | `checkpoint` | the writer's checkpoint beside it |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
 //! | `manifest`, `segment`, `seal` | the format, without I/O |
@@ -18,6 +19,7 @@ mod archive;
 mod bucket;
 mod cache;
 mod check;
+mod checkpoint;
 mod credentials;
 mod error;
 mod garbage;

@@ -76,7 +76,7 @@ impl Lookup {
 
     /// Fetches the manifest again and returns its time.
     pub fn refresh(&self) -> Result<Timestamp> {
-        Ok(self.reload()?.checkpoint.time)
+        Ok(self.reload()?.marker.time)
     }
 
     /// Whether it was made from this archive, or a clone.
@@ -112,7 +112,7 @@ impl Lookup {
             .wait(async move { archive.manifest().await })
             .map(|fetched| {
                 let mut known = self.manifest.lock();
-                known.take_if(|known| known.checkpoint.time <= fetched.checkpoint.time);
+                known.take_if(|known| known.marker.time <= fetched.marker.time);
                 Arc::clone(known.get_or_insert_with(|| Arc::new(fetched)))
             });
         *reloaded = Some((Instant::now(), result.clone()));

@@ -1,9 +1,9 @@
-//! The manifest: a signed checkpoint and the segments that hold its entries (`BKT-4`).
+//! The manifest: a signed marker and the segments that hold its entries (`BKT-4`).
 
 use osier_core::{
     Domain, KeyCache, NodeId, NodeSecret, Payload, SetSum, Signed, Timestamp, encode_canonical,
 };
-use osier_proto::{Checkpoint, StoreId};
+use osier_proto::{BucketMarker, StoreId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,15 +16,15 @@ pub(crate) const HEAD: &str = "head";
 /// A verified head, with its lists resolved.
 #[derive(Debug, Clone)]
 pub struct Manifest {
-    pub checkpoint: Checkpoint,
-    /// In log order. Their sums add up to the checkpoint's.
+    pub marker: BucketMarker,
+    /// In log order. Their sums add up to the marker's.
     pub segments: Vec<Segment>,
     pub(crate) head: Head,
 }
 
 impl Manifest {
-    pub fn signed_checkpoint(&self) -> &Signed<Checkpoint> {
-        &self.head.checkpoint
+    pub fn signed_marker(&self) -> &Signed<BucketMarker> {
+        &self.head.marker
     }
 
     /// When the writer last compared every segment with its log.
@@ -46,7 +46,7 @@ impl Manifest {
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Head {
-    pub(crate) checkpoint: Signed<Checkpoint>,
+    pub(crate) marker: Signed<BucketMarker>,
     /// The store that the segments' log positions refer to.
     pub(crate) store: StoreId,
     pub(crate) audited: Timestamp,
@@ -74,13 +74,13 @@ impl Head {
         keys: &Keys,
         writer: NodeId,
         sealed: &[u8],
-    ) -> Result<(Self, Checkpoint), Corrupt> {
+    ) -> Result<(Self, BucketMarker), Corrupt> {
         let (hash, head): (Signed<HeadHash>, Self) = keys.open(Purpose::Head, sealed)?;
         match (
             signed_by(writer, hash),
-            signed_by(writer, head.checkpoint.clone()),
+            signed_by(writer, head.marker.clone()),
         ) {
-            (Some(hash), Some(checkpoint)) if hash == head.hash() => Ok((head, checkpoint)),
+            (Some(hash), Some(marker)) if hash == head.hash() => Ok((head, marker)),
             _ => Err("its writer did not sign it"),
         }
     }

@@ -7,13 +7,15 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     bucket::Bucket,
-    error::Result,
+    error::{BucketError, Result},
     seal::{Keys, Purpose},
 };
 
 #[derive(Debug)]
 pub struct Recovery {
     bucket: Bucket,
+    /// Another directory, because older releases read everything in the first as a record.
+    members: Bucket,
     keys: Keys,
 }
 
@@ -21,8 +23,37 @@ impl Recovery {
     pub fn new(bucket: &Bucket, secret: &NodeSecret) -> Result<Self> {
         bucket.require_credentials()?;
         let keys = Keys::derive(&secret.derive(Domain::BucketRecovery));
-        let bucket = bucket.child(&keys.name(b""));
-        Ok(Self { bucket, keys })
+        Ok(Self {
+            members: bucket.child(&keys.name(b"members")),
+            bucket: bucket.child(&keys.name(b"")),
+            keys,
+        })
+    }
+
+    /// Stores how to find a topic's members again.
+    pub async fn save_members(
+        &self,
+        topic: TopicId,
+        members: &(impl Serialize + Sync),
+    ) -> Result<()> {
+        let sealed = self.keys.seal(Purpose::Members, members);
+        self.members
+            .put(&self.keys.name(topic.as_bytes()), sealed.into())
+            .await
+    }
+
+    /// `None` if an older release made the record.
+    pub async fn load_members<T: DeserializeOwned>(&self, topic: TopicId) -> Result<Option<T>> {
+        let name = self.keys.name(topic.as_bytes());
+        let sealed = match self.members.get(&name, None).await {
+            Ok((sealed, _)) => sealed,
+            Err(BucketError::Missing(_)) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let members = self.keys.open(Purpose::Members, &sealed);
+        members
+            .map(Some)
+            .map_err(|why| self.members.corrupt(&name, why))
     }
 
     pub async fn save(&self, topic: TopicId, record: &(impl Serialize + Sync)) -> Result<()> {

@@ -50,6 +50,8 @@ pub(crate) enum Purpose {
     Block = 3,
     Garbage = 4,
     Recovery = 5,
+    Checkpoint = 6,
+    Members = 7,
 }
 
 /// The keys of one directory.

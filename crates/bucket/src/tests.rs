@@ -14,7 +14,7 @@ use osier_core::{
     WireEntry,
     testing::{Chain, secret},
 };
-use osier_proto::{Checkpoint, testing::MemorySource};
+use osier_proto::{BucketMarker, testing::MemorySource};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -47,7 +47,7 @@ fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
         Completeness::Complete { away: Vec::new() },
     );
     Upload {
-        checkpoint: Checkpoint::of(topic, &view, complete, now).unwrap(),
+        marker: BucketMarker::of(topic, &view, complete, now).unwrap(),
         view: Box::new(view),
         revoked: Arc::default(),
         audit: Audit::Daily,
@@ -254,7 +254,7 @@ async fn only_a_revocation_removes_entries() {
     let source = MemorySource::with(1, &entries);
     source.withdraw(&entries[39]);
     let mut partial = snapshot(&source, 1);
-    partial.checkpoint.completeness = Completeness::Partial;
+    partial.marker.completeness = Completeness::Partial;
     assert_eq!(
         rig.send(partial).await.unwrap_err(),
         BucketError::Incomplete
@@ -289,11 +289,11 @@ async fn a_checkpoint_never_gets_older_or_needlessly_weaker() {
     rig.upload(&entries[..1], 50).await;
     for (count, expected) in [(1, (50, true)), (2, (51, false))] {
         let mut upload = snapshot(&MemorySource::with(1, &entries[..count]), 10);
-        upload.checkpoint.completeness = Completeness::Outdated {
+        upload.marker.completeness = Completeness::Outdated {
             complete_until: Timestamp::default(),
             unseen: vec![secret(2).node_id()],
         };
-        let signed = rig.send(upload).await.unwrap().manifest.checkpoint;
+        let signed = rig.send(upload).await.unwrap().manifest.marker;
         assert_eq!(
             (signed.time.as_millis(), signed.completeness.is_complete()),
             expected

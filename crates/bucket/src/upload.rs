@@ -12,8 +12,8 @@ use std::sync::{
 
 use bytes::Bytes;
 use futures_util::{TryStreamExt, future::BoxFuture, stream};
-use osier_core::{Completeness, NodeId, NodeSecret, Signed, SignedEntry, Timestamp};
-use osier_proto::{Checkpoint, Lsn, View};
+use osier_core::{Checkpoint, Completeness, NodeId, NodeSecret, Signed, SignedEntry, Timestamp};
+use osier_proto::{BucketMarker, Lsn, View};
 
 use self::log::{Log, LogRange};
 use crate::{
@@ -30,7 +30,9 @@ use crate::{
 pub struct Upload {
     pub view: Box<dyn View>,
     /// Describes `view`. Its time is the present.
-    pub checkpoint: Checkpoint,
+    pub marker: BucketMarker,
+    /// `view` holds all of it.
+    pub checkpoint: Signed<Checkpoint>,
     /// The authors whose entries a revocation may have removed from the history.
     pub revoked: Arc<[NodeId]>,
     pub audit: Audit,
@@ -67,14 +69,13 @@ impl Archive {
     pub async fn upload(&self, secret: &NodeSecret, upload: Upload) -> Result<Uploaded> {
         let Upload {
             view,
+            marker,
             checkpoint,
             revoked,
             audit,
         } = upload;
         self.bucket.require_credentials()?;
-        if checkpoint.completeness == Completeness::Partial
-            || !checkpoint.summary.coverage.is_complete()
-        {
+        if marker.completeness == Completeness::Partial || !marker.summary.coverage.is_complete() {
             return Err(BucketError::Incomplete);
         }
         let (previous, version) = match self.bucket.get(HEAD, None).await {
@@ -82,9 +83,10 @@ impl Archive {
             Err(BucketError::Missing(_)) => (None, None),
             Err(error) => return Err(error),
         };
-        let (now, point) = (checkpoint.time, view.point());
+        let (now, point) = (marker.time, view.point());
         let uploader = Uploader {
             archive: self,
+            lacks_text: view.missing_text()?.items > 0,
             log: Log::new(view),
             end: point.last,
             revoked,
@@ -97,7 +99,7 @@ impl Archive {
             .filter(|head| head.store == point.store && !audit.is_due(head.audited, now));
         let stored = previous.as_ref().map_or(&[][..], |it| &it.segments);
         let mut segments = uploader.update(stored, trusted.is_none()).await?;
-        while manifest::sum(&segments) != checkpoint.summary.set {
+        while manifest::sum(&segments) != marker.summary.set {
             // Entries were removed, or the store was restored. An audit finds out where.
             let damaged = "the log does not match its sum; run `osier check`";
             trusted
@@ -106,10 +108,10 @@ impl Archive {
             segments = uploader.update(stored, true).await?;
         }
 
-        let checkpoint = successor(previous.as_ref().map(|it| &it.checkpoint), checkpoint);
+        let marker = successor(previous.as_ref().map(|it| &it.marker), marker);
         let (listed, newest) = segments.split_at(segments.len() - segments.len() % LIST_SEGMENTS);
         let head = Head {
-            checkpoint: Signed::sign(secret, &checkpoint),
+            marker: Signed::sign(secret, &marker),
             store: point.store,
             audited: trusted.map_or(now, |head| head.audited),
             lists: uploader.send_lists(listed, trusted).await?,
@@ -118,8 +120,12 @@ impl Archive {
         self.bucket
             .replace(HEAD, head.seal(&self.keys, secret).into(), version)
             .await?;
+        // An earlier marker that was kept also keeps its checkpoint.
+        if previous.as_ref().is_none_or(|it| it.marker != marker) {
+            self.put_checkpoint(&checkpoint).await?;
+        }
         let manifest = Manifest {
-            checkpoint,
+            marker,
             segments,
             head,
         };
@@ -136,8 +142,8 @@ impl Archive {
     }
 }
 
-/// The checkpoint to publish after `previous`.
-fn successor(previous: Option<&Checkpoint>, mut next: Checkpoint) -> Checkpoint {
+/// The marker to publish after `previous`.
+fn successor(previous: Option<&BucketMarker>, mut next: BucketMarker) -> BucketMarker {
     let Some(previous) = previous else {
         return next;
     };
@@ -158,6 +164,8 @@ struct Uploader<'a> {
     archive: &'a Archive,
     log: Log,
     end: Lsn,
+    /// Whether any item arrived without its bytes, which the bucket may have (`CMP-43`).
+    lacks_text: bool,
     revoked: Arc<[NodeId]>,
     sent_bytes: AtomicU64,
 }
@@ -200,10 +208,11 @@ impl Uploader<'_> {
     async fn matches_log(&self, segment: &Segment, after: Lsn) -> Result<bool> {
         let last = segment.span.last;
         let (set, content) = self.log.fingerprint(LogRange { after, last }).await?;
-        if set != segment.span.set {
+        let is_equal = content == segment.content;
+        if set != segment.span.set || self.lacks_text && !is_equal {
             self.require_held(segment).await?;
         }
-        Ok(content == segment.content)
+        Ok(is_equal)
     }
 
     async fn require_held(&self, segment: &Segment) -> Result<()> {
@@ -212,8 +221,17 @@ impl Uploader<'_> {
             let revoked = Arc::clone(&self.revoked);
             let check = move |view: &dyn View| {
                 for entry in entries.into_iter().flat_map(SignedEntry::parse) {
-                    if !view.holds(&entry.hash())? && !revoked.contains(&entry.claimed_author()) {
-                        return Err(BucketError::Ahead(entry.hash()));
+                    let hash = entry.hash();
+                    if !view.holds(&hash)? && !revoked.contains(&entry.claimed_author()) {
+                        return Err(BucketError::Ahead(hash));
+                    }
+                    let stored = entry.trust_stored();
+                    if view
+                        .missing_items(&hash)?
+                        .into_iter()
+                        .any(|item| stored.has_text(item))
+                    {
+                        return Err(BucketError::Ahead(hash));
                     }
                 }
                 Ok(())

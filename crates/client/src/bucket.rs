@@ -4,6 +4,7 @@
 
 mod archive;
 mod choice;
+mod members;
 pub(crate) mod offload;
 mod restore;
 mod schedule;
@@ -222,12 +223,20 @@ impl BucketSource for Reader {
         .map(|opened| opened.map_err(with_advice))
         .boxed()
     }
+
+    fn destination(&self, topic: TopicId, role: Role) -> Option<String> {
+        // The next upload reports a choice that cannot be read.
+        let destination = self.0.destination(topic, role).ok()??;
+        Some(destination.announced().to_owned())
+    }
 }
 
 async fn contents(archive: Archive) -> Result<BucketContents, BucketError> {
-    let manifest = archive.manifest().await?;
+    let (manifest, checkpoint) = futures_util::join!(archive.manifest(), archive.checkpoint());
+    let manifest = manifest?;
     Ok(BucketContents {
-        checkpoint: manifest.signed_checkpoint().clone(),
+        checkpoint: checkpoint?,
+        marker: manifest.signed_marker().clone(),
         parts: manifest.segments.iter().map(Segment::part).collect(),
         read: Box::new(move |wanted| {
             let segments = wanted.iter().filter_map(|at| manifest.segments.get(*at));

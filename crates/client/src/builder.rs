@@ -12,7 +12,7 @@ use crate::{
     feature,
     home::Home,
     node::Osier,
-    page,
+    page, port,
 };
 
 /// A replay node's default retention, per topic.
@@ -25,6 +25,7 @@ pub struct Builder {
     pub(crate) buckets: BucketSettings,
     store: StoreOptions,
     listen: SocketAddr,
+    keeps_port: bool,
     announce: Vec<SocketAddr>,
     discovery: Discovery,
     offline: bool,
@@ -38,6 +39,7 @@ impl Default for Builder {
             buckets: BucketSettings::default(),
             store: StoreOptions::new(),
             listen: ([127, 0, 0, 1], 0).into(),
+            keeps_port: false,
             announce: Vec::new(),
             discovery: Discovery::default(),
             offline: false,
@@ -66,6 +68,14 @@ impl Builder {
     #[must_use]
     pub fn listen(mut self, address: SocketAddr) -> Self {
         self.listen = address;
+        self
+    }
+
+    /// Makes port 0 mean the port of the last run, if it is free. Tickets then stay valid across
+    /// restarts, and members find a restored node again. Default: off.
+    #[must_use]
+    pub fn keep_port(mut self, on: bool) -> Self {
+        self.keeps_port = on;
         self
     }
 
@@ -152,14 +162,21 @@ impl Builder {
         })
         .await?;
         let buckets = Buckets::new(home.clone(), secret.node_id(), self.buckets, !self.offline);
+        let mut listen = self.listen;
+        if self.keeps_port {
+            listen = port::with_last(listen, &home, &store)?;
+        }
         let config = NodeConfig::new(secret)
-            .listen(self.listen)
+            .listen(listen)
             .announce(self.announce)
             .discovery(self.discovery);
         let osier = Osier::new(home, config, store, Arc::new(buckets), self.replay_entries);
         Lookups::attach(&osier.inner.buckets, osier.store()?).await?;
         if !self.offline {
             osier.inner.node().await?;
+            if let Some(bound) = osier.listens_on().filter(|_| self.keeps_port) {
+                port::remember(bound.port(), osier.home(), &osier.store()?);
+            }
             osier.inner.start_uploads();
             osier.start_offloading();
         }

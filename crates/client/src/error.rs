@@ -7,6 +7,7 @@ use std::{
 
 use osier_bucket::BucketError;
 use osier_core::{EntryHash, Malformed, NodeId, TicketInvalid, TopicId};
+use osier_engine::CommandError;
 use osier_node::NodeError;
 use osier_store::StoreError;
 
@@ -183,7 +184,6 @@ impl Error {
 
     /// Who can fix the error.
     pub fn fault(&self) -> Fault {
-        use osier_engine::CommandError;
         match self {
             Self::Store(error) if error.is_misuse() => Fault::Caller,
             Self::Ticket(_)
@@ -209,7 +209,7 @@ impl Error {
             | Self::Node(
                 NodeError::Stopped
                 | NodeError::TooManyWatchers(_)
-                | NodeError::Command(CommandError::Overloaded),
+                | NodeError::Command(CommandError::Overloaded | CommandError::Recovering),
             ) => Fault::Busy,
             _ => Fault::Local,
         }
@@ -227,6 +227,15 @@ impl Error {
                 | Self::Store(_)
                 | Self::Read(_)
                 | Self::Node(NodeError::Store { .. })
+        )
+    }
+
+    /// Whether a write was refused because it might fork this node's chain. See
+    /// [`Topic::allow_writes`](crate::Topic::allow_writes).
+    pub fn is_recovering(&self) -> bool {
+        matches!(
+            self,
+            Self::Node(NodeError::Command(CommandError::Recovering))
         )
     }
 
@@ -266,6 +275,10 @@ impl Error {
             Self::Bucket(error) => error.hint(),
             Self::NoBucket(_) => "`osier archive TOPIC URL` sets one",
             Self::OtherKey { .. } => "restore into an empty data directory",
+            Self::Node(NodeError::Command(CommandError::Recovering)) => {
+                "run the node and follow the next step in `osier status`; `osier publish --force` \
+                 accepts the risk"
+            }
             Self::Stopped => "start it again",
             Self::FeatureMissing { .. } => "use a build with that feature, which is on by default",
             _ => "",

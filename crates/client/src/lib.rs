@@ -55,6 +55,7 @@ mod home;
 mod node;
 mod owner;
 mod page;
+mod port;
 mod position;
 mod record;
 mod resolve;
@@ -69,8 +70,9 @@ pub use osier_core::{
     TicketKind, Timestamp, TopicId, Verified, Writing,
 };
 pub use osier_engine::{
-    BehindCause, BehindState, BucketOutcome, BucketState, Convergence, DegradedReason, EntryPhase,
-    PassedOn, ProviderOutcome, ProviderState, SyncEvent, Synced, TopicPhase, TopicState,
+    BehindCause, BehindState, BucketOutcome, BucketState, CompletionDetail, Convergence,
+    DegradedReason, EntryPhase, NextStep, PassedOn, ProviderOutcome, ProviderState, SyncEvent,
+    Synced, TopicPhase, TopicState,
 };
 pub use osier_node::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
 pub use osier_policy::{

@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::{FutureExt, Stream, StreamExt};
 use osier_core::TopicId;
-use osier_engine::{EntryPhase, SyncEvent};
+use osier_engine::{CompletionDetail, EntryPhase, SyncEvent};
 use osier_node::EventStream;
 use osier_proto::Lsn;
 
@@ -34,8 +34,16 @@ const RANGES_MAX: usize = 1024;
 ///
 /// Ends when the topic is left or the node is shut down. Dropping it stops watching.
 pub struct Watch {
-    events: Pin<Box<dyn Stream<Item = (Position, Event)> + Send>>,
+    events: Pin<Box<dyn Stream<Item = Step> + Send>>,
     position: Position,
+    completion: Arc<CompletionDetail>,
+}
+
+struct Step {
+    position: Position,
+    event: Event,
+    /// Set with each sync event.
+    completion: Option<Arc<CompletionDetail>>,
 }
 
 impl Watch {
@@ -46,6 +54,7 @@ impl Watch {
         events: EventStream,
         entries: bool,
     ) -> Self {
+        let completion = Arc::clone(events.completion());
         let reader = Reader {
             node: Arc::downgrade(node),
             topic,
@@ -60,12 +69,23 @@ impl Watch {
             broken: false,
         };
         let events = futures_util::stream::unfold(reader, |mut reader| async move {
-            let item = reader.next().await?;
-            Some((item, reader))
+            let (position, event) = reader.next().await?;
+            // The reader takes no further event while a sync event waits.
+            let is_sync = matches!(event, Event::Sync(_));
+            let completion = is_sync.then(|| Arc::clone(reader.events.completion()));
+            Some((
+                Step {
+                    position,
+                    event,
+                    completion,
+                },
+                reader,
+            ))
         });
         Self {
             events: Box::pin(events),
             position: from,
+            completion,
         }
     }
 
@@ -78,6 +98,11 @@ impl Watch {
     pub fn position(&self) -> Position {
         self.position
     }
+
+    /// The evidence behind the last event that reported a phase.
+    pub fn completion(&self) -> &CompletionDetail {
+        &self.completion
+    }
 }
 
 impl Stream for Watch {
@@ -85,10 +110,14 @@ impl Stream for Watch {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
         let item = std::task::ready!(self.events.as_mut().poll_next(cx));
-        Poll::Ready(item.map(|(position, event)| {
-            self.position = position;
-            event
-        }))
+        let Some(step) = item else {
+            return Poll::Ready(None);
+        };
+        self.position = step.position;
+        if let Some(completion) = step.completion {
+            self.completion = completion;
+        }
+        Poll::Ready(Some(step.event))
     }
 }
 

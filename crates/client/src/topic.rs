@@ -7,7 +7,7 @@ use osier_core::{
     Coverage, EntryHash, Kind, NodeId, Role, StateHash, Ticket, TicketKind, TopicId, Writing,
     limit::TICKET_ADDRESSES_MAX,
 };
-use osier_engine::{AccessList, PassedOn, Rule, TopicState};
+use osier_engine::{AccessList, CompletionDetail, PassedOn, Rule, TopicState};
 use osier_node::{EphemeralStream, EventStream, Node, keep_rule, trust_entry};
 use osier_policy::{Rank, Standing};
 use osier_proto::{Lsn, View};
@@ -180,9 +180,23 @@ impl Topic {
     /// # Errors
     /// If the store cannot be read.
     pub async fn info(&self) -> Result<TopicInfo> {
-        let state = match self.inner.running() {
-            Some(node) => node.state(self.id).await,
-            None => None,
+        Ok(self.info_with_completion().await?.0)
+    }
+
+    /// How far the history is proven, and what would complete it. `None` while offline.
+    pub async fn completion(&self) -> Option<CompletionDetail> {
+        let (_, completion) = self.inner.running()?.state_in_detail(self.id).await?;
+        Some(completion)
+    }
+
+    /// [`Topic::info`] and [`Topic::completion`] of the same moment.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn info_with_completion(&self) -> Result<(TopicInfo, Option<CompletionDetail>)> {
+        let (state, completion) = match self.inner.running() {
+            Some(node) => node.state_in_detail(self.id).await.unzip(),
+            None => (None, None),
         };
         let (store, id, me) = (self.inner.store()?, self.id, self.inner.id());
         let (summary, point, holes, own_seq) = blocking(move || {
@@ -191,7 +205,7 @@ impl Topic {
             Ok((view.summary(), view.point(), view.hole_count(), own_seq))
         })
         .await?;
-        Ok(TopicInfo {
+        let info = TopicInfo {
             id: self.id,
             name: self.name().to_owned(),
             owner: self.ticket.owner(),
@@ -208,13 +222,15 @@ impl Topic {
             end: Position::new(point.last),
             own_seq,
             state: state.map(|state| self.with_upload_failure(state)),
-        })
+        };
+        Ok((info, completion))
     }
 
     /// Writes an entry of one item under the node's key. Durable when this returns.
     ///
     /// # Errors
-    /// If it exceeds 1 MiB, this node may not write, or the disk fails.
+    /// If it exceeds 1 MiB, this node may not write, or the disk fails. A node that has lost entries
+    /// waits up to ten seconds to get them back, and then fails with [`Error::is_recovering`].
     pub async fn publish(&self, bytes: impl Into<Bytes>) -> Result<EntryHash> {
         let hashes = self.publish_many(vec![bytes.into()]).await?;
         hashes.first().copied().ok_or(Error::Stopped)
@@ -352,6 +368,16 @@ impl Topic {
     pub async fn declare_complete(&self) -> Result<()> {
         let node = self.inner.node().await?;
         Ok(node.declare_complete(self.id).await?)
+    }
+
+    /// Lets a node write before it has recovered the entries that it lost. If one of those is its
+    /// own, the next write forks its chain for good. Lasts until the recovery ends.
+    ///
+    /// # Errors
+    /// If the topic was left, or the node cannot start.
+    pub async fn allow_writes(&self) -> Result<()> {
+        let node = self.inner.node().await?;
+        Ok(node.allow_writes(self.id).await?)
     }
 
     /// Sets and stores the completion rule.

@@ -10,14 +10,19 @@ use std::{
 
 use osier_core::TopicId;
 use osier_engine::{
-    AdmitSession, AskId, CommandError, CommandId, Engine, Input, OpenSession, Output, ReadBucket,
-    Reply, SessionEvent, SessionKey, TopicState,
+    AdmitSession, AskId, CommandError, CommandId, CompletionDetail, Engine, Input, Inspection, Now,
+    OpenSession, Output, ReadBucket, Reply, SessionEvent, SessionKey, TopicState, has_slept,
+    limit::AWAKE_CHECK_EVERY,
 };
 use osier_proto::{FailureReason, ProviderEnd};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    task::spawn_blocking,
+    time::sleep_until,
+};
 
 use crate::{
-    clock::{Clock, until},
+    clock::Clock,
     disk::Disk,
     driver_event::{Command, DriverEvent, Responder},
     ephemeral::Listeners,
@@ -48,6 +53,8 @@ pub(crate) struct DriverQueues {
 pub(crate) struct Driver {
     pub(crate) engine: Engine,
     pub(crate) clock: Clock,
+    /// The last look at the clock.
+    pub(crate) awake_at: Now,
     pub(crate) disk: Disk,
     pub(crate) swarms: Swarms,
     pub(crate) connections: Arc<Connections>,
@@ -68,7 +75,9 @@ impl Driver {
     /// Runs until a `Stop` command, the last handle is dropped, or the disk thread exits.
     pub(crate) async fn run(&mut self, queues: &mut DriverQueues) {
         loop {
-            let wake = self.engine.deadline().map(|at| self.clock.wake_at(at));
+            let check = self.awake_at.at.after(AWAKE_CHECK_EVERY);
+            let deadline = self.engine.deadline().map_or(check, |at| at.min(check));
+            let wake = self.clock.wake_at(deadline);
             let has_room = !self.disk.is_behind();
             tokio::select! {
                 biased;
@@ -76,13 +85,15 @@ impl Driver {
                     Some(input) => self.on_disk(input),
                     None => return,
                 },
-                () = until(wake) => self.input(Input::Tick),
+                () = sleep_until(wake) => self.input(Input::Tick),
                 command = queues.commands.recv() => match command {
                     Some(Command::Stop) | None => return,
                     Some(command) => self.on_command(command),
                 },
                 () = queues.watchers.notified() => {
-                    self.watchers.catch_up(|topic| self.engine.state(topic, self.clock.now()));
+                    let now = self.now();
+                    let engine = &self.engine;
+                    self.watchers.catch_up(|topic| engine.state(topic, now).zip(engine.detail(topic, now)));
                 }
                 Some(event) = queues.network.recv(), if has_room => self.on_network(event),
                 Some(input) = queues.gossip.recv(), if has_room => self.input(input),
@@ -134,9 +145,10 @@ impl Driver {
             Command::State(topic, reply) => {
                 let _ = reply.send(self.state(topic));
             }
-            Command::Completeness(topic, reply) => {
-                let now = self.clock.now();
-                let stated = self.engine.completeness(topic, now).zip(Some(now.wall));
+            Command::Checkpoint(topic, reply) => {
+                let now = self.now();
+                let stated = self.engine.checkpoint(topic, now);
+                let stated = stated.map(|(completeness, signed)| (completeness, now.wall, signed));
                 let _ = reply.send(stated.ok_or(CommandError::UnknownTopic(topic).into()));
             }
             Command::Topics(reply) => {
@@ -144,7 +156,9 @@ impl Driver {
             }
             Command::Watch(topic, reply) => {
                 let state = self.state(topic);
-                let _ = reply.send(state.and_then(|state| self.watchers.add(topic, state)));
+                let _ = reply.send(
+                    state.and_then(|(state, detail)| self.watchers.add(topic, state, detail)),
+                );
             }
             Command::Listen(topic, reply) => {
                 let _ = reply.send(self.state(topic).map(|_| self.listeners.add(topic)));
@@ -153,9 +167,24 @@ impl Driver {
         }
     }
 
-    fn state(&self, topic: TopicId) -> Result<TopicState, NodeError> {
-        let state = self.engine.state(topic, self.clock.now());
+    fn state(&mut self, topic: TopicId) -> Result<(TopicState, CompletionDetail), NodeError> {
+        let now = self.now();
+        let state = self
+            .engine
+            .state(topic, now)
+            .zip(self.engine.detail(topic, now));
         state.ok_or(CommandError::UnknownTopic(topic).into())
+    }
+
+    /// Reads the clock. After a suspension the engine hears of that first, so that it answers
+    /// nothing from what it knew before.
+    fn now(&mut self) -> Now {
+        let now = self.clock.now();
+        if has_slept(std::mem::replace(&mut self.awake_at, now), now) {
+            tracing::info!("the node was not running for a while, and compares its topics again");
+            self.handle(now, Input::Slept);
+        }
+        now
     }
 
     /// Acknowledges closes whose commits are durable. The caller may then reopen or remove the
@@ -171,7 +200,12 @@ impl Driver {
     }
 
     pub(crate) fn input(&mut self, input: Input) {
-        self.engine.handle(self.clock.now(), input);
+        let now = self.now();
+        self.handle(now, input);
+    }
+
+    fn handle(&mut self, now: Now, input: Input) {
+        self.engine.handle(now, input);
         while let Some(output) = self.engine.poll() {
             self.execute(output);
         }
@@ -218,6 +252,7 @@ impl Driver {
             Output::OpenSession(open) => self.open(Box::new(open)),
             Output::AdmitSession(grant) => self.grant(Box::new(grant)),
             Output::ReadBucket(request) => self.read(request),
+            Output::Inspect(inspection) => self.inspect(inspection),
             Output::RefuseSession { ask, refuse } => {
                 self.counters.sessions_refused.one();
                 if let Some(decide) = self.asks.remove(&ask) {
@@ -249,7 +284,10 @@ impl Driver {
             Output::LeaveGossip { topic } => self.swarms.leave(topic),
             Output::Broadcast { topic, bytes } => self.swarms.broadcast(topic, bytes),
             Output::Ephemeral { topic, kind, item } => self.listeners.deliver(topic, kind, &item),
-            Output::Emit { topic, upto, event } => self.watchers.deliver(topic, upto, &event),
+            Output::Emit { topic, upto, event } => {
+                let detail = || self.engine.detail(topic, self.awake_at);
+                self.watchers.deliver(topic, upto, &event, detail);
+            }
             Output::Reply { command, result } => {
                 if let Some(reply) = self.replies.remove(&command) {
                     let _ = reply.send(result.map_err(NodeError::from));
@@ -273,6 +311,16 @@ impl Driver {
         net.sessions.spawn(task);
     }
 
+    fn inspect(&self, inspection: Inspection) {
+        let net = self.connections.net();
+        let (source, to_driver) = (Arc::clone(&net.source), net.to_driver.clone());
+        net.sessions.spawn(async move {
+            if let Ok(input) = spawn_blocking(move || inspection.run(&*source)).await {
+                let _ = to_driver.send(DriverEvent::Input(input)).await;
+            }
+        });
+    }
+
     fn grant(&mut self, grant: Box<AdmitSession>) {
         let (commands, receiver) = mpsc::channel(SESSION_COMMANDS_MAX);
         let (ask, key) = (grant.ask, grant.key);
@@ -286,8 +334,8 @@ impl Driver {
         } else {
             // The stream's task has exited and cannot report the end itself.
             let event = SessionEvent::ProviderEnded(ProviderEnd::Lost);
-            let now = self.clock.now();
-            self.engine.handle(now, Input::Session { key, event });
+            self.engine
+                .handle(self.awake_at, Input::Session { key, event });
         }
     }
 

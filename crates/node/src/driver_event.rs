@@ -1,7 +1,9 @@
 //! Messages to the driver.
 
-use osier_core::{Completeness, Timestamp, TopicId};
-use osier_engine::{CommandId, Input, Reply, SessionEvent, SessionKey, TopicState};
+use osier_core::{Checkpoint, Completeness, Signed, Timestamp, TopicId};
+use osier_engine::{
+    CommandId, CompletionDetail, Input, Reply, SessionEvent, SessionKey, TopicState,
+};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -31,8 +33,11 @@ pub(crate) enum Command {
     Request(CommandId, Input, Responder<Reply>),
     /// Acknowledged once the topic's pending commits are durable.
     Close(TopicId, Responder<()>),
-    State(TopicId, Responder<TopicState>),
-    Completeness(TopicId, Responder<(Completeness, Timestamp)>),
+    State(TopicId, Responder<(TopicState, CompletionDetail)>),
+    Checkpoint(
+        TopicId,
+        Responder<(Completeness, Timestamp, Signed<Checkpoint>)>,
+    ),
     Topics(Responder<Vec<TopicId>>),
     Watch(TopicId, Responder<EventStream>),
     Listen(TopicId, Responder<EphemeralStream>),

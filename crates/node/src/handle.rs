@@ -9,9 +9,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use osier_core::{EntryHash, Kind, NodeId, Role, TopicId};
-use osier_engine::{CommandId, Input, PassedOn, Rank, Reply, Rule, TopicState};
-use osier_proto::Checkpoint;
+use osier_core::{Checkpoint, EntryHash, Kind, NodeId, Role, Signed, TopicId};
+use osier_engine::{CommandId, CompletionDetail, Input, PassedOn, Rank, Reply, Rule, TopicState};
+use osier_proto::BucketMarker;
 use osier_store::{Snapshot, Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
@@ -44,6 +44,7 @@ pub(crate) struct Inner {
     pub(crate) next_command: AtomicU64,
     pub(crate) counters: SharedCounters,
     pub(crate) stop_reason: StopReason,
+    pub(crate) buckets: Option<Arc<dyn BucketSource>>,
     /// None once the node has been shut down.
     pub(crate) resources: Mutex<Option<Resources>>,
 }
@@ -53,6 +54,16 @@ pub(crate) struct Inner {
 pub(crate) struct Resources {
     pub(crate) own: OwnAddresses,
     pub(crate) store: Store,
+}
+
+/// What an upload needs.
+#[derive(Debug)]
+pub struct BucketSnapshot {
+    pub view: Snapshot,
+    /// Describes `view`.
+    pub marker: BucketMarker,
+    /// `view` holds all of it.
+    pub checkpoint: Signed<Checkpoint>,
 }
 
 impl Node {
@@ -80,7 +91,10 @@ impl Node {
         let node = Self {
             inner: Arc::new(inner),
         };
-        for setup in node.with_store(topic::load_all).await? {
+        let buckets = node.inner.buckets.clone();
+        let loading =
+            node.with_store(move |store, me| topic::load_all(store, me, buckets.as_deref()));
+        for setup in loading.await? {
             node.apply(Input::Open(Box::new(setup))).await?;
         }
         let _ = start_accepting.send(());
@@ -120,7 +134,9 @@ impl Node {
 
     /// Saves a [`crate::topic_record`] and opens the topic, unless it is already open.
     pub async fn open(&self, record: TopicRecord) -> Result<(), NodeError> {
-        let setup = self.with_store(move |store, me| topic::save(store, me, &record));
+        let buckets = self.inner.buckets.clone();
+        let setup =
+            self.with_store(move |store, me| topic::save(store, me, buckets.as_deref(), &record));
         self.apply(Input::Open(Box::new(setup.await?))).await
     }
 
@@ -202,6 +218,24 @@ impl Node {
         self.request(declare).await.map(|_| ())
     }
 
+    /// Declares that this node's bucket and its members have all that is left of the history. Fails
+    /// unless this is the only archive, and has read its bucket. Durable on return.
+    pub async fn declare_restored(&self, topic: TopicId) -> Result<(), NodeError> {
+        let declare = |command| Input::DeclareRestored { command, topic };
+        self.request(declare).await.map(|_| ())
+    }
+
+    /// Lets a node that is recovering lost entries write, although that may fork its chain.
+    pub async fn allow_writes(&self, topic: TopicId) -> Result<(), NodeError> {
+        let allow = |command| Input::AllowWrites { command, topic };
+        self.request(allow).await.map(|_| ())
+    }
+
+    /// Reports that this node's bucket at `url` has entries or text that the store lacks.
+    pub async fn bucket_ahead(&self, topic: TopicId, url: String) -> Result<(), NodeError> {
+        self.apply(Input::BucketAhead { topic, url }).await
+    }
+
     /// Reports that a store check found possible data loss. The node stops claiming the full
     /// history until another archive confirms it.
     pub async fn loss_found(&self, topic: TopicId) -> Result<(), NodeError> {
@@ -219,16 +253,26 @@ impl Node {
 
     /// Returns `None` if the topic is not open or the node has stopped.
     pub async fn state(&self, topic: TopicId) -> Option<TopicState> {
+        Some(self.state_in_detail(topic).await?.0)
+    }
+
+    /// Like [`Node::state`], with the evidence behind it.
+    pub async fn state_in_detail(&self, topic: TopicId) -> Option<(TopicState, CompletionDetail)> {
         self.call(|reply| Command::State(topic, reply)).await.ok()
     }
 
-    /// Takes a snapshot for a bucket, with the checkpoint to sign for it.
-    pub async fn checkpoint(&self, topic: TopicId) -> Result<(Checkpoint, Snapshot), NodeError> {
-        let (completeness, time) = self
-            .call(|reply| Command::Completeness(topic, reply))
+    /// Takes a snapshot for a bucket.
+    pub async fn bucket_snapshot(&self, topic: TopicId) -> Result<BucketSnapshot, NodeError> {
+        let (completeness, time, checkpoint) =
+            self.call(|reply| Command::Checkpoint(topic, reply)).await?;
+        let (marker, view) = self
+            .with_store(move |store, _| topic::bucket_marker(store, topic, completeness, time))
             .await?;
-        self.with_store(move |store, _| topic::checkpoint(store, topic, completeness, time))
-            .await
+        Ok(BucketSnapshot {
+            view,
+            marker,
+            checkpoint,
+        })
     }
 
     /// The open topics, sorted.

@@ -40,7 +40,7 @@ pub use config::{Discovery, NodeConfig};
 pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;
 pub use error::NodeError;
-pub use handle::Node;
+pub use handle::{BucketSnapshot, Node};
 pub use limit::WATCHER_EVENTS_MAX;
 pub use metric::{Figure, NodeMetrics};
 pub use net::{BucketContents, BucketSource, EntryStream};

@@ -90,10 +90,11 @@ pub(crate) async fn start(
     let driver = Driver {
         engine: Engine::new(engine_config, clock.now()),
         clock,
+        awake_at: clock.now(),
         disk,
         swarms,
         connections,
-        buckets,
+        buckets: buckets.clone(),
         watchers,
         listeners: Listeners::new(Arc::clone(&counters)),
         counters: Arc::clone(&counters),
@@ -109,6 +110,7 @@ pub(crate) async fn start(
     let inner = Inner {
         id,
         stop_reason,
+        buckets,
         commands: commands_in,
         next_command: 1.into(),
         counters,

@@ -138,6 +138,7 @@ impl StoreWriter {
             withheld: part.withheld,
             removed,
             missed,
+            missing_text: topic.missing_text,
         }]
     }
 

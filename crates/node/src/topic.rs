@@ -1,11 +1,13 @@
 //! Stored topic records, and loading a topic's initial state without scanning its log.
 
-use osier_core::{Completeness, NodeId, Role, Ticket, Timestamp, TopicId};
+use osier_core::{
+    Completeness, NodeId, Role, Ticket, Timestamp, TopicId, limit::CHECKPOINT_TIPS_MAX,
+};
 use osier_engine::{AccessList, Rank, Rule, TopicSetup};
-use osier_proto::{Checkpoint, View, ViewError};
+use osier_proto::{BucketMarker, View, ViewError};
 use osier_store::{ControlRow, Retention, Snapshot, Store, StoreError, TopicRecord, TrustRow};
 
-use crate::{clock::Clock, error::NodeError};
+use crate::{clock::Clock, error::NodeError, net::BucketSource};
 
 /// Sentinel rank for a distrusted node. Real ranks fit in a `u16`.
 const DISTRUSTED: u32 = u32::MAX;
@@ -71,10 +73,16 @@ fn damaged(cause: impl std::fmt::Display) -> NodeError {
     }
 }
 
-pub(crate) fn load_all(store: &Store, me: NodeId) -> Result<Vec<TopicSetup>, NodeError> {
+pub(crate) fn load_all(
+    store: &Store,
+    me: NodeId,
+    buckets: Option<&dyn BucketSource>,
+) -> Result<Vec<TopicSetup>, NodeError> {
     let topics = store.topics().map_err(failed("listing topics"))?;
     let records = topics.into_iter().map(|(_, record)| record);
-    records.map(|record| load(store, me, &record)).collect()
+    records
+        .map(|record| load(store, me, buckets, &record))
+        .collect()
 }
 
 /// Saves a brand-new topic, whose history is therefore complete. [`crate::Node::open`] opens it.
@@ -89,6 +97,7 @@ pub fn create_topic(store: &Store, record: &TopicRecord) -> Result<(), NodeError
 pub(crate) fn save(
     store: &Store,
     me: NodeId,
+    buckets: Option<&dyn BucketSource>,
     record: &TopicRecord,
 ) -> Result<TopicSetup, NodeError> {
     topic_rule(record)?;
@@ -96,7 +105,7 @@ pub(crate) fn save(
     store
         .set_topic(topic, record)
         .map_err(failed("saving a topic"))?;
-    load(store, me, record)
+    load(store, me, buckets, record)
 }
 
 /// Saves a topic's rule for the next start. On a running node, use [`crate::Node::set_rule`].
@@ -111,7 +120,12 @@ pub fn keep_rule(store: &Store, topic: TopicId, rule: Rule) -> Result<(), NodeEr
         .map_err(failed("saving a topic's rule"))
 }
 
-fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, NodeError> {
+fn load(
+    store: &Store,
+    me: NodeId,
+    buckets: Option<&dyn BucketSource>,
+    record: &TopicRecord,
+) -> Result<TopicSetup, NodeError> {
     let ticket = topic_ticket(record)?;
     let topic = ticket.topic();
     let trust = store.trust(topic).map_err(failed("reading trust"))?;
@@ -125,7 +139,14 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     let cut_off = store
         .cut_off_tip(topic, me)
         .map_err(failed("reading revoked entries"))?;
+    let mut heads = Vec::new();
+    if view.summary().authors <= CHECKPOINT_TIPS_MAX as u64 {
+        heads = view.heads(None, CHECKPOINT_TIPS_MAX).map_err(unreadable)?;
+    }
     Ok(TopicSetup {
+        heads,
+        missing_text: view.missing_text().map_err(unreadable)?,
+        own_bucket: buckets.and_then(|buckets| buckets.destination(topic, record.role)),
         role: record.role,
         rule: topic_rule(record)?,
         trust: trust.into_iter().map(trust_entry).collect(),
@@ -144,15 +165,15 @@ fn load(store: &Store, me: NodeId, record: &TopicRecord) -> Result<TopicSetup, N
     })
 }
 
-pub(crate) fn checkpoint(
+pub(crate) fn bucket_marker(
     store: &Store,
     topic: TopicId,
     completeness: Completeness,
     time: Timestamp,
-) -> Result<(Checkpoint, Snapshot), NodeError> {
+) -> Result<(BucketMarker, Snapshot), NodeError> {
     let view = store.snapshot(topic).map_err(failed("reading a topic"))?;
-    let checkpoint = Checkpoint::of(topic, &view, completeness, time).map_err(unreadable)?;
-    Ok((checkpoint, view))
+    let marker = BucketMarker::of(topic, &view, completeness, time).map_err(unreadable)?;
+    Ok((marker, view))
 }
 
 /// Decodes a row of the local trust list. `None` means distrusted.
@@ -214,7 +235,7 @@ mod tests {
         let topic = ticket().topic();
         let rule = Rule::FirstTrusted;
         let record = topic_record(&ticket(), Role::Archive, Retention::All, rule);
-        let fresh = save(&store, me, &record).unwrap();
+        let fresh = save(&store, me, None, &record).unwrap();
         assert_eq!((fresh.newest, fresh.own_tip), (None, None));
 
         let mut batch = Batch::new();
@@ -227,7 +248,7 @@ mod tests {
         store.set_trust(topic, trust_row(other, None)).unwrap();
         keep_rule(&store, topic, Rule::StrictMajority).unwrap();
 
-        let [setup] = load_all(&store, me).unwrap().try_into().unwrap();
+        let [setup] = load_all(&store, me, None).unwrap().try_into().unwrap();
         assert_eq!(setup.own_tip.map(|(seq, _)| seq.get()), Some(2));
         assert_eq!(
             setup.newest.map(|key| key.hash),

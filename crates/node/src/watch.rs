@@ -12,7 +12,7 @@ use std::{
 
 use futures_util::Stream;
 use osier_core::TopicId;
-use osier_engine::{SyncEvent, TopicState};
+use osier_engine::{CompletionDetail, SyncEvent, TopicState};
 use osier_proto::Lsn;
 use tokio::sync::{Notify, mpsc};
 
@@ -36,12 +36,26 @@ pub(crate) struct Watchers {
 /// are never skipped, because they are read from the log.
 #[derive(Debug)]
 pub struct EventStream {
-    events: mpsc::Receiver<Box<(Lsn, SyncEvent)>>,
+    events: mpsc::Receiver<Box<Queued>>,
     behind: Arc<AtomicBool>,
     ready: Arc<Notify>,
+    completion: Arc<CompletionDetail>,
+}
+
+#[derive(Debug)]
+struct Queued {
+    upto: Lsn,
+    event: SyncEvent,
+    /// Set if the event reports a phase.
+    completion: Option<Arc<CompletionDetail>>,
 }
 
 impl EventStream {
+    /// The evidence behind the last event that reported a phase.
+    pub fn completion(&self) -> &Arc<CompletionDetail> {
+        &self.completion
+    }
+
     /// The next event, or `None` once the topic is closed or the node has stopped. Cancel-safe.
     pub async fn next(&mut self) -> Option<(Lsn, SyncEvent)> {
         std::future::poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
@@ -57,7 +71,13 @@ impl Stream for EventStream {
         if this.behind.load(Ordering::SeqCst) && this.events.len() <= CAUGHT_UP {
             this.ready.notify_one();
         }
-        next.map(|event| event.map(|event| *event))
+        let Some(queued) = std::task::ready!(next) else {
+            return Poll::Ready(None);
+        };
+        if let Some(completion) = queued.completion {
+            this.completion = completion;
+        }
+        Poll::Ready(Some((queued.upto, queued.event)))
     }
 }
 
@@ -67,7 +87,7 @@ const CAUGHT_UP: usize = WATCHER_EVENTS_MAX / 2;
 #[derive(Debug)]
 struct Watcher {
     /// Boxed, because even an empty channel allocates 32 slots.
-    queue: mpsc::Sender<Box<(Lsn, SyncEvent)>>,
+    queue: mpsc::Sender<Box<Queued>>,
     /// Events skipped since the queue overflowed.
     missed: u64,
     /// Mirrors `missed > 0` for the reader.
@@ -75,8 +95,21 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn send(&self, upto: Lsn, event: SyncEvent) -> bool {
-        self.queue.try_send(Box::new((upto, event))).is_ok()
+    fn send(&self, upto: Lsn, event: SyncEvent, completion: Option<Arc<CompletionDetail>>) -> bool {
+        let queued = Queued {
+            upto,
+            event,
+            completion,
+        };
+        self.queue.try_send(Box::new(queued)).is_ok()
+    }
+
+    fn send_state(&self, state: TopicState, completion: Arc<CompletionDetail>) -> bool {
+        self.send(
+            state.upto,
+            SyncEvent::State(Box::new(state)),
+            Some(completion),
+        )
     }
 
     fn has_caught_up(&self) -> bool {
@@ -102,6 +135,7 @@ impl Watchers {
         &mut self,
         topic: TopicId,
         state: TopicState,
+        completion: CompletionDetail,
     ) -> Result<EventStream, NodeError> {
         let watchers = self.topics.entry(topic).or_default();
         watchers.retain(|watcher| !watcher.queue.is_closed());
@@ -109,30 +143,41 @@ impl Watchers {
             return Err(NodeError::TooManyWatchers(topic));
         }
         let (queue, events) = mpsc::channel(WATCHER_EVENTS_MAX);
-        let first = (state.upto, SyncEvent::State(Box::new(state)));
-        queue
-            .try_send(Box::new(first))
-            .expect("a new queue has room");
-        let behind = Arc::<AtomicBool>::default();
-        watchers.push(Watcher {
+        let (behind, completion) = (Arc::<AtomicBool>::default(), Arc::new(completion));
+        let watcher = Watcher {
             queue,
             missed: 0,
             behind: Arc::clone(&behind),
-        });
+        };
+        let is_sent = watcher.send_state(state, Arc::clone(&completion));
+        assert!(is_sent, "a new queue has room");
+        watchers.push(watcher);
         Ok(EventStream {
             events,
             behind,
             ready: Arc::clone(&self.ready),
+            completion,
         })
     }
 
-    pub(crate) fn deliver(&mut self, topic: TopicId, upto: Lsn, event: &SyncEvent) {
+    /// `completion` is called only if somebody needs it.
+    pub(crate) fn deliver(
+        &mut self,
+        topic: TopicId,
+        upto: Lsn,
+        event: &SyncEvent,
+        completion: impl FnOnce() -> Option<CompletionDetail>,
+    ) {
         let Some(watchers) = self.topics.get_mut(&topic) else {
             return;
         };
+        let completion = reports_phase(event)
+            .then(completion)
+            .flatten()
+            .map(Arc::new);
         for watcher in watchers.iter_mut() {
             // After one skipped event, skip all until `catch_up` sends a fresh state.
-            if watcher.missed > 0 || !watcher.send(upto, event.clone()) {
+            if watcher.missed > 0 || !watcher.send(upto, event.clone(), completion.clone()) {
                 watcher.missed += 1;
                 watcher.behind.store(true, Ordering::SeqCst);
                 if watcher.has_caught_up() {
@@ -146,18 +191,23 @@ impl Watchers {
     }
 
     /// Sends `Lagged` and the current state to lagging watchers that have room again.
-    pub(crate) fn catch_up(&mut self, state: impl Fn(TopicId) -> Option<TopicState>) {
+    pub(crate) fn catch_up(
+        &mut self,
+        state: impl Fn(TopicId) -> Option<(TopicState, CompletionDetail)>,
+    ) {
         for (topic, watchers) in &mut self.topics {
             for watcher in watchers.iter_mut().filter(|watcher| watcher.missed > 0) {
                 if !watcher.has_caught_up() {
                     continue;
                 }
-                let Some(state) = state(*topic) else { continue };
+                let Some((state, completion)) = state(*topic) else {
+                    continue;
+                };
                 let lagged = SyncEvent::Lagged {
                     missed: watcher.missed,
                 };
-                let sent = watcher.send(state.upto, lagged)
-                    && watcher.send(state.upto, SyncEvent::State(Box::new(state)));
+                let sent = watcher.send(state.upto, lagged, None)
+                    && watcher.send_state(state, Arc::new(completion));
                 if sent {
                     watcher.missed = 0;
                     watcher.behind.store(false, Ordering::SeqCst);
@@ -170,6 +220,18 @@ impl Watchers {
     pub(crate) fn remove(&mut self, topic: TopicId) {
         self.topics.remove(&topic);
     }
+}
+
+const fn reports_phase(event: &SyncEvent) -> bool {
+    matches!(
+        event,
+        SyncEvent::State(_)
+            | SyncEvent::HistorySynced(_)
+            | SyncEvent::HistorySyncFailed { .. }
+            | SyncEvent::Behind { .. }
+            | SyncEvent::CaughtUp { .. }
+            | SyncEvent::Diverged { .. }
+    )
 }
 
 #[cfg(test)]
@@ -206,17 +268,19 @@ mod tests {
     #[test]
     fn a_slow_watcher_is_told_how_many_it_missed_and_then_the_state() {
         let mut watchers = Watchers::new(SharedCounters::default());
-        let mut events = watchers.add(topic(), state(0)).unwrap();
+        let mut events = watchers
+            .add(topic(), state(0), CompletionDetail::default())
+            .unwrap();
         let caught_up = SyncEvent::CaughtUp {
             state_hash: StateHash::empty(),
         };
         for _ in 0..WATCHER_EVENTS_MAX + 9 {
-            watchers.deliver(topic(), Lsn::START, &caught_up);
+            watchers.deliver(topic(), Lsn::START, &caught_up, || None);
         }
-        watchers.catch_up(|_| Some(state(7)));
+        watchers.catch_up(|_| Some((state(7), CompletionDetail::default())));
         for _ in 0..WATCHER_EVENTS_MAX {
             assert!(!matches!(
-                events.events.try_recv().unwrap().1,
+                events.events.try_recv().unwrap().event,
                 SyncEvent::Lagged { .. }
             ));
         }
@@ -224,15 +288,17 @@ mod tests {
             events.events.try_recv().is_err(),
             "nothing before it has caught up"
         );
-        watchers.catch_up(|_| Some(state(7)));
+        watchers.catch_up(|_| Some((state(7), CompletionDetail::default())));
         assert_eq!(
-            events.events.try_recv().unwrap().1,
+            events.events.try_recv().unwrap().event,
             SyncEvent::Lagged { missed: 10 }
         );
-        let (upto, last) = *events.events.try_recv().unwrap();
+        let Queued {
+            upto, event: last, ..
+        } = *events.events.try_recv().unwrap();
         let summed_up = SyncEvent::State(Box::new(state(7)));
         assert_eq!((upto, last), (Lsn::new(7), summed_up));
-        watchers.deliver(topic(), Lsn::START, &caught_up);
-        assert_eq!(events.events.try_recv().unwrap().1, caught_up);
+        watchers.deliver(topic(), Lsn::START, &caught_up, || None);
+        assert_eq!(events.events.try_recv().unwrap().event, caught_up);
     }
 }

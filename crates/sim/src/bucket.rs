@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use osier_core::{Entry, NodeSecret, Signed, Timestamp, Verified, WireEntry, testing::secret};
-use osier_proto::{BucketFault, Checkpoint, Part};
+use osier_proto::{BucketFault, BucketMarker, Part};
 
 /// Entries per part, few enough that small runs have several.
 const PART_ENTRIES: usize = 10;
@@ -31,7 +31,7 @@ pub enum Damage {
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
-    uploads: Vec<(Checkpoint, Vec<Verified<Entry>>)>,
+    uploads: Vec<(BucketMarker, Vec<Verified<Entry>>)>,
     pub(crate) damage: Option<Damage>,
 }
 
@@ -42,7 +42,7 @@ impl Bucket {
     /// Returns the checkpoint's time, which ascends whatever the writer's clock does.
     pub(crate) fn upload(
         &mut self,
-        mut checkpoint: Checkpoint,
+        mut checkpoint: BucketMarker,
         log: Vec<Verified<Entry>>,
     ) -> Timestamp {
         let last = self.uploads.last().map_or(0, |(it, _)| it.time.as_millis());
@@ -56,7 +56,7 @@ impl Bucket {
     pub(crate) fn serve(
         &self,
         writer: &NodeSecret,
-        choose: impl FnOnce(Signed<Checkpoint>, &[Part]) -> Vec<usize>,
+        choose: impl FnOnce(Signed<BucketMarker>, &[Part]) -> Vec<usize>,
     ) -> Result<Download, BucketFault> {
         let upload = match self.damage {
             Some(Damage::Unreachable) => return Err(BucketFault::Unreachable("503".to_owned())),

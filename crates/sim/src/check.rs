@@ -199,7 +199,10 @@ impl Checks {
     }
 
     /// The provider, topic and entries of a session's snapshot.
-    pub(crate) fn snapshot(&self, session: SessionId) -> Option<(NodeIndex, TopicId, Vec<EntryHash>)> {
+    pub(crate) fn snapshot(
+        &self,
+        session: SessionId,
+    ) -> Option<(NodeIndex, TopicId, Vec<EntryHash>)> {
         let prefix = self.snapshots.get(&session)?;
         let log = &self.holdings.get(&(prefix.provider, prefix.topic))?.log[..prefix.len];
         let entries = log.iter().map(|(hash, _)| *hash).collect();

@@ -4,13 +4,7 @@ mod banner;
 mod report;
 mod running;
 
-use std::{
-    fs,
-    net::{SocketAddr, UdpSocket},
-    path::Path,
-    process,
-    sync::Arc,
-};
+use std::{process, sync::Arc};
 
 use osier::{Osier, RunFile};
 use osier_api::{Refused, RelayNumbers};
@@ -26,9 +20,6 @@ use crate::{
     exit::Exit,
     failure::{Failure, Result},
 };
-
-/// Stores the peer port, so that tickets stay valid across restarts.
-const PORT_FILE: &str = "p2p.port";
 
 pub(crate) fn run(context: &Context, layers: Layers) -> Result {
     let context = &Context {
@@ -84,7 +75,6 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
     let figures = relay.as_ref().map(figures);
     let console = start_console(context, osier, token, &running, figures).await?;
     let p2p = osier.listens_on();
-    remember_port(&config.data_dir, p2p);
     let run = RunFile {
         pid: process::id(),
         node: osier.id(),
@@ -129,7 +119,8 @@ async fn serve_opened(context: &Context, layers: Layers, osier: &Osier, bridge: 
 async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
     let mut builder = Osier::builder()
         .data_dir(&config.data_dir)
-        .listen(listen(config))
+        .listen(config.listen_p2p)
+        .keep_port(true)
         .announce(config.announce_p2p.iter().copied())
         .relays(config.discovery.relays.clone())
         .dns(config.discovery.dns)
@@ -140,29 +131,6 @@ async fn open(config: &Config, bridge: &Bridge) -> osier::Result<Osier> {
         builder = builder.mdns(config.discovery.mdns == Mdns::On);
     }
     builder.projection(bridge.projection()).open().await
-}
-
-/// Port 0 reuses the last port if it is free.
-fn listen(config: &Config) -> SocketAddr {
-    let mut address = config.listen_p2p;
-    if address.port() != 0 {
-        return address;
-    }
-    let text = fs::read_to_string(config.data_dir.join(PORT_FILE)).unwrap_or_default();
-    if let Ok(port) = text.trim().parse() {
-        address.set_port(port);
-        if UdpSocket::bind(address).is_ok() {
-            return address;
-        }
-    }
-    config.listen_p2p
-}
-
-fn remember_port(dir: &Path, p2p: Option<SocketAddr>) {
-    let Some(p2p) = p2p else { return };
-    if let Err(error) = fs::write(dir.join(PORT_FILE), p2p.port().to_string()) {
-        tracing::warn!(%error, "cannot remember the port: tickets may go stale at a restart");
-    }
 }
 
 /// The relay's counters, for the dashboard and the metrics.

@@ -1,19 +1,27 @@
 //! Archiving a topic to a bucket, and checking the result.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use osier_bucket::{Audit, BucketError, Manifest, Recovery, Upload, Uploaded};
-use osier_core::{Control, NodeId, Role, Ticket, Timestamp, Writing, limit::TICKET_BUCKETS_MAX};
-use osier_engine::{BucketOutcome, BucketState, TopicState};
-use osier_node::random_bytes;
-use osier_proto::{Checkpoint, Summary};
+use osier_core::{
+    Completeness, Control, NodeId, Role, Ticket, Timestamp, Writing, limit::TICKET_BUCKETS_MAX,
+};
+use osier_engine::{BucketOutcome, BucketState, TopicPhase, TopicState};
+use osier_node::{BucketSnapshot, random_bytes};
+use osier_proto::{BucketMarker, Summary};
 use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
 
-use super::{BucketUrl, Destination, restore::RecoveryRecord};
+use super::{BucketUrl, Destination, members::Members, restore::RecoveryRecord};
 use crate::{
     error::{Error, Result},
     topic::Topic,
 };
+
+/// How long an explicit upload waits for the other archives to answer: their search, and a moment.
+const VERDICT_WAIT_MAX: Duration = Duration::from_secs(6);
+
+const VERDICT_POLL: Duration = Duration::from_millis(100);
 
 /// A topic's copy in a bucket, after an upload or a check.
 #[derive(Debug, Clone)]
@@ -44,9 +52,9 @@ impl ArchiveReport {
         Self {
             url,
             writer,
-            as_of: manifest.checkpoint.time,
-            complete: manifest.checkpoint.completeness.is_complete(),
-            entries: manifest.checkpoint.summary.set.count(),
+            as_of: manifest.marker.time,
+            complete: manifest.marker.completeness.is_complete(),
+            entries: manifest.marker.summary.set.count(),
             segments: manifest.segments.len() as u64,
             bytes: manifest.bytes(),
             transferred_bytes,
@@ -67,23 +75,30 @@ pub(super) struct Uploads {
 /// What the bucket is known to hold, so that an idle topic costs no requests.
 #[derive(Debug)]
 struct LastUpload {
-    record: RecoveryRecord,
+    records: Records,
     summary: Summary,
     complete: bool,
     audited: Timestamp,
 }
 
+/// What a restore needs besides the entries.
+#[derive(Debug, PartialEq)]
+struct Records {
+    topic: RecoveryRecord,
+    members: Option<Members>,
+}
+
 impl LastUpload {
-    fn new(record: RecoveryRecord, manifest: &Manifest) -> Self {
+    fn new(records: Records, manifest: &Manifest) -> Self {
         Self {
-            record,
-            summary: manifest.checkpoint.summary,
-            complete: manifest.checkpoint.completeness.is_complete(),
+            records,
+            summary: manifest.marker.summary,
+            complete: manifest.marker.completeness.is_complete(),
             audited: manifest.audited(),
         }
     }
 
-    fn is_current(&self, now: &Checkpoint, audit: Audit) -> bool {
+    fn is_current(&self, now: &BucketMarker, audit: Audit) -> bool {
         self.summary == now.summary
             && (self.complete || !now.completeness.is_complete())
             && !audit.is_due(self.audited, now.time)
@@ -105,18 +120,21 @@ impl Topic {
         };
         // A failure below may leave the topic announced elsewhere, which the schedule then undoes.
         *last = None;
-        let record = RecoveryRecord::of(self, &destination)?;
-        self.save_record(&destination, &record).await?;
-        let Uploaded {
-            manifest,
-            sent_bytes,
-        } = self.upload_and_announce(&destination, Audit::Now).await?;
-        *last = Some(LastUpload::new(record, &manifest));
-        *uploads.failure.lock() = None;
-        if to.is_some() {
+        self.wait_for_verdict().await?;
+        let records = self.records(&destination).await?;
+        self.save_records(&destination, &records).await?;
+        let uploaded = self.upload_and_announce(&destination, Audit::Now).await;
+        // A bucket that is ahead is this node's own, and the node now reads it there.
+        if to.is_some() && matches!(uploaded, Ok(_) | Err(Error::Bucket(BucketError::Ahead(_)))) {
             buckets.home.set_destination(self.id(), to.as_ref())?;
             self.inner.start_uploads();
         }
+        let Uploaded {
+            manifest,
+            sent_bytes,
+        } = self.report_if_ahead(&destination, uploaded).await?;
+        *last = Some(LastUpload::new(records, &manifest));
+        *uploads.failure.lock() = None;
         Ok(ArchiveReport::new(
             destination.url.to_string(),
             buckets.me,
@@ -275,16 +293,53 @@ impl Topic {
         last: &mut Option<LastUpload>,
         audit: Audit,
     ) -> Result<()> {
-        let record = RecoveryRecord::of(self, to)?;
-        let (now, _) = self.inner.node().await?.checkpoint(self.id()).await?;
-        match last.as_ref().filter(|it| it.record == record) {
-            Some(last) if last.is_current(&now, audit) => return Ok(()),
-            Some(_) => {}
-            None => self.save_record(to, &record).await?,
+        let records = self.records(to).await?;
+        let node = self.inner.node().await?;
+        let now = node.bucket_snapshot(self.id()).await?.marker;
+        if last.as_ref().is_none_or(|it| it.records != records) {
+            self.save_records(to, &records).await?;
         }
-        let uploaded = self.upload_and_announce(to, audit).await?;
-        *last = Some(LastUpload::new(record, &uploaded.manifest));
+        // Other settings may change the URL that members are told.
+        let is_current =
+            |it: &&mut LastUpload| it.records.topic == records.topic && it.is_current(&now, audit);
+        if let Some(last) = last.as_mut().filter(is_current) {
+            last.records = records;
+            return Ok(());
+        }
+        let uploaded = self.upload_and_announce(to, audit).await;
+        let uploaded = self.report_if_ahead(to, uploaded).await?;
+        *last = Some(LastUpload::new(records, &uploaded.manifest));
         Ok(())
+    }
+
+    /// A node that has just started may need an answer from the other archives. Without it, the
+    /// copy would confirm nothing.
+    async fn wait_for_verdict(&self) -> Result<()> {
+        let (node, deadline) = (self.inner.node().await?, Instant::now() + VERDICT_WAIT_MAX);
+        while Instant::now() < deadline {
+            let marker = node.bucket_snapshot(self.id()).await?.marker;
+            let phase = node.state(self.id()).await.map(|state| state.phase);
+            let is_open = matches!(phase, Some(TopicPhase::Syncing | TopicPhase::Behind));
+            if !is_open || !matches!(marker.completeness, Completeness::Outdated { .. }) {
+                break;
+            }
+            sleep(VERDICT_POLL).await;
+        }
+        Ok(())
+    }
+
+    /// A bucket that has more than the store proves that the store has lost entries (`STO-22`).
+    async fn report_if_ahead(
+        &self,
+        to: &Destination,
+        result: Result<Uploaded>,
+    ) -> Result<Uploaded> {
+        if let Err(Error::Bucket(BucketError::Ahead(_))) = &result {
+            let node = self.inner.node().await?;
+            node.bucket_ahead(self.id(), to.announced().to_owned())
+                .await?;
+        }
+        result
     }
 
     /// Members hear of a bucket only once it holds the history.
@@ -310,9 +365,15 @@ impl Topic {
             .inner
             .buckets
             .open_trusted(&self.ticket, self.inner.id(), &to.url)?;
-        let (checkpoint, snapshot) = self.inner.node().await?.checkpoint(self.id()).await?;
+        let node = self.inner.node().await?;
+        let BucketSnapshot {
+            view,
+            marker,
+            checkpoint,
+        } = node.bucket_snapshot(self.id()).await?;
         let upload = Upload {
-            view: Box::new(snapshot),
+            view: Box::new(view),
+            marker,
             checkpoint,
             revoked: self.ever_revoked()?,
             audit,
@@ -334,12 +395,25 @@ impl Topic {
         Ok(revoked.collect())
     }
 
-    async fn save_record(&self, to: &Destination, record: &RecoveryRecord) -> Result<()> {
+    async fn records(&self, to: &Destination) -> Result<Records> {
+        // A node that has lost entries may have forgotten members too, and the bucket has not.
+        let is_recovering = self.completion().await.is_some_and(|it| it.is_recovering);
+        let members = Members::of(&self.inner.store()?, self.id())?;
+        Ok(Records {
+            topic: RecoveryRecord::of(self, to)?,
+            members: (!is_recovering).then_some(members),
+        })
+    }
+
+    async fn save_records(&self, to: &Destination, records: &Records) -> Result<()> {
         let buckets = &self.inner.buckets;
         let bucket = buckets.client(&(to.url.0.clone(), buckets.settings.credentials()))?;
-        Ok(Recovery::new(&bucket, self.inner.secret())?
-            .save(self.id(), record)
-            .await?)
+        let recovery = Recovery::new(&bucket, self.inner.secret())?;
+        recovery.save(self.id(), &records.topic).await?;
+        if let Some(members) = &records.members {
+            recovery.save_members(self.id(), members).await?;
+        }
+        Ok(())
     }
 
     fn uploads(&self) -> Arc<Uploads> {

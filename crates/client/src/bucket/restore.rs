@@ -4,13 +4,13 @@ use std::{path::Path, time::Duration};
 
 use osier_bucket::{Bucket, BucketError, Recovery};
 use osier_core::{NodeId, Role, Timestamp, TopicId};
-use osier_engine::{BucketOutcome, TopicPhase};
-use osier_node::topic_ticket;
+use osier_engine::{BucketOutcome, CommandError, TopicPhase};
+use osier_node::{NodeError, topic_ticket};
 use osier_store::{TopicRecord, TrustRow};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{BucketUrl, Destination};
+use super::{BucketUrl, Destination, members::Members};
 use crate::{
     builder::Builder,
     error::{Error, Result},
@@ -34,8 +34,12 @@ pub struct RestoredTopic {
     pub entries: u64,
     /// The time of the last upload. `None` if the bucket was not needed.
     pub as_of: Option<Timestamp>,
-    /// Whether the history was declared complete, because the topic has no other archive.
+    /// Whether the bucket and the members were declared to have all that is left, because the
+    /// topic has no other archive.
     pub declared: bool,
+    /// Whether the node has yet to meet members or archives that may hold newer entries. Until it
+    /// has, it is not complete and does not write.
+    pub recovering: bool,
 }
 
 /// What a node knows of a topic besides its entries. The field order is the stored format.
@@ -61,7 +65,7 @@ impl RecoveryRecord {
     }
 
     /// Joins the topic with a ticket that names the node's own bucket.
-    fn install(self, osier: &Osier, url: BucketUrl) -> Result<Topic> {
+    fn install(self, osier: &Osier, url: BucketUrl, members: Members) -> Result<Topic> {
         let Self {
             mut topic,
             trust,
@@ -73,10 +77,7 @@ impl RecoveryRecord {
         osier.home().set_destination(id, Some(&destination))?;
         match store.topic(id)? {
             // An existing store's settings may be newer than the bucket's, but its history older.
-            Some(known) => {
-                topic = known;
-                store.lose_completeness(&[id].into())?;
-            }
+            Some(known) => topic = known,
             None => {
                 for (node, rank, role) in trust {
                     store.set_trust(id, TrustRow { node, rank, role })?;
@@ -85,6 +86,8 @@ impl RecoveryRecord {
         }
         topic.ticket = ticket.to_string().into_bytes();
         store.set_topic(id, &topic)?;
+        members.install(&store, id)?;
+        store.lose_completeness(&[id].into())?;
         osier.topic(id)
     }
 }
@@ -104,7 +107,7 @@ impl Builder {
         let home = Home::at(&self.data_dir);
         let secret = home::read_key_copy(key.unwrap_or(&home.key_path()))?;
         let bucket = Bucket::open(&url.0, self.buckets.credentials())?;
-        let records = Recovery::new(&bucket, &secret)?.load().await?;
+        let records = load_records(&Recovery::new(&bucket, &secret)?).await?;
         if records.is_empty() {
             let why = format!(
                 "node {} has archived nothing at {url}",
@@ -120,16 +123,36 @@ impl Builder {
     }
 }
 
+/// One topic that cannot be read does not hide the others.
+async fn load_records(recovery: &Recovery) -> Result<Vec<Result<(RecoveryRecord, Members)>>> {
+    let mut loaded = Vec::new();
+    for record in recovery.load::<RecoveryRecord>().await? {
+        let with_members = async {
+            let record = record?;
+            let members = recovery
+                .load_members(topic_ticket(&record.topic)?.topic())
+                .await?;
+            Ok((record, members.unwrap_or_default()))
+        };
+        loaded.push(with_members.await);
+    }
+    Ok(loaded)
+}
+
 impl Osier {
     async fn restore_topics(
         &self,
         url: &BucketUrl,
-        records: Vec<Result<RecoveryRecord, BucketError>>,
+        records: Vec<Result<(RecoveryRecord, Members)>>,
     ) -> Result<Vec<Result<RestoredTopic>>> {
         let (mut topics, mut results) = (Vec::new(), Vec::new());
         for record in records {
             let (osier, url) = (self.clone(), url.clone());
-            match blocking(move || record?.install(&osier, url)).await {
+            let install = move || {
+                let (record, members) = record?;
+                record.install(&osier, url, members)
+            };
+            match blocking(install).await {
                 Ok(topic) => topics.push(topic),
                 Err(error) => results.push(Err(error)),
             }
@@ -166,32 +189,24 @@ impl Topic {
                 }
             }
         };
-        // A checkpoint speaks of the past. If nobody else can speak of the present, restoring is
-        // the operator's decision that this is all there is.
-        let declared =
-            verified.as_ref().is_some_and(|it| it.problem.is_none()) && self.is_only_archive()?;
-        if declared {
-            self.declare_complete().await?;
+        // A bucket speaks of the past. If no other archive can speak of the present, restoring is
+        // the operator's decision that the bucket and the members have all there is.
+        let mut declared = false;
+        if verified.is_some() {
+            match node.declare_restored(self.id()).await {
+                Ok(()) => declared = true,
+                Err(NodeError::Command(CommandError::Invalid(_))) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
-        let (id, as_of) = (self.id(), verified.and_then(|it| it.as_of));
+        let completion = self.completion().await.ok_or(Error::Stopped)?;
         Ok(RestoredTopic {
-            id,
+            id: self.id(),
             name,
             entries,
-            as_of,
+            as_of: verified.and_then(|it| it.as_of),
             declared,
+            recovering: completion.is_recovering,
         })
-    }
-
-    fn is_only_archive(&self) -> Result<bool> {
-        let mut archives = self.trust_list()?;
-        archives.retain(|it| it.role == Some(Role::Archive));
-        let is_archive = match self.role() {
-            Role::Archive => true,
-            // It keeps the history in the bucket that it is being restored from.
-            Role::Replay => !archives.is_empty(),
-            Role::Peer => false,
-        };
-        Ok(is_archive && archives.iter().all(|it| it.node == self.inner.id()))
     }
 }

@@ -7,9 +7,9 @@ use futures_util::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use osier_core::{NodeId, Signed, Ticket, WireEntry};
+use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
 use osier_engine::{ReadBucket, SessionCommand, SessionEvent};
-use osier_proto::{BucketFault, Checkpoint, Part};
+use osier_proto::{BucketFault, BucketMarker, Part};
 use tokio::{
     sync::{Semaphore, mpsc},
     time::timeout,
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::limit::DOWNLOAD_QUEUED_EVERY;
 
-/// Fetches and decrypts buckets. The node verifies the checkpoint and the entries.
+/// Fetches and decrypts buckets. The node verifies the marker and the entries.
 pub trait BucketSource: Send + Sync + fmt::Debug {
     /// Fetches the manifest of `writer`. The URL comes from a ticket or the topic's owner, so the
     /// source must decide whether it may be read, and with which credentials.
@@ -31,11 +31,16 @@ pub trait BucketSource: Send + Sync + fmt::Debug {
         writer: NodeId,
         url: &str,
     ) -> BoxFuture<'static, Result<BucketContents, BucketFault>>;
+
+    /// Where this node uploads a topic in which it has `role`. May block.
+    fn destination(&self, topic: TopicId, role: Role) -> Option<String>;
 }
 
 /// A bucket's manifest, and a way to its entries.
 pub struct BucketContents {
-    pub checkpoint: Signed<Checkpoint>,
+    pub marker: Signed<BucketMarker>,
+    /// Older releases upload none.
+    pub checkpoint: Option<Signed<Checkpoint>>,
     pub parts: Vec<Part>,
     /// Fetches the parts with these ascending indexes.
     pub read: Box<dyn FnOnce(Vec<usize>) -> EntryStream + Send>,
@@ -80,11 +85,12 @@ async fn run(
     let mut entries = stream::empty().boxed();
     match opened {
         Ok(BucketContents {
+            marker,
             checkpoint,
             parts,
             read,
         }) => {
-            let missing = blocking(|| reader.open(checkpoint, &parts));
+            let missing = blocking(|| reader.open(marker, checkpoint, &parts));
             if !missing.is_empty() {
                 entries = in_turn(&net.downloads, || read(missing));
             }

@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use iroh::{Endpoint, endpoint::Connection};
+use iroh::{
+    Endpoint,
+    endpoint::{Connection, ConnectionError},
+};
 use osier_core::NodeId;
 use osier_engine::Input;
 use osier_proto::CloseCode;
@@ -21,6 +24,9 @@ use crate::{
 };
 
 const PROBE_STEP: Duration = Duration::from_millis(50);
+
+/// The reason for closing a connection in favour of another with the same key (`IR-03`).
+const REPLACED: &str = "replaced by a newer connection";
 
 #[derive(Debug)]
 pub(crate) struct Connections {
@@ -155,8 +161,8 @@ impl Connections {
         }
         let this = Arc::clone(self);
         self.net.tasks.spawn(async move {
-            this.serve(connection, probation).await;
-            this.on_closed(peer).await;
+            this.serve(connection.clone(), probation).await;
+            this.on_closed(peer, was_replaced(&connection)).await;
             drop(permit);
         });
     }
@@ -198,7 +204,7 @@ impl Connections {
 
     fn replace(&self, older: &Link) {
         self.net.counters.connections_replaced.one();
-        older.close("replaced by a newer connection");
+        older.close(REPLACED);
     }
 
     /// Accepts streams until the connection closes.
@@ -224,10 +230,19 @@ impl Connections {
     }
 
     /// Notifies the driver if that was the last connection to `peer`.
-    async fn on_closed(&self, peer: NodeId) {
-        if self.forget_closed(peer) {
-            let lost = DriverEvent::Input(Input::PeerLost { peer });
-            let _ = self.net.to_driver.send(lost).await;
+    async fn on_closed(&self, peer: NodeId, was_replaced: bool) {
+        if !self.forget_closed(peer) {
+            return;
+        }
+        let to_driver = &self.net.to_driver;
+        let _ = to_driver
+            .send(DriverEvent::Input(Input::PeerLost { peer }))
+            .await;
+        // The newer connection is not this process's, or it would be among the live ones.
+        if was_replaced {
+            let _ = to_driver
+                .send(DriverEvent::Input(Input::Replaced { peer }))
+                .await;
         }
     }
 
@@ -243,6 +258,14 @@ impl Connections {
             peers.remove(&peer);
         }
         gone
+    }
+}
+
+/// Whether the peer has closed the connection in favour of another.
+fn was_replaced(connection: &Connection) -> bool {
+    match connection.close_reason() {
+        Some(ConnectionError::ApplicationClosed(close)) => close.reason == REPLACED,
+        _ => false,
     }
 }
 

@@ -98,7 +98,8 @@ impl Truth {
 
     /// A node stops. Its disk has been failing until `healthy_since`.
     pub(crate) fn stopped(&mut self, node: NodeIndex, now: Time, healthy_since: Time) {
-        let is_stored = |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
+        let is_stored =
+            |heard: Time| heard.max(healthy_since).saturating_add(REMEMBERED_AFTER) < now;
         for ((of, _), announced) in &mut self.announced {
             announced.retain(|_, heard| *of != node || is_stored(*heard));
         }
@@ -130,7 +131,10 @@ impl Truth {
 impl Checks {
     /// A person gives up everything that `node` lacks.
     pub(crate) fn declared(&mut self, node: NodeIndex, topic: TopicId) {
-        let lacking = self.known.keys().filter(|hash| !self.has(node, topic, hash));
+        let lacking = self
+            .known
+            .keys()
+            .filter(|hash| !self.has(node, topic, hash));
         let lacking: Vec<EntryHash> = lacking.copied().collect();
         self.truth.declared_lost.extend(lacking);
         self.truth.seen_leaving.extend(0..self.lies.len());
@@ -175,7 +179,9 @@ impl Checks {
         };
         let mut claimed = taken.iter().filter(|(_, moment)| is_claimed(moment));
         let (hash, _) = claimed.find(|(hash, _)| self.is_missing(claim, hash))?;
-        Some(format!("{hash:?} was durable on n{archive} and is not held"))
+        Some(format!(
+            "{hash:?} was durable on n{archive} and is not held"
+        ))
     }
 
     /// An archive that is not listed as away was synced with after the proof began. What it has

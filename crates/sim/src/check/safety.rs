@@ -17,7 +17,12 @@ use crate::{
 const DISK_QUEUE_MAX: usize = 20_000;
 
 impl Checks {
-    pub(crate) fn stored(&mut self, (now, wall): (Time, Timestamp), node: NodeIndex, results: &Outcomes) {
+    pub(crate) fn stored(
+        &mut self,
+        (now, wall): (Time, Timestamp),
+        node: NodeIndex,
+        results: &Outcomes,
+    ) {
         let reports = results
             .iter()
             .filter_map(|(_, result)| result.as_ref().ok());

@@ -82,6 +82,7 @@ impl Provider {
             role: Role::Archive,
             completeness: self.completeness.clone(),
             peers: Vec::new(),
+            checkpoints: None,
             source: self.source.clone(),
             seal: TokenSeal::new(&self.secret),
         };

@@ -1,7 +1,7 @@
 //! Uploads to the first topic's buckets, and reads of them.
 
 use osier_engine::{Input, ReadBucket, SessionEvent, SessionKey};
-use osier_proto::{Checkpoint, Lsn};
+use osier_proto::{BucketMarker, Lsn};
 
 use super::{NodeEvent, World};
 use crate::{
@@ -28,7 +28,7 @@ impl World {
             return;
         };
         let checkpoint =
-            Checkpoint::of(topic, &*view, completeness, now.wall).expect("memory can be read");
+            BucketMarker::of(topic, &*view, completeness, now.wall).expect("memory can be read");
         let log = read_log(&*view, Lsn::START).into_values().collect();
         let time = self
             .buckets

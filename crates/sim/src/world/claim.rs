@@ -59,7 +59,9 @@ impl World {
                     && self.checks.truth.had((*archive, topic), hash, began)
                     && self.has_text(*archive, topic, hash)
                 {
-                    return Some(format!("n{archive} has the text of {hash:?}, which is not held"));
+                    return Some(format!(
+                        "n{archive} has the text of {hash:?}, which is not held"
+                    ));
                 }
             }
         }

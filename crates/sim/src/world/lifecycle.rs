@@ -37,7 +37,8 @@ impl World {
         trace!(self, index, "starts, epoch {}", node.epoch);
         let (storage, topics) = (&self.nodes[index].storage, self.topics_of(index));
         let wall = self.nodes[index].clock.read(self.now).wall;
-        self.checks.started((self.now, wall), index, storage, &topics);
+        self.checks
+            .started((self.now, wall), index, storage, &topics);
         self.check_index(index);
         for topic in topics {
             let setup = self.setup(index, topic);

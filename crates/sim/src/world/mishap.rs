@@ -108,13 +108,16 @@ impl World {
         log.retain(|_, entry| entry.header().kind() == osier_core::Kind::APPLICATION);
         let (lsn, entry) = log.iter().nth(choice % log.len().max(1))?;
         let txn = store.begin_read().expect("memory can be read");
-        let number = store.topic_number(&txn, &topic).expect("memory can be read");
+        let number = store
+            .topic_number(&txn, &topic)
+            .expect("memory can be read");
         let location = ItemLocation {
             topic: number?,
             lsn: *lsn,
             item: 0,
         };
-        let choose = |_: &_, _: &osier_store::LogItems<'_>| Ok(vec![(location, DropReason::Deleted)]);
+        let choose =
+            |_: &_, _: &osier_store::LogItems<'_>| Ok(vec![(location, DropReason::Deleted)]);
         let dropped = store.drop_items("drop text in", choose);
         if dropped.expect("memory can be written") == 0 {
             return None;

@@ -46,12 +46,7 @@ impl World {
     }
 
     /// Checks `HistorySynced` against the node's own status.
-    pub(super) fn check_status(
-        &mut self,
-        index: NodeIndex,
-        topic: TopicId,
-        reported: Coverage,
-    ) {
+    pub(super) fn check_status(&mut self, index: NodeIndex, topic: TopicId, reported: Coverage) {
         let Some(state) = self.topic_state(index, topic) else {
             return;
         };

@@ -110,7 +110,8 @@ impl World {
                         };
                         session.handle(SessionInput::Command(too_early), now);
                     }
-                    if let (CLIENT, SessionEvent::Started { session, .. }) = (transport.end, &event) {
+                    if let (CLIENT, SessionEvent::Started { session, .. }) = (transport.end, &event)
+                    {
                         self.snapshot_announced(index, *session);
                     }
                     self.check_session_end(index, &transport, &event);

@@ -200,7 +200,9 @@ fn a_new_archive_is_as_outdated_as_its_source() {
 }
 
 /// A member erases an entry's text, and the second archive joins through it while the owner is off.
-pub(super) fn join_through_a_member_without_the_text(canary: u64) -> (World, osier_core::EntryHash) {
+pub(super) fn join_through_a_member_without_the_text(
+    canary: u64,
+) -> (World, osier_core::EntryHash) {
     let mut world = four_nodes(canary, 0);
     world.start(OWNER);
     world.publish(OWNER, 0, 20);
@@ -222,7 +224,10 @@ fn text_that_a_stranger_dropped_is_fetched_from_the_archive() {
     let (world, hash) = join_through_a_member_without_the_text(0);
     assert!(complete(&world, ARCHIVE).is_some());
     assert!(world.has_text(ARCHIVE, world.topic(0), &hash));
-    assert!(!world.has_text(MEMBER, world.topic(0), &hash), "it hides it");
+    assert!(
+        !world.has_text(MEMBER, world.topic(0), &hash),
+        "it hides it"
+    );
 }
 
 #[test]
