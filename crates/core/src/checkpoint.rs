@@ -21,6 +21,8 @@ pub struct Checkpoint {
     pub store: StoreId,
     /// Random at each start. It tells a restart, or a second process with the same key.
     pub run: u64,
+    /// The end of the log when this run began.
+    pub run_start: u64,
     pub version: Version,
     /// By the signer's clock. The store held nothing more at this time.
     pub time: Timestamp,
@@ -35,6 +37,14 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// Whether two checkpoints of one store come from different copies of it. A later run of the
+    /// same copy would have begun with all that the earlier one had.
+    pub fn diverges_from(&self, other: &Self) -> bool {
+        self.run != other.run
+            && self.run_start < other.version.position
+            && other.run_start < self.version.position
+    }
+
     /// Whether the lists are within their bounds.
     pub fn is_well_formed(&self) -> bool {
         self.tips.hashes.len() <= CHECKPOINT_TIPS_MAX && self.covers.len() <= CHECKPOINT_COVERS_MAX

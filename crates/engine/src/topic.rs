@@ -183,7 +183,12 @@ impl Topic {
             .flatten()
             .unwrap_or_else(|| Ledger::new(setup.point.store));
         let mut topic = Self {
-            run: Run::new(random.next_u64(), ledger.sequence(), now.wall),
+            run: Run::new(
+                random.next_u64(),
+                ledger.sequence(),
+                now.wall,
+                setup.point.last,
+            ),
             ledger,
             ledger_file: LedgerFile::default(),
             loss,

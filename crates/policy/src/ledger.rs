@@ -199,8 +199,15 @@ impl Ledger {
         // The checkpoint says the same as the hint, and can be verified.
         self.cover_hint(heard.node, heard.checkpoint.set.count());
         let change = if let Some(record) = self.records.get_mut(&heard.key()) {
-            record.learn(heard)
+            let vacated = record.vacated();
+            let change = record.learn(heard);
+            if record.vacated() > vacated {
+                // It may have gained text since it was asked.
+                self.text_asked.remove(&(heard.node, TextSource::Node));
+            }
+            change
         } else {
+            self.text_asked.remove(&(heard.node, TextSource::Node));
             self.make_room();
             self.records.insert(heard.key(), Record::new(heard.clone()));
             Change::Standing

@@ -7,7 +7,7 @@ use osier_core::{
     Timestamp,
 };
 use osier_policy::Heard;
-use osier_proto::{Checkpoints, Gossip, limit::CHECKPOINTS_PASSED_ON_MAX};
+use osier_proto::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
 
 use super::Topic;
 use crate::{context::Context, limit};
@@ -19,8 +19,12 @@ pub(super) struct Run {
     /// Earlier runs of this store used no greater sequence number, if they could store theirs.
     pub(super) base_sequence: u64,
     pub(super) started: Timestamp,
+    /// The end of the log at the start.
+    pub(super) start: Lsn,
     /// When the node last woke up. Sessions that began earlier do not show who is in reach.
     pub(super) awake_since: Instant,
+    /// Whether a peer has given this node's connection to another with the same key.
+    pub(super) was_replaced: bool,
     /// Checkpoints of nodes that are not trusted yet. Their grants may be among the next entries.
     pub(super) untrusted: VecDeque<Signed<Checkpoint>>,
     /// The last checkpoint that was gossiped, and when.
@@ -40,12 +44,14 @@ pub(crate) struct Presented {
 }
 
 impl Run {
-    pub(super) const fn new(id: u64, base_sequence: u64, started: Timestamp) -> Self {
+    pub(super) const fn new(id: u64, base_sequence: u64, started: Timestamp, start: Lsn) -> Self {
         Self {
             id,
             base_sequence,
             started,
+            start,
             awake_since: Instant::START,
+            was_replaced: false,
             untrusted: VecDeque::new(),
             gossiped: None,
         }
@@ -77,6 +83,7 @@ impl Topic {
             topic: self.id(),
             store: self.ledger.store(),
             run: self.run.id,
+            run_start: self.run.start.get(),
             version: osier_core::Version {
                 position: self.held.last.get(),
                 sequence: self.ledger.next_sequence(),
@@ -166,6 +173,7 @@ impl Topic {
         } else {
             self.ledger.learn(&heard);
             self.notice_new_currency(&heard);
+            self.ask_for_text_again(signer, cx);
         }
         self.on_ledger_news();
     }

@@ -524,6 +524,7 @@ fn report_synced(completion: &Completion, own: Coverage, new: Synced) -> (Report
     let same = completion.current_report_of(&new).is_some_and(|old| {
         (old.coverage == new.coverage || by_own_floor && !old.coverage.is_complete())
             && old.convergence == new.convergence
+            && old.as_of.is_some() == new.as_of.is_some()
             && old
                 .away
                 .iter()

@@ -224,6 +224,13 @@ impl Topic {
             if session.keeps_all {
                 self.own.mark_replicated(session.own);
             }
+        } else if self
+            .peers
+            .get(&session.client)
+            .is_some_and(|it| it.retry_at.is_some())
+        {
+            // The client will resume its download.
+            self.let_ask_first(session.client, cx);
         }
         self.schedule_hole_check(cx);
         self.facts_changed = true;

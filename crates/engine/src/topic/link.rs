@@ -104,6 +104,7 @@ impl Topic {
     pub(super) fn connection_replaced(&mut self, node: NodeId, cx: &mut Context<'_>) {
         if let Some(peer) = self.peers.get_mut(&node) {
             peer.comparison.has_replaced = true;
+            self.run.was_replaced = true;
             self.schedule_comparison(node, cx);
         }
     }
@@ -119,12 +120,16 @@ impl Topic {
         self.facts_changed = true;
     }
 
-    /// An archive lets a new untrusted peer ask first: simultaneous sessions would transfer the
-    /// history twice (`POL-17`).
     fn on_new_link(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        self.peer_mut(node, cx.now).reset_sequences();
+        self.let_ask_first(node, cx);
+    }
+
+    /// An archive lets an untrusted peer ask first: simultaneous sessions would transfer the history
+    /// twice (`POL-17`).
+    pub(super) fn let_ask_first(&mut self, node: NodeId, cx: &mut Context<'_>) {
         let asks_first = !self.trusts(node) && self.is_trusted_archive(cx.me);
         let peer = self.peer_mut(node, cx.now);
-        peer.reset_sequences();
         if asks_first && peer.session.is_none() && !peer.may_be_ahead {
             let at = cx.after_jittered(limit::UNTRUSTED_ASKS_FIRST);
             peer.retry_at = peer.retry_at.max(Some(at));

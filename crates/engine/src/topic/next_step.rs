@@ -55,15 +55,29 @@ impl Topic {
         if archives.iter().any(is_retried) {
             return None;
         }
-        let is_decider = self.acts_as_archive(me)
-            && (self.is_archive(me) || archives.is_empty() || self.has_everything());
-        if !is_decider || !self.is_whole() {
+        if !self.may_decide(&archives, me) {
             let mut drained = archives
                 .iter()
                 .filter(|node| self.peers[*node].proof().is_some());
             return drained.next().map(|archive| NextStep::AskArchive(*archive));
         }
         self.step_of_archive(&archives, me)
+    }
+
+    /// Whether a declaration belongs here. An archive that the owner has not granted leaves it to one
+    /// that all members trust, if one is in reach.
+    fn may_decide(&self, archives: &[NodeId], me: NodeId) -> bool {
+        if !self.acts_as_archive(me) || !self.is_whole() {
+            return false;
+        }
+        let decides_for_all = |node: &NodeId| {
+            let peer = &self.peers[node];
+            let is_granted = *node == self.ticket.owner() || self.access.grant(*node) == Some(true);
+            is_granted && peer.proof().is_some() && peer.claimed_role == Role::Archive
+        };
+        self.is_archive(me)
+            || archives.is_empty()
+            || self.has_everything() && !archives.iter().any(decides_for_all)
     }
 
     /// The archives out of reach whose return would help.

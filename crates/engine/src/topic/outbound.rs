@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use osier_core::{EntryHash, Instant, NodeId, RequestId, Role, Seq, SessionId, Timestamp};
 use osier_policy::{Heard, Outcome, Phase, silent_at};
-use osier_proto::{Checkpoints, ClientEnd, FailureReason, Mode, Summary};
+use osier_proto::{Checkpoints, ClientEnd, FailureReason, Lsn, Mode, Summary};
 
 use super::{
     Topic,
@@ -41,6 +41,8 @@ pub(crate) struct OutboundSession {
     pub(super) opened_wall: Timestamp,
     /// The provider's own checkpoint, unless it is an older release.
     pub(super) checkpoint: Option<Arc<Heard>>,
+    /// It asks for the missing text of entries after this position.
+    pub(super) text_after: Lsn,
     reported: EventThrottle,
     /// Commits in flight. While there are any, a pause is not the provider's fault.
     pub(super) storing: u32,
@@ -87,6 +89,7 @@ impl Topic {
         let request = RequestId::from_bytes(cx.random_bytes());
         let token = self.tokens.get(&provider).cloned();
         let own = self.last_own(cx.me);
+        let text = self.text_request(provider);
         let peers = self.peers_to_share(provider, cx);
         let completeness = self.completeness_for(provider, cx.me, cx.now);
         let checkpoints = self.checkpoints_for(provider, &completeness, cx);
@@ -116,6 +119,7 @@ impl Topic {
             is_crawling: false,
             opened_wall: cx.wall,
             checkpoint: None,
+            text_after: text.after,
             reported: EventThrottle::default(),
             storing: 0,
             volume: Volume::default(),
@@ -136,7 +140,7 @@ impl Topic {
             peers,
             slice: None,
             checkpoints: Some(checkpoints),
-            text: self.text_request(provider),
+            text,
         }));
     }
 

@@ -67,13 +67,17 @@ impl Topic {
         let is_unknown_run = !is_this_store || checkpoint.version.sequence > self.run.base_sequence;
         // A time far ahead only shows that the clock has been set back since.
         let is_recent = checkpoint.time <= super::near_future(cx.wall);
-        if is_unknown_run && checkpoint.time > self.run.started && is_recent {
+        // To a copy of a running node, the original looks like its own earlier run.
+        let is_other_process = is_unknown_run || self.run.was_replaced;
+        if is_other_process && checkpoint.time > self.run.started && is_recent {
             self.duplicate_seen = Some(cx.now);
         }
         if is_this_store {
-            let (theirs, ours) = (checkpoint.version.position, self.held.last.get());
-            let differs =
-                is_unknown_run && self.is_whole() && checkpoint.set != self.held.summary.set;
+            let (theirs, ours) = (checkpoint.version.position, self.run.start.get());
+            let differs = is_unknown_run
+                && self.is_whole()
+                && self.held.last == self.run.start
+                && checkpoint.set != self.held.summary.set;
             if theirs < ours || theirs == ours && !differs {
                 return self.ledger.skip_sequence(checkpoint.version.sequence);
             }

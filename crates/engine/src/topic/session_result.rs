@@ -169,7 +169,13 @@ impl Topic {
         );
         let heard = self.cover_provider(node, session, &proof, cx);
         proof.discount((cx.me, self.ledger.store()), &heard.checkpoint);
-        let needs_text = self.note_text_asked(node, proof.evidence.text_asked());
+        // The provider's checkpoint may have shown that the earlier entries are worth asking for.
+        let has_skipped = self.text_request(node).after < session.text_after;
+        let needs_text = if has_skipped {
+            self.may_have_missing_text(node)
+        } else {
+            self.note_text_asked(node, proof.evidence.text_asked())
+        };
         let last_loss = self.completion.last_loss;
         let peer = self.peer_mut(node, cx.now);
         peer.backoff.up(cx.now);

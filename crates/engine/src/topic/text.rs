@@ -46,7 +46,18 @@ impl Topic {
         }
     }
 
-    fn may_have_missing_text(&self, node: NodeId) -> bool {
+    /// Asks a drained archive again if its new checkpoint shows that it may have gained text.
+    pub(super) fn ask_for_text_again(&mut self, archive: NodeId, cx: &mut Context<'_>) {
+        let is_drained = self
+            .peers
+            .get(&archive)
+            .is_some_and(|it| it.proof().is_some());
+        if is_drained && self.may_have_missing_text(archive) {
+            self.fall_behind(BehindCause::Gap, cx);
+        }
+    }
+
+    pub(super) fn may_have_missing_text(&self, node: NodeId) -> bool {
         self.is_archive(node) && self.text_request(node).after < self.held.missing_text.last
     }
 }

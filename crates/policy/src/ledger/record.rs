@@ -33,6 +33,7 @@ impl Heard {
             topic,
             store: StoreId::UNNAMED,
             run: 0,
+            run_start: 0,
             // Such a release does not say where its log ends, and the count is the closest thing.
             version: Version {
                 position: set.count(),
@@ -151,6 +152,10 @@ impl Record {
         if heard.signed.is_none() {
             return self.learn_unsigned(heard);
         }
+        // A copy that was rolled back does not make up for its loss by growing again.
+        if heard.checkpoint.diverges_from(&self.newest.checkpoint) {
+            return Change::None;
+        }
         if heard.version() <= self.newest.version() {
             let is_useful = heard.version() < self.newest.version()
                 && !self.covers_version(heard.version())
@@ -163,10 +168,16 @@ impl Record {
             }
             return Change::None;
         }
-        let was_covered = self.newest_covered().is_some();
+        let (was_covered, was_lost) = (self.newest_covered().is_some(), self.is_lost());
         let previous = std::mem::replace(&mut self.newest, heard.clone());
         let is_same = previous.version().position == heard.version().position
             && previous.checkpoint.state == heard.checkpoint.state;
+        if previous.checkpoint.run != heard.checkpoint.run {
+            // It has started again, so what it takes now was not given up.
+            self.lost = None;
+        } else if was_lost && is_same {
+            self.declare_lost();
+        }
         if was_covered || self.earlier.is_none() {
             self.earlier = Some(previous);
         }
@@ -188,9 +199,11 @@ impl Record {
         if new < old && heard.checkpoint.currency == Currency::Partial {
             return Change::None;
         }
+        let is_same = new == old && heard.checkpoint.state == self.newest.checkpoint.state;
         self.newest = heard.clone();
-        self.covered.take_if(|covered| covered.version > new);
-        if new == old {
+        self.covered
+            .take_if(|covered| covered.version >= new && !is_same);
+        if is_same {
             Change::None
         } else {
             Change::Progress
@@ -224,7 +237,8 @@ impl Record {
     pub(super) fn visit(&mut self, heard: &Heard) -> Change {
         let (run, version) = (heard.checkpoint.run, heard.version());
         let is_same_process = heard.signed.is_some() && run == self.newest.checkpoint.run;
-        if version.position < self.newest.version().position && !is_same_process {
+        let is_behind = version.position < self.newest.version().position && !is_same_process;
+        if is_behind || heard.checkpoint.diverges_from(&self.newest.checkpoint) {
             // A rolled-back copy does not answer for the store whose id it still has.
             return Change::None;
         }
@@ -365,6 +379,14 @@ impl Record {
 
     pub(super) fn entries(&self) -> u64 {
         self.newest.checkpoint.set.count()
+    }
+
+    /// The log positions that hold no entry. Text that is filled in leaves one (`CMP-43`).
+    pub(super) fn vacated(&self) -> u64 {
+        self.newest
+            .version()
+            .position
+            .saturating_sub(self.entries())
     }
 
     pub(super) fn covered_position(&self) -> u64 {
