@@ -55,7 +55,9 @@ impl FaultKind {
     fn of_knob(name: &str) -> Option<Self> {
         match name {
             "liars" | "lie" => Some(Self::Liars),
-            "crashes" | "wipes" | "churns" | "disk_fail_pcm" | "disk_full" => Some(Self::Crashes),
+            "crashes" | "wipes" | "churns" | "mishaps" | "disk_fail_pcm" | "disk_full" => {
+                Some(Self::Crashes)
+            }
             "partitions" | "asymmetric" | "clogs" | "breaks" | "lags" | "final_lag"
             | "gossip_loss_pct" => Some(Self::Partitions),
             "forkers" | "bad_signers" | "inventors" | "futurists" => Some(Self::Hostile),

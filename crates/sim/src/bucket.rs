@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use osier_core::{Entry, NodeSecret, Signed, Timestamp, Verified, WireEntry, testing::secret};
+use osier_core::{
+    Checkpoint, Entry, KnownPeer, NodeSecret, Signed, Timestamp, Verified, WireEntry,
+    testing::secret,
+};
 use osier_proto::{BucketFault, BucketMarker, Part};
 
 /// Entries per part, few enough that small runs have several.
@@ -23,7 +26,7 @@ pub enum Damage {
     RepeatsEntry,
     /// The manifest omits its last part.
     HidesPart,
-    /// Another member signs the checkpoint.
+    /// Another member signs the marker.
     ForeignSigner,
     /// The first upload is served.
     RolledBack,
@@ -31,32 +34,45 @@ pub enum Damage {
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
-    uploads: Vec<(BucketMarker, Vec<Verified<Entry>>)>,
+    uploads: Vec<Upload>,
+    /// For a restore.
+    pub(crate) members: Vec<KnownPeer>,
     pub(crate) damage: Option<Damage>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Upload {
+    pub(crate) marker: BucketMarker,
+    pub(crate) checkpoint: Signed<Checkpoint>,
+    pub(crate) log: Vec<Verified<Entry>>,
 }
 
 /// The responses that remain in a read, as [`osier_proto::BucketReader::handle`] takes them.
 pub(crate) type Download = VecDeque<Option<Result<Vec<WireEntry>, BucketFault>>>;
 
 impl Bucket {
-    /// Returns the checkpoint's time, which ascends whatever the writer's clock does.
-    pub(crate) fn upload(
-        &mut self,
-        mut checkpoint: BucketMarker,
-        log: Vec<Verified<Entry>>,
-    ) -> Timestamp {
-        let last = self.uploads.last().map_or(0, |(it, _)| it.time.as_millis());
-        let time = checkpoint.time.max(Timestamp::from_millis(last + 1));
-        checkpoint.time = time;
-        self.uploads.push((checkpoint, log));
+    /// Returns the marker's time, which ascends whatever the writer's clock does.
+    pub(crate) fn upload(&mut self, mut upload: Upload) -> Timestamp {
+        let last = self
+            .uploads
+            .last()
+            .map_or(0, |it| it.marker.time.as_millis());
+        let time = upload.marker.time.max(Timestamp::from_millis(last + 1));
+        upload.marker.time = time;
+        self.uploads.push(upload);
         time
+    }
+
+    /// The entries of the last upload.
+    pub(crate) fn entries(&self) -> &[Verified<Entry>] {
+        self.uploads.last().map_or(&[], |upload| &upload.log)
     }
 
     /// Serves the manifest to `choose`, and then the parts that it asks for.
     pub(crate) fn serve(
         &self,
         writer: &NodeSecret,
-        choose: impl FnOnce(Signed<BucketMarker>, &[Part]) -> Vec<usize>,
+        choose: impl FnOnce(Signed<BucketMarker>, Signed<Checkpoint>, &[Part]) -> Vec<usize>,
     ) -> Result<Download, BucketFault> {
         let upload = match self.damage {
             Some(Damage::Unreachable) => return Err(BucketFault::Unreachable("503".to_owned())),
@@ -64,16 +80,23 @@ impl Bucket {
             Some(Damage::RolledBack) => self.uploads.first(),
             _ => self.uploads.last(),
         };
-        let (checkpoint, log) = upload.ok_or(BucketFault::Missing("head".to_owned()))?;
+        let Upload {
+            marker,
+            checkpoint,
+            log,
+        } = upload.ok_or(BucketFault::Missing("head".to_owned()))?;
         let chunks: Vec<_> = log.chunks(PART_ENTRIES).collect();
         let mut parts: Vec<Part> = chunks.iter().copied().map(part).collect();
         parts.pop_if(|_| self.damage == Some(Damage::HidesPart));
         let signed = match self.damage {
-            Some(Damage::ForeignSigner) => Signed::sign(&secret(2_002), checkpoint),
-            _ => Signed::sign(writer, checkpoint),
+            Some(Damage::ForeignSigner) => Signed::sign(&secret(2_002), marker),
+            _ => Signed::sign(writer, marker),
         };
         let wire = |at: usize| Some(Ok(chunks[at].iter().map(|it| it.to_wire()).collect()));
-        let mut download: Download = choose(signed, &parts).into_iter().map(wire).collect();
+        let mut download: Download = choose(signed, checkpoint.clone(), &parts)
+            .into_iter()
+            .map(wire)
+            .collect();
         match (self.damage, download.back_mut()) {
             (Some(Damage::Stalls), Some(_)) => {
                 download.pop_back();

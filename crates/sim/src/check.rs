@@ -84,6 +84,8 @@ pub(crate) struct Checks {
     /// Entries that a revocation removed on at least one node.
     withdrawn: BTreeSet<EntryHash>,
     holdings: BTreeMap<(NodeIndex, TopicId), Holdings>,
+    /// Entries that a node was given without some of their text.
+    textless: BTreeSet<(NodeIndex, EntryHash)>,
     disks: Vec<u32>,
     snapshots: BTreeMap<SessionId, LogPrefix>,
     published: BTreeMap<(NodeIndex, CommandId), TopicId>,
@@ -145,6 +147,30 @@ impl Checks {
 
     pub(crate) fn is_liar(&self, node: NodeIndex) -> bool {
         self.lies[node].is_some()
+    }
+
+    pub(crate) fn is_withdrawn(&self, hash: &EntryHash) -> bool {
+        self.withdrawn.contains(hash)
+    }
+
+    pub(crate) fn has_liars(&self) -> bool {
+        self.lies.iter().any(Option::is_some)
+    }
+
+    /// The entries in a node's log up to a position.
+    pub(crate) fn held_upto(
+        &self,
+        node: NodeIndex,
+        topic: TopicId,
+        upto: Lsn,
+    ) -> impl Iterator<Item = EntryHash> {
+        let held = self
+            .holdings
+            .get(&(node, topic))
+            .into_iter()
+            .flat_map(|it| &it.at);
+        held.filter(move |(_, at)| **at <= upto)
+            .map(|(hash, _)| *hash)
     }
 
     pub(crate) fn has(&self, node: NodeIndex, topic: TopicId, hash: &EntryHash) -> bool {

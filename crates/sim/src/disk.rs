@@ -99,17 +99,23 @@ impl Storage {
     }
 
     /// Restores the backup, if there is one, and marks its topics incomplete.
-    pub(crate) fn restore(&mut self, id: StoreId) -> bool {
+    pub(crate) fn restore(&mut self, id: StoreId, records_loss: bool) -> bool {
         let Some(backup) = self.backup.take() else {
             return false;
         };
         self.image = backup;
         (self.store, self.index) = open(&self.image, id, self.index.is_some());
+        if records_loss {
+            self.record_loss();
+        }
+        true
+    }
+
+    pub(crate) fn record_loss(&self) {
         let topics = self.store.topics().expect("memory can be read");
         let topics = topics.into_iter().map(|(topic, _)| topic).collect();
         let cleared = self.store.lose_completeness(&topics);
         cleared.expect("memory can be written");
-        true
     }
 
     /// Exchanges the disk and its backup, if there is one.
@@ -229,6 +235,7 @@ impl Storage {
             withheld: withheld.map(|(hash, _)| *hash).collect(),
             removed: std::mem::take(&mut of_topic.removed),
             missed: std::mem::take(&mut of_topic.missed),
+            missing_text: of_topic.missing_text,
         }
     }
 

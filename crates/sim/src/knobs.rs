@@ -65,6 +65,8 @@ knobs! {
     restores: 0,
     /// Nodes with a bucket that the first ticket names, starting with the owner.
     buckets: 0,
+    /// Stops, suspensions, rollbacks, restores, commands on a stopped node, and dropped text.
+    mishaps: 0,
     partitions: 0,
     /// Whether a cut works one way only.
     asymmetric: 0,
@@ -138,14 +140,15 @@ knobs! {
     rule: 0,
     /// Whether every node trusts every other.
     mutual: 0,
+    /// Whether nodes trust the other archives only once the owner has granted them.
+    grants: 0,
     /// Whether entries carry Nostr events, and nodes index them.
     relays: 0,
     /// Whether writing needs a grant.
     granted: 0,
     /// Additional nodes that write, gossip and serve without a grant.
     outsiders: 0,
-    /// A deliberate bug for testing the checkers, never drawn. 1 acknowledges batches before they
-    /// are durable. 2 makes every provider that pruned nothing claim to be complete.
+    /// A deliberate [`crate::Flaw`] for testing the checkers, never drawn.
     canary: 0,
 }
 
@@ -161,6 +164,9 @@ impl Knobs {
         draw_losses(&mut knobs, &mut rng);
         if rng.chance(if knobs.absent > 0 { 40 } else { 10 }) {
             knobs.buckets = rng.range(1, 2);
+        }
+        if rng.chance(25) {
+            knobs = draw_ordinary_life(&knobs, &mut rng);
         }
         knobs
     }
@@ -269,6 +275,31 @@ fn draw_losses(knobs: &mut Knobs, rng: &mut Rng) {
     if rng.chance(25) {
         knobs.crashes = knobs.crashes.max(1);
         knobs.wipes = 1;
+    }
+}
+
+/// Honest nodes on a working network, for long enough that mishaps combine.
+fn draw_ordinary_life(drawn: &Knobs, rng: &mut Rng) -> Knobs {
+    let archives = rng.range(1, 3);
+    Knobs {
+        archives,
+        nodes: archives + rng.range(1, 2),
+        grants: u64::from(rng.chance(50)),
+        buckets: rng.range(0, 1),
+        mishaps: rng.range(3, 12),
+        fault_s: rng.range(40, 120),
+        writes: rng.range(4, 24),
+        late: rng.range(0, 2),
+        partitions: drawn.partitions,
+        wall_jumps: drawn.wall_jumps,
+        wall_skew_s: drawn.wall_skew_s,
+        gossip_loss_pct: drawn.gossip_loss_pct.min(30),
+        burst: drawn.burst,
+        backlog: drawn.backlog,
+        delay_ms: drawn.delay_ms,
+        disk_ms: drawn.disk_ms,
+        report_ms: drawn.report_ms,
+        ..Knobs::calm()
     }
 }
 

@@ -5,8 +5,9 @@
 //! | [`World`] | up to 40 | Do the promises hold under random or scripted faults? |
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
+//! | [`life`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
 //!
-//! All three build on `driver`, the last two through `memory_node`. None uses threads,
+//! All build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
@@ -25,6 +26,7 @@ mod event;
 mod gossip;
 mod knobs;
 mod liar;
+pub mod life;
 mod memory_node;
 pub mod model;
 mod network;
@@ -51,5 +53,5 @@ pub use replay::run_twice;
 pub use run::{Outcome, run_knobs};
 pub use shrink::{Shrunk, command, shrink};
 pub use trace::TraceMode;
-pub use workload::Action;
-pub use world::World;
+pub use workload::{Action, Mishap};
+pub use world::{Flaw, World};

@@ -17,6 +17,10 @@ use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink};
 use parking_lot::Mutex;
 use report::Totals;
 
+/// A run spends a fifth of its time in the system's allocator.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// One seed in this many runs twice, to check determinism.
 const TWICE_EVERY: u64 = 25;
 
@@ -57,6 +61,9 @@ fn run_all(args: &Args) -> Totals {
             }
             let seed = args.from.wrapping_add(at);
             let outcome = run_one(args, seed, &args.knobs(seed));
+            if let Some(violation) = outcome.violation.as_ref().filter(|_| args.keep_going) {
+                println!("seed {seed} fails {violation}");
+            }
             stop.fetch_or(
                 outcome.violation.is_some() && !args.keep_going,
                 Ordering::Relaxed,

@@ -13,7 +13,7 @@ use osier_engine::{
     AccessList, AskId, Capacity, Commit, DiskError, Input, OpenSession, Output, Rank, Rule,
     SessionAction, SessionEvent, SessionInput, SessionKey, TopicSetup,
 };
-use osier_proto::{Lsn, Message, Token, View, testing::MemorySource};
+use osier_proto::{Lsn, Message, MissingText, Token, View, testing::MemorySource};
 
 use crate::{
     clock::{Clock, Time},
@@ -101,6 +101,9 @@ impl MemoryNode {
             own_tip: tip(&view, self.spec.secret.node_id()),
             notes: self.notes.clone(),
             forks: Forks::default(),
+            heads: view.heads(None, usize::MAX).expect("memory can be read"),
+            missing_text: MissingText::default(),
+            own_bucket: None,
         })));
     }
 
@@ -176,6 +179,9 @@ impl MemoryNode {
                     if self.driver.accept(grant, self.source.clone(), now.at) {
                         self.actions.push_back(accepted);
                     }
+                }
+                Some(Effect::Output(Output::Inspect(inspection))) => {
+                    self.push_input(inspection.run(&*self.source));
                 }
                 Some(Effect::Output(output)) => self.actions.push_back(HostAction::Output(output)),
                 Some(Effect::Runnable(key)) => self.drive(key, now.at),

@@ -39,11 +39,6 @@ impl Totals {
 
 impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (seed, outcome) in self.failures.iter().skip(1) {
-            if let Some(violation) = &outcome.violation {
-                writeln!(f, "seed {seed} fails {violation}")?;
-            }
-        }
         write!(
             f,
             "{} seeds run, violations {}, virtual time {} s, real time {:.1} s; {} sessions \

@@ -8,7 +8,7 @@ use osier_policy::Rule;
 use crate::{
     check::{
         Violation,
-        liveness::{CONVERGED_WITHIN, Core},
+        liveness::{CONVERGED_WITHIN, Core, Waits},
     },
     clock::{MS, SEC, Time},
     event::NodeIndex,
@@ -35,8 +35,11 @@ pub struct Outcome {
 
 /// A panic during the run counts as a violation.
 pub fn run_knobs(seed: u64, knobs: &Knobs, mode: TraceMode) -> Outcome {
-    let mut world = World::new(seed, knobs.clone(), mode);
-    let ran = catch_unwind(AssertUnwindSafe(|| whole_run(&mut world)));
+    run(World::new(seed, knobs.clone(), mode), whole_run)
+}
+
+pub(crate) fn run(mut world: World, story: impl FnOnce(&mut World)) -> Outcome {
+    let ran = catch_unwind(AssertUnwindSafe(|| story(&mut world)));
     if let Err(panic) = ran {
         let text = panic
             .downcast_ref::<String>()
@@ -76,6 +79,10 @@ fn build(world: &mut World) -> Vec<NodeIndex> {
         let mut spec = NodeSpec::outsider();
         spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
         world.add_node(spec);
+    }
+    if knobs.mishaps > 0 {
+        // Nodes are alone for long, so news does not spread by itself.
+        world.checks.network_fault(0);
     }
     let other = rng.index(honest);
     for _ in 0..knobs.topics {
@@ -155,7 +162,7 @@ fn spec_of(index: NodeIndex, knobs: &Knobs, rng: &mut Rng) -> NodeSpec {
     spec.topics = (0..usize::try_from(knobs.topics).expect("few topics")).collect();
     for other in 0..knobs.nodes + knobs.liars {
         let role = role_of(other, knobs);
-        if other == number || role == Role::Peer && knobs.mutual == 0 {
+        if other == number || knobs.grants == 1 || role == Role::Peer && knobs.mutual == 0 {
             continue;
         }
         let rank = 50 + u16::try_from(rng.below(100)).expect("small");
@@ -176,6 +183,30 @@ fn run_faults(world: &mut World) {
     if let Some(node) = deaf.filter(|_| world.violation().is_none()) {
         // It misses the final writes and gets only a lag notice.
         world.drop_gossip(node, true);
+    }
+}
+
+/// Runs until every node is synced, while an operator does what the nodes ask for.
+pub(crate) fn converge(world: &mut World, cores: &[Core]) {
+    let start = world.now();
+    let mut waits = Waits::default();
+    while world.violation().is_none() {
+        let wrong = cores.iter().find_map(|core| world.unconverged(core));
+        let Some(what) = wrong else {
+            return;
+        };
+        if world.now() - start > CONVERGED_WITHIN {
+            return world.fail(format!("not converged in time: {what}"));
+        }
+        for core in cores {
+            if let Some(what) = waits.observe(world, core) {
+                return world.fail(what);
+            }
+            if world.disagreement(&core.nodes, core.topic).is_none() {
+                world.follow_next_step(&core.nodes, core.topic);
+            }
+        }
+        world.run_for(500 * MS);
     }
 }
 
@@ -208,21 +239,7 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
             topic,
         })
         .collect();
-    for core in &cores {
-        world.declare_if_needed(core);
-    }
-    let start = world.now();
-    while world.violation().is_none() {
-        let wrong = cores.iter().find_map(|core| world.unconverged(core));
-        let Some(what) = wrong else {
-            break;
-        };
-        if world.now() - start > CONVERGED_WITHIN {
-            world.fail(format!("not converged in time: {what}"));
-            return;
-        }
-        world.run_for(500 * MS);
-    }
+    converge(world, &cores);
     world.run_for(2 * SEC);
     // The last commands may still be waiting for the disk.
     world.run_while(2 * SEC, |world| world.is_answering(core));

@@ -96,6 +96,32 @@ pub enum Action {
         node: NodeIndex,
         damage: Option<Damage>,
     },
+    Mishap {
+        node: NodeIndex,
+        mishap: Mishap,
+    },
+}
+
+/// What people do to their nodes in ordinary life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mishap {
+    Suspend {
+        span: Time,
+    },
+    WriteWhileStopped,
+    /// The disk and its last backup change places, and the node is not told.
+    RollBack {
+        span: Time,
+    },
+    RestoreFromBucket,
+    /// The owner grants the node its role, whether or not either is running.
+    Grant,
+    Trust {
+        archive: NodeIndex,
+    },
+    DropText {
+        choice: usize,
+    },
 }
 
 pub(crate) fn plan_writes(knobs: &Knobs, hostile: usize, rng: &mut Rng) -> Vec<(Time, Action)> {
@@ -157,6 +183,7 @@ pub(crate) fn plan_faults(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
         span,
     });
     plan.extend(plan_buckets(knobs, rng));
+    plan.extend(plan_mishaps(knobs, rng));
     plan
 }
 
@@ -169,6 +196,67 @@ fn plan_buckets(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
             plan.push((rng.below(end / share), Action::Upload { node }));
             let damage = rng.chance(50).then(|| *rng.pick(&damages));
             plan.push((rng.below(end), Action::DamageBucket { node, damage }));
+        }
+    }
+    plan
+}
+
+/// Most mishaps befall archives, and last long enough for others to act meanwhile.
+fn plan_mishaps(knobs: &Knobs, rng: &mut Rng) -> Vec<(Time, Action)> {
+    let end = knobs.fault_s * SEC;
+    let honest = usize::try_from(knobs.nodes).expect("few nodes");
+    let archives = usize::try_from(knobs.archives.max(1)).expect("few nodes");
+    let mut plan = Vec::new();
+    for node in (1..archives).filter(|_| knobs.grants == 1) {
+        let mishap = Mishap::Grant;
+        plan.push((rng.below(end / 8), Action::Mishap { node, mishap }));
+    }
+    for _ in 0..knobs.mishaps {
+        let among = if rng.chance(75) { archives } else { honest };
+        let (node, at) = (rng.index(among), rng.below(end));
+        let span = rng.range(SEC, end / 2);
+        let befall = |mishap| Action::Mishap { node, mishap };
+        let stop = Action::Stop { node, span };
+        let earlier = rng.below(at + 1);
+        match rng.below(12) {
+            0..=2 => plan.push((at, stop)),
+            3 => plan.extend([
+                (at, stop),
+                (at + span / 2, befall(Mishap::WriteWhileStopped)),
+            ]),
+            4 => plan.push((
+                at,
+                Action::Crash {
+                    node,
+                    wipe: rng.chance(40),
+                    span,
+                },
+            )),
+            5 | 6 => plan.push((at, befall(Mishap::Suspend { span }))),
+            7 => plan.extend([
+                (earlier, Action::BackUp { node }),
+                (at, Action::Restore { node, span }),
+            ]),
+            8 => plan.extend([
+                (earlier, Action::BackUp { node }),
+                (at, befall(Mishap::RollBack { span })),
+            ]),
+            9 => plan.push((at, befall(Mishap::RestoreFromBucket))),
+            10 => plan.push((
+                at,
+                befall(Mishap::Trust {
+                    archive: rng.index(archives),
+                }),
+            )),
+            _ => {
+                let (node, mishap) = (
+                    rng.index(honest),
+                    Mishap::DropText {
+                        choice: rng.index(100),
+                    },
+                );
+                plan.push((earlier, Action::Mishap { node, mishap }));
+            }
         }
     }
     plan

@@ -8,15 +8,18 @@ macro_rules! trace {
     };
 }
 
+mod announce;
 mod bucket;
 mod claim;
 mod disk;
 mod dispatch;
+mod flaw;
 mod inject;
 mod lifecycle;
 mod link;
 mod meter;
 mod mishap;
+mod operator;
 mod probe;
 mod receive;
 mod relay;
@@ -28,8 +31,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use osier_core::{EntryHash, Instant, NodeId, Ticket, TopicId, TopicSecret, Writing};
-use osier_engine::{Input, OpenSession, SessionKey};
+use osier_engine::{Input, Inspection, OpenSession, SessionKey};
 
+pub use self::flaw::Flaw;
 use crate::{
     author::Author,
     bucket::{Bucket, Download},
@@ -69,14 +73,35 @@ enum Event {
 enum NodeEvent {
     Wake,
     SessionWake(SessionKey),
-    Dial { open: Box<OpenSession>, tries: u32 },
-    Manifest { key: SessionKey, writer: NodeIndex },
-    Part { key: SessionKey, rest: Download },
+    Dial {
+        open: Box<OpenSession>,
+        tries: u32,
+    },
+    Manifest {
+        key: SessionKey,
+        writer: NodeIndex,
+    },
+    Part {
+        key: SessionKey,
+        rest: Download,
+    },
+    Inspect(Inspection),
+    /// The command that restores a node from its bucket looks whether it is through.
+    Restoring,
     DiskDone,
     DiskReport(Outcomes),
-    Gossip { from: NodeIndex, packet: Packet },
-    AddNeighbor { topic: TopicId, with: NodeIndex },
-    Rejoin { topic: TopicId, wait: Time },
+    Gossip {
+        from: NodeIndex,
+        packet: Packet,
+    },
+    AddNeighbor {
+        topic: TopicId,
+        with: NodeIndex,
+    },
+    Rejoin {
+        topic: TopicId,
+        wait: Time,
+    },
 }
 
 /// An immediate effect, processed before the next event.
@@ -118,6 +143,8 @@ pub struct World {
     pub(crate) trace: Trace,
     pub(crate) checks: Checks,
     pub(crate) drops_gossip: Vec<bool>,
+    /// A node whose sessions stall where they would send entries.
+    pub(crate) sends_no_entries: Option<NodeIndex>,
     /// Whether broadcasts are recorded for a replay attack.
     pub(crate) records_gossip: bool,
     pub(crate) recorded_gossip: Vec<Packet>,
@@ -127,6 +154,7 @@ pub struct World {
     pub(crate) ephemerals: Vec<(NodeIndex, Bytes)>,
     /// The nodes that erased the text of an entry for a reason of their own.
     dropped_text: BTreeSet<(NodeIndex, EntryHash)>,
+    announcements: announce::Announcements,
     /// Present if the nodes are relays.
     pub(crate) nostr: Option<NostrWorkload>,
     /// Whether the fault phase is over.
@@ -152,6 +180,7 @@ impl World {
             overlay: Overlay::default(),
             ephemerals: Vec::new(),
             dropped_text: BTreeSet::new(),
+            announcements: announce::Announcements::default(),
             disks: Vec::new(),
             buckets: BTreeMap::new(),
             rng: Rngs {
@@ -162,6 +191,7 @@ impl World {
             },
             trace: Trace::new(mode),
             drops_gossip: Vec::new(),
+            sends_no_entries: None,
             records_gossip: false,
             recorded_gossip: Vec::new(),
             authors: Vec::new(),
@@ -201,7 +231,9 @@ impl World {
         }
         if index == 0 {
             for writer in &self.nodes[..self.knobs.bucket_writers()] {
-                ticket = ticket.with_bucket(writer.id, "sim:").expect("few buckets");
+                ticket = ticket
+                    .with_bucket(writer.id, bucket::BUCKET_URL)
+                    .expect("few buckets");
             }
         }
         if writing == Writing::Granted {
@@ -307,6 +339,8 @@ impl World {
                 NodeEvent::Dial { open, tries } => self.dialed(node, open, tries),
                 NodeEvent::Manifest { key, writer } => self.manifest_arrives(node, key, writer),
                 NodeEvent::Part { key, rest } => self.part_arrives(node, key, rest),
+                NodeEvent::Inspect(inspection) => self.inspect(node, inspection),
+                NodeEvent::Restoring => self.finish_restoring(node),
                 NodeEvent::DiskDone => self.disk_done(node),
                 NodeEvent::DiskReport(results) => self.reported(node, results),
                 NodeEvent::Gossip { from, packet } => self.hop(from, node, &packet),

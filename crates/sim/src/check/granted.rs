@@ -65,6 +65,9 @@ impl Checks {
         for commit in commits {
             for entry in &commit.entries {
                 self.known.insert(entry.hash(), EntryInfo::of(entry));
+                if !entry.has_all_text() {
+                    self.textless.insert((node, entry.hash()));
+                }
             }
             if kept && self.owners.contains_key(&commit.topic) {
                 let grants = self.grants.entry((node, commit.topic)).or_default();

@@ -108,7 +108,7 @@ impl Checks {
         topic: TopicId,
         upto: Lsn,
     ) -> Option<String> {
-        if self.lies.iter().any(Option::is_some) {
+        if self.has_liars() {
             return None;
         }
         let first_join = self.history.first_join.unwrap_or(now);

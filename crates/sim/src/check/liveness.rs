@@ -1,6 +1,6 @@
 //! Liveness: once the faults stop, the honest nodes converge and report it in bounded time.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use osier_core::Role;
 use osier_engine::{Rule, TopicPhase};
@@ -14,6 +14,40 @@ use crate::{
 /// Counted from the last fault and write. Covers the longest retry backoff (a minute plus jitter)
 /// on each of two hops, with a margin.
 pub(crate) const CONVERGED_WITHIN: Time = 600 * SEC;
+
+/// How long a node may be neither complete nor ask for a decision, once it has nothing to fetch and
+/// every archive is up and connected.
+const DECIDED_WITHIN: Time = 10 * SEC;
+
+/// Since when each node has kept its application waiting without a cause.
+#[derive(Debug, Default)]
+pub(crate) struct Waits(BTreeMap<(NodeIndex, usize), Time>);
+
+impl Waits {
+    /// Says which node has waited for too long. Runs with faulty links or disks have only the bound
+    /// of [`CONVERGED_WITHIN`], because their retries have backed off.
+    pub(crate) fn observe(&mut self, world: &World, core: &Core) -> Option<String> {
+        let is_ready = world.knobs.mishaps > 0
+            && core
+                .nodes
+                .iter()
+                .all(|it| world.reaches_archives(*it, core.topic))
+            && world.disagreement(&core.nodes, core.topic).is_none();
+        for node in &core.nodes {
+            let step = world.detail(*node, core.topic).and_then(|it| it.next_step);
+            let unsynced = world.unsynced(*node, core.topic);
+            let Some(what) = unsynced.filter(|_| is_ready && step.is_none()) else {
+                self.0.remove(&(*node, core.topic));
+                continue;
+            };
+            let since = *self.0.entry((*node, core.topic)).or_insert(world.now());
+            if world.now() - since > DECIDED_WITHIN {
+                return Some(format!("no verdict and no next step in time: {what}"));
+            }
+        }
+        None
+    }
+}
 
 /// The nodes that must converge on a topic.
 #[derive(Debug, Clone)]
@@ -55,60 +89,48 @@ impl World {
             )
         });
         let providers: Vec<String> = providers.collect();
-        Some(format!("n{node} is {:?} with {providers:?}", state.phase))
+        let step = self.detail(node, topic).and_then(|it| it.next_step);
+        Some(format!(
+            "n{node} is {:?} with {providers:?}, next {step:?}",
+            state.phase
+        ))
     }
 
-    /// Whether a node is a complete archive or trusts one. If none is left, an operator must step
-    /// in: see [`World::declare_if_needed`].
+    /// Whether a node is an archive or trusts one, so that at least a person can make it complete.
     ///
     /// This deliberately avoids `osier_policy`. A verdict judges the sessions that took place, so
     /// it would excuse an engine that never opens the one it needs.
     fn can_be_synced(&self, node: NodeIndex, topic: usize) -> bool {
-        let trusted = self.archives_trusted_by(node);
+        let trusted = self.archives_trusted_by(node, topic);
         let spec = &self.nodes[node].spec;
         // A majority needs other nodes once any is trusted or granted (`POL-5`).
         let knows_nobody = trusted.is_empty() && spec.trust.is_empty() && self.knobs.granted == 0;
         let by_itself =
             spec.role == Role::Archive && (spec.rule != Rule::StrictMajority || knows_nobody);
-        let mut may_say = trusted.into_iter().chain(by_itself.then_some(node));
-        may_say.any(|archive| self.is_complete_archive(archive, topic))
-    }
-
-    /// Whether an archive records itself as complete, and no absent archive it trusts may hold
-    /// more.
-    fn is_complete_archive(&self, node: NodeIndex, topic: usize) -> bool {
-        let notes = self.nodes[node].storage.store.notes(self.topic(topic));
-        let notes = notes.expect("memory can be read");
-        let has_everything = notes.completeness.is_some_and(|it| it.has_everything);
-        let left_in_sync = |archive: &NodeIndex| {
-            let id = self.node_id(*archive);
-            let known = notes.peers.iter().find(|known| known.node == id);
-            known.is_some_and(|known| known.in_sync_until.is_some())
+        // An owner that is no archive cannot be declared complete after a loss.
+        let can_confirm = |archive: &NodeIndex| {
+            let is_archive = self.nodes[*archive].spec.role == Role::Archive;
+            let is_intact = !self.checks.has_lost_disk(*archive) && self.knobs.liars == 0;
+            self.is_up(*archive) && (is_archive || is_intact)
         };
-        let mut others = self.archives_trusted_by(node).into_iter();
-        self.is_up(node) && has_everything && others.all(|it| self.is_up(it) || left_in_sync(&it))
+        by_itself || trusted.iter().any(can_confirm)
     }
 
-    fn archives_trusted_by(&self, node: NodeIndex) -> BTreeSet<NodeIndex> {
-        let listed = self.nodes[node].spec.trust.iter();
-        let archives = listed.filter(|(_, _, role)| *role == Role::Archive);
-        let archives = archives.map(|(archive, ..)| *archive).chain([0]);
-        archives.filter(|archive| *archive != node).collect()
+    fn archives_trusted_by(&self, node: NodeIndex, topic: usize) -> Vec<NodeIndex> {
+        let providers = self
+            .state(node, topic)
+            .into_iter()
+            .flat_map(|it| it.providers);
+        let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
+        archives.filter_map(|it| self.index_of(it.node)).collect()
     }
 
-    /// Plays the operator: declares the first full node complete if no archive is.
-    pub(crate) fn declare_if_needed(&mut self, core: &Core) {
-        let is_whole = |node: &NodeIndex| self.nodes[*node].spec.role != Role::Replay;
-        let mut whole = core.nodes.iter().copied().filter(is_whole);
-        let first = whole.next();
-        if !core
-            .nodes
-            .iter()
-            .any(|node| self.is_complete_archive(*node, core.topic))
-            && let Some(first) = first
-        {
-            self.declare_complete(first, core.topic);
-        }
+    fn reaches_archives(&self, node: NodeIndex, topic: usize) -> bool {
+        let mut providers = self
+            .state(node, topic)
+            .into_iter()
+            .flat_map(|it| it.providers);
+        providers.all(|it| it.connected || !it.trusted || it.role != Role::Archive)
     }
 
     pub(crate) fn is_answering(&self, core: &[NodeIndex]) -> bool {

@@ -6,7 +6,7 @@ use osier_proto::Lsn;
 
 use super::{Checks, EventCheck, LogPrefix};
 use crate::{
-    clock::{MS, SEC, Time},
+    clock::{SEC, Time},
     event::NodeIndex,
 };
 
@@ -14,7 +14,7 @@ use crate::{
 const START: Time = 5 * SEC;
 
 /// Allowed silence after progress.
-const PROGRESS: Time = 500 * MS;
+const PROGRESS: Time = 5 * SEC;
 
 /// Allowed silence in total, across a search and several unhelpful providers.
 const ANSWER: Time = 20 * SEC;

@@ -27,6 +27,8 @@ const REMEMBERED_AFTER: Time = 5 * SEC;
 pub(crate) struct Truth {
     /// When each entry became durable on each node's present disk.
     taken: BTreeMap<(NodeIndex, TopicId), BTreeMap<EntryHash, Moment>>,
+    /// When an entry that had arrived without its text gained it.
+    filled: BTreeMap<(NodeIndex, EntryHash), Time>,
     /// By receiver: the archive, an entry that it announced, and when that first arrived.
     announced: BTreeMap<(NodeIndex, TopicId), BTreeMap<(NodeIndex, EntryHash), Time>>,
     /// Entries that were not on the node where a person declared the history complete.
@@ -75,6 +77,15 @@ impl Truth {
         let wall = wall.max(self.clocks.get(&node).copied().unwrap_or_default());
         let taken = self.taken.entry((node, topic)).or_default();
         taken.entry(hash).or_insert(Moment { time, wall });
+    }
+
+    pub(crate) fn filled(&mut self, node: NodeIndex, hash: EntryHash, time: Time) {
+        self.filled.insert((node, hash), time);
+    }
+
+    /// Whether a node gained an entry's text only at or after `time`.
+    pub(crate) fn was_filled_since(&self, node: NodeIndex, hash: EntryHash, time: Time) -> bool {
+        self.filled.get(&(node, hash)).is_some_and(|at| *at >= time)
     }
 
     /// Records a clock's reading before it is set.
@@ -143,7 +154,7 @@ impl Checks {
     /// Says why a claim is false, if it is.
     pub(crate) fn refutes(&self, claim: &Claim) -> Option<String> {
         // A node that vouches falsely, or hides what it holds, is beyond any rule but a majority.
-        if self.lies.iter().any(Option::is_some) {
+        if self.has_liars() {
             return None;
         }
         let mut archives = claim.archives.iter();
@@ -154,10 +165,9 @@ impl Checks {
     }
 
     /// Says why a node that vouches for itself must not list its archives as away.
-    pub(crate) fn refutes_departures(&self, claim: &Claim) -> Option<String> {
-        let mut away = claim.archives.iter().filter(|(archive, since)| {
-            let was_reached = since.is_some_and(|since| since > Timestamp::default());
-            was_reached && !self.truth.seen_leaving.contains(archive)
+    pub(crate) fn refutes_departures(&self, away: &[(NodeIndex, Timestamp)]) -> Option<String> {
+        let mut away = away.iter().filter(|(archive, since)| {
+            *since > Timestamp::default() && !self.truth.seen_leaving.contains(archive)
         });
         let (archive, _) = away.next()?;
         Some(format!("no running archive saw n{archive} go away"))

@@ -45,6 +45,12 @@ impl Checks {
             let mut wrong = None;
             for (lsn, hash) in &new {
                 let again = holdings.at.contains_key(hash) && !may_return;
+                if again && *lsn > holdings.last && self.textless.contains(&(node, *hash)) {
+                    // It has gained text, and moves to the end of the log (`CMP-43`).
+                    holdings.last = *lsn;
+                    self.truth.filled(node, *hash, now);
+                    continue;
+                }
                 if *lsn <= holdings.last || again {
                     wrong = Some(format!("n{node}: {hash:?} is stored twice or out of order"));
                 }
@@ -130,6 +136,13 @@ impl Checks {
                 holdings.last = lsn;
                 let (hash, key) = (entry.hash(), entry.order_key());
                 self.known.insert(hash, EntryInfo::of(&entry));
+                if !entry.has_all_text() {
+                    self.textless.insert((node, hash));
+                }
+                if holdings.floor.is_none() && holdings.at.contains_key(&hash) {
+                    self.truth.filled(node, hash, now);
+                    continue;
+                }
                 holdings.log.push((hash, key));
                 holdings.at.insert(hash, lsn);
                 self.truth.took((node, *topic), hash, now, wall);

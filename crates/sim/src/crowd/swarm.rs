@@ -158,7 +158,10 @@ impl Crowd {
         let name = self.next;
         let mut broadcast = Broadcast {
             bytes,
-            is_overhead: matches!(body, Gossip::Watermark(_) | Gossip::Provider { .. }),
+            is_overhead: matches!(
+                body,
+                Gossip::Watermark(_) | Gossip::Provider { .. } | Gossip::Checkpoint(_)
+            ),
             // A node may be added while the message is in flight.
             seen: vec![false; self.members.len() + 1],
             in_flight: 0,

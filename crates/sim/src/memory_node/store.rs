@@ -37,5 +37,6 @@ pub(super) fn write(source: &MemorySource, commit: &Commit) -> TopicReport {
         withheld: Vec::new(),
         removed: Vec::new(),
         missed: false,
+        missing_text: None,
     }
 }

@@ -1,11 +1,13 @@
 //! Uploads to the first topic's buckets, and reads of them.
 
-use osier_engine::{Input, ReadBucket, SessionEvent, SessionKey};
-use osier_proto::{BucketMarker, Lsn};
+use osier_core::{Completeness, Note};
+use osier_engine::{BucketOutcome, Input, ReadBucket, SessionEvent, SessionKey};
+use osier_proto::{BucketMarker, Lsn, View};
+use osier_store::Batch;
 
-use super::{NodeEvent, World};
+use super::{NodeEvent, World, lifecycle::keep_record};
 use crate::{
-    bucket::Download,
+    bucket::{Bucket, Download, Upload},
     clock::{MS, SEC, Time},
     disk::read_log,
     event::NodeIndex,
@@ -14,29 +16,93 @@ use crate::{
 /// The duration of one request.
 const REQUEST: Time = 200 * MS;
 
+pub(super) const BUCKET_URL: &str = "sim:";
+
 impl World {
-    /// Does nothing while the node is down or has pruned.
+    /// Does nothing while the node is not running or has pruned. Like a real upload, it never takes
+    /// entries or text out of the bucket that the node lacks.
     pub fn upload(&mut self, index: NodeIndex) {
-        let (topic, node) = (self.topic(0), &self.nodes[index]);
-        let now = node.clock.read(self.now);
-        let stated = node
-            .up
-            .as_ref()
-            .and_then(|up| up.driver.engine.completeness(topic, now));
-        let view = node.storage.view(topic);
-        let Some(completeness) = stated.filter(|_| view.summary().coverage.is_complete()) else {
+        let (topic, now) = (self.topic(0), self.nodes[index].clock.read(self.now));
+        let view = self.view(index, 0);
+        if !self.is_awake(index) || !view.summary().coverage.is_complete() {
+            return;
+        }
+        let engine = &mut self.nodes[index].running().driver.engine;
+        let Some((completeness, checkpoint)) = engine.checkpoint(topic, now) else {
             return;
         };
-        let checkpoint =
-            BucketMarker::of(topic, &*view, completeness, now.wall).expect("memory can be read");
-        let log = read_log(&*view, Lsn::START).into_values().collect();
-        let time = self
-            .buckets
-            .entry(index)
-            .or_default()
-            .upload(checkpoint, log);
+        if self.is_bucket_ahead(index, &*view) {
+            if completeness != Completeness::Partial {
+                let url = BUCKET_URL.to_owned();
+                self.push_input(index, Input::BucketAhead { topic, url });
+                self.settle();
+            }
+            return;
+        }
+        let marker = BucketMarker::of(topic, &*view, completeness, now.wall);
+        let upload = Upload {
+            marker: marker.expect("memory can be read"),
+            checkpoint,
+            log: read_log(&*view, Lsn::START).into_values().collect(),
+        };
+        let is_recovering = self.detail(index, 0).is_some_and(|it| it.is_recovering);
+        let (node, bucket) = (&self.nodes[index], self.buckets.entry(index).or_default());
+        if !is_recovering {
+            bucket.members = node
+                .storage
+                .store
+                .notes(topic)
+                .expect("memory can be read")
+                .peers;
+        }
+        let time = bucket.upload(upload);
         self.checks
             .uploaded(self.now, (index, node.id), topic, time);
+    }
+
+    fn is_bucket_ahead(&self, index: NodeIndex, view: &dyn View) -> bool {
+        let stored = self.buckets.get(&index).map(Bucket::entries);
+        stored.unwrap_or_default().iter().any(|entry| {
+            let hash = entry.hash();
+            let is_held = view.holds(&hash).expect("memory can be read");
+            let missing = view.missing_items(&hash).expect("memory can be read");
+            !is_held && !self.checks.is_withdrawn(&hash)
+                || missing.into_iter().any(|item| entry.has_text(item))
+        })
+    }
+
+    /// Replaces a stopped node's disk with what `osier restore` finds in its bucket, and starts it.
+    pub fn restore_from_bucket(&mut self, index: NodeIndex) {
+        self.wipe(index);
+        let (node, ticket) = (&mut self.nodes[index], &self.topics[0]);
+        keep_record(&node.storage, ticket, &node.spec, false);
+        let mut batch = Batch::new();
+        for member in self.buckets.get(&index).iter().flat_map(|it| &it.members) {
+            batch.keep_note(ticket.topic(), Note::Peer(member.clone()));
+        }
+        node.storage.put(&batch);
+        node.storage.record_loss();
+        self.start(index);
+        self.finish_restoring(index);
+    }
+
+    /// Once the bucket is read, the command declares that it and the members have all that is left.
+    pub(super) fn finish_restoring(&mut self, index: NodeIndex) {
+        let (id, state) = (self.node_id(index), self.state(index, 0).expect("it runs"));
+        let own = state.buckets.iter().find(|it| it.writer == id);
+        match own.map(|it| it.outcome) {
+            _ if state.has_everything => {}
+            Some(BucketOutcome::Verified) => {
+                self.command(index, 0, |command, topic| Input::DeclareRestored {
+                    command,
+                    topic,
+                });
+            }
+            Some(BucketOutcome::Unread | BucketOutcome::Reading) => {
+                self.schedule(self.now + REQUEST, index, NodeEvent::Restoring);
+            }
+            Some(BucketOutcome::Failed) | None => {}
+        }
     }
 
     pub(super) fn read_bucket(&mut self, index: NodeIndex, request: &ReadBucket) {
@@ -68,7 +134,9 @@ impl World {
             return;
         };
         let bucket = self.buckets.entry(writer).or_default();
-        match bucket.serve(&secret, |checkpoint, parts| reader.open(checkpoint, parts)) {
+        match bucket.serve(&secret, |marker, checkpoint, parts| {
+            reader.open(marker, Some(checkpoint), parts)
+        }) {
             Ok(rest) => self.schedule(self.now + REQUEST, index, NodeEvent::Part { key, rest }),
             Err(fault) => reader.fail(fault),
         }

@@ -1,6 +1,6 @@
 //! Feeds the property of "complete" with what happens, and with what nodes say.
 
-use osier_core::{Away, EntryHash, Role, SessionId, TopicId};
+use osier_core::{Away, EntryHash, Role, SessionId, Timestamp, TopicId};
 use osier_engine::{SyncEvent, Synced, TopicState};
 use osier_proto::Lsn;
 
@@ -35,10 +35,50 @@ impl World {
         };
         let mut wrong = self.checks.refutes(&claim);
         if synced.session.is_none() {
-            wrong = wrong.or_else(|| self.checks.refutes_departures(&claim));
+            wrong = wrong.or_else(|| {
+                self.checks
+                    .refutes_departures(&self.out_of_reach(&state, &claim))
+            });
         }
         if let Some(what) = wrong.or_else(|| self.lacks_text(&claim)) {
             self.fail(format!("n{index}: HistorySynced, complete, and {what}"));
+        }
+    }
+
+    /// The archives that a claim lists as away, without those that are in reach but do not answer.
+    fn out_of_reach(&self, state: &TopicState, claim: &Claim) -> Vec<(NodeIndex, Timestamp)> {
+        let is_connected = |archive: NodeIndex| {
+            let mut providers = state.providers.iter();
+            providers.any(|it| it.node == self.node_id(archive) && it.connected)
+        };
+        let away = claim
+            .archives
+            .iter()
+            .filter_map(|(archive, since)| Some((*archive, (*since)?)));
+        away.filter(|(archive, _)| !is_connected(*archive))
+            .collect()
+    }
+
+    /// Checks a node's `complete_until`, which it reports in every phase.
+    pub(super) fn check_complete_until(&mut self, index: NodeIndex, topic: TopicId) {
+        let (Some(state), Some(detail)) = (
+            self.topic_state(index, topic),
+            self.topic_detail(index, topic),
+        ) else {
+            return;
+        };
+        let Some(until) = detail.complete_until else {
+            return;
+        };
+        let claim = Claim {
+            node: index,
+            topic,
+            upto: state.upto,
+            archives: self.archives_in(&state, &detail.away),
+            about: About::Earlier(until),
+        };
+        if let Some(what) = self.checks.refutes(&claim) {
+            self.fail(format!("n{index}: complete until {until:?}, and {what}"));
         }
     }
 
@@ -57,6 +97,7 @@ impl World {
             for (archive, since) in &claim.archives {
                 if since.is_none()
                     && self.checks.truth.had((*archive, topic), hash, began)
+                    && !self.checks.truth.was_filled_since(*archive, *hash, began)
                     && self.has_text(*archive, topic, hash)
                 {
                     return Some(format!(
@@ -90,7 +131,7 @@ impl World {
         &self,
         state: &TopicState,
         away: &[Away],
-    ) -> Vec<(NodeIndex, Option<osier_core::Timestamp>)> {
+    ) -> Vec<(NodeIndex, Option<Timestamp>)> {
         let providers = state.providers.iter();
         let archives = providers.filter(|it| it.trusted && it.role == Role::Archive);
         let listed = archives.filter_map(|archive| {
@@ -132,7 +173,12 @@ impl World {
                 && self.is_awake(*other)
         };
         if (0..self.nodes.len()).any(|other| is_witness(&other)) {
-            self.checks.truth.was_seen_leaving(index);
+            // Nobody can tell a clone from its original by the link.
+            for node in
+                (0..self.nodes.len()).filter(|it| self.nodes[*it].id == self.nodes[index].id)
+            {
+                self.checks.truth.was_seen_leaving(node);
+            }
         }
     }
 

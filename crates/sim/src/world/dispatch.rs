@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use osier_engine::{Input, OpenSession, Output, SessionEvent, SyncEvent};
+use osier_engine::{Input, Inspection, OpenSession, Output, SessionEvent, SyncEvent};
 use osier_proto::Message;
 
-use super::{NodeEvent, Work, World};
+use super::{Flaw, NodeEvent, Work, World};
 use crate::{
     clock::MS,
     driver::Effect,
@@ -16,15 +16,20 @@ use crate::{
 
 impl World {
     pub(super) fn feed_engine(&mut self, index: NodeIndex, input: Input) {
-        let node = &mut self.nodes[index];
-        if let Some(up) = &mut node.up {
-            if let Some(sleep) = &mut up.sleep {
-                return sleep.inputs.push(input);
-            }
-            trace!(self, index, "<- {}", Brief(&input));
-            up.driver.handle(input, node.clock.read(self.now));
-            self.poll_driver(index);
+        let Some(up) = &mut self.nodes[index].up else {
+            return;
+        };
+        if let Some(sleep) = &mut up.sleep {
+            return sleep.inputs.push(input);
         }
+        self.note_heard(index, &input);
+        let Some(input) = self.flawed_input(index, input) else {
+            return;
+        };
+        trace!(self, index, "<- {}", Brief(&input));
+        let now = self.nodes[index].clock.read(self.now);
+        self.nodes[index].running().driver.handle(input, now);
+        self.poll_driver(index);
     }
 
     /// Executes a node's pending effects and schedules its next tick.
@@ -50,12 +55,18 @@ impl World {
         }
     }
 
-    fn execute(&mut self, index: NodeIndex, output: Output) {
+    fn execute(&mut self, index: NodeIndex, mut output: Output) {
+        self.note_signed(index, &output);
+        self.apply_flaw(&mut output);
         match output {
             Output::Commit(commit) => self.commit(index, commit),
             Output::OpenSession(open) => self.open_session(index, Box::new(open)),
             Output::AdmitSession(grant) => self.grant_session(index, grant),
             Output::ReadBucket(request) => self.read_bucket(index, &request),
+            Output::Inspect(inspection) => {
+                let takes = self.rng.disk.range(0, self.knobs.disk_ms) * MS;
+                self.schedule(self.now + takes, index, NodeEvent::Inspect(inspection));
+            }
             Output::RefuseSession { ask, refuse } => {
                 trace!(self, index, "-> refuse {:?}", refuse.reason);
                 self.write_message(ask.0, CLIENT, &Message::Refuse(refuse));
@@ -80,6 +91,12 @@ impl World {
                     self.check_status(index, topic, synced.coverage);
                     self.check_complete(index, (topic, upto), synced);
                 }
+                if matches!(
+                    event,
+                    SyncEvent::HistorySynced(_) | SyncEvent::HistorySyncFailed { .. }
+                ) {
+                    self.check_complete_until(index, topic);
+                }
                 self.checks.emitted(self.now, index, topic, upto, event);
             }
             Output::Reply { command, result } => {
@@ -87,6 +104,15 @@ impl World {
                 self.checks.replied(self.now, index, command, &result);
             }
         }
+    }
+
+    pub(super) fn inspect(&mut self, index: NodeIndex, inspection: Inspection) {
+        let found = if self.has_flaw(Flaw::CoversByCount) {
+            inspection.assume_covered()
+        } else {
+            inspection.run(&*self.nodes[index].storage.source())
+        };
+        self.push_input(index, found);
     }
 
     fn open_session(&mut self, index: NodeIndex, open: Box<OpenSession>) {
@@ -129,6 +155,16 @@ impl fmt::Display for Brief<'_> {
                         token,
                     },
             } => write!(f, "{key:?} ingest {batch}: {} {token:?}", entries.len()),
+            Input::Session {
+                key,
+                event: SessionEvent::Checkpoints(checkpoints),
+            } => {
+                write!(f, "{key:?} checkpoints")?;
+                for signed in checkpoints.passed_on.iter().chain([&checkpoints.own]) {
+                    write!(f, " {:?}", signed.claimed_signer())?;
+                }
+                Ok(())
+            }
             Input::Session { key, event } => write!(f, "{key:?} {event:?}"),
             Input::Publish {
                 command, entries, ..

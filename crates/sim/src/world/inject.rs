@@ -81,6 +81,7 @@ impl World {
                 self.buckets.entry(node).or_default().damage = damage;
             }
             Action::WallJump { node, by_ms } => self.set_clock(node, by_ms),
+            Action::Mishap { node, mishap } if !self.calm => self.befall(node, mishap),
             _ => {}
         }
     }
@@ -89,6 +90,7 @@ impl World {
         let before = self.nodes[index].clock.read(self.now);
         self.checks.truth.clock_showed(index, before.wall);
         self.nodes[index].clock.jump_wall(by_ms);
+        self.notice_sleep(index, before);
     }
 
     /// Publishes `entries` entries in one command.
@@ -149,7 +151,7 @@ impl World {
     }
 
     /// Issues a command, which the checkers expect to be answered exactly once.
-    fn command(
+    pub(super) fn command(
         &mut self,
         index: NodeIndex,
         topic: usize,
@@ -309,8 +311,9 @@ impl World {
 
     /// Ends all current faults and disables scheduled ones.
     pub(crate) fn end_faults(&mut self) {
-        self.calm = true;
         let nodes = self.nodes.len();
+        (0..nodes).for_each(|node| self.resume(node));
+        self.calm = true;
         for from in 0..nodes {
             for to in 0..nodes {
                 while self.network.link(from, to).cuts > 0 {

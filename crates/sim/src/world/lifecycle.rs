@@ -10,7 +10,7 @@ use osier_engine::{AccessList, Input, TopicSetup};
 use osier_proto::StoreId;
 use osier_store::{Batch, ControlRow, Retention, TopicRecord};
 
-use super::{Event, World};
+use super::{Event, Flaw, World, bucket::BUCKET_URL};
 use crate::{
     clock::MS,
     disk::{Storage, WriteQueue, tip},
@@ -81,7 +81,11 @@ impl World {
             let (node, rank, role) = (node.id, 1, spec.role);
             access.note(last, EntryHash::MAX, Control::Grant { node, rank, role });
         }
+        let has_bucket = id == self.topic(0) && index < self.knobs.bucket_writers();
         TopicSetup {
+            heads: view.heads(None, usize::MAX).expect("memory can be read"),
+            missing_text: view.missing_text().expect("memory can be read"),
+            own_bucket: has_bucket.then(|| BUCKET_URL.to_owned()),
             access,
             ticket,
             role: spec.role,
@@ -169,7 +173,8 @@ impl World {
     /// Restores a stopped node from its last backup, if it has one.
     pub fn restore(&mut self, index: NodeIndex) {
         let id = StoreId::from_bytes(self.rng.node.bytes());
-        if self.nodes[index].storage.restore(id) {
+        let records_loss = !self.has_flaw(Flaw::KeepsStoreId);
+        if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
             self.checks.wiped(index);
         }
@@ -192,7 +197,7 @@ impl World {
 }
 
 /// Creates the store's record of a topic on the first start.
-fn keep_record(storage: &Storage, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
+pub(super) fn keep_record(storage: &Storage, ticket: &Ticket, spec: &NodeSpec, is_made_here: bool) {
     let topic = ticket.topic();
     let known = storage.store.topic(topic).expect("memory can be read");
     if known.is_some() {

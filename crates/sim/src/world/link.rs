@@ -43,6 +43,7 @@ impl World {
             // A new connection replaces the one from before the restart.
             self.break_connection(stale.id, false);
         }
+        self.replace_clones(index, peer);
         let connection = Connection {
             id: self.network.next_id(),
             binding: self.network.rng.bytes(),
@@ -52,6 +53,20 @@ impl World {
             .connections
             .insert(pair(index, peer), connection);
         Some(connection)
+    }
+
+    /// A peer keeps one connection for each key, so a clone takes the place of its original.
+    fn replace_clones(&mut self, index: NodeIndex, peer: NodeIndex) {
+        for other in 0..self.nodes.len() {
+            let is_clone = other != index && self.node_id(other) == self.node_id(index);
+            let link = self.network.connections.get(&pair(other, peer));
+            if let Some(id) = link.filter(|_| is_clone).map(|it| it.id) {
+                self.break_connection(id, false);
+                let peer = self.node_id(peer);
+                self.push_input(other, Input::PeerLost { peer });
+                self.push_input(other, Input::Replaced { peer });
+            }
+        }
     }
 
     /// Breaks a connection if it is still dead at its idle timeout.

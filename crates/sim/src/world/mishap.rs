@@ -1,7 +1,7 @@
 //! The mishaps of ordinary life: sleep, copies of a disk, commands on a stopped node, lost text.
 
-use osier_core::{DropReason, EntryHash};
-use osier_engine::Input;
+use osier_core::{Control, DropReason, EntryHash, Kind, Role};
+use osier_engine::{Input, Now, has_slept};
 use osier_proto::{Lsn, StoreId};
 use osier_store::ItemLocation;
 
@@ -11,9 +11,51 @@ use crate::{
     disk::read_log,
     event::NodeIndex,
     node::{NodeSpec, Sleep},
+    workload::{Action, Mishap},
 };
 
 impl World {
+    /// Carries out a mishap, unless the node is not in the state for it.
+    pub(crate) fn befall(&mut self, node: NodeIndex, mishap: Mishap) {
+        match mishap {
+            Mishap::Suspend { span } => self.suspend(node, span),
+            Mishap::WriteWhileStopped if !self.is_up(node) => self.while_stopped(node, |world| {
+                world.publish(node, 0, 2);
+                world.flush(node);
+            }),
+            Mishap::RollBack { span } if self.is_up(node) => {
+                self.stop(node);
+                self.roll_back(node);
+                self.plan(self.now + span, Action::Start { node });
+            }
+            Mishap::RestoreFromBucket if self.is_up(node) && self.buckets.contains_key(&node) => {
+                self.crash(node);
+                self.restore_from_bucket(node);
+            }
+            Mishap::Grant => {
+                let (id, role) = (self.node_id(node), self.nodes[node].spec.role);
+                let grant = Control::Grant {
+                    node: id,
+                    rank: 100,
+                    role,
+                };
+                if self.is_up(0) {
+                    self.publish_control(0, 0, &grant);
+                } else {
+                    self.while_stopped(0, |world| {
+                        world.publish_control(0, 0, &grant);
+                        world.flush(0);
+                    });
+                }
+            }
+            Mishap::Trust { archive } if self.is_awake(node) && archive != node => {
+                self.trust(node, 0, archive, Some((100, Role::Archive)));
+            }
+            Mishap::DropText { choice } if self.is_awake(node) => _ = self.drop_text(node, choice),
+            _ => {}
+        }
+    }
+
     /// Freezes a node, as a closed lid or a paused virtual machine does. Its clocks go on.
     pub fn suspend(&mut self, index: NodeIndex, span: Time) {
         if !self.is_awake(index) {
@@ -21,29 +63,27 @@ impl World {
         }
         trace!(self, index, "is suspended");
         self.goes_out_of_reach(index, None);
-        let until = self.now + span;
+        let (until, others) = (self.now + span, self.others(index));
         self.nodes[index].running().sleep = Some(Sleep {
             since: self.now,
             until,
             inputs: Vec::new(),
+            cut_off: others.clone(),
         });
         self.checks.suspended(index, span);
-        let others = self.others(index);
         self.partition(&[index], &others);
         self.queue.push(until, Event::Resume(index));
     }
 
     /// Ends a suspension, if there is one.
-    pub(super) fn resume(&mut self, index: NodeIndex) {
+    pub(crate) fn resume(&mut self, index: NodeIndex) {
         let up = self.nodes[index].up.as_mut();
         let Some(sleep) = up.and_then(|up| up.sleep.take()) else {
             return;
         };
         trace!(self, index, "resumes");
-        if !self.calm {
-            let others = self.others(index);
-            self.reconnect(&[index], &others);
-        }
+        self.reconnect(&[index], &sleep.cut_off);
+        self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
         self.push_input(index, Input::Tick);
         for input in sleep.inputs {
             self.push_input(index, input);
@@ -54,6 +94,13 @@ impl World {
         self.settle();
     }
 
+    /// Does what a real node does when it looks at its clocks. They showed `before` the last time.
+    pub(super) fn notice_sleep(&mut self, index: NodeIndex, before: Now) {
+        if self.is_awake(index) && has_slept(before, self.nodes[index].clock.read(self.now)) {
+            self.push_input(index, Input::Slept);
+        }
+    }
+
     /// Whether a node is running and not suspended.
     pub fn is_awake(&self, index: NodeIndex) -> bool {
         let up = self.nodes[index].up.as_ref();
@@ -61,11 +108,11 @@ impl World {
     }
 
     /// When a suspended node resumes.
-    pub(super) fn asleep_until(&self, index: NodeIndex) -> Option<Time> {
+    pub(crate) fn asleep_until(&self, index: NodeIndex) -> Option<Time> {
         Some(self.nodes[index].up.as_ref()?.sleep.as_ref()?.until)
     }
 
-    fn others(&self, index: NodeIndex) -> Vec<NodeIndex> {
+    pub(crate) fn others(&self, index: NodeIndex) -> Vec<NodeIndex> {
         (0..self.nodes.len()).filter(|it| *it != index).collect()
     }
 
@@ -97,6 +144,13 @@ impl World {
         self.nodes[index].storage = self.nodes[original].storage.copy(seed, unused);
         self.nodes[index].secret = self.nodes[original].secret.clone();
         self.nodes[index].id = self.nodes[original].id;
+        self.nodes[index].clock = self.nodes[original].clock;
+        let dropped = self
+            .dropped_text
+            .iter()
+            .filter(|(node, _)| *node == original);
+        let dropped: Vec<_> = dropped.map(|(_, hash)| (index, *hash)).collect();
+        self.dropped_text.extend(dropped);
         index
     }
 
@@ -105,7 +159,7 @@ impl World {
     pub fn drop_text(&mut self, index: NodeIndex, choice: usize) -> Option<EntryHash> {
         let (topic, store) = (self.topic(0), &self.nodes[index].storage.store);
         let mut log = read_log(&*self.view(index, 0), Lsn::START);
-        log.retain(|_, entry| entry.header().kind() == osier_core::Kind::APPLICATION);
+        log.retain(|_, entry| entry.header().kind() == Kind::APPLICATION);
         let (lsn, entry) = log.iter().nth(choice % log.len().max(1))?;
         let txn = store.begin_read().expect("memory can be read");
         let number = store

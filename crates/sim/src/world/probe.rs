@@ -1,7 +1,7 @@
 //! Inspects a running world, for checkers and scenarios.
 
 use osier_core::{Coverage, EntryHash, NodeId, Timestamp, TopicId};
-use osier_engine::{SyncEvent, TopicState};
+use osier_engine::{CompletionDetail, SyncEvent, TopicState};
 use osier_proto::{Lsn, View};
 
 use super::World;
@@ -16,6 +16,20 @@ impl World {
         self.checks.overdue(self.now);
         if self.event_count.is_multiple_of(64) {
             self.probe_memory();
+            self.probe_complete_until();
+        }
+    }
+
+    fn probe_complete_until(&mut self) {
+        if self.checks.has_liars() || self.nodes.is_empty() {
+            return;
+        }
+        let turn = usize::try_from(self.event_count / 64).expect("few events");
+        let index = turn % self.nodes.len();
+        if self.is_awake(index) {
+            for topic in self.topics_of(index) {
+                self.check_complete_until(index, topic);
+            }
         }
     }
 
@@ -74,6 +88,26 @@ impl World {
         let node = &self.nodes[index];
         let now = node.clock.read(self.now);
         node.up.as_ref()?.driver.engine.state(topic, now)
+    }
+
+    /// `None` while the node is down.
+    pub fn detail(&self, index: NodeIndex, topic: usize) -> Option<CompletionDetail> {
+        self.topic_detail(index, self.topic(topic))
+    }
+
+    pub(super) fn topic_detail(
+        &self,
+        index: NodeIndex,
+        topic: TopicId,
+    ) -> Option<CompletionDetail> {
+        let node = &self.nodes[index];
+        let now = node.clock.read(self.now);
+        node.up.as_ref()?.driver.engine.detail(topic, now)
+    }
+
+    /// What a node's wall clock shows.
+    pub fn wall(&self, index: NodeIndex) -> Timestamp {
+        self.nodes[index].clock.read(self.now).wall
     }
 
     pub(crate) fn view(&self, index: NodeIndex, topic: usize) -> Box<dyn View> {

@@ -1,13 +1,13 @@
 //! Runs sessions over simulated streams, with flow control and CPU time.
 
-use osier_core::{Completeness, RequestId, TopicId};
+use osier_core::{RequestId, TopicId};
 use osier_engine::{
     AdmitSession, Capacity, Input, OpenSession, SessionAction, SessionCommand, SessionDriver,
     SessionEvent, SessionInput, SessionKey,
 };
 use osier_proto::{FrameDecoder, StoreId};
 
-use super::{NodeEvent, Work, World};
+use super::{Flaw, NodeEvent, Work, World};
 use crate::{
     clock::MS,
     event::{NodeIndex, Timer},
@@ -27,12 +27,9 @@ impl World {
         }
     }
 
-    pub(super) fn grant_session(&mut self, index: NodeIndex, mut grant: AdmitSession) {
+    pub(super) fn grant_session(&mut self, index: NodeIndex, grant: AdmitSession) {
         let (key, topic, session, stream) = (grant.key, grant.topic, grant.session, grant.ask.0);
         trace!(self, index, "-> grant {key:?} {session:?}");
-        if self.knobs.canary == 2 {
-            grant.completeness = Completeness::Complete { away: Vec::new() };
-        }
         let client = self.node_id(self.network.streams[&stream].ends[CLIENT].node);
         let now = self.instant(index);
         let node = &mut self.nodes[index];
@@ -102,7 +99,9 @@ impl World {
             match action {
                 SessionAction::Send(message) => self.send(index, &mut transport, message),
                 SessionAction::Report(event) => {
-                    if let (1, &SessionEvent::Ingest { batch, .. }) = (self.knobs.canary, &event) {
+                    if let SessionEvent::Ingest { batch, .. } = event
+                        && self.has_flaw(Flaw::EarlyAcknowledgement)
+                    {
                         let too_early = SessionCommand::Durable {
                             batch,
                             ok: true,
@@ -161,6 +160,7 @@ impl World {
                 let far = &it.ends[1 - transport.end];
                 !matches!(far.reader, Reader::Gone) && far.unread_bytes < self.network.window_bytes
             });
+        let send = send && self.sends_no_entries != Some(index);
         let work = self.knobs.work_ms == 0;
         session.step(Capacity { send, work }, now)
     }

@@ -10,6 +10,7 @@
 )]
 
 mod canary;
+mod life;
 mod search;
 
 use osier_engine::Rule;

@@ -1,27 +1,27 @@
 //! The checkers must find deliberate bugs.
 
-use osier_sim::{Knobs, TraceMode, run_knobs};
+use osier_sim::{Flaw, Knobs, TraceMode, run_knobs};
 
 /// The violation of the first seed that fails only with the bug.
-fn found(canary: u64, seeds: u64) -> Option<String> {
+fn found(flaw: Flaw, seeds: u64) -> Option<String> {
     let violation = |seed, canary| {
         let mut knobs = Knobs::draw(seed);
         knobs.canary = canary;
         run_knobs(seed, &knobs, TraceMode::Off).violation
     };
-    let only_with_it = |seed| violation(seed, canary).filter(|_| violation(seed, 0).is_none());
+    let only_with_it = |seed| violation(seed, flaw as u64).filter(|_| violation(seed, 0).is_none());
     (1..=seeds).find_map(only_with_it).map(|it| it.what)
 }
 
 /// Sessions vouch for entries that a crash can still lose.
 #[test]
 fn acknowledging_before_durable_is_found() {
-    assert!(found(1, 400).is_some());
+    assert!(found(Flaw::EarlyAcknowledgement, 400).is_some());
 }
 
 /// `CMP-3`: an archive that never received anything has dropped nothing, too.
 #[test]
 fn taking_nothing_dropped_for_complete_is_found() {
-    let what = found(2, 200).expect("a seed finds it");
+    let what = found(Flaw::AlwaysComplete, 200).expect("a seed finds it");
     assert!(what.contains("HistorySynced, complete, and"), "{what}");
 }

@@ -51,7 +51,8 @@ fn never_ending_stream() {
     assert_eq!(phase(&world, 1), Some(TopicPhase::Syncing));
 }
 
-/// POL-17: an endless or dripping stream does not block an honest provider.
+/// POL-17: an endless or dripping stream does not block an honest provider. What an archive has
+/// announced counts for as long as it is trusted (`POL-5`).
 #[test]
 fn one_that_never_ends_does_not_keep_others_away() {
     for lie in [Lie::NeverEnds, Lie::Drips] {
@@ -59,6 +60,12 @@ fn one_that_never_ends_does_not_keep_others_away() {
         world.publish(0, 0, 11_970);
         reaches(&mut world, 1, 12_000, 20 * SEC);
         world.start(2);
+        if lie == Lie::NeverEnds {
+            assert!(world.run_while(60 * SEC, |world| world.stored_count(2, 0) < 12_000));
+            world.run_for(20 * SEC);
+            assert_eq!(vouchers(&world, 2), []);
+            world.trust(2, 0, 1, None);
+        }
         let done = world.run_while(60 * SEC, |world| vouchers(world, 2).is_empty());
         assert!(world.entries_sent(0, 2) > 11_000 || lie == Lie::NeverEnds);
         no_violation(&world);

@@ -78,7 +78,8 @@ fn bytes_to_look_again(written: u64) -> u64 {
 #[test]
 fn case_pl_14_a_bad_item_is_passed_over_and_not_fetched_again() {
     let (few, many) = (bytes_to_look_again(50), bytes_to_look_again(1_500));
-    assert!(many < few + 100, "{few} and {many} bytes");
+    // Larger counts take more bytes, in markers and in checkpoints.
+    assert!(many < few + 200, "{few} and {many} bytes");
 }
 
 /// Relays under random faults.

@@ -2,7 +2,7 @@
 //! with real processes in `tests/it/situation.rs`.
 
 use osier_core::{Control, Coverage, Role};
-use osier_engine::{Synced, TopicPhase};
+use osier_engine::{NextStep, Synced, TopicPhase};
 use osier_sim::{Action, MS, NodeSpec, SEC, World};
 
 use super::support::{entries, made, no_violation, phase, reaches, start_all, synced};
@@ -12,12 +12,15 @@ const ARCHIVE: usize = 1;
 const MEMBER: usize = 2;
 const JOINER: usize = 3;
 
-/// An owner, a second archive and two members. `canary` is a deliberate bug, or 0.
-fn four_nodes(canary: u64, buckets: u64) -> World {
+/// An owner, a second archive and two members.
+fn four_nodes(buckets: u64) -> World {
+    in_ticket(&[OWNER, ARCHIVE, MEMBER], buckets)
+}
+
+fn in_ticket(bootstrap: &[usize], buckets: u64) -> World {
     let (archive, peer) = (NodeSpec::archive(), NodeSpec::peer());
     let specs = vec![archive.clone(), archive, peer.clone(), peer];
-    made(specs, &[OWNER, ARCHIVE, MEMBER], |knobs| {
-        knobs.canary = canary;
+    made(specs, bootstrap, |knobs| {
         knobs.buckets = buckets;
         knobs.bandwidth_kib = 200;
         knobs.window_kib = 64;
@@ -34,8 +37,8 @@ fn grant_archive(world: &mut World) {
 }
 
 /// The owner and a granted archive are in sync with 101 entries.
-pub(super) fn two_archives(canary: u64) -> World {
-    let mut world = four_nodes(canary, 0);
+fn two_archives() -> World {
+    let mut world = four_nodes(0);
     world.start(OWNER);
     world.publish(OWNER, 0, 100);
     grant_archive(&mut world);
@@ -50,6 +53,10 @@ fn complete(world: &World, node: usize) -> Option<Synced> {
     said.filter(|synced| synced.coverage == Coverage::Complete)
 }
 
+fn next_step(world: &World, node: usize) -> Option<NextStep> {
+    world.detail(node, 0)?.next_step
+}
+
 /// The entries that a node held each time that it said "complete" after a time.
 fn completions(world: &World, node: usize, after: u64) -> Vec<u64> {
     no_violation(world);
@@ -59,7 +66,7 @@ fn completions(world: &World, node: usize, after: u64) -> Vec<u64> {
 }
 
 /// The archive was off while the owner wrote 900 entries and then lost them. Returns when.
-pub(super) fn lose_what_the_archive_missed(world: &mut World, has_backup: bool) -> u64 {
+fn lose_what_the_archive_missed(world: &mut World, has_backup: bool) -> u64 {
     world.act(&Action::BackUp { node: OWNER });
     world.stop(ARCHIVE);
     world.publish(OWNER, 0, 900);
@@ -79,15 +86,21 @@ pub(super) fn lose_what_the_archive_missed(world: &mut World, has_backup: bool) 
     lost
 }
 
+/// Situation 1.
 #[test]
 fn an_outdated_archive_and_an_owner_that_lost_entries_wait_for_a_person() {
     for has_backup in [false, true] {
-        let mut world = two_archives(0);
+        let mut world = two_archives();
         let lost = lose_what_the_archive_missed(&mut world, has_backup);
         for node in [OWNER, ARCHIVE, JOINER] {
             assert_eq!(completions(&world, node, lost), [0; 0], "n{node}");
             assert_eq!(phase(&world, node), Some(TopicPhase::Failed));
         }
+        assert_eq!(next_step(&world, ARCHIVE), Some(NextStep::DeclareComplete));
+        assert!(matches!(
+            next_step(&world, JOINER),
+            Some(NextStep::AskArchive(_))
+        ));
         world.declare_complete(ARCHIVE, 0);
         world.run_for(10 * SEC);
         for node in [OWNER, ARCHIVE, JOINER] {
@@ -96,7 +109,7 @@ fn an_outdated_archive_and_an_owner_that_lost_entries_wait_for_a_person() {
     }
 }
 
-pub(super) fn write_while_the_archive_sleeps(world: &mut World) {
+fn write_while_the_archive_sleeps(world: &mut World) {
     world.suspend(ARCHIVE, 60 * SEC);
     world.run_for(30 * SEC);
     world.publish(OWNER, 0, 900);
@@ -105,9 +118,10 @@ pub(super) fn write_while_the_archive_sleeps(world: &mut World) {
     world.run_for(60 * SEC);
 }
 
+/// Situation 2.
 #[test]
 fn an_archive_that_slept_saw_nothing() {
-    let mut world = two_archives(0);
+    let mut world = two_archives();
     write_while_the_archive_sleeps(&mut world);
     no_violation(&world);
     assert_eq!(phase(&world, ARCHIVE), Some(TopicPhase::Failed));
@@ -116,7 +130,7 @@ fn an_archive_that_slept_saw_nothing() {
 }
 
 /// The owner dies while it sends 4,000 new entries to a joiner. The archive left it in sync.
-pub(super) fn die_during_a_download(world: &mut World) {
+fn die_during_a_download(world: &mut World) {
     world.stop(OWNER);
     world.run_for(10 * SEC);
     world.stop(ARCHIVE);
@@ -130,9 +144,10 @@ pub(super) fn die_during_a_download(world: &mut World) {
     world.run_for(20 * SEC);
 }
 
+/// Situation 3.
 #[test]
 fn an_announcement_outlives_its_archive_and_a_restart() {
-    let mut world = two_archives(0);
+    let mut world = two_archives();
     die_during_a_download(&mut world);
     world.crash(JOINER);
     world.start(JOINER);
@@ -147,9 +162,67 @@ fn an_announcement_outlives_its_archive_and_a_restart() {
     assert_eq!(complete(&world, ARCHIVE), None, "the joiner has told it");
 }
 
+/// `CMP-44`: a declaration on an archive that nobody trusts would help nobody else.
+#[test]
+fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
+    let mut world = in_ticket(&[OWNER], 0);
+    world.start(OWNER);
+    world.publish(OWNER, 0, 5);
+    world.start(ARCHIVE);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: OWNER });
+    world.stop(ARCHIVE);
+    world.stop(OWNER);
+    world.restore(OWNER);
+    world.start(OWNER);
+    world.start(ARCHIVE);
+    world.run_for(30 * SEC);
+    let owner = world.node_id(OWNER);
+    assert_eq!(
+        next_step(&world, ARCHIVE),
+        Some(NextStep::AskArchive(owner))
+    );
+    assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
+}
+
+/// Situation 4.
+#[test]
+fn an_owner_restored_from_its_bucket_meets_its_members_first() {
+    let mut world = in_ticket(&[OWNER], 1);
+    world.start(OWNER);
+    world.publish(OWNER, 0, 100);
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    world.upload(OWNER);
+    world.publish(OWNER, 0, 900);
+    reaches(&mut world, MEMBER, 1_000, 30 * SEC);
+    world.stop(MEMBER);
+    world.crash(OWNER);
+    let lost = world.now();
+    world.restore_from_bucket(OWNER);
+    world.run_for(30 * SEC);
+    world.publish(OWNER, 0, 1);
+    world.run_for(30 * SEC);
+    assert_eq!(completions(&world, OWNER, lost), [0; 0]);
+    assert_eq!(entries(&world, OWNER), 100, "the write is refused");
+    let member = vec![world.node_id(MEMBER)];
+    assert_eq!(
+        next_step(&world, OWNER),
+        Some(NextStep::ReachMembers(member))
+    );
+
+    world.start(MEMBER);
+    reaches(&mut world, OWNER, 1_000, 30 * SEC);
+    world.publish(OWNER, 0, 1);
+    reaches(&mut world, MEMBER, 1_001, 30 * SEC);
+    assert_eq!(completions(&world, OWNER, lost).first(), Some(&1_000));
+    assert_eq!(world.state(MEMBER, 0).unwrap().forks.shown, []);
+}
+
+/// Situation 5.
 #[test]
 fn a_rolled_back_owner_reads_its_bucket_before_it_is_complete() {
-    let mut world = four_nodes(0, 1);
+    let mut world = in_ticket(&[OWNER], 1);
     world.start(OWNER);
     world.publish(OWNER, 0, 100);
     world.run_for(SEC);
@@ -157,7 +230,7 @@ fn a_rolled_back_owner_reads_its_bucket_before_it_is_complete() {
     world.stop(OWNER);
     world.act(&Action::BackUp { node: OWNER });
     world.start(OWNER);
-    world.publish(OWNER, 0, 900);
+    world.publish(OWNER, 0, 200);
     world.run_for(10 * SEC);
     world.upload(OWNER);
     world.stop(OWNER);
@@ -166,12 +239,13 @@ fn a_rolled_back_owner_reads_its_bucket_before_it_is_complete() {
     world.start(OWNER);
     world.publish(OWNER, 0, 1);
     world.run_for(60 * SEC);
-    assert_eq!(completions(&world, OWNER, back).first(), Some(&1_000));
+    assert_eq!(completions(&world, OWNER, back).first(), Some(&300));
     assert_eq!(complete(&world, OWNER).unwrap().as_of, None);
     let state = world.state(OWNER, 0).unwrap();
-    assert_eq!((state.entries, state.forks.shown.len()), (1_001, 0));
+    assert_eq!((state.entries, state.forks.shown.len()), (301, 0));
 }
 
+/// Situation 6.
 #[test]
 fn a_new_archive_is_as_outdated_as_its_source() {
     let mut specs = vec![NodeSpec::archive(); 3];
@@ -200,10 +274,8 @@ fn a_new_archive_is_as_outdated_as_its_source() {
 }
 
 /// A member erases an entry's text, and the second archive joins through it while the owner is off.
-pub(super) fn join_through_a_member_without_the_text(
-    canary: u64,
-) -> (World, osier_core::EntryHash) {
-    let mut world = four_nodes(canary, 0);
+fn join_through_a_member_without_the_text() -> (World, osier_core::EntryHash) {
+    let mut world = four_nodes(0);
     world.start(OWNER);
     world.publish(OWNER, 0, 20);
     world.start(MEMBER);
@@ -219,9 +291,10 @@ pub(super) fn join_through_a_member_without_the_text(
     (world, hash)
 }
 
+/// Situation 7.
 #[test]
 fn text_that_a_stranger_dropped_is_fetched_from_the_archive() {
-    let (world, hash) = join_through_a_member_without_the_text(0);
+    let (world, hash) = join_through_a_member_without_the_text();
     assert!(complete(&world, ARCHIVE).is_some());
     assert!(world.has_text(ARCHIVE, world.topic(0), &hash));
     assert!(
@@ -230,9 +303,50 @@ fn text_that_a_stranger_dropped_is_fetched_from_the_archive() {
     );
 }
 
+/// Situation 10.
+#[test]
+fn two_nodes_with_one_key_both_report_it() {
+    for is_copied_while_running in [false, true] {
+        run_a_clone(is_copied_while_running);
+    }
+}
+
+fn run_a_clone(is_copied_while_running: bool) {
+    let mut world = in_ticket(&[OWNER], 0);
+    world.start(OWNER);
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    world.stop(MEMBER);
+    let copy_at_rest = world.clone_node(MEMBER);
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    let clone = if is_copied_while_running {
+        world.clone_node(MEMBER)
+    } else {
+        copy_at_rest
+    };
+    assert!(
+        !world.detail(MEMBER, 0).unwrap().has_duplicate,
+        "a restart is none"
+    );
+    world.start(clone);
+    world.drop_gossip(MEMBER, true);
+    world.publish(OWNER, 0, 10);
+    world.run_for(15 * SEC);
+    no_violation(&world);
+    for node in [MEMBER, clone] {
+        assert!(world.detail(node, 0).unwrap().has_duplicate, "n{node}");
+        assert_eq!(entries(&world, node), 10, "n{node}");
+    }
+    world.stop(clone);
+    world.run_for(150 * SEC);
+    assert!(!world.detail(MEMBER, 0).unwrap().has_duplicate);
+}
+
+/// Situation 11.
 #[test]
 fn commands_on_a_stopped_owner_have_the_same_result_as_on_a_running_one() {
-    let mut world = four_nodes(0, 1);
+    let mut world = four_nodes(1);
     start_all(&mut world);
     world.run_for(10 * SEC);
     for node in [OWNER, ARCHIVE, MEMBER, JOINER] {
@@ -253,4 +367,49 @@ fn commands_on_a_stopped_owner_have_the_same_result_as_on_a_running_one() {
     });
     world.start(OWNER);
     reaches(&mut world, OWNER, 6, 10 * SEC);
+}
+
+/// `CMP-44`: anybody can carry the owner's checkpoint.
+#[test]
+fn a_newcomer_learns_from_a_member_until_when_its_history_is_proven() {
+    let mut world = four_nodes(0);
+    world.start(OWNER);
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    world.publish(OWNER, 0, 20);
+    world.run_for(10 * SEC);
+    let left = world.wall(OWNER);
+    world.stop(OWNER);
+    world.publish(MEMBER, 0, 3);
+    world.run_for(60 * SEC);
+    world.start(JOINER);
+    world.run_for(10 * SEC);
+    no_violation(&world);
+    assert_eq!(
+        (phase(&world, JOINER), entries(&world, JOINER)),
+        (Some(TopicPhase::Failed), 23)
+    );
+    assert_eq!(world.detail(JOINER, 0).unwrap().complete_until, Some(left));
+    let owner = vec![world.node_id(OWNER)];
+    assert_eq!(
+        next_step(&world, JOINER),
+        Some(NextStep::ReachArchives(owner))
+    );
+}
+
+/// A copy that has grown beyond what it lost still does not answer for it.
+#[test]
+fn a_rolled_back_archive_cannot_outgrow_its_announcement() {
+    let mut world = two_archives();
+    world.act(&Action::BackUp { node: OWNER });
+    die_during_a_download(&mut world);
+    world.stop(JOINER);
+    world.roll_back(OWNER);
+    world.start(OWNER);
+    world.publish(OWNER, 0, 4_100);
+    world.run_for(30 * SEC);
+    world.start(JOINER);
+    world.run_for(120 * SEC);
+    assert_eq!(completions(&world, JOINER, 0), [0; 0]);
+    assert!(world.detail(OWNER, 0).unwrap().is_recovering);
 }

@@ -1,0 +1,99 @@
+//! Deliberate bugs, which show that the checks can fail.
+//!
+//! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
+
+use osier_core::{Completeness, KeyCache, Signed};
+use osier_engine::{Input, Output, SessionEvent};
+use osier_policy::Ledger;
+use osier_proto::{Gossip, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
+
+use super::World;
+use crate::event::NodeIndex;
+
+/// The values of the knob `canary`. All but the first remove one part of `POL-5`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
+pub enum Flaw {
+    /// Batches are acknowledged before they are durable.
+    EarlyAcknowledgement = 1,
+    /// Every provider that has pruned nothing says that it is complete.
+    AlwaysComplete,
+    /// Nobody receives checkpoints.
+    NoCheckpoints,
+    /// A restart forgets the checkpoints of other archives.
+    ForgetsCheckpoints,
+    /// Holding as many entries as a checkpoint counts as covering it.
+    CoversByCount,
+    /// The time of a checkpoint is when it arrives.
+    LocalTimes,
+    /// A restored store answers for the one that it replaces.
+    KeepsStoreId,
+    /// A suspension goes unnoticed.
+    NeverSleeps,
+    /// Nobody is asked for missing text.
+    IgnoresText,
+}
+
+impl World {
+    pub(crate) const fn has_flaw(&self, flaw: Flaw) -> bool {
+        self.knobs.canary == flaw as u64
+    }
+
+    /// Returns what the engine gets instead of `input`.
+    pub(super) fn flawed_input(&self, index: NodeIndex, mut input: Input) -> Option<Input> {
+        match &mut input {
+            Input::Slept if self.has_flaw(Flaw::NeverSleeps) => return None,
+            Input::Open(setup) if self.has_flaw(Flaw::ForgetsCheckpoints) => {
+                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
+                setup.notes.ledger = stored.map(|mut ledger| {
+                    ledger.retain(|_| false);
+                    ledger.encode()
+                });
+            }
+            Input::Gossip { bytes, .. } if self.has_flaw(Flaw::NoCheckpoints) => {
+                let message = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
+                if message.is_ok_and(|it| matches!(it.body, Gossip::Checkpoint(_))) {
+                    return None;
+                }
+            }
+            Input::Session {
+                event: SessionEvent::Checkpoints(checkpoints),
+                ..
+            } => {
+                if self.has_flaw(Flaw::NoCheckpoints) {
+                    return None;
+                }
+                if self.has_flaw(Flaw::LocalTimes) {
+                    for signed in &mut checkpoints.passed_on {
+                        *signed = self.dated_now(index, signed.clone());
+                    }
+                }
+            }
+            _ => {}
+        }
+        Some(input)
+    }
+
+    pub(super) fn apply_flaw(&self, output: &mut Output) {
+        match output {
+            Output::AdmitSession(grant) if self.has_flaw(Flaw::AlwaysComplete) => {
+                grant.completeness = Completeness::Complete { away: Vec::new() };
+            }
+            Output::OpenSession(open) if self.has_flaw(Flaw::IgnoresText) => open.text.asks = false,
+            _ => {}
+        }
+    }
+
+    fn dated_now(
+        &self,
+        receiver: NodeIndex,
+        signed: Signed<osier_core::Checkpoint>,
+    ) -> Signed<osier_core::Checkpoint> {
+        let verified = signed
+            .verify(&mut KeyCache::new())
+            .expect("a node signed it");
+        let signer = self.index_of(verified.signer()).expect("a node");
+        let mut checkpoint = verified.into_inner();
+        checkpoint.time = self.nodes[receiver].clock.read(self.now).wall;
+        Signed::sign(&self.nodes[signer].secret, &checkpoint)
+    }
+}

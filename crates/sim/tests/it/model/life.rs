@@ -1,0 +1,163 @@
+//! Model checking of `osier_sim::life`: "complete" is true after every combination of mishaps, and
+//! is reached again (`POL-5`, `CMP-42`, `CMP-43`, `CMP-44`).
+
+use osier_sim::{
+    Flaw, TraceMode,
+    life::{ARCHIVE, MEMBER, OWNER, Plot, STRANGER, Step, Step::*, follow},
+};
+use strum::IntoEnumIterator;
+
+fn going_away(node: usize) -> Vec<Step> {
+    vec![Stop(node), Suspend(node), Kill(node), Partition(node)]
+}
+
+/// One archive is away while the other writes and then meets with a mishap.
+fn one_misses_the_other(away: usize, writer: usize) -> Plot {
+    let mut fates = vec![
+        Stop(writer),
+        Restore(writer),
+        Wipe(writer),
+        RollBack(writer),
+        Kill(writer),
+    ];
+    fates.extend((writer == OWNER).then_some(RestoreFromBucket));
+    Plot(vec![
+        going_away(away),
+        vec![Stop(MEMBER), Nothing],
+        vec![Write(writer)],
+        fates,
+        vec![Start(away)],
+        vec![Start(writer), Start(STRANGER)],
+    ])
+}
+
+/// An archive that the others saw leave comes back unseen.
+fn an_announcement_is_lost() -> Plot {
+    Plot(vec![
+        vec![Stop(OWNER), Kill(OWNER)],
+        vec![Stop(ARCHIVE), Suspend(ARCHIVE)],
+        vec![Announce(OWNER), Write(OWNER)],
+        vec![Nothing, Stop(MEMBER), Kill(MEMBER)],
+        vec![Nothing, Wipe(OWNER), RollBack(OWNER)],
+        vec![Start(MEMBER)],
+        vec![Start(ARCHIVE)],
+    ])
+}
+
+fn a_third_archive_joins() -> Plot {
+    Plot(vec![
+        vec![Stop(OWNER), Suspend(OWNER), Nothing],
+        vec![Write(ARCHIVE)],
+        vec![Stop(MEMBER)],
+        vec![Stop(ARCHIVE), Wipe(ARCHIVE), Nothing],
+        vec![Start(OWNER)],
+        vec![GrantThird, TrustThird(OWNER)],
+        vec![Stop(OWNER), Restore(OWNER)],
+        vec![Start(STRANGER)],
+    ])
+}
+
+fn clocks_are_wrong() -> Plot {
+    let clocks = || {
+        vec![
+            ClockForward(OWNER),
+            ClockBack(OWNER),
+            ClockForward(MEMBER),
+            ClockBack(ARCHIVE),
+            Nothing,
+        ]
+    };
+    Plot(vec![
+        clocks(),
+        vec![Stop(OWNER), Suspend(OWNER)],
+        clocks(),
+        vec![Write(OWNER)],
+        vec![Start(STRANGER)],
+    ])
+}
+
+fn copies_and_text() -> Plot {
+    Plot(vec![
+        vec![DropText(MEMBER), DropText(ARCHIVE), Write(OWNER)],
+        vec![Upload, Clone(ARCHIVE), Clone(MEMBER), Stop(ARCHIVE)],
+        vec![Stop(OWNER), Wipe(OWNER), RollBack(OWNER), RestoreFromBucket],
+        vec![Start(STRANGER)],
+    ])
+}
+
+/// Without the bucket, which has all text.
+fn text_comes_from_a_member() -> Plot {
+    Plot(vec![
+        vec![Write(OWNER)],
+        vec![DropText(MEMBER)],
+        vec![Stop(ARCHIVE), Suspend(ARCHIVE)],
+        vec![Stop(OWNER), Partition(OWNER)],
+        vec![Start(STRANGER), GrantThird],
+    ])
+}
+
+fn plots() -> [Plot; 7] {
+    [
+        text_comes_from_a_member(),
+        an_announcement_is_lost(),
+        one_misses_the_other(ARCHIVE, OWNER),
+        clocks_are_wrong(),
+        one_misses_the_other(OWNER, ARCHIVE),
+        a_third_archive_joins(),
+        copies_and_text(),
+    ]
+}
+
+fn holds(plot: &Plot) {
+    println!("{} paths", plot.paths());
+    let Some((path, violation)) = plot.check(None) else {
+        return;
+    };
+    if std::env::var_os("OSIER_SIM_TRACE").is_some() {
+        follow(&path, None, TraceMode::Print);
+    }
+    panic!("{path:?}: {violation}");
+}
+
+#[test]
+fn the_archive_misses_what_the_owner_wrote() {
+    holds(&one_misses_the_other(ARCHIVE, OWNER));
+}
+
+#[test]
+fn the_owner_misses_what_the_archive_wrote() {
+    holds(&one_misses_the_other(OWNER, ARCHIVE));
+}
+
+#[test]
+fn announcements_are_remembered() {
+    holds(&an_announcement_is_lost());
+}
+
+#[test]
+fn a_third_archive_is_no_better_than_its_source() {
+    holds(&a_third_archive_joins());
+}
+
+#[test]
+fn wrong_clocks_make_no_time_late() {
+    holds(&clocks_are_wrong());
+}
+
+#[test]
+fn copies_and_dropped_text_lose_nothing() {
+    holds(&copies_and_text());
+    holds(&text_comes_from_a_member());
+}
+
+#[test]
+fn removing_any_part_of_the_design_is_found() {
+    let mut unnoticed = Vec::new();
+    for flaw in Flaw::iter().filter(|flaw| *flaw != Flaw::EarlyAcknowledgement) {
+        match plots().iter().find_map(|plot| plot.check(Some(flaw))) {
+            Some((path, violation)) => println!("{flaw:?}: {path:?}: {violation}"),
+            None => unnoticed.push(flaw),
+        }
+    }
+    assert_eq!(unnoticed, []);
+}
