@@ -1,12 +1,13 @@
 //! The messages of a topic's stream.
 
-use osier::{NodeId, Position, SyncEvent, TopicId, TopicState};
+use osier::{CompletionDetail, NodeId, Position, SyncEvent, TopicState};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    BehindCause, BehindState, Camp, Coverage, DegradedReason, Entry, EntryPhase, Fork, Hex, Phase,
-    Provider, ProviderOutcome, Role, Status, Synced, Tone, camps, forks, hex, wording,
+    Away, BehindCause, BehindState, Camp, Completion, Coverage, DegradedReason, Entry, EntryPhase,
+    Fork, Hex, Phase, Provider, ProviderOutcome, Role, Status, Synced, Tone, TopicContext, camps,
+    forks, hex, wording,
 };
 
 /// One message of a stream.
@@ -27,27 +28,39 @@ pub struct Message {
 }
 
 impl Message {
-    pub fn new(topic: TopicId, at: Position, event: &osier::Event) -> Self {
-        let event = Event::new(topic, event);
+    /// Describes an event of a watch on the node `me`, given that watch's position and completion.
+    /// A failure also says how far the history is proven, and what the user can do.
+    pub async fn read(
+        topic: &osier::Topic,
+        me: NodeId,
+        at: Position,
+        detail: &CompletionDetail,
+        event: &osier::Event,
+    ) -> Self {
+        let detail = match event {
+            osier::Event::Sync(_) => detail.clone(),
+            _ => CompletionDetail::default(),
+        };
+        let context = TopicContext::new(topic, me, detail);
+        let mut message = Self::new(&context, at, event);
+        if let Event::HistorySyncFailed { .. } = message.event
+            && let Some(state) = topic.info().await.ok().and_then(|info| info.state)
+            && let Some(advice) = wording::topic::after_failure(&context, &state)
+        {
+            message.text = format!("{}. {advice}", message.text);
+        }
+        message
+    }
+
+    pub fn new(context: &TopicContext, at: Position, event: &osier::Event) -> Self {
+        let event = Event::new(context, event);
         Self {
-            topic: hex(topic),
+            topic: hex(context.topic),
             position: at.to_string(),
             text: event.to_string(),
             tone: event.tone(),
             event,
         }
-    }
-
-    /// Like [`Message::new`], but a failure also says what the user can do about it.
-    pub async fn with_advice(topic: &osier::Topic, at: Position, event: &osier::Event) -> Self {
-        let mut message = Self::new(topic.id(), at, event);
-        if let Event::HistorySyncFailed { .. } = message.event
-            && let Some(state) = topic.info().await.ok().and_then(|info| info.state)
-            && let Some(advice) = wording::topic::trust_advice(topic.id(), &state)
-        {
-            message.text = format!("{}. {advice}", message.text);
-        }
-        message
     }
 }
 
@@ -90,7 +103,12 @@ pub enum Event {
         outcome: String,
     },
     /// History is complete to the extent stated.
-    HistorySynced(Synced),
+    HistorySynced {
+        #[serde(flatten)]
+        synced: Synced,
+        #[serde(flatten)]
+        completion: Completion,
+    },
     /// One provider cannot be counted on now.
     HistorySyncDegraded {
         provider: Hex,
@@ -102,6 +120,12 @@ pub enum Event {
     HistorySyncFailed {
         /// Why, for each provider; empty when there is none.
         reasons: Vec<(Hex, DegradedReason)>,
+        #[serde(flatten)]
+        completion: Completion,
+        /// The archives whose entries are proven only up to a time before `complete_until`.
+        #[serde(default)]
+        #[schema(required)]
+        away: Vec<Away>,
     },
     /// A provider's history does not reach the beginning.
     HistoryTruncated {
@@ -112,15 +136,33 @@ pub enum Event {
     Diverged {
         /// Each state with those who hold it, the followed one first.
         camps: Vec<(Hex, Vec<Hex>)>,
+        #[serde(flatten)]
+        completion: Completion,
+        /// The archives whose entries are proven only up to a time before `complete_until`.
+        #[serde(default)]
+        #[schema(required)]
+        away: Vec<Away>,
     },
     /// The topic is no longer known to be synced.
     Behind {
         cause: BehindCause,
         lag_entries: u64,
+        #[serde(flatten)]
+        completion: Completion,
+        /// The archives whose entries are proven only up to a time before `complete_until`.
+        #[serde(default)]
+        #[schema(required)]
+        away: Vec<Away>,
     },
     /// Synced again after being behind.
     CaughtUp {
         state_hash: Hex,
+        #[serde(flatten)]
+        completion: Completion,
+        /// The archives whose entries are proven only up to a time before `complete_until`.
+        #[serde(default)]
+        #[schema(required)]
+        away: Vec<Away>,
     },
     /// An author signed two entries with one sequence number.
     AuthorForked {
@@ -197,22 +239,22 @@ impl Event {
         self.into()
     }
 
-    fn new(topic: TopicId, event: &osier::Event) -> Self {
+    fn new(context: &TopicContext, event: &osier::Event) -> Self {
         match event {
             osier::Event::Entry { entry, phase, .. } => Self::Entry {
                 entry: Box::new(Entry::new(entry, None)),
                 phase: *phase,
             },
-            osier::Event::Sync(event) => Self::sync(topic, event),
+            osier::Event::Sync(event) => Self::sync(context, event),
             osier::Event::Broken(error) => Self::Broken {
                 error: error.to_string(),
             },
         }
     }
 
-    fn sync(topic: TopicId, event: &SyncEvent) -> Self {
+    fn sync(context: &TopicContext, event: &SyncEvent) -> Self {
         match event {
-            SyncEvent::State(state) => Self::State(Box::new(State::new(topic, state))),
+            SyncEvent::State(state) => Self::State(Box::new(State::new(context, state))),
             SyncEvent::Appended { from, upto, phase } => Self::Appended {
                 from: from.get(),
                 upto: upto.get(),
@@ -249,7 +291,10 @@ impl Event {
                 session: hex(session),
                 outcome: (*outcome).to_owned(),
             },
-            SyncEvent::HistorySynced(synced) => Self::HistorySynced(Synced::new(synced)),
+            SyncEvent::HistorySynced(synced) => Self::HistorySynced {
+                synced: Synced::new(synced),
+                completion: context.completion(),
+            },
             SyncEvent::HistorySyncDegraded {
                 provider,
                 session,
@@ -266,6 +311,8 @@ impl Event {
                     .iter()
                     .map(|(id, why)| (hex(id), why.clone()))
                     .collect(),
+                completion: context.completion(),
+                away: context.away(),
             },
             SyncEvent::HistoryTruncated { provider, coverage } => Self::HistoryTruncated {
                 provider: hex(provider),
@@ -273,13 +320,19 @@ impl Event {
             },
             SyncEvent::Diverged { camps } => Self::Diverged {
                 camps: camps.iter().map(camp).collect(),
+                completion: context.completion(),
+                away: context.away(),
             },
             SyncEvent::Behind { cause, lag_entries } => Self::Behind {
                 cause: *cause,
                 lag_entries: *lag_entries,
+                completion: context.completion(),
+                away: context.away(),
             },
             SyncEvent::CaughtUp { state_hash } => Self::CaughtUp {
                 state_hash: hex(state_hash),
+                completion: context.completion(),
+                away: context.away(),
             },
             SyncEvent::AuthorForked { author, one, other } => Self::AuthorForked {
                 author: hex(author),
@@ -303,10 +356,10 @@ fn camp((state, members): &(osier::StateHash, Vec<NodeId>)) -> (Hex, Vec<Hex>) {
 }
 
 impl State {
-    fn new(topic: TopicId, state: &TopicState) -> Self {
+    fn new(context: &TopicContext, state: &TopicState) -> Self {
         Self {
             phase: state.phase.into(),
-            status: Status::new(topic, state),
+            status: Status::new(context, state),
             role: state.role.into(),
             rule: state.rule.to_string(),
             entries: state.entries,

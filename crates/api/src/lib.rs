@@ -7,6 +7,7 @@
 #![expect(clippy::struct_field_names, reason = "the JSON fixes the names")]
 
 mod bucket;
+mod completion;
 mod control;
 mod entry;
 mod event;
@@ -33,9 +34,24 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::{
-    bucket::*, control::*, entry::*, event::*, import::*, link::*, mirror::*, moderation::*,
-    node::*, provider::*, query::*, relay::*, space::*, status::*, topic::*, trust::*,
-    wording::time,
+    bucket::*,
+    completion::*,
+    control::*,
+    entry::*,
+    event::*,
+    import::*,
+    link::*,
+    mirror::*,
+    moderation::*,
+    node::*,
+    provider::*,
+    query::*,
+    relay::*,
+    space::*,
+    status::*,
+    topic::*,
+    trust::*,
+    wording::{completion::DUPLICATE_KEY, time},
 };
 
 /// An id or hash in lower-case hex: 32 bytes, or 16 for a session.
@@ -72,4 +88,13 @@ pub struct ErrorBody {
     pub error: String,
     /// What to do next; may be empty.
     pub hint: String,
+    /// Set for the errors that a program may want to tell apart: `recovering`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub code: Option<String>,
+}
+
+impl ErrorBody {
+    /// The code of a write that was refused because it might fork this node's chain.
+    pub const RECOVERING: &str = "recovering";
 }

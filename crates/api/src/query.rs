@@ -23,6 +23,9 @@ pub struct PageQuery {
 pub struct PublishQuery {
     /// Write only if this node has written exactly this many entries to the topic.
     pub own_seq: Option<u64>,
+    /// Write even if this node is recovering lost entries, which may fork its chain for good. It
+    /// allows all further writes of that recovery.
+    pub force: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]

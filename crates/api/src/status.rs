@@ -3,11 +3,19 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::{Away, Completion};
+
 /// Whether a topic is complete, and if not, why.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 pub struct Status {
     /// Whether the history is confirmed back to its beginning.
     pub complete: bool,
+    #[serde(flatten)]
+    pub completion: Completion,
+    /// The archives whose entries are proven only up to a time before `complete_until`.
+    #[serde(default)]
+    #[schema(required)]
+    pub away: Vec<Away>,
     pub badge: Badge,
     /// A few words for a list.
     pub brief: String,

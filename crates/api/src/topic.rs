@@ -1,10 +1,10 @@
 //! Topics with their present state.
 
-use osier::{BehindState, Convergence, StateHash, TopicInfo, TopicPhase};
+use osier::{BehindState, Convergence, NodeId, StateHash, TopicInfo, TopicPhase};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Bucket, Hex, Provider, Status, hex};
+use crate::{Bucket, Hex, Provider, Status, TopicContext, hex};
 
 /// A topic, as this node sees it now.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -68,9 +68,16 @@ pub struct Topic {
 }
 
 impl Topic {
-    pub fn new(info: &TopicInfo) -> Self {
+    /// Takes a snapshot of a topic of the node `me`.
+    pub async fn read(topic: &osier::Topic, me: NodeId) -> osier::Result<Self> {
+        let (info, detail) = topic.info_with_completion().await?;
+        let context = TopicContext::new(topic, me, detail.unwrap_or_default());
+        Ok(Self::new(&info, &context))
+    }
+
+    pub fn new(info: &TopicInfo, context: &TopicContext) -> Self {
         let state = info.state.as_ref();
-        let status = state.map_or_else(Status::offline, |state| Status::new(info.id, state));
+        let status = state.map_or_else(Status::offline, |state| Status::new(context, state));
         Self {
             id: hex(info.id),
             name: info.name.clone(),
@@ -252,7 +259,7 @@ pub struct Synced {
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Away {
     pub node: Hex,
-    /// Since when, in milliseconds since 1970.
+    /// Since when, in milliseconds since 1970; 0 if nothing of it is known.
     pub since: u64,
 }
 
@@ -274,7 +281,7 @@ impl Synced {
 }
 
 impl Away {
-    fn new(away: &osier::Away) -> Self {
+    pub(crate) fn new(away: &osier::Away) -> Self {
         Self {
             node: hex(away.node),
             since: away.since.as_millis(),
@@ -309,8 +316,8 @@ pub struct Camp {
     pub members: Vec<Hex>,
 }
 
-pub(crate) fn camps(camps: &[(StateHash, Vec<osier::NodeId>)]) -> Vec<Camp> {
-    let camp = |(state, members): &(StateHash, Vec<osier::NodeId>)| Camp {
+pub(crate) fn camps(camps: &[(StateHash, Vec<NodeId>)]) -> Vec<Camp> {
+    let camp = |(state, members): &(StateHash, Vec<NodeId>)| Camp {
         state_hash: hex(state),
         members: members.iter().map(hex).collect(),
     };

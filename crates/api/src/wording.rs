@@ -3,6 +3,7 @@
 //! They only report what the engine decided. Countdowns are left to the front end, because they
 //! would be stale on arrival.
 
+pub(crate) mod completion;
 mod event;
 pub(crate) mod provider;
 pub(crate) mod space;

@@ -213,6 +213,9 @@ pub(crate) struct PublishArgs {
     /// Publish each line as an entry
     #[arg(long)]
     pub(crate) lines: bool,
+    /// Write even if the node is recovering lost entries, which may fork its chain for good
+    #[arg(long)]
+    pub(crate) force: bool,
 }
 
 #[derive(Debug, Args)]

@@ -202,7 +202,10 @@ fn success_body(response: Response) -> Result<Box<dyn Read>> {
         _ => Exit::Failure,
     };
     Err(match read_json(body) {
-        Ok(ErrorBody { error, hint }) => Failure::new(exit, error).hint(hint),
+        Ok(ErrorBody { error, hint, code }) => match code.as_deref() {
+            Some(ErrorBody::RECOVERING) => Failure::new(Exit::Incomplete, error).hint(hint),
+            _ => Failure::new(exit, error).hint(hint),
+        },
         Err(_) => Failure::new(exit, format!("the node answered with status {status}"))
             .hint("Is another program on its port? Try `osier doctor`"),
     })
@@ -236,5 +239,8 @@ mod tests {
         );
         assert_eq!(failure(401, body).exit, Exit::Denied);
         assert_eq!(failure(502, "").exit, Exit::Failure);
+        assert_eq!(failure(503, body).exit, Exit::Failure);
+        let recovering = r#"{"error": "lost", "hint": "", "code": "recovering"}"#;
+        assert_eq!(failure(503, recovering).exit, Exit::Incomplete);
     }
 }

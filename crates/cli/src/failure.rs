@@ -54,6 +54,7 @@ impl From<osier::Error> for Failure {
     fn from(error: osier::Error) -> Self {
         let exit = match error.fault() {
             _ if error.is_store() => Exit::Store,
+            _ if error.is_recovering() => Exit::Incomplete,
             Fault::Caller => Exit::Usage,
             Fault::Unknown => Exit::NotFound,
             Fault::Busy | Fault::Local => Exit::Failure,

@@ -12,6 +12,7 @@ pub(crate) struct ApiError {
     status: StatusCode,
     error: String,
     hint: String,
+    code: Option<&'static str>,
 }
 
 pub(crate) type ApiResult<T> = Result<T, ApiError>;
@@ -26,6 +27,7 @@ impl ApiError {
             status,
             error: error.into(),
             hint: hint.into(),
+            code: None,
         }
     }
 
@@ -51,13 +53,20 @@ impl From<osier::Error> for ApiError {
             osier::Fault::Busy => StatusCode::SERVICE_UNAVAILABLE,
             osier::Fault::Local => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(status, error.to_string(), error.hint())
+        Self {
+            code: error.is_recovering().then_some(ErrorBody::RECOVERING),
+            ..Self::new(status, error.to_string(), error.hint())
+        }
     }
 }
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let (error, hint) = (self.error, self.hint);
-        (self.status, Json(ErrorBody { error, hint })).into_response()
+        let body = ErrorBody {
+            error: self.error,
+            hint: self.hint,
+            code: self.code.map(str::to_owned),
+        };
+        (self.status, Json(body)).into_response()
     }
 }

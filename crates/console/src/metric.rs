@@ -2,8 +2,8 @@
 
 use std::sync::atomic::AtomicU64;
 
-use osier::{NodeMetrics, TopicInfo};
-use osier_api::RelayNumbers;
+use osier::NodeMetrics;
+use osier_api::{RelayNumbers, Topic};
 use prometheus_client::{
     encoding::text,
     metrics::{counter::Counter, family::Family, gauge::Gauge, info::Info},
@@ -23,7 +23,7 @@ pub(crate) struct Metrics {
 
 /// The values sampled for one request.
 pub(crate) struct Scrape<'a> {
-    pub(crate) topics: &'a [TopicInfo],
+    pub(crate) topics: &'a [Topic],
     pub(crate) streams: usize,
     pub(crate) node: Option<NodeMetrics>,
     pub(crate) relay: Option<RelayNumbers>,
@@ -58,7 +58,7 @@ impl Metrics {
     }
 }
 
-fn register_topics(registry: &mut Registry, topics: &[TopicInfo]) {
+fn register_topics(registry: &mut Registry, topics: &[Topic]) {
     let mut gauge = |name: &str, help: &str| {
         let family = Family::<Labels, Count>::default();
         registry.register(format!("topic_{name}"), help, family.clone());
@@ -71,8 +71,11 @@ fn register_topics(registry: &mut Registry, topics: &[TopicInfo]) {
     let complete = gauge("complete", "1 while synced to the beginning");
     let behind = gauge("behind_entries", "Entries known to be missing");
     let providers = gauge("providers", "Trusted and connected providers");
-    for topic in topics.iter().map(osier_api::Topic::new) {
-        let labels = vec![("topic", topic.id.to_string()), ("name", topic.name)];
+    for topic in topics {
+        let labels = vec![
+            ("topic", topic.id.to_string()),
+            ("name", topic.name.clone()),
+        ];
         for (family, value) in [
             (&entries, topic.entries),
             (&authors, topic.authors),
@@ -83,7 +86,7 @@ fn register_topics(registry: &mut Registry, topics: &[TopicInfo]) {
         ] {
             family.get_or_create(&labels).set(value);
         }
-        for provider in topic.providers {
+        for provider in &topic.providers {
             if provider.trusted && provider.connected {
                 let mut labels = labels.clone();
                 labels.push(("outcome", provider.outcome.to_string()));

@@ -11,7 +11,7 @@ use axum::{
 };
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use osier::{Osier, Topic, TopicInfo};
+use osier::{Osier, Topic};
 use osier_api::RelayNumbers;
 use serde_json::Value;
 use tokio::{
@@ -79,6 +79,11 @@ pub trait Nostr: Send + Sync {
         topic: Topic,
         lines: Bytes,
     ) -> BoxFuture<'static, Result<osier_api::Imported, String>>;
+
+    /// Announces an import of many requests, or renews the announcement. Returns how long it lasts.
+    fn renew_import(&self, topic: &Topic, name: &str) -> Result<Duration, String>;
+
+    fn end_import(&self, topic: &Topic, name: &str);
 
     /// Drops from `shown` the items of `entry` that the relay hides. Blocks on the disk.
     fn redact(&self, entry: &osier::Entry, shown: &mut osier_api::Entry) -> Result<(), String>;
@@ -163,10 +168,10 @@ impl Shared {
         }
     }
 
-    pub(crate) async fn topics(&self) -> osier::Result<Vec<TopicInfo>> {
+    pub(crate) async fn topics(&self) -> osier::Result<Vec<osier_api::Topic>> {
         let mut topics = Vec::new();
         for topic in self.osier.topics()? {
-            topics.push(topic.info().await?);
+            topics.push(osier_api::Topic::read(&topic, self.osier.id()).await?);
         }
         Ok(topics)
     }

@@ -9,8 +9,10 @@ impl Event {
     pub fn tone(&self) -> Tone {
         match self {
             Self::State(state) => state.status.badge.kind.tone(),
-            Self::HistorySynced(synced) if synced.coverage != Coverage::Complete => Tone::Warn,
-            Self::HistorySynced(_) | Self::CaughtUp { .. } => Tone::Good,
+            Self::HistorySynced { synced, .. } if synced.coverage != Coverage::Complete => {
+                Tone::Warn
+            }
+            Self::HistorySynced { .. } | Self::CaughtUp { .. } => Tone::Good,
             Self::HistorySyncDegraded { .. }
             | Self::HistoryTruncated { .. }
             | Self::Behind { .. }
@@ -55,14 +57,14 @@ impl Display for Event {
                 None => write!(f, "{received} from {provider:.8}"),
             },
             Self::SyncEnded { provider, .. } => write!(f, "the session with {provider:.8} ended"),
-            Self::HistorySynced(synced) => synced.fmt(f),
+            Self::HistorySynced { synced, .. } => synced.fmt(f),
             Self::HistorySyncDegraded {
                 provider, reason, ..
             } => write!(f, "{provider:.8}: {reason}"),
-            Self::HistorySyncFailed { reasons } if reasons.is_empty() => {
+            Self::HistorySyncFailed { reasons, .. } if reasons.is_empty() => {
                 f.write_str("no trusted provider was found")
             }
-            Self::HistorySyncFailed { reasons } => {
+            Self::HistorySyncFailed { reasons, .. } => {
                 let each = reasons
                     .iter()
                     .map(|(node, why)| format!("{node:.8}: {why}"));
@@ -72,7 +74,9 @@ impl Display for Event {
                 write!(f, "{provider:.8} holds history only {coverage}")
             }
             Self::Diverged { .. } => f.write_str("trusted providers disagree"),
-            Self::Behind { cause, lag_entries } => f.write_str(&behind(*cause, *lag_entries)),
+            Self::Behind {
+                cause, lag_entries, ..
+            } => f.write_str(&behind(*cause, *lag_entries)),
             Self::CaughtUp { .. } => f.write_str("up to date again"),
             Self::AuthorForked { author, .. } => {
                 write!(f, "author {author:.8} signed two entries at one position")
@@ -115,6 +119,7 @@ impl Display for Coverage {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             Self::Complete => f.write_str("complete"),
+            Self::From { floor } if floor.time == 0 => f.write_str("from an unconfirmed start"),
             Self::From { floor } => write!(f, "from {}", time(floor.time)),
         }
     }
@@ -122,7 +127,10 @@ impl Display for Coverage {
 
 impl Display for Away {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
-        write!(f, "{:.8} since {}", self.node, time(self.since))
+        match self.since {
+            0 => write!(f, "{:.8} (never heard from)", self.node),
+            since => write!(f, "{:.8} since {}", self.node, time(since)),
+        }
     }
 }
 

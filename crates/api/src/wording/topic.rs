@@ -5,26 +5,33 @@ use osier::{
     ProviderState, Role, Synced, TopicId, TopicPhase, TopicState,
 };
 
-use super::{behind, entries, join, provider, time};
-use crate::{Badge, BadgeKind, Progress, Status};
+use super::{behind, completion, entries, join, provider, time};
+use crate::{Badge, BadgeKind, Progress, Status, TopicContext};
 
 impl Status {
-    pub fn new(topic: TopicId, state: &TopicState) -> Self {
-        let (badge, mut brief, mut sentences) = match (state.phase, &state.synced) {
+    pub fn new(context: &TopicContext, state: &TopicState) -> Self {
+        let (badge, mut brief, mut reasons) = match (state.phase, &state.synced) {
             (TopicPhase::Synced, Some(confirmed)) => synced(state, confirmed),
             (TopicPhase::Synced | TopicPhase::Syncing | TopicPhase::Behind, _) => waiting(state),
             (TopicPhase::Diverged, _) => diverged(state),
             (TopicPhase::Failed, _) => failed(state),
         };
-        if badge.kind != BadgeKind::Synced {
-            sentences.extend(state.buckets.iter().filter_map(bucket_problem));
-        }
-        sentences.extend(trust_advice(topic, state));
-        let stuck = matches!(badge.kind, BadgeKind::Failed | BadgeKind::Floor);
-        if stuck && state.role == Role::Archive && state.coverage.is_complete() {
-            sentences.push(DECLARE_ADVICE.to_owned());
-        }
         let complete = badge.kind == BadgeKind::Synced;
+        let mut sentences = Vec::new();
+        if !complete {
+            sentences.extend(completion::proof(context));
+            reasons.extend(state.buckets.iter().filter_map(bucket_problem));
+        }
+        sentences.extend(reasons);
+        sentences.extend(advice(context, state));
+        let completion = context.completion();
+        if completion.duplicate_key {
+            "another process runs with this key".clone_into(&mut brief);
+        } else if completion.recovering {
+            "recovering; writes are held back".clone_into(&mut brief);
+        } else if let (BadgeKind::Failed, Some(until)) = (badge.kind, completion.complete_until) {
+            brief = format!("proven up to {}", time(until));
+        }
         let progress = progress(state).filter(|_| !complete);
         let mut missing = state.behind.map_or(0, |behind| behind.lag_entries);
         if let Some(Progress { received, expected }) = progress {
@@ -33,6 +40,8 @@ impl Status {
         }
         Self {
             complete,
+            completion,
+            away: context.away(),
             badge,
             brief,
             text: sentences.join(" "),
@@ -49,6 +58,20 @@ impl Status {
             ..Self::default()
         }
     }
+}
+
+/// What follows the reasons in the text of a failure event.
+pub(crate) fn after_failure(context: &TopicContext, state: &TopicState) -> Option<String> {
+    let proof = completion::proof(context).into_iter();
+    let text = join(proof.chain(advice(context, state)), " ");
+    (!text.is_empty()).then_some(text)
+}
+
+fn advice(context: &TopicContext, state: &TopicState) -> impl Iterator<Item = String> {
+    let warnings = context.completion().warnings().map(|(_, text)| text);
+    warnings
+        .chain(completion::next_step(context))
+        .chain(trust_advice(context.topic, state))
 }
 
 /// A status's badge, brief and sentences.
@@ -70,15 +93,18 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
             (BadgeKind::Synced.badge("synced"), held, vec![text])
         }
         Coverage::From { floor } => {
-            let since = time(floor.time.as_millis());
-            let text = format!("History since {since} is here, confirmed by {source}.");
+            let (part, brief) = match completion::known(floor.time) {
+                Some(since) => (format!("History since {since}"), format!("since {since}")),
+                None => ("Recent history".into(), "its start is not confirmed".into()),
+            };
+            let text = format!("{part} is here, confirmed by {source}.");
             let rest = match trusted(state).find(|it| it.connected && it.role == Role::Archive) {
                 _ if state.role == Role::Replay => "A replay node keeps nothing older.".to_owned(),
                 Some(archive) => format!("The rest depends on {}.", report(state, archive)),
                 None => "No trusted archive can be reached for the rest.".to_owned(),
             };
             let badge = BadgeKind::Floor.badge("recent history only");
-            (badge, format!("since {since}"), vec![text, rest])
+            (badge, brief, vec![text, rest])
         }
     };
     if synced.convergence == Convergence::Diverged {
@@ -88,10 +114,7 @@ fn synced(state: &TopicState, synced: &Synced) -> Wording {
         let dangling = entries(synced.dangling);
         sentences.push(format!("It refers to {dangling} that no provider had."));
     }
-    sentences.extend(synced.away.iter().map(|away| {
-        let (node, since) = (away.node.short(), time(away.since.as_millis()));
-        format!("The archive {node} has been away since {since}, and may have more by now.")
-    }));
+    sentences.extend(synced.away.iter().map(completion::absence));
     (badge, brief, sentences)
 }
 
@@ -163,7 +186,7 @@ fn failed(state: &TopicState) -> Wording {
 }
 
 /// The way forward for someone who joined through a replay node and reaches nobody they trust.
-pub(crate) fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
+fn trust_advice(topic: TopicId, state: &TopicState) -> Option<String> {
     if state.phase == TopicPhase::Synced || trusted(state).any(|it| it.connected) {
         return None;
     }
@@ -226,6 +249,3 @@ fn report(state: &TopicState, provider: &ProviderState) -> String {
     let (_, why) = provider::describe(provider, state.phase);
     format!("{}: {why}", provider::name(provider))
 }
-
-const DECLARE_ADVICE: &str =
-    "If every node that may hold more is gone for good, run `osier topic declare-complete`.";

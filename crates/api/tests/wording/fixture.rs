@@ -5,6 +5,16 @@ use osier::{
     ProviderState, Role, SessionId, StateHash, SyncEvent, Synced, TopicId, TopicPhase, TopicState,
 };
 
+/// A topic that node 1 owns, of which nothing is proven.
+pub(crate) fn context() -> osier_api::TopicContext {
+    osier_api::TopicContext {
+        topic: TopicId::from_bytes([9; 32]),
+        owner: node(1),
+        may_give_up: false,
+        detail: osier::CompletionDetail::default(),
+    }
+}
+
 pub(crate) fn node(n: u8) -> NodeId {
     NodeId::from_bytes([n; 32])
 }
@@ -78,7 +88,7 @@ fn synced() -> Synced {
 
 /// One of every event but entries, which only a store can make. A new kind does not compile before
 /// it is here.
-pub(crate) fn every_event() -> Vec<(TopicId, Event)> {
+pub(crate) fn every_event() -> Vec<Event> {
     let (provider, session) = (node(1), session());
     let state_hash = StateHash::from_bytes([3; 32]);
     let at = osier::Position::START.into();
@@ -146,10 +156,23 @@ pub(crate) fn every_event() -> Vec<(TopicId, Event)> {
         SyncEvent::ProviderDown { provider },
         SyncEvent::Lagged { missed: 2 },
     ];
-    let topic = TopicId::from_bytes([9; 32]);
-    all.into_iter()
-        .map(|event| (topic, Event::Sync(event)))
-        .collect()
+    all.into_iter().map(Event::Sync).collect()
+}
+
+/// Like [`context`], with every part of the evidence set.
+pub(crate) fn full_context() -> osier_api::TopicContext {
+    let mut context = context();
+    let detail = &mut context.detail;
+    detail.complete_until = Some(osier::Timestamp::from_millis(2000));
+    detail.away = vec![osier::Away {
+        node: node(2),
+        since: osier::Timestamp::from_millis(1000),
+    }];
+    detail.withheld_items = 3;
+    detail.is_recovering = true;
+    detail.has_duplicate = true;
+    detail.next_step = Some(osier::NextStep::ReachMembers(vec![node(3)]));
+    context
 }
 
 pub(crate) fn floor() -> Coverage {

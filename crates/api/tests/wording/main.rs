@@ -2,9 +2,10 @@
 
 #![cfg(test)]
 
+mod completion;
 mod fixture;
 
-use fixture::{every_event, floor, node, provider as drained, state};
+use fixture::{context, every_event, floor, node, provider as drained, state};
 use osier::{
     BehindCause, BehindState, Convergence, Position,
     ProviderOutcome::{self, Lost, Refused, Silent, Streaming, Unasked},
@@ -39,7 +40,7 @@ fn info(state: TopicState) -> TopicInfo {
 fn topic(phase: TopicPhase, change: impl FnOnce(&mut TopicState)) -> Topic {
     let mut state = TopicState { phase, ..state() };
     change(&mut state);
-    Topic::new(&info(state))
+    Topic::new(&info(state), &context())
 }
 
 fn why(phase: TopicPhase, change: impl FnOnce(&mut TopicState)) -> Option<String> {
@@ -198,10 +199,10 @@ fn events_read_as_sentences() {
         }),
         SyncEvent::HistorySyncFailed { reasons: vec![] },
     ]
-    .map(|event| (TopicId::MIN, Event::Sync(event)));
+    .map(Event::Sync);
     let mut lines = Vec::new();
-    for (topic, event) in every_event().into_iter().chain(variations) {
-        let json = json!(Message::new(topic, Position::START, &event));
+    for event in every_event().into_iter().chain(variations) {
+        let json = json!(Message::new(&context(), Position::START, &event));
         let Message {
             tone, event, text, ..
         } = serde_json::from_value(json).unwrap();
@@ -215,6 +216,10 @@ fn a_topic_from_an_older_node_is_readable() {
     let mut json = json!(topic(TopicPhase::Synced, |_| {}));
     for (object, newer) in [
         (
+            "/status",
+            "complete_until away withheld_items recovering duplicate_key next_step",
+        ),
+        (
             "",
             "status has_everything declared_complete forks more_forks",
         ),
@@ -225,6 +230,6 @@ fn a_topic_from_an_older_node_is_readable() {
         for field in newer.split(' ') {
             object.remove(field).unwrap();
         }
+        serde_json::from_value::<Topic>(json.clone()).unwrap();
     }
-    serde_json::from_value::<Topic>(json).unwrap();
 }

@@ -7,7 +7,7 @@ use osier::{BucketUrl, Osier, RestoredTopic};
 use osier_api::{ArchiveDestination, ArchiveReport, CheckArchive, time};
 use serde_json::json;
 
-use super::Context;
+use super::{Context, store::recovery_note};
 use crate::{
     args::ArchiveArgs,
     bridge,
@@ -159,15 +159,23 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
                 .hint("Run it again to resume, or start the node to sync from its peers"),
         );
     }
-    out.note("later entries are gone unless a peer has them: let the node sync before publishing");
+    if topics.iter().any(|topic| topic.recovering) {
+        out.note(recovery_note(context));
+    } else {
+        out.note(format!("start the node with {}", context.run_command()));
+    }
     Ok(())
 }
 
 fn describe_restored(topic: &RestoredTopic) -> String {
     let held = format!("{}: {} entries", one_line(&topic.name), topic.entries);
-    match topic.as_of.map(|it| time(it.as_millis())) {
-        Some(as_of) if topic.declared => format!("{held} as of {as_of}, declared complete"),
-        Some(as_of) => format!("{held} as of {as_of}; another archive must confirm the rest"),
-        None => format!("{held}; the bucket was not needed"),
-    }
+    let Some(as_of) = topic.as_of.map(|it| time(it.as_millis())) else {
+        return format!("{held}; the bucket was not needed");
+    };
+    let outlook = match (topic.declared, topic.recovering) {
+        (true, true) => "; it is complete once it has met its members",
+        (true, false) => ", declared complete",
+        (false, _) => "; another archive must confirm the rest",
+    };
+    format!("{held} as of {as_of}{outlook}")
 }

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use osier::{Event, Osier, Position, Rank, Role, SyncEvent, Synced, Topic, Watch};
+use osier::{Event, NodeId, Osier, Position, Rank, Role, SyncEvent, Synced, Topic, Watch};
 use osier_api::Message;
 use serde_json::json;
 use tokio::time::timeout;
@@ -66,7 +66,7 @@ async fn play(out: Output) -> Result {
     ))?;
     let recent = replay.join_as(&original.ticket()?, Role::Replay).await?;
     let mut watch = recent.watch(Position::START).await?;
-    next_synced(out, "replay", &recent, &mut watch).await?;
+    next_synced(out, "replay", replay.id(), &recent, &mut watch).await?;
 
     say("3. The archive goes offline.")?;
     let restart = match archive.listens_on() {
@@ -83,7 +83,7 @@ async fn play(out: Output) -> Result {
         .trust(replay.id(), Rank::DEFAULT, Role::Replay)
         .await?;
     let mut watch = topic.watch(Position::START).await?;
-    let mut synced = next_synced(out, "joiner", &topic, &mut watch).await?;
+    let mut synced = next_synced(out, "joiner", joiner.id(), &topic, &mut watch).await?;
     if synced.coverage.is_complete() {
         return Err(Failure::other("partial history was reported as complete"));
     }
@@ -96,7 +96,7 @@ async fn play(out: Output) -> Result {
     say("5. The archive comes back.")?;
     let archive = restart.open().await?;
     while !synced.coverage.is_complete() {
-        synced = next_synced(out, "joiner", &topic, &mut watch).await?;
+        synced = next_synced(out, "joiner", joiner.id(), &topic, &mut watch).await?;
     }
     let verdict = out.paint(Tone::Good, "Complete");
     let held = topic.info().await?.entries;
@@ -128,13 +128,19 @@ async fn write_entries(out: Output, topic: &Topic) -> Result {
 }
 
 /// Waits for a node's next `HistorySynced`, and says why if that takes long.
-async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) -> Result<Synced> {
+async fn next_synced(
+    out: Output,
+    node: &str,
+    me: NodeId,
+    topic: &Topic,
+    watch: &mut Watch,
+) -> Result<Synced> {
     let bar = progress::spinner(out, node);
     let started = Instant::now();
     let mut last_reason = String::new();
     while started.elapsed() < SYNC_TIMEOUT {
         let Ok(next) = timeout(QUIET_MAX, watch.next()).await else {
-            let status = osier_api::Topic::new(&topic.info().await?).status;
+            let status = osier_api::Topic::read(topic, me).await?.status;
             if status.text != last_reason {
                 bar.suspend(|| narrate(out, &format!("   {}", status.text)))?;
                 last_reason = status.text;
@@ -147,7 +153,8 @@ async fn next_synced(out: Output, node: &str, topic: &Topic, watch: &mut Watch) 
             Event::Sync(SyncEvent::ProviderUp { .. } | SyncEvent::ProviderDown { .. }) => {}
             // Programs get the events. They would only bury the story for a person.
             _ if out.json => {
-                let mut json = json!(Message::new(topic.id(), watch.position(), &event));
+                let (at, detail) = (watch.position(), watch.completion());
+                let mut json = json!(Message::read(topic, me, at, detail, &event).await);
                 json["node"] = node.into();
                 out.json_line(&json)?;
             }

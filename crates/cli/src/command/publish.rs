@@ -41,7 +41,8 @@ pub(crate) fn run(context: &Context, args: &PublishArgs) -> Result {
     if source == Source::Stdin && io::stdin().is_terminal() {
         out.note("reading standard input; Ctrl-D ends it");
     }
-    let path = format!("{}/entries", topic_path(&args.topic));
+    let query = if args.force { "?force=true" } else { "" };
+    let path = format!("{}/entries{query}", topic_path(&args.topic));
     let (is_nostr, (count, last)) = if args.lines {
         let start = input.fill_buf().map_err(|error| read_failed(&error))?;
         (

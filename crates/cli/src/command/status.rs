@@ -1,6 +1,6 @@
 //! `osier status`: topics, their providers, and how complete their history is.
 
-use osier_api::{Phase, Provider, Spaces, Topic};
+use osier_api::{Coverage, Phase, Provider, Spaces, Topic};
 use serde_json::json;
 
 use super::Context;
@@ -82,7 +82,7 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         ("entries", topic.entries.to_string()),
         ("authors", topic.authors.to_string()),
         ("holes", topic.holes.to_string()),
-        ("held", topic.coverage.to_string()),
+        ("held", held(topic)),
         ("state", topic.state_hash.to_string()),
     ];
     facts.extend(topic.synced.as_ref().map(|it| ("synced", it.to_string())));
@@ -100,6 +100,19 @@ pub(super) fn show_topic(out: Output, topic: &Topic) -> Result {
         .collect();
     let text = lines.concat() + "\n" + &provider_table(out, topic);
     out.print(topic, text.trim_end())
+}
+
+/// A store that has dropped nothing may still lack entries, so its coverage alone says too much.
+fn held(topic: &Topic) -> String {
+    let status = &topic.status;
+    // An older node sends no status, and gives a reason only if the topic is not complete.
+    let is_complete = status.complete || status.text.is_empty() && topic.why.is_none();
+    match (&topic.coverage, status.completion.complete_until) {
+        (Coverage::From { .. }, _) => topic.coverage.to_string(),
+        (Coverage::Complete, _) if is_complete => topic.coverage.to_string(),
+        (Coverage::Complete, Some(until)) => format!("proven up to {}", osier_api::time(until)),
+        (Coverage::Complete, None) => "not confirmed".to_owned(),
+    }
 }
 
 /// Why a topic is incomplete, with the providers that it depends on.
@@ -125,6 +138,8 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     // The `why` of an incomplete topic has these already.
     let problems = topic.buckets.iter().filter_map(|it| it.problem.as_ref());
     let bucket = text::list(problems).filter(|_| topic.why.is_none());
+    let warnings = topic.status.completion.warnings();
+    let warnings = topic.why.is_none().then_some(warnings);
     [
         ("bucket", bucket),
         ("away", away),
@@ -133,6 +148,7 @@ fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     ]
     .into_iter()
     .filter_map(|(label, text)| Some((label, text?)))
+    .chain(warnings.into_iter().flatten())
 }
 
 fn provider_table(out: Output, topic: &Topic) -> String {
@@ -164,6 +180,35 @@ fn provider_row(provider: &Provider) -> (Tone, [String; 7]) {
 mod tests {
     use super::*;
     use crate::tests::response;
+
+    #[test]
+    fn only_a_complete_topic_is_held_complete() {
+        let held_with = |complete: bool, until: Option<u64>| {
+            let status = json!({
+                "complete": complete, "complete_until": until, "brief": "", "text": "Words.",
+                "badge": { "kind": "failed", "text": "" },
+            });
+            held(&response(&json!({ "status": status })))
+        };
+        assert_eq!(held_with(true, Some(1)), "complete");
+        assert_eq!(held_with(false, None), "not confirmed");
+        assert_eq!(
+            held_with(false, Some(1_700_000_000_000)),
+            "proven up to 2023-11-14T22:13:20.000Z"
+        );
+    }
+
+    #[test]
+    fn a_complete_topic_shows_its_warnings() {
+        let mut topic = json!({ "status": {
+            "complete": true, "duplicate_key": true, "withheld_items": 2, "brief": "", "text": "",
+            "badge": { "kind": "synced", "text": "" },
+        }});
+        let labels = |topic: &_| Vec::from_iter(caveats(&response(topic)).map(|(label, _)| label));
+        assert_eq!(labels(&topic), ["key", "withheld"]);
+        topic["why"] = json!("The reason repeats them.");
+        assert_eq!(labels(&topic), [""; 0]);
+    }
 
     #[test]
     fn only_an_incomplete_topic_lists_its_providers() {

@@ -78,10 +78,20 @@ fn restore_backup(context: &Context, file: &Path, replace: bool) -> Result {
     if !home.is_initialised() {
         out.note("there is no DATA/key: copy it back now, or the node starts with a new identity");
     }
-    out.note("verify it with `osier check`; let it sync before publishing, or it forks its chain");
+    out.note("verify it with `osier check`");
+    out.note(recovery_note(context));
     let json = json!({ "bytes": restored.bytes, "store": store, "before": restored.before });
     let text = format!("restored {} bytes to {}", restored.bytes, store.display());
     out.print(&json, text)
+}
+
+/// What follows a restore that may have lost entries.
+pub(super) fn recovery_note(context: &Context) -> String {
+    format!(
+        "start the node with {}. It asks the nodes that it knew for newer entries, and holds back \
+         writes until it has them; `osier status` names the next step",
+        context.run_command()
+    )
 }
 
 pub(crate) fn compact(context: &Context) -> Result {

@@ -106,7 +106,7 @@ impl UntilSynced {
             }
             Event::Entry { .. } => {}
             // Providers that are still pending may never answer, so do not wait for them.
-            Event::HistorySynced(synced) => return require_complete(synced).map(|()| true),
+            Event::HistorySynced { synced, .. } => return require_complete(synced).map(|()| true),
             Event::HistorySyncFailed { .. } | Event::Diverged { .. } => {
                 return Err(incomplete(&text::sentence(message)));
             }

@@ -102,7 +102,8 @@ where
 
 /// Appends entries, and responds once they are durable.
 ///
-/// `own_seq` makes the write conditional, and therefore safe to retry.
+/// `own_seq` makes the write conditional, and therefore safe to retry. A node that is recovering
+/// lost entries waits up to ten seconds, and then answers 503 with the code `recovering`.
 #[utoipa::path(post, path = "/v1/topics/{t}/entries", tag = "entries",
     params(PublishQuery),
     request_body(content((Publish = "application/json"), (String = "application/x-ndjson"),
@@ -116,8 +117,7 @@ pub(crate) async fn publish(
 ) -> ApiResult<(StatusCode, Json<Written>)> {
     // Spawned so that the lock is held until the write is durable, even if the client
     // disconnects.
-    // wait until it is durable.
-    let writing = tokio::spawn(write(shared, topic, query.own_seq, request));
+    let writing = tokio::spawn(write(shared, topic, query, request));
     let written = writing.await.unwrap_or_else(|_| {
         let error = "the write was interrupted";
         let hint = "read the topic's entries to see what was written";
@@ -133,12 +133,15 @@ pub(crate) async fn publish(
 async fn write(
     shared: Shared,
     topic: Topic,
-    own_seq: Option<u64>,
+    query: PublishQuery,
     request: Request,
 ) -> ApiResult<Written> {
     // Read the body before locking, so that a slow client cannot block other writers.
     let content = Content::of(request).await?;
-    let Some(expected) = own_seq else {
+    if query.force == Some(true) {
+        topic.allow_writes().await?;
+    }
+    let Some(expected) = query.own_seq else {
         return append(&topic, content, Some(&shared.writes)).await;
     };
     let content = content.buffered().await?;

@@ -40,9 +40,11 @@ pub(crate) async fn stream(
         .and_then(|value| value.to_str().ok());
     let from = position(&topic, last, &from).await?;
     let watch = topic.watch(from).await?;
-    let events = unfold((topic, watch), |(topic, mut watch)| async move {
+    let me = shared.osier.id();
+    let events = unfold((topic, watch), move |(topic, mut watch)| async move {
         let event = watch.next().await?;
-        let message = Message::with_advice(&topic, watch.position(), &event).await;
+        let (at, detail) = (watch.position(), watch.completion());
+        let message = Message::read(&topic, me, at, detail, &event).await;
         let event = sse::Event::default().id(&message.position);
         Some((event.json_data(message), (topic, watch)))
     });

@@ -1,7 +1,7 @@
 //! `/v1/providers` and `/v1/sessions`.
 
 use axum::{Json, extract::State};
-use osier_api::{Provider, Providers, Sessions, TopicProvider, hex};
+use osier_api::{Providers, Sessions, TopicProvider};
 
 use crate::{error::ApiResult, server::Shared};
 
@@ -24,11 +24,11 @@ pub(crate) async fn sessions(State(shared): State<Shared>) -> ApiResult<Json<Ses
 
 async fn rows(shared: &Shared) -> ApiResult<Vec<TopicProvider>> {
     let mut rows = Vec::new();
-    for info in shared.topics().await? {
-        for provider in info.state.iter().flat_map(Provider::all) {
+    for topic in shared.topics().await? {
+        for provider in topic.providers {
             rows.push(TopicProvider {
-                topic: hex(info.id),
-                name: info.name.clone(),
+                topic: topic.id.clone(),
+                name: topic.name.clone(),
                 provider,
             });
         }

@@ -14,8 +14,7 @@ use crate::{
 #[utoipa::path(get, path = "/v1/topics", tag = "topics",
     responses((status = 200, body = Topics)))]
 pub(crate) async fn list(State(shared): State<Shared>) -> ApiResult<Json<Topics>> {
-    let infos = shared.topics().await?;
-    let topics = infos.iter().map(osier_api::Topic::new).collect();
+    let topics = shared.topics().await?;
     Ok(Json(Topics { topics }))
 }
 
@@ -41,7 +40,7 @@ pub(crate) async fn add(
             return Err(ApiError::bad("a topic is either made or joined", hint));
         }
     };
-    let mut described = describe(&topic).await?;
+    let mut described = describe(&shared, &topic).await?;
     described.ticket = Some(topic.ticket()?.to_string());
     Ok((StatusCode::CREATED, Json(described)))
 }
@@ -109,8 +108,11 @@ pub(crate) fn parse_role(role: &str) -> ApiResult<Role> {
 /// One topic with its present state.
 #[utoipa::path(get, path = "/v1/topics/{t}", tag = "topics",
     responses((status = 200, body = osier_api::Topic)))]
-pub(crate) async fn show(TopicParam(topic): TopicParam) -> ApiResult<Json<osier_api::Topic>> {
-    Ok(Json(describe(&topic).await?))
+pub(crate) async fn show(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+) -> ApiResult<Json<osier_api::Topic>> {
+    Ok(Json(describe(&shared, &topic).await?))
 }
 
 /// A topic's ticket, with this node's present addresses. Whoever has it can read the topic.
@@ -138,17 +140,20 @@ pub(crate) async fn rule(
         .map_err(invalid("the default is storage-first"))?;
     topic.set_rule(rule).await?;
     // Reload: an offline handle still has the old rule.
-    Ok(Json(describe(&shared.osier.topic(topic.id())?).await?))
+    Ok(Json(
+        describe(&shared, &shared.osier.topic(topic.id())?).await?,
+    ))
 }
 
 /// Declares the local history complete after other copies were lost. Other nodes will believe it.
 #[utoipa::path(post, path = "/v1/topics/{t}/declare-complete", tag = "topics",
     responses((status = 200, body = osier_api::Topic)))]
 pub(crate) async fn declare_complete(
+    State(shared): State<Shared>,
     TopicParam(topic): TopicParam,
 ) -> ApiResult<Json<osier_api::Topic>> {
     topic.declare_complete().await?;
-    Ok(Json(describe(&topic).await?))
+    Ok(Json(describe(&shared, &topic).await?))
 }
 
 /// Leaves a topic and removes its history from this node.
@@ -169,6 +174,6 @@ pub(crate) async fn leave(
     Ok(Json(Left { left, name }))
 }
 
-async fn describe(topic: &Topic) -> ApiResult<osier_api::Topic> {
-    Ok(osier_api::Topic::new(&topic.info().await?))
+async fn describe(shared: &Shared, topic: &Topic) -> ApiResult<osier_api::Topic> {
+    Ok(osier_api::Topic::read(topic, shared.osier.id()).await?)
 }

@@ -56,7 +56,8 @@ fn name_variants(schemas: &mut Value, union: &str, suffix: &str) -> Vec<String> 
 
 /// A variant's `type`, or else its only key, in upper camel case.
 fn tag(variant: &Value) -> Option<String> {
-    let object = variant.pointer("/allOf/1").unwrap_or(variant);
+    let parts = variant.get("allOf").and_then(Value::as_array);
+    let object = parts.and_then(|parts| parts.last()).unwrap_or(variant);
     let tag = object
         .pointer("/properties/type/enum/0")
         .or(object.pointer("/required/0"))?;

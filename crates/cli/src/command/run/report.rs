@@ -2,14 +2,20 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use osier::{Event, Osier, SyncEvent, Topic};
+use osier::{Event, NodeId, Osier, SyncEvent, Topic};
 use osier_api::Message;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{MissedTickBehavior, interval, sleep},
+};
 
 use crate::{output::Output, text};
 
 /// The pause before the topics are listed again, which also batches many changes.
 const RELIST_DELAY: Duration = Duration::from_secs(1);
+
+/// No event reports a duplicate key, so each topic is asked. Rarely, because a node may have many.
+const DUPLICATE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Follows all current and future topics until dropped.
 pub(super) async fn follow_all(out: Output, osier: Osier) {
@@ -19,9 +25,10 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
     loop {
         for topic in osier.topics().unwrap_or_default() {
             if followed.insert(topic.id()) {
+                let me = osier.id();
                 tasks.spawn(async move {
                     let id = topic.id();
-                    follow(out, topic).await;
+                    follow(out, me, topic).await;
                     id
                 });
             }
@@ -38,15 +45,31 @@ pub(super) async fn follow_all(out: Output, osier: Osier) {
     }
 }
 
-async fn follow(out: Output, topic: Topic) {
+async fn follow(out: Output, me: NodeId, topic: Topic) {
     let Ok(mut watch) = topic.watch_events().await else {
         return;
     };
-    while let Some(event) = watch.next().await {
-        if is_reported(&event) {
-            let message = Message::with_advice(&topic, watch.position(), &event).await;
-            let name = text::one_line(topic.name());
-            out.note(format!("{name}: {}", text::event(out, &message)));
+    let name = text::one_line(topic.name());
+    let mut has_duplicate = false;
+    let mut checks = interval(DUPLICATE_CHECK_INTERVAL);
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            event = watch.next() => {
+                let Some(event) = event else { return };
+                if !is_reported(&event) {
+                    continue;
+                }
+                let (at, detail) = (watch.position(), watch.completion());
+                let message = Message::read(&topic, me, at, detail, &event).await;
+                out.note(format!("{name}: {}", text::event(out, &message)));
+            }
+            _ = checks.tick() => {}
+        }
+        let had_duplicate = has_duplicate;
+        has_duplicate = topic.completion().await.is_some_and(|it| it.has_duplicate);
+        if has_duplicate && !had_duplicate {
+            tracing::warn!(topic = name, "{}", osier_api::DUPLICATE_KEY);
         }
     }
 }

@@ -34,7 +34,8 @@ async fn joining_through_a_replay_node_names_the_trust_command() {
             .unwrap()
             .unwrap();
         if let Event::Sync(SyncEvent::HistorySyncFailed { .. }) = event {
-            break osier_api::Message::with_advice(&topic, watch.position(), &event).await;
+            let (at, detail) = (watch.position(), watch.completion());
+            break osier_api::Message::read(&topic, joiner.osier.id(), at, detail, &event).await;
         }
     };
     let id = topic.id().short();

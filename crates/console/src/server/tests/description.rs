@@ -5,6 +5,8 @@ mod fixture;
 
 use std::collections::BTreeSet;
 
+use osier_api::Message;
+
 use super::*;
 
 /// A request that the server carries out, for every operation that is described. `{t}` is a topic
@@ -135,6 +137,8 @@ const APART: &[(&str, &str)] = &[
     ("get", "/v1/topics/{t}/events"),
     ("get", "/v1/spaces/{s}/events"),
     ("post", "/v1/topics/{t}/nostr"),
+    ("put", "/v1/topics/{t}/nostr/imports/{name}"),
+    ("delete", "/v1/topics/{t}/nostr/imports/{name}"),
     ("post", "/v1/topics/{t}/nostr/mirror"),
     ("get", "/v1/moderation"),
     ("post", "/v1/moderation"),
@@ -346,11 +350,9 @@ async fn messages_of_a_stream_are_described() {
         description.validate("a message", schema, &message);
     }
     for event in fixture::every_event() {
-        let message = json!(osier_api::Message::new(
-            event.0,
-            osier::Position::START,
-            &event.1
-        ));
+        let describe = |context| json!(Message::new(&context, osier::Position::START, &event));
+        description.validate("a message", schema, &describe(fixture::full_context()));
+        let message = describe(fixture::context());
         description.validate("a message", schema, &message);
         let mut odd = message.clone();
         odd["odd"] = json!(1);

@@ -1,0 +1,122 @@
+//! How far a topic's history is proven, and what would complete it.
+
+use osier::{CompletionDetail, NodeId, Role, TopicId};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::{Away, Hex, hex};
+
+/// The evidence behind a phase.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct Completion {
+    /// The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+    /// It may be early but is never late. Null if nothing is proven.
+    #[serde(default)]
+    #[schema(required)]
+    pub complete_until: Option<u64>,
+    /// Items that arrived without their text, which no archive has supplied.
+    #[serde(default)]
+    #[schema(required)]
+    pub withheld_items: u64,
+    /// Whether this node may have lost entries, and holds back writes until it has them again.
+    #[serde(default)]
+    #[schema(required)]
+    pub recovering: bool,
+    /// Whether another process was running with this node's key a short while ago.
+    #[serde(default)]
+    #[schema(required)]
+    pub duplicate_key: bool,
+    /// What a person can do. Null if the history is complete, or if waiting will do.
+    #[serde(default)]
+    #[schema(required)]
+    pub next_step: Option<NextStep>,
+}
+
+/// The one thing that helps a topic to become complete.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NextStep {
+    pub action: NextAction,
+    /// The nodes that the action is about.
+    pub nodes: Vec<Hex>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum NextAction {
+    /// Start these archives, or make them reachable.
+    ReachArchives,
+    /// Start these members, which may hold what this node has lost.
+    ReachMembers,
+    /// Make this node's own bucket readable.
+    RepairBucket,
+    /// Trust this node, which says that it is a complete archive.
+    TrustArchive,
+    /// Follow the next step of this archive, which is not complete itself.
+    AskArchive,
+    /// Declare the history complete. No node is left that could add to it.
+    DeclareComplete,
+}
+
+impl NextStep {
+    fn new(step: &osier::NextStep) -> Option<Self> {
+        use std::slice::from_ref;
+
+        let (action, nodes) = match step {
+            osier::NextStep::ReachArchives(nodes) => (NextAction::ReachArchives, &nodes[..]),
+            osier::NextStep::ReachMembers(nodes) => (NextAction::ReachMembers, &nodes[..]),
+            osier::NextStep::RepairBucket => (NextAction::RepairBucket, &[][..]),
+            osier::NextStep::TrustArchive(node) => (NextAction::TrustArchive, from_ref(node)),
+            osier::NextStep::AskArchive(node) => (NextAction::AskArchive, from_ref(node)),
+            osier::NextStep::DeclareComplete => (NextAction::DeclareComplete, &[][..]),
+            _ => return None,
+        };
+        let nodes = nodes.iter().map(hex).collect();
+        Some(Self { action, nodes })
+    }
+}
+
+/// What it takes to describe a topic, besides its state or event.
+#[derive(Debug, Clone)]
+pub struct TopicContext {
+    pub topic: TopicId,
+    pub owner: NodeId,
+    /// Whether the absent archives of the next step may be given up here. A node that is not a
+    /// trusted archive itself only waits for them.
+    pub may_give_up: bool,
+    pub detail: CompletionDetail,
+}
+
+impl TopicContext {
+    /// `me` is this node.
+    pub fn new(topic: &osier::Topic, me: NodeId, detail: CompletionDetail) -> Self {
+        let is_trusted_archive = || {
+            let mut trusted = topic.trust_list().into_iter().flatten();
+            trusted.any(|it| it.node == me && it.role == Some(Role::Archive))
+        };
+        // The trust list is read from the store, so it comes last.
+        let may_give_up = matches!(detail.next_step, Some(osier::NextStep::ReachArchives(_)))
+            && topic.role() == Role::Archive
+            && is_trusted_archive();
+        Self {
+            topic: topic.id(),
+            owner: topic.owner(),
+            may_give_up,
+            detail,
+        }
+    }
+
+    pub(crate) fn completion(&self) -> Completion {
+        let detail = &self.detail;
+        Completion {
+            complete_until: detail.complete_until.map(osier::Timestamp::as_millis),
+            withheld_items: detail.withheld_items,
+            recovering: detail.is_recovering,
+            duplicate_key: detail.has_duplicate,
+            next_step: detail.next_step.as_ref().and_then(NextStep::new),
+        }
+    }
+
+    pub(crate) fn away(&self) -> Vec<Away> {
+        self.detail.away.iter().map(Away::new).collect()
+    }
+}
