@@ -44,31 +44,28 @@ mod tests {
     use super::*;
     use crate::testing::at_ms;
 
-    /// `POL-17`: whichever is later.
+    /// `POL-17`: only five seconds without progress are a failure, however late they come.
     #[test]
-    fn silent_is_the_later_of_both() {
-        let table = [(0, 0, 5_000), (0, 4_400, 5_000), (0, 4_500, 5_000)];
-        let later = [(0, 4_501, 5_001), (0, 60_000, 60_500), (700, 700, 5_700)];
-        for (since, progress, silent) in table.into_iter().chain(later) {
-            assert_eq!(silent_at(at_ms(since), at_ms(progress)), at_ms(silent));
+    fn silence_is_five_seconds_after_the_last_progress() {
+        for (progress, silent) in [(0, 5_000), (4_400, 9_400), (60_000, 65_000)] {
+            assert_eq!(silent_at(at_ms(progress)), at_ms(silent));
         }
     }
 
-    /// `POL-17`: a provider that streams steadily is never cut off.
+    /// `POL-17`: whichever is later.
     #[test]
-    fn steady_stream_is_never_silent() {
-        let since = at_ms(3);
-        for entry in 0..10_000 {
-            let progress = at_ms(3 + entry * 400);
-            let next = at_ms(3 + (entry + 1) * 400);
-            assert!(next < silent_at(since, progress));
+    fn a_hedge_is_the_later_of_both() {
+        let table = [(0, 0, 1_000), (0, 500, 1_000), (0, 501, 1_001)];
+        let later = [(0, 60_000, 60_500), (700, 700, 1_700)];
+        for (since, progress, hedge) in table.into_iter().chain(later) {
+            assert_eq!(hedge_at(at_ms(since), at_ms(progress)), at_ms(hedge));
         }
     }
 
     #[test]
     fn deadlines_at_the_end_of_time_saturate() {
         let last = Instant::from_nanos(u64::MAX);
-        assert_eq!(silent_at(last, last), last);
+        assert_eq!(silent_at(last), last);
         assert_eq!(no_provider_at(last), last);
         assert_eq!(no_provider_at(Instant::START), at_ms(5_000));
     }

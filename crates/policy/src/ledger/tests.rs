@@ -1,1 +1,341 @@
+//! The ledger, told as what happens to the archives of a topic (`POL-5`, `CMP-42`).
 
+mod departure;
+mod inherit;
+mod older_release;
+mod stored;
+
+use osier_core::{
+    Sequel, Tips,
+    testing::{secret, topic},
+};
+
+use super::*;
+use crate::testing::state;
+
+/// Test nodes. Each one's first store has its number.
+const A: u8 = 1;
+const B: u8 = 2;
+const C: u8 = 3;
+const ME: u8 = 9;
+
+fn id(node: u8) -> NodeId {
+    secret(node.into()).node_id()
+}
+
+fn store(n: u8) -> StoreId {
+    StoreId::from_bytes([n; 16])
+}
+
+fn at(ms: u64) -> Timestamp {
+    Timestamp::from_millis(ms)
+}
+
+fn ledger() -> Ledger {
+    Ledger::new(store(ME))
+}
+
+fn set(entries: u8) -> SetSum {
+    SetSum::from_parts(entries.into(), [entries; 32])
+}
+
+fn tip(entries: u8) -> EntryHash {
+    EntryHash::from_bytes([entries; 32])
+}
+
+/// What a complete archive signs at `ms`, in its first store and run. It arrives at once.
+fn signed(node: u8, entries: u8, ms: u64) -> Heard {
+    signed_with(node, entries, ms, |_| ())
+}
+
+fn signed_with(node: u8, entries: u8, ms: u64, change: impl FnOnce(&mut Checkpoint)) -> Heard {
+    let mut checkpoint = Checkpoint {
+        topic: topic(),
+        store: store(node),
+        run: 1,
+        version: Version {
+            position: entries.into(),
+            sequence: ms,
+        },
+        time: at(ms),
+        set: set(entries),
+        state: state(entries),
+        tips: Tips {
+            after: 0,
+            hashes: vec![tip(entries)],
+        },
+        currency: Currency::Current,
+        complete_until: Some(at(ms)),
+        covers: Vec::new(),
+    };
+    change(&mut checkpoint);
+    Heard {
+        node: id(node),
+        signed: Some(Signed::sign(&secret(node.into()), &checkpoint)),
+        checkpoint,
+        at: at(ms),
+    }
+}
+
+fn cover_of(heard: &Heard, sequel: Sequel) -> Cover {
+    Cover {
+        node: heard.node,
+        store: heard.checkpoint.store,
+        version: heard.checkpoint.version,
+        time: heard.checkpoint.time,
+        sequel,
+    }
+}
+
+/// A session that begins with this checkpoint and ends with evidence.
+fn drain(ledger: &mut Ledger, heard: &Heard) {
+    ledger.meet(heard);
+    ledger.cover(heard);
+}
+
+fn account(ledger: &Ledger, node: u8) -> Account {
+    ledger.account(id(node), false)
+}
+
+fn passed_on(ledger: &Ledger) -> Vec<Signed<Checkpoint>> {
+    ledger.to_pass_on().cloned().collect()
+}
+
+fn envelopes<const N: usize>(heard: [&Heard; N]) -> [Signed<Checkpoint>; N] {
+    heard.map(|it| it.signed.clone().unwrap())
+}
+
+fn reloaded(ledger: &Ledger) -> Ledger {
+    Ledger::decode(&ledger.encode()).unwrap()
+}
+
+#[test]
+fn nothing_is_expected_of_a_node_that_was_never_heard_of() {
+    let ledger = ledger();
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!((ledger.since(id(A)), ledger.complete_until()), (None, None));
+    assert!(!ledger.has_uncovered() && !ledger.has_signed(id(A)));
+}
+
+#[test]
+fn an_announcement_outlives_its_download_and_a_restart() {
+    let (mut ledger, announced) = (ledger(), signed(A, 40, 100));
+    ledger.meet(&announced);
+    ledger.leave(id(A));
+    drain(&mut ledger, &signed(B, 3, 200));
+    let mut ledger = reloaded(&ledger);
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    assert_eq!(ledger.announced(id(A)), 40);
+    assert_eq!(ledger.since(id(A)), Some(at(0)));
+    assert!(ledger.has_uncovered() && ledger.has_signed(id(A)));
+
+    ledger.cover(&announced);
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!(ledger.since(id(A)), Some(at(100)));
+    assert!(!ledger.has_uncovered());
+}
+
+#[test]
+fn the_newest_goes_by_version_and_not_by_count_or_time() {
+    let before = signed(A, 9, 900);
+    let revoked = signed_with(A, 4, 100, |it| it.version.position = 10);
+    for order in [[&before, &revoked], [&revoked, &before]] {
+        let mut ledger = ledger();
+        for heard in order {
+            ledger.learn(heard);
+        }
+        assert_eq!(ledger.announced(id(A)), 4);
+        assert_eq!(passed_on(&ledger), envelopes([&revoked, &before]));
+        ledger.cover(&before);
+        assert_eq!(account(&ledger, A), Account::Ahead);
+    }
+}
+
+#[test]
+fn the_last_covered_checkpoint_is_passed_on_until_the_newest_is_covered() {
+    let (mut ledger, held, newest) = (ledger(), signed(A, 5, 100), signed(A, 7, 300));
+    ledger.cover(&held);
+    ledger.learn(&signed(A, 6, 200));
+    ledger.learn(&newest);
+    assert_eq!(passed_on(&ledger), envelopes([&newest, &held]));
+    let [known, skipped] = envelopes([&held, &signed(A, 6, 200)]);
+    assert!(ledger.knows(&known) && !ledger.knows(&skipped));
+    assert_eq!(ledger.complete_until(), Some(at(100)));
+
+    ledger.cover(&newest);
+    ledger.cover(&held);
+    assert_eq!(passed_on(&ledger), envelopes([&newest]));
+    assert_eq!(ledger.complete_until(), Some(at(300)));
+    assert_eq!(ledger.since(id(A)), Some(at(300)));
+}
+
+#[test]
+fn a_later_checkpoint_of_the_same_history_is_covered_at_once() {
+    let mut ledger = ledger();
+    drain(&mut ledger, &signed(A, 5, 100));
+    ledger.learn(&signed(A, 5, 200));
+    assert_eq!(ledger.since(id(A)), Some(at(200)));
+    ledger.learn(&signed_with(A, 5, 300, |it| it.state = state(77)));
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    ledger.learn(&signed_with(A, 5, 400, |it| it.state = state(77)));
+    assert_eq!(ledger.since(id(A)), Some(at(200)));
+}
+
+#[test]
+fn news_from_a_drained_archive_is_on_its_way_only_while_that_process_is_in_reach() {
+    let mut ledger = ledger();
+    ledger.meet(&signed(A, 5, 100));
+    assert_eq!(ledger.account(id(A), true), Account::Ahead);
+    ledger.cover(&signed(A, 5, 100));
+    ledger.learn(&signed(A, 6, 200));
+    assert_eq!(ledger.account(id(A), true), Account::Settled);
+    assert_eq!(ledger.account(id(A), false), Account::Ahead);
+
+    let mut cloned = ledger.clone();
+    cloned.learn(&signed_with(A, 7, 300, |it| it.run = 2));
+    assert_eq!(cloned.account(id(A), true), Account::Ahead);
+    ledger.leave(id(A));
+    assert_eq!(ledger.account(id(A), true), Account::Ahead);
+}
+
+#[test]
+fn an_equal_history_covers_a_checkpoint_whoever_delivered_it() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 5, 100));
+    ledger.learn(&signed(A, 6, 200));
+    assert!(!ledger.cover_state(set(5), state(6)));
+    assert!(!ledger.cover_state(set(6), state(5)));
+    assert_eq!(ledger.complete_until(), None);
+
+    assert!(ledger.cover_state(set(5), state(5)));
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    assert_eq!(ledger.complete_until(), Some(at(100)));
+    assert!(ledger.cover_state(set(6), state(6)));
+    assert_eq!(account(&ledger, A), Account::Open);
+    assert!(!ledger.cover_state(set(6), state(6)));
+}
+
+#[test]
+fn tips_cover_a_checkpoint_only_if_they_speak_for_all_that_is_uncovered() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 5, 100));
+    ledger.learn(&signed_with(A, 8, 200, |it| it.tips.after = 5));
+    assert_eq!(ledger.tips_to_check(4), [], "too few entries to hold it");
+    for entries in [5, 8] {
+        assert_eq!(account(&ledger, A), Account::Ahead);
+        let due = ledger.tips_to_check(20);
+        assert_eq!(due.len(), 1);
+        assert_eq!(due[0].tips, [tip(entries)]);
+        ledger.cover_tips(&due[0]);
+    }
+    assert_eq!(account(&ledger, A), Account::Open);
+    assert_eq!(ledger.tips_to_check(20), []);
+}
+
+#[test]
+fn checked_tips_do_not_cover_a_checkpoint_that_arrived_meanwhile() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 5, 100));
+    let due = ledger.tips_to_check(5);
+    ledger.learn(&signed(A, 6, 200));
+    ledger.cover_tips(&due[0]);
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    assert_eq!(ledger.since(id(A)), Some(at(100)));
+}
+
+#[test]
+fn a_clock_that_is_ahead_makes_no_time_late() {
+    let mut ledger = ledger();
+    ledger.cover(&Heard {
+        at: at(100),
+        ..signed(A, 5, 9_000)
+    });
+    assert_eq!(ledger.since(id(A)), Some(at(100)));
+    assert_eq!(ledger.complete_until(), Some(at(100)));
+}
+
+#[test]
+fn a_copy_of_an_outdated_archive_is_as_outdated() {
+    let mut ledger = ledger();
+    let outdated = |it: &mut Checkpoint| it.complete_until = Some(at(50));
+    drain(&mut ledger, &signed_with(A, 5, 100, outdated));
+    drain(
+        &mut ledger,
+        &signed_with(B, 5, 200, |it| it.complete_until = None),
+    );
+    assert_eq!(ledger.complete_until(), Some(at(50)));
+}
+
+#[test]
+fn the_present_is_proven_only_up_to_the_stores_that_may_have_gone_on() {
+    let mut ledger = ledger();
+    drain(&mut ledger, &signed(A, 5, 100));
+    drain(&mut ledger, &signed(B, 5, 200));
+    assert_eq!(ledger.proven_until(at(900)), at(100));
+    ledger.leave(id(A));
+    assert_eq!(ledger.proven_until(at(900)), at(200));
+    ledger.leave(id(B));
+    assert_eq!(ledger.proven_until(at(900)), at(900));
+}
+
+#[test]
+fn a_loss_forgets_what_was_held_but_not_what_was_announced() {
+    let mut ledger = ledger();
+    drain(&mut ledger, &signed(A, 5, 100));
+    ledger.set_text_asked(id(A), TextSource::Node, 4);
+    ledger.forget_coverage();
+    assert_eq!(ledger.account(id(A), true), Account::Ahead);
+    assert_eq!(ledger.announced(id(A)), 5);
+    assert_eq!((ledger.complete_until(), ledger.covers()), (None, vec![]));
+    assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
+}
+
+#[test]
+fn a_node_that_is_no_longer_trusted_blocks_nothing() {
+    let mut ledger = ledger();
+    for node in [A, B] {
+        ledger.learn(&signed(node, 5, 100));
+        ledger.hint(id(node), 9, None);
+        ledger.set_text_asked(id(node), TextSource::Node, 4);
+    }
+    ledger.retain(|node| node == id(B));
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
+    assert_eq!(passed_on(&ledger), envelopes([&signed(B, 5, 100)]));
+    assert_eq!(ledger.announced(id(B)), 9);
+    assert_eq!(ledger.text_asked(id(B), TextSource::Node), 4);
+}
+
+/// `CMP-43`.
+#[test]
+fn text_is_asked_of_each_source_once() {
+    let mut ledger = ledger();
+    ledger.set_text_asked(id(A), TextSource::Node, 7);
+    ledger.set_text_asked(id(A), TextSource::Node, 3);
+    assert_eq!(ledger.text_asked(id(A), TextSource::Node), 7);
+    assert_eq!(ledger.text_asked(id(A), TextSource::Bucket), 0);
+    assert_eq!(ledger.text_asked(id(B), TextSource::Node), 0);
+}
+
+#[test]
+fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 5, 1));
+    let stores = 1..=u8::try_from(LEDGER_STORES_MAX).unwrap();
+    let of_store = |n: u8| signed_with(B, 5, 100 + u64::from(n), |it| it.store = store(n));
+    let heard: Vec<Heard> = stores.map(of_store).collect();
+    for heard in &heard {
+        drain(&mut ledger, heard);
+    }
+    assert_eq!(passed_on(&ledger).len(), LEDGER_STORES_MAX);
+    assert_eq!(account(&ledger, A), Account::Ahead);
+    let [oldest, second] = envelopes([&heard[0], &heard[1]]);
+    assert!(!ledger.knows(&oldest) && ledger.knows(&second));
+
+    let listed: Vec<StoreId> = ledger.covers().iter().map(|it| it.store).collect();
+    let newest = heard.iter().rev().take(CHECKPOINT_COVERS_MAX);
+    assert_eq!(
+        listed,
+        newest.map(|it| it.checkpoint.store).collect::<Vec<_>>()
+    );
+}

@@ -19,15 +19,10 @@ fn next(facts: &TestFacts, now_ms: u64) -> Vec<NodeId> {
 
 /// Whether a session is past its deadline (`POL-17`).
 fn is_expired(outcome: &TestOutcome, now: Instant) -> bool {
-    let Outcome::Streaming {
-        since,
-        last_progress,
-        ..
-    } = outcome
-    else {
+    let Outcome::Streaming { last_progress, .. } = outcome else {
         return false;
     };
-    now >= silent_at(*since, *last_progress)
+    now >= last_progress.after(osier_core::Duration::from_secs(5))
 }
 
 fn set(facts: &mut TestFacts, n: u64, outcome: TestOutcome) {
@@ -92,6 +87,15 @@ fn slow_first_is_hedged() {
     set(&mut facts, 1, streaming_since(0, 2_000));
     assert_eq!(next(&facts, 2_499), []);
     assert_eq!(next(&facts, 2_500), [node(3)]);
+}
+
+/// `POL-17`: a pause in a download brings in a second provider, but fails only after five seconds.
+#[test]
+fn a_pause_is_hedged_long_before_it_is_a_failure() {
+    let paused = provider(1, Role::Archive, streaming_since(0, 60_000));
+    let facts = facts([(node(1), paused)]);
+    assert_eq!(wake_at(&facts, at_ms(60_000)), Some(at_ms(60_500)));
+    assert_eq!(wake_at(&facts, at_ms(60_500)), Some(at_ms(65_000)));
 }
 
 /// `POL-17`: an untried provider precedes a failed one of any rank.

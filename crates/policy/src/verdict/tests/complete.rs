@@ -4,12 +4,12 @@ use osier_core::Role;
 
 use super::{COMPLETE, failure, said, storage_first, waiting};
 use crate::{
-    Failure, Outcome, Phase, Reason, Rule, Search, Verdict, Voucher,
+    Account, Failure, Outcome, Phase, Reason, Rule, Search, Verdict, Voucher, confirming_archive,
     testing::{
-        TestFacts, TestProvider, drained, facts, from, incomplete, node, outdated, provider,
-        streaming_since, trusted, untrusted,
+        TestFacts, TestOutcome, TestProvider, drained, facts, from, incomplete, node, outdated,
+        provider, streaming_since, trusted, untrusted,
     },
-    verdict,
+    unseen, verdict,
 };
 
 /// An archive with the whole history and these providers.
@@ -21,10 +21,10 @@ fn archive(providers: impl IntoIterator<Item = (u64, TestProvider)>) -> TestFact
 }
 
 /// An archive that cannot be reached.
-fn away(in_sync: bool) -> TestProvider {
+fn away(account: Account) -> TestProvider {
     TestProvider {
         connected: false,
-        in_sync,
+        account,
         ..trusted(Outcome::Lost)
     }
 }
@@ -52,7 +52,10 @@ fn an_archive_that_never_had_everything_completes_nobody() {
 
 #[test]
 fn an_outdated_archive_counts_only_together_with_those_that_it_has_not_seen() {
-    let mut facts = facts([(node(1), trusted(outdated(2))), (node(2), away(false))]);
+    let mut facts = facts([
+        (node(1), trusted(outdated(2))),
+        (node(2), away(Account::Open)),
+    ]);
     let reasons = [(node(1), Reason::Incomplete), (node(2), Reason::Lost)];
     assert_eq!(
         failure(&storage_first(&facts)),
@@ -123,25 +126,32 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
 }
 
 #[test]
-fn an_archive_stays_complete_when_others_leave_in_sync() {
+fn an_archive_stays_complete_when_others_were_seen_to_leave() {
     assert!(is_complete_by_itself(&archive([])), "there are no others");
-    assert!(is_complete_by_itself(&archive([(1, away(true))])));
+    assert!(is_complete_by_itself(&archive([(
+        1,
+        away(Account::Settled)
+    )])));
     let writer = provider(9, Role::Peer, Outcome::Lost);
     assert!(is_complete_by_itself(&archive([
-        (1, away(true)),
+        (1, away(Account::Settled)),
         (2, writer)
     ])));
 }
 
 #[test]
 fn an_archive_that_may_have_missed_something_is_not_complete() {
-    let alone = archive([(1, away(true)), (2, away(false))]);
+    let alone = archive([(1, away(Account::Settled)), (2, away(Account::Open))]);
     let (failure, _) = failure(&storage_first(&alone)).unwrap();
     assert_eq!(failure, Failure::NoProvider);
     let silent = Outcome::Silent {
         phase: Phase::Hello,
     };
-    let beside = archive([(1, away(true)), (2, trusted(silent))]);
+    let silent = TestProvider {
+        account: Account::Open,
+        ..trusted(silent)
+    };
+    let beside = archive([(1, away(Account::Settled)), (2, silent)]);
     assert_ne!(super::failure(&storage_first(&beside)), None);
 }
 
@@ -167,5 +177,82 @@ fn stricter_rules_ask_others() {
             ..
         }
     ));
-    assert!(failure(&verdict(rule, &archive([(1, away(true))]))).is_some());
+    assert!(failure(&verdict(rule, &archive([(1, away(Account::Settled))]))).is_some());
+}
+
+/// An archive that has announced entries which are not held.
+fn ahead(outcome: TestOutcome) -> TestProvider {
+    TestProvider {
+        account: Account::Ahead,
+        ..trusted(outcome)
+    }
+}
+
+#[test]
+fn an_older_archive_does_not_complete_what_another_has_announced() {
+    let older = (node(1), trusted(drained(COMPLETE, 1)));
+    let mut facts = facts([older, (node(2), away(Account::Ahead))]);
+    let reasons = [(node(1), Reason::Outdone), (node(2), Reason::Lost)];
+    for rule in [Rule::StorageFirst, Rule::FirstTrusted] {
+        let verdict = verdict(rule, &facts);
+        assert_eq!(failure(&verdict), Some((Failure::Exhausted, &reasons[..])));
+    }
+    assert_eq!(confirming_archive(&facts), None);
+
+    facts.providers.insert(node(2), ahead(Outcome::Unasked));
+    let first_trusted = verdict(Rule::FirstTrusted, &facts);
+    assert_eq!(waiting(&first_trusted), Some(&[node(2)][..]));
+
+    // The complete archive answers for one that has announced nothing more.
+    facts.providers.insert(node(2), away(Account::Open));
+    assert_eq!(said(&storage_first(&facts)), Some((node(1), COMPLETE)));
+    assert_eq!(confirming_archive(&facts), Some(node(1)));
+}
+
+#[test]
+fn a_majority_outvotes_an_announcement_but_a_tie_does_not() {
+    let agreeing = |n| (node(n), trusted(drained(COMPLETE, 1)));
+    let mut facts = facts([agreeing(1), (node(3), away(Account::Ahead))]);
+    assert_eq!(said(&verdict(Rule::StrictMajority, &facts)), None);
+    facts.providers.extend([agreeing(2)]);
+    let by_majority = verdict(Rule::StrictMajority, &facts);
+    assert_eq!(said(&by_majority), Some((node(1), COMPLETE)));
+    assert_eq!(said(&storage_first(&facts)), None);
+}
+
+#[test]
+fn a_node_that_lost_its_store_does_not_answer_for_the_one_that_was_not_seen() {
+    for wiped in [trusted(incomplete(1)), ahead(outdated(1))] {
+        let facts = facts([(node(1), trusted(outdated(2))), (node(2), wiped)]);
+        assert_eq!(said(&storage_first(&facts)), None);
+        assert_eq!(confirming_archive(&facts), None);
+    }
+}
+
+#[test]
+fn an_archive_answers_neither_for_its_earlier_store_nor_before_its_bucket() {
+    let mut facts = archive([]);
+    for account in [Account::Open, Account::Ahead] {
+        facts.me.account = account;
+        assert!(failure(&storage_first(&facts)).is_some());
+    }
+    facts.me.account = Account::Settled;
+    facts.me.is_checking_bucket = true;
+    assert_eq!(waiting(&storage_first(&facts)), Some(&[][..]));
+}
+
+/// `CMP-3`.
+#[test]
+fn a_marker_lists_the_archives_that_nobody_answers_for() {
+    let mut facts = archive([
+        (1, away(Account::Settled)),
+        (2, away(Account::Open)),
+        (3, away(Account::Ahead)),
+    ]);
+    assert_eq!(unseen(Rule::StrictMajority, &facts), [node(2), node(3)]);
+    facts
+        .providers
+        .insert(node(4), trusted(drained(COMPLETE, 1)));
+    assert_eq!(unseen(Rule::StorageFirst, &facts), [node(3)]);
+    assert_eq!(unseen(Rule::StrictMajority, &facts), [], "two against one");
 }

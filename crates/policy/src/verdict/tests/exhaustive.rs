@@ -6,8 +6,8 @@ use osier_core::{Coverage, OrderKey, Role};
 
 use super::oracle::oracle;
 use crate::{
-    Contiguous, CutReason, LocalFacts, Outcome, Phase, Rank, RefuseReason, Rule, Search, Verdict,
-    Voucher, next_to_ask,
+    Account, Contiguous, CutReason, LocalFacts, Outcome, Phase, Rank, RefuseReason, Rule, Search,
+    Verdict, Voucher, next_to_ask,
     testing::{
         Drain, TestFacts, TestOutcome, TestProvider, at_ms, drained, facts, from, incomplete, node,
         place, provider, state, streaming_since, untrusted,
@@ -81,11 +81,18 @@ fn all_states() -> Vec<TestProvider> {
         connected: false,
         ..provider(0, Role::Archive, outcome)
     }));
-    states.push(TestProvider {
-        connected: false,
-        in_sync: true,
-        ..provider(0, Role::Archive, Outcome::Lost)
-    });
+    let unsettled = [
+        (Account::Open, false, Outcome::Lost),
+        (Account::Ahead, false, Outcome::Lost),
+        (Account::Ahead, true, Outcome::Unasked),
+        // Its new store has drained, but an earlier one had more.
+        (Account::Ahead, true, drained(Coverage::Complete, 1)),
+    ];
+    states.extend(unsettled.map(|(account, connected, outcome)| TestProvider {
+        account,
+        connected,
+        ..provider(0, Role::Archive, outcome)
+    }));
     states.push(TestProvider {
         may_be_ahead: true,
         ..untrusted(Outcome::Unasked)
@@ -97,10 +104,11 @@ fn all_states() -> Vec<TestProvider> {
 fn few_states() -> Vec<TestProvider> {
     let mut states = fewest_states();
     states.push(untrusted(drained(Coverage::Complete, 2)));
-    states.push(TestProvider {
+    states.extend([Account::Open, Account::Ahead].map(|account| TestProvider {
         connected: false,
+        account,
         ..provider(0, Role::Archive, Outcome::Unasked)
-    });
+    }));
     states.push(provider(0, Role::Replay, drained(from(150), 2)));
     states.push(provider(0, Role::Archive, incomplete(1)));
     states
@@ -149,14 +157,14 @@ fn compare(facts: &mut TestFacts, rules: &[Rule]) {
             facts.search = search;
             let verdict = verdict(*rule, facts);
             assert_eq!(verdict, oracle(*rule, facts), "{rule} {facts:#?}");
-            assert_truthful(&verdict, facts);
+            assert_truthful(*rule, &verdict, facts);
             assert_not_stuck(*rule, &verdict, facts);
         }
     }
 }
 
 /// `POL-2`, `POL-5`, `POL-6`: a verdict relies on an eligible voucher.
-fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
+fn assert_truthful(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let trusted = facts.providers.values().filter(|p| p.trust.is_some());
     let open = trusted
         .filter(|p| p.connected && p.outcome.is_open())
@@ -165,10 +173,16 @@ fn assert_truthful(verdict: &Verdict<Drain>, facts: &TestFacts) {
     let Verdict::Synced { by, coverage, .. } = verdict else {
         return;
     };
+    let accounts = facts.providers.values().map(|provider| provider.account);
+    let worst = accounts.fold(facts.me.account, Account::max);
     let Voucher::Provider { node, proof } = by else {
-        assert!(facts.me.has_everything);
+        assert!(facts.me.has_everything && !facts.me.is_checking_bucket);
+        assert_eq!(worst, Account::Settled);
         return;
     };
+    if *coverage == Coverage::Complete && worst == Account::Ahead {
+        assert!(matches!(rule, Rule::StrictMajority | Rule::Quorum { .. }));
+    }
     let voucher = &facts.providers[node];
     assert!(voucher.connected);
     assert_eq!(voucher.outcome, Outcome::Drained(*proof));
@@ -185,7 +199,7 @@ fn assert_not_stuck(rule: Rule, verdict: &Verdict<Drain>, facts: &TestFacts) {
     let is_busy = facts.providers.values().any(|p| p.connected && streams(p));
     match verdict {
         Verdict::Pending { waiting, .. } if waiting.is_empty() => {
-            assert_eq!(facts.search, Search::Looking);
+            assert!(facts.search == Search::Looking || facts.me.is_checking_bucket);
         }
         Verdict::Pending { waiting, .. } if !is_busy => {
             let asked = next_to_ask(rule, facts, at_ms(0), 1);
@@ -222,8 +236,35 @@ fn up_to_two_providers_in_every_state() {
                     facts.me = LocalFacts {
                         has_everything,
                         is_behind,
+                        account: Account::Settled,
+                        is_checking_bucket: false,
                         state: state(1),
                         held,
+                    };
+                    compare(facts, &rules());
+                }
+            }
+        });
+    }
+}
+
+#[test]
+fn up_to_two_providers_of_a_node_that_may_have_lost_entries() {
+    let doubts = [
+        (Account::Open, false),
+        (Account::Ahead, false),
+        (Account::Settled, true),
+        (Account::Ahead, true),
+    ];
+    for count in 0..=2 {
+        each_group(&all_states(), count, |facts| {
+            for has_everything in [true, false] {
+                for (account, is_checking_bucket) in doubts {
+                    facts.me = LocalFacts {
+                        has_everything,
+                        account,
+                        is_checking_bucket,
+                        ..facts.me
                     };
                     compare(facts, &rules());
                 }
@@ -256,8 +297,8 @@ fn five_providers_in_the_states_that_differ_most() {
     });
 }
 
-/// No session result retracts a verdict. Unless the rule requires agreement, none reduces its
-/// coverage either.
+/// No session result retracts a verdict, except one with a floor while announced entries are
+/// missing. Unless the rule requires agreement, none reduces its coverage either.
 #[test]
 fn another_finished_session_never_retracts_synced() {
     each_group(&few_states(), 3, |facts| {
@@ -277,7 +318,12 @@ fn another_finished_session_never_retracts_synced() {
                 let mut later = facts.clone();
                 later.providers.get_mut(node).unwrap().outcome = end;
                 let Verdict::Synced { coverage: then, .. } = verdict(rule, &later) else {
-                    panic!("{rule} withdrew: {facts:#?} to {later:#?}");
+                    let is_ahead = |it: &TestProvider| it.account == Account::Ahead;
+                    assert!(
+                        coverage != Coverage::Complete && facts.providers.values().any(is_ahead),
+                        "{rule} withdrew: {facts:#?} to {later:#?}"
+                    );
+                    continue;
                 };
                 assert!(rule.requires_agreement() || then.reaches(&coverage));
             }

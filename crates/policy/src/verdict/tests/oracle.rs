@@ -8,40 +8,26 @@ use std::cmp::Ordering;
 use osier_core::{Coverage, NodeId, OrderKey, Role, StateHash};
 
 use crate::{
-    AgreementGroup, Contiguous, Convergence, Failure, Outcome, Proof, Reason, Rule, Search,
-    Standing, Verdict, Voucher,
+    Account, AgreementGroup, Contiguous, Convergence, Failure, Outcome, Proof, Reason, Rule,
+    Search, Standing, Verdict, Voucher,
     testing::{Drain, TestFacts, TestProvider},
 };
 
 pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
     let all: Vec<Row<'_>> = facts.providers.iter().filter_map(Row::of).collect();
     let still_pending = u32::try_from(all.iter().filter(|row| row.open()).count()).unwrap();
+    let pending = |waiting| Verdict::Pending {
+        waiting,
+        still_pending,
+    };
     let my_word_will_do = all.is_empty() || matches!(rule, Rule::StorageFirst | Rule::FirstTrusted);
     let voucher = satisfied_by(rule, &all, facts.me.held);
     if my_word_will_do && facts.me.has_everything {
-        let archives: Vec<_> = all.iter().filter(|row| row.is_archive()).copied().collect();
-        let mut open: Vec<_> = archives.iter().filter(|row| row.open()).copied().collect();
-        open = best_first(&open);
-        let mut waiting: Vec<_> = open.iter().map(|row| row.node).collect();
-        let accounted = archives
-            .iter()
-            .all(|row| row.drained().is_some() || row.provider.in_sync);
-        if waiting.is_empty() && accounted {
-            let here = facts.providers.iter().filter(|(_, provider)| {
-                let unfinished = matches!(
-                    provider.outcome,
-                    Outcome::Unasked | Outcome::Streaming { .. }
-                );
-                provider.connected && unfinished
-            });
-            let awaited = here.filter(|(_, provider)| {
-                (provider.may_be_ahead && facts.search == Search::Looking)
-                    || (provider.trust.is_some() && facts.me.is_behind)
-            });
-            waiting = awaited.map(|(node, _)| *node).collect();
-            if waiting.is_empty()
-                && voucher.is_none_or(|row| row.says() != Some(Coverage::Complete))
-            {
+        match own_word_waits_for(&all, facts) {
+            Some(waiting) if !waiting.is_empty() || facts.me.is_checking_bucket => {
+                return pending(waiting);
+            }
+            Some(_) if voucher.is_none_or(|row| row.says() != Some(Coverage::Complete)) => {
                 return Verdict::Synced {
                     by: Voucher::Own,
                     coverage: Coverage::Complete,
@@ -49,13 +35,17 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
                     still_pending,
                 };
             }
+            _ => {}
         }
-        if !waiting.is_empty() {
-            return Verdict::Pending {
-                waiting,
-                still_pending,
-            };
+    }
+    if voucher.is_some_and(|row| is_contradicted(rule, &all, row, facts.me.account)) {
+        let may_send = |row: &&Row<'_>| row.provider.account == Account::Ahead && row.open();
+        let ranked = best_first(&all);
+        let waiting: Vec<_> = ranked.iter().filter(may_send).map(|it| it.node).collect();
+        if waiting.is_empty() && facts.search == Search::Over {
+            return failed(rule, &all, still_pending);
         }
+        return pending(waiting);
     }
     if let Some(row) = voucher {
         return Verdict::Synced {
@@ -74,10 +64,7 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
     let syncing = all.iter().any(Row::lacks_something);
     let may_come = facts.search == Search::Looking && (elsewhere || !somebody || syncing);
     if !waiting.is_empty() || may_come {
-        return Verdict::Pending {
-            waiting,
-            still_pending,
-        };
+        return pending(waiting);
     }
     let counted = all.iter().filter(|row| row.counts(rule)).copied().collect();
     let camps = camps(&counted);
@@ -88,13 +75,57 @@ pub(crate) fn oracle(rule: Rule, facts: &TestFacts) -> Verdict<Drain> {
             still_pending,
         };
     }
+    failed(rule, &all, still_pending)
+}
+
+/// `POL-5`: whom an archive must hear before it vouches for itself. `None` if it cannot, because
+/// the ledger has not settled every archive's stores, including its own earlier ones.
+fn own_word_waits_for(all: &[Row<'_>], facts: &TestFacts) -> Option<Vec<NodeId>> {
+    let mut archives = best_first(all);
+    archives.retain(Row::is_archive);
+    if archives.iter().any(Row::open) {
+        archives.retain(Row::open);
+        return Some(archives.iter().map(|row| row.node).collect());
+    }
+    let is_unsettled = |row: &Row<'_>| row.provider.account != Account::Settled;
+    if archives.iter().any(is_unsettled) || facts.me.account != Account::Settled {
+        return None;
+    }
+    let awaited = facts.providers.iter().filter(|(_, provider)| {
+        let unfinished = matches!(
+            provider.outcome,
+            Outcome::Unasked | Outcome::Streaming { .. }
+        );
+        let has_cause = (provider.may_be_ahead && facts.search == Search::Looking)
+            || (provider.trust.is_some() && facts.me.is_behind);
+        provider.connected && unfinished && has_cause
+    });
+    Some(awaited.map(|(node, _)| *node).collect())
+}
+
+/// `POL-5`: nothing is complete while announced entries are missing, unless the rule goes by votes
+/// and more nodes agree with the voucher than have announced such entries.
+fn is_contradicted(rule: Rule, all: &[Row<'_>], voucher: Row<'_>, mine: Account) -> bool {
+    let is_ahead = |row: &&Row<'_>| row.provider.account == Account::Ahead;
+    let against = all.iter().filter(is_ahead).count() + usize::from(mine == Account::Ahead);
+    let agrees = |row: &&Row<'_>| row.counts(rule) && row.state() == voucher.state();
+    let stands = match rule {
+        Rule::StorageFirst | Rule::FirstTrusted => against == 0,
+        Rule::StrictMajority | Rule::Quorum { .. } => {
+            against == 0 || all.iter().filter(agrees).count() > against
+        }
+    };
+    voucher.says() == Some(Coverage::Complete) && !stands
+}
+
+fn failed(rule: Rule, all: &[Row<'_>], still_pending: u32) -> Verdict<Drain> {
     Verdict::Failed {
-        failure: if somebody {
+        failure: if all.iter().any(|row| row.provider.connected) {
             Failure::Exhausted
         } else {
             Failure::NoProvider
         },
-        reasons: best_first(&all)
+        reasons: best_first(all)
             .iter()
             .map(|row| (row.node, row.reason(rule)))
             .collect(),
@@ -183,6 +214,11 @@ impl<'a> Row<'a> {
                 None => Reason::NotConnected,
                 Some(Coverage::From { floor }) if rule == Rule::StorageFirst => {
                     Reason::TooShallow { floor }
+                }
+                Some(Coverage::Complete)
+                    if matches!(rule, Rule::StorageFirst | Rule::FirstTrusted) =>
+                {
+                    Reason::Outdone
                 }
                 Some(_) => Reason::NotEnough,
             },

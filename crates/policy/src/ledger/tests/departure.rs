@@ -1,0 +1,184 @@
+//! Stores that go away, come back, are replaced or are given up.
+
+use super::*;
+use crate::limit::SIGNED_BEFORE_LEAVING_MS;
+
+/// A ledger that has drained five entries of `A`, which is still in reach.
+fn in_sync() -> Ledger {
+    let mut ledger = ledger();
+    drain(&mut ledger, &signed(A, 5, 100));
+    ledger
+}
+
+#[test]
+fn a_store_that_was_seen_to_leave_stays_settled() {
+    let (mut ledger, last) = (in_sync(), signed(A, 5, 100));
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Open)]);
+    ledger.leave(id(A));
+    let ledger = reloaded(&ledger);
+    assert_eq!(account(&ledger, A), Account::Settled);
+    assert_eq!(ledger.covers(), [cover_of(&last, Sequel::Left)]);
+}
+
+#[test]
+fn a_node_that_was_not_running_saw_nothing() {
+    let mut suspended = in_sync();
+    suspended.sleep();
+    for mut ledger in [suspended, reloaded(&in_sync())] {
+        // It notices the dead connection only now.
+        ledger.leave(id(A));
+        assert_eq!(ledger.account(id(A), true), Account::Open);
+        assert_eq!(ledger.covers()[0].sequel, Sequel::Open);
+    }
+}
+
+#[test]
+fn a_store_that_left_with_more_is_not_listed_as_gone() {
+    let mut ledger = in_sync();
+    ledger.learn(&signed(A, 6, 200));
+    ledger.leave(id(A));
+    let held = cover_of(&signed(A, 5, 100), Sequel::Open);
+    assert_eq!(ledger.covers(), [held]);
+}
+
+#[test]
+fn a_store_that_came_back_must_be_seen_to_leave_again() {
+    let mut ledger = in_sync();
+    ledger.leave(id(A));
+    drain(&mut ledger, &signed_with(A, 5, 200, |it| it.run = 2));
+    assert_eq!(account(&reloaded(&ledger), A), Account::Open);
+}
+
+#[test]
+fn a_checkpoint_from_after_its_departure_reopens_a_store() {
+    let last = 100 + SIGNED_BEFORE_LEAVING_MS;
+    let table = [
+        (1, last, Account::Settled),
+        (1, last + 1, Account::Open),
+        (2, 101, Account::Open),
+    ];
+    for (run, ms, expected) in table {
+        let mut watching = in_sync();
+        watching.leave(id(A));
+        let (mut restarted, later) = (
+            reloaded(&watching),
+            signed_with(A, 5, ms, |it| it.run = run),
+        );
+        restarted.learn(&later);
+        assert_eq!(account(&restarted, A), expected, "run {run} at {ms}");
+
+        // For a node that kept running, it has been out of reach all along.
+        watching.learn(&later);
+        assert_eq!(account(&watching, A), Account::Settled);
+        assert_eq!(watching.since(id(A)), Some(at(ms)));
+    }
+}
+
+#[test]
+fn a_new_store_does_not_answer_for_the_old_one() {
+    let wiped = signed_with(A, 0, 900, |it| it.store = store(7));
+    let mut absent = reloaded(&in_sync());
+    drain(&mut absent, &wiped);
+    assert_eq!(absent.account(id(A), true), Account::Open);
+    assert_eq!(absent.since(id(A)), Some(at(100)));
+
+    let mut watching = in_sync();
+    drain(&mut watching, &wiped);
+    assert_eq!(account(&watching, A), Account::Settled);
+}
+
+#[test]
+fn a_rolled_back_copy_does_not_answer_for_its_store() {
+    let mut ledger = reloaded(&in_sync());
+    drain(&mut ledger, &signed_with(A, 3, 900, |it| it.run = 2));
+    assert_eq!(ledger.account(id(A), true), Account::Open);
+    assert_eq!(ledger.announced(id(A)), 5);
+    assert_eq!(ledger.since(id(A)), Some(at(100)));
+    ledger.leave(id(A));
+    assert_eq!(account(&ledger, A), Account::Open);
+}
+
+#[test]
+fn a_session_that_gossip_has_overtaken_is_no_rollback() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 6, 200));
+    drain(&mut ledger, &signed(A, 5, 100));
+    assert_eq!(ledger.account(id(A), true), Account::Settled);
+}
+
+#[test]
+fn a_successor_replaces_a_store_but_a_clone_does_not() {
+    let first = signed(A, 5, 100);
+    let second = signed_with(A, 5, 200, |it| {
+        it.store = store(7);
+        it.covers = vec![cover_of(&first, Sequel::Left)];
+    });
+    let mut ledger = in_sync();
+    drain(&mut ledger, &second);
+    assert!(!ledger.has_absent_store(id(A)));
+    assert_eq!(ledger.since(id(A)), Some(at(200)));
+
+    let lists_second = |it: &mut Checkpoint| it.covers = vec![cover_of(&second, Sequel::Open)];
+    ledger.learn(&signed_with(A, 5, 150, lists_second));
+    assert!(ledger.has_absent_store(id(A)));
+    assert_eq!(ledger.since(id(A)), Some(at(150)));
+}
+
+#[test]
+fn a_declaration_gives_up_only_what_was_announced_before_it() {
+    let (mut ledger, lost) = (in_sync(), signed(B, 9, 200));
+    ledger.learn(&lost);
+    ledger.hint(id(C), 30, None);
+    ledger.set_recovery(Recovery::default());
+    ledger.declare_lost(at(500));
+    assert!(!ledger.has_uncovered() && ledger.recovery().is_none());
+    assert_eq!(account(&ledger, B), Account::Settled);
+    assert_eq!(ledger.announced(id(B)), 0);
+    let given_up = Cover {
+        time: at(0),
+        ..cover_of(&lost, Sequel::Lost)
+    };
+    let held = cover_of(&signed(A, 5, 100), Sequel::Open);
+    assert_eq!(ledger.covers(), [given_up, held]);
+
+    let mut told = reloaded(&ledger);
+    told.learn(&lost);
+    assert_eq!(account(&told, B), Account::Settled);
+    told.learn(&signed(B, 10, 600));
+    assert_eq!(account(&told, B), Account::Ahead);
+
+    ledger.meet(&lost);
+    assert_eq!(
+        account(&ledger, B),
+        Account::Ahead,
+        "it is not lost after all"
+    );
+}
+
+#[test]
+fn a_declaration_gives_up_own_stores_that_turn_up_later() {
+    for (ms, expected) in [(500, Account::Settled), (501, Account::Ahead)] {
+        let (mut ledger, earlier) = (ledger(), signed_with(ME, 9, ms, |it| it.store = store(7)));
+        let mut undeclared = ledger.clone();
+        undeclared.learn_own(&earlier);
+        assert_eq!(account(&undeclared, ME), Account::Ahead);
+        ledger.declare_lost(at(500));
+        ledger.learn_own(&earlier);
+        assert_eq!(account(&ledger, ME), expected);
+    }
+}
+
+#[test]
+fn the_end_of_a_recovery_closes_only_own_stores_and_excuses_no_entry() {
+    let (mut ledger, earlier) = (reloaded(&in_sync()), signed(ME, 9, 100));
+    ledger.renew(store(7));
+    ledger.set_recovery(Recovery::default());
+    ledger.learn_own(&earlier);
+    ledger.end_recovery(id(ME));
+    assert_eq!((ledger.store(), ledger.recovery()), (store(7), None));
+    assert_eq!(account(&ledger, ME), Account::Ahead);
+    ledger.cover(&earlier);
+    assert_eq!(account(&ledger, ME), Account::Settled);
+    assert_eq!(account(&ledger, A), Account::Open);
+}
