@@ -3,5 +3,5 @@
 mod memory;
 mod pair;
 
-pub use memory::{MemorySource, MemoryView};
+pub use memory::{MemorySource, MemoryView, without_text};
 pub use pair::{Direction, Pair, PairConfig, Transit};

@@ -1,7 +1,9 @@
 //! Client against provider: each mode, each applicable row of the guarantee matrix, and random
 //! pairs.
 
+mod bucket;
 mod chaos;
+mod checkpoints;
 mod fault;
 mod life;
 mod marker;
@@ -9,6 +11,7 @@ mod mode;
 mod random;
 mod ring;
 mod table;
+mod text;
 mod version;
 mod withdrawn;
 

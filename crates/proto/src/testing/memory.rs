@@ -11,14 +11,14 @@ use std::{
 };
 
 use osier_core::{
-    Coverage, Entry, EntryHash, Head, NodeId, OrderKey, Seq, StateHash, StoreId, TopicId, Verified,
-    WireEntry, limit::AUTHOR_TIPS_MAX,
+    Coverage, DropReason, Entry, EntryHash, Head, Item as EntryItem, NodeId, OrderKey, Seq,
+    SignedEntry, StateHash, StoreId, TopicId, Verified, WireEntry, limit::AUTHOR_TIPS_MAX,
 };
 use osier_reconcile::{Bound, Item, Storage, VectorStorage};
 
 use crate::{
     message::Summary,
-    view::{LogPage, Lsn, Source, StorePoint, View, ViewError, range_item},
+    view::{LogPage, Lsn, MissingText, Source, StorePoint, View, ViewError, range_item},
 };
 
 /// An in-memory [`Source`].
@@ -34,6 +34,8 @@ pub struct MemorySource {
 struct Log {
     entries: BTreeMap<Lsn, Arc<Verified<Entry>>>,
     places: BTreeMap<EntryHash, Lsn>,
+    /// The items that arrived without their bytes. Stale once their entry is removed.
+    missing: BTreeMap<Lsn, Vec<u16>>,
     last: Lsn,
     pruned: u64,
     coverage: Coverage,
@@ -44,11 +46,27 @@ impl Default for Log {
         Self {
             entries: BTreeMap::new(),
             places: BTreeMap::new(),
+            missing: BTreeMap::new(),
             last: Lsn::START,
             pruned: 0,
             coverage: Coverage::Complete,
         }
     }
+}
+
+/// The entry as a node passes it on that has dropped all its items.
+pub fn without_text(entry: &Entry) -> Verified<Entry> {
+    let items = entry.items().iter();
+    with_items(
+        entry,
+        items.map(|it| it.gone(DropReason::Deleted)).collect(),
+    )
+}
+
+fn with_items(entry: &Entry, items: Vec<EntryItem>) -> Verified<Entry> {
+    let wire = WireEntry::from_parts(entry.header_bytes().clone(), &entry.signature(), items);
+    let parsed = SignedEntry::parse(wire).expect("the items are the entry's own");
+    parsed.trust_stored()
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -78,15 +96,25 @@ impl MemorySource {
         source
     }
 
-    /// Stores an entry, if it is not held.
+    /// Stores an entry, or takes from it the text that the stored copy arrived without.
     pub fn insert(&self, entry: &Verified<Entry>) {
         let mut topics = lock(&self.topics);
         let log = Arc::make_mut(topics.entry(entry.header().topic()).or_default());
-        if !log.places.contains_key(&entry.hash()) {
-            log.last = Lsn::new(log.last.get() + 1);
-            log.places.insert(entry.hash(), log.last);
-            log.entries.insert(log.last, Arc::new(entry.clone()));
+        if let Some(lsn) = log.places.get(&entry.hash()) {
+            log.fill(*lsn, entry);
+        } else {
+            let numbers = (0..).take(entry.items().len());
+            let missing = numbers.filter(|item| !entry.has_text(*item));
+            log.append(entry.clone(), missing.collect());
         }
+    }
+
+    /// Drops a stored entry's text, as a deletion does. It does not count as missing.
+    pub fn drop_text(&self, entry: &Entry) {
+        let mut topics = lock(&self.topics);
+        let log = Arc::make_mut(topics.entry(entry.header().topic()).or_default());
+        let lsn = log.places[&entry.hash()];
+        log.entries.insert(lsn, Arc::new(without_text(entry)));
     }
 
     /// Clears the store and gives it a new id.
@@ -166,6 +194,37 @@ impl Source for MemorySource {
 }
 
 impl Log {
+    fn append(&mut self, entry: Verified<Entry>, missing: Vec<u16>) {
+        self.last = Lsn::new(self.last.get() + 1);
+        self.places.insert(entry.hash(), self.last);
+        self.entries.insert(self.last, Arc::new(entry));
+        if !missing.is_empty() {
+            self.missing.insert(self.last, missing);
+        }
+    }
+
+    /// Moves an entry that gains text to the end of the log, as the real store does.
+    fn fill(&mut self, lsn: Lsn, copy: &Entry) {
+        let missing = self.missing.get(&lsn).into_iter().flatten();
+        let (found, still_missing): (Vec<u16>, Vec<u16>) =
+            missing.partition(|item| copy.has_text(**item));
+        if found.is_empty() {
+            return;
+        }
+        let stored = self.entries.remove(&lsn).expect("a place has its entry");
+        let mut items = stored.items().to_vec();
+        for item in found.into_iter().map(usize::from) {
+            items[item] = copy.items()[item].clone();
+        }
+        self.pruned += 1;
+        self.append(with_items(copy, items), still_missing);
+    }
+
+    fn missing_after(&self, after: Lsn) -> impl Iterator<Item = (&Lsn, &Vec<u16>)> {
+        let later = self.missing.range(Lsn::new(after.get() + 1)..);
+        later.filter(|(lsn, _)| self.entries.contains_key(lsn))
+    }
+
     fn heads(&self) -> Vec<Head> {
         let mut authors: BTreeMap<NodeId, Vec<&Entry>> = BTreeMap::new();
         for entry in self.entries.values() {
@@ -338,6 +397,31 @@ impl View for MemoryView {
 
     fn place(&self, hash: &EntryHash) -> Result<Option<Lsn>, ViewError> {
         Ok(self.log.places.get(hash).copied())
+    }
+
+    fn missing_text(&self) -> Result<MissingText, ViewError> {
+        let mut total = MissingText::default();
+        for (lsn, items) in self.log.missing_after(Lsn::START) {
+            total.items += items.len() as u64;
+            total.last = *lsn;
+        }
+        Ok(total)
+    }
+
+    fn missing_text_after(
+        &self,
+        after: Lsn,
+        max: usize,
+    ) -> Result<Vec<(Lsn, EntryHash)>, ViewError> {
+        let page = self.log.missing_after(after).take(max);
+        let with_hash = |(lsn, _): (&Lsn, _)| (*lsn, self.log.entries[lsn].hash());
+        Ok(page.map(with_hash).collect())
+    }
+
+    fn missing_items(&self, hash: &EntryHash) -> Result<Vec<u16>, ViewError> {
+        let lsn = self.log.places.get(hash);
+        let items = lsn.and_then(|lsn| self.log.missing.get(lsn));
+        Ok(items.cloned().unwrap_or_default())
     }
 
     fn order(&self) -> &dyn Storage<Error = ViewError> {

@@ -9,7 +9,8 @@ use osier_core::{
 
 use super::MemorySource;
 use crate::{
-    client::{ClientConfig, ClientSession, Evidence},
+    checkpoints::Checkpoints,
+    client::{ClientConfig, ClientSession, Evidence, TextRequest},
     frame::encode_frame,
     message::{Hello, Message},
     output::{ClientEnd, Ingest, ProviderEnd, SessionOutput, Started},
@@ -51,7 +52,8 @@ pub struct PairConfig {
     pub provider_node: u64,
     pub completeness: Completeness,
     /// Sent by both sides.
-    pub checkpoints: Option<crate::Checkpoints>,
+    pub checkpoints: Option<Checkpoints>,
+    pub text: TextRequest,
     /// Nodes of the topic that both sides know.
     pub peers: Vec<PeerAddress>,
 }
@@ -77,6 +79,7 @@ impl PairConfig {
             nonce: 1,
             provider_node: 2,
             checkpoints: None,
+            text: TextRequest::default(),
             completeness: Completeness::Complete { away: Vec::new() },
             peers: Vec::new(),
         }
@@ -97,7 +100,7 @@ impl PairConfig {
     pub fn client_config(&self) -> ClientConfig {
         ClientConfig {
             checkpoints: self.checkpoints.clone(),
-            text: crate::TextRequest::default(),
+            text: self.text,
             me: secret(1).node_id(),
             provider: secret(2).node_id(),
             topic: self.topic.topic(),
@@ -157,7 +160,7 @@ pub struct Pair {
     pub progress: Vec<(u64, Option<u64>)>,
     /// Nodes of the topic that each side was told of.
     pub peers_told: Vec<(Direction, Vec<PeerAddress>)>,
-    pub checkpoints_told: Vec<(Direction, crate::Checkpoints)>,
+    pub checkpoints_told: Vec<(Direction, Checkpoints)>,
     /// Entries that the client stored.
     pub stored: u64,
     /// The newest token that came with entries.
@@ -374,7 +377,7 @@ impl Pair {
             }
             SessionOutput::Peers(peers) => self.peers_told.push((Direction::ToClient, peers)),
             SessionOutput::Checkpoints(told) => {
-                self.checkpoints_told.push((Direction::ToClient, told))
+                self.checkpoints_told.push((Direction::ToClient, told));
             }
             SessionOutput::ClientEnded(end) => self.client_ends.push(end),
             SessionOutput::ProviderEnded(end) => panic!("a client's end: {end:?}"),
@@ -419,7 +422,7 @@ impl Pair {
             }
             SessionOutput::Peers(peers) => self.peers_told.push((Direction::ToProvider, peers)),
             SessionOutput::Checkpoints(told) => {
-                self.checkpoints_told.push((Direction::ToProvider, told))
+                self.checkpoints_told.push((Direction::ToProvider, told));
             }
             SessionOutput::ProviderEnded(end) => self.provider_ends.push(end),
             SessionOutput::ClientEnded(end) => panic!("a provider's end: {end:?}"),

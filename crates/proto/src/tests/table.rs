@@ -91,6 +91,7 @@ fn messages() -> Vec<Message> {
         Message::UploadEnd,
         Message::CompleteV1(Signed::sign(&provider, &other_marker(client).into())),
         Message::Peers(Vec::new()),
+        Message::Checkpoints(checkpoints::with_passed_on(0)),
     ]
 }
 
