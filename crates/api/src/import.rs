@@ -20,3 +20,10 @@ pub struct RefusedLine {
     pub line: u64,
     pub why: String,
 }
+
+/// An announced import. While one lasts, the relay does not say `finish`.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct ImportLease {
+    /// Milliseconds until it ends, unless it is renewed. 0 once it has ended.
+    pub lease_ms: u64,
+}

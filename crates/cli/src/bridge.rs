@@ -17,7 +17,7 @@ use osier_api::{Entry, Imported, Item, RefusedLine};
 use osier_console::{Moderation, Nostr};
 use osier_relay::{
     Attached, Bridge, EventSource, Exporter, Importer, Mirror, Moderator, RelayError, Server,
-    Target,
+    Target, limit,
 };
 use parking_lot::RwLock;
 use serde_json::{Value, json};
@@ -230,6 +230,16 @@ impl Nostr for Intake {
             })
         }
         .boxed()
+    }
+
+    fn renew_import(&self, topic: &Topic, name: &str) -> Result<Duration, String> {
+        let renewed = self.importer.renew_lease(topic.id(), name);
+        renewed.map_err(|error| error.to_string())?;
+        Ok(limit::IMPORT_LEASE)
+    }
+
+    fn end_import(&self, topic: &Topic, name: &str) {
+        self.importer.end_lease(topic.id(), name);
     }
 
     fn moderation(&self) -> &(dyn Moderation + 'static) {

@@ -59,6 +59,7 @@ pub(crate) fn guarded() -> OpenApiRouter<Shared> {
         .routes(routes!(entry::page, entry::publish))
         .routes(routes!(event::stream))
         .routes(routes!(nostr::import))
+        .routes(routes!(nostr::renew_import, nostr::end_import))
         .routes(routes!(nostr::mirror))
         .routes(routes!(moderation::rules, moderation::act))
         .routes(routes!(moderation::log))

@@ -317,6 +317,9 @@ impl<'a> Writer<'a> {
         }
         for event in removed {
             self.db.cache.take(&event.id());
+            if let Some(groups) = self.db.settings().gate.groups() {
+                groups.forget(event);
+            }
         }
         Ok(())
     }

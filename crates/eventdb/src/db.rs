@@ -10,7 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use osier_core::{Entry, TopicId, Verified, WireEntry};
+use osier_core::{Entry, Item, TopicId, Verified, WireEntry};
 use osier_nostr::{Commit, ENTRY_KIND, Event, EventId};
 use osier_store::{ItemLocation, LogChange, LogItems, Lsn, Projection, RangeSets, Store, TopicNo};
 use parking_lot::Mutex;
@@ -27,6 +27,7 @@ use crate::{
     index::{EventIndex, Fresh},
     journal::Recorder,
     key, limit, meta, moderation,
+    moved::{Brought, Leaving, Moves},
     postdated::is_postdated_in,
     row::EntryRow,
     schema,
@@ -48,6 +49,7 @@ pub struct EventDb {
     pub(crate) journal: Recorder,
     /// The new events of recent entries, until the fan-out takes them.
     pub(crate) fresh: Mutex<BTreeMap<(TopicId, Lsn), Fresh>>,
+    pub(crate) moves: Mutex<Moves>,
     /// Cold events whose bodies turned out to be gone from the bucket.
     pub(crate) bodiless: Mutex<BTreeSet<EventId>>,
     // The commit number of the open transaction (0 if none), and the last durable one.
@@ -71,6 +73,7 @@ impl EventDb {
             verifier: Verifier::new(),
             journal: Recorder::default(),
             fresh: Mutex::default(),
+            moves: Mutex::default(),
             bodiless: Mutex::default(),
             pending: AtomicU64::new(0),
             durable: AtomicU64::new(0),
@@ -110,7 +113,7 @@ impl EventDb {
     }
 
     /// Whether events of a topic are indexed.
-    pub(crate) fn serves(&self, topic: &TopicId) -> bool {
+    pub fn serves(&self, topic: &TopicId) -> bool {
         self.settings
             .topics
             .as_ref()
@@ -165,8 +168,14 @@ impl EventDb {
         let commit = meta::next_commit(&mut writer.tables.meta, self.durable())?;
         self.pending.store(commit.0, Ordering::SeqCst);
         let mut first: BTreeMap<Lsn, Vec<LoggedEvent>> = BTreeMap::new();
+        let known = match entries {
+            [(_, entry)] => self.moves.lock().arrive(topic.0, entry.borrow().hash()),
+            _ => BTreeSet::new(),
+        };
         for logged in visible {
-            first.entry(logged.position.lsn).or_default().push(logged);
+            if !known.contains(&logged.event.id()) {
+                first.entry(logged.position.lsn).or_default().push(logged);
+            }
         }
         for lsn in lsns {
             let mut fresh = first.remove(&lsn).unwrap_or_default();
@@ -195,6 +204,25 @@ impl EventDb {
         }
         let events = batch.into_iter().map(|logged| logged.event).collect();
         fresh.insert((topic, lsn), Fresh { commit, events });
+    }
+
+    /// Remembers the events of a dropped entry that lacks text, because it may return with more.
+    fn note_leaving(&self, lsn: Lsn, entry: &Entry, row: &EntryRow) {
+        let id_of = |item: &Item| Some(osier_nostr::read_item(item.bytes()?).ok()?.claimed_id());
+        let items = entry.items();
+        let first = row
+            .first
+            .iter()
+            .filter_map(|number| items.get(usize::from(*number)));
+        self.moves.lock().leave(Leaving {
+            hash: entry.hash(),
+            lsn,
+            held: items.iter().filter_map(id_of).collect(),
+            brought: Brought {
+                commit: row.commit,
+                ids: first.filter_map(id_of).collect(),
+            },
+        });
     }
 
     /// The last durable commit.
@@ -227,6 +255,7 @@ impl Projection for EventDb {
     fn ended(&self, committed: bool) {
         *self.epoch.lock() = Some(Epoch::default());
         self.journal.end_transaction();
+        self.moves.lock().end_transaction();
         let pending = self.pending.swap(0, Ordering::SeqCst);
         if committed && pending > 0 {
             self.durable.store(pending, Ordering::SeqCst);
@@ -261,11 +290,18 @@ impl Projection for EventDb {
         }
         let mut writer = Writer::new(self, change.txn(), change.items(), None)?;
         meta::set_pruned(&mut writer.tables.meta)?;
+        let mut last_row = None;
         for (lsn, _) in entries {
             let key = key::entry(change.number(), *lsn);
-            writer.tables.entry.remove(&key)?;
+            let row = writer.tables.entry.remove(&key)?;
+            last_row = row.map(|row| EntryRow::decode(row.value())).transpose()?;
         }
         let entries = read_entries(entries)?;
+        if let ([(lsn, entry)], Some(row)) = (&entries[..], last_row)
+            && !entry.has_all_text()
+        {
+            self.note_leaving(*lsn, entry, &row);
+        }
         moderation::dropped(change.txn(), &entries)?;
         for (position, item) in items(change.number(), &entries) {
             // No need to verify: no row points at the position of a forged event.

@@ -3,18 +3,21 @@
 //! Who may read them changes over time, so they are gated: they have facets of their own, are in no
 //! cached count or set, and are always loaded and checked against the viewer.
 
+use std::collections::BTreeSet;
+
 use osier_nostr::{
-    Event, Filter, Page, Seconds, Tag,
-    nip::{nip09, nip17::Viewer},
+    Event, EventId, Filter, Page, Seconds, Tag,
+    nip::{nip09, nip17::Viewer, nip29::kind},
 };
 
 use crate::{
-    cursor::{Cursor, FacetCursor, Kinds},
+    cursor::{Cursor, FacetCursor, Kinds, Window},
     error::{Context, EventDbError},
     facet,
     index::EventIndex,
     key::{self, Facet},
     plan,
+    row::damaged,
     scan::Budget,
     view::{EventView, Snapshot},
     work_budget::WorkBudget,
@@ -88,12 +91,20 @@ fn conditions(filter: &Filter) -> Vec<Vec<Facet>> {
 impl EventIndex {
     /// Rebuilds the state of the groups from their records (`GRP-1`).
     pub(crate) fn load_groups(&self) -> Result<(), EventDbError> {
-        if let Some(groups) = self.db.settings().gate.groups() {
-            for record in self
-                .view()?
-                .scan_as_relay(groups.record_filter(), Seconds::ZERO)
-            {
-                groups.observe(&record?);
+        let Some(groups) = self.db.settings().gate.groups() else {
+            return Ok(());
+        };
+        let view = self.view()?;
+        let mut others = view.record_ids().context("read the groups of")?;
+        for record in view.scan_as_relay(groups.record_filter(), Seconds::ZERO) {
+            let record = record?;
+            others.remove(&record.id());
+            groups.observe(&record);
+        }
+        // The rest may be records of another relay key (`NOS-61`).
+        for id in others {
+            if let Some(event) = view.get_ungated(&id)? {
+                groups.observe(&event);
             }
         }
         Ok(())
@@ -101,6 +112,18 @@ impl EventIndex {
 }
 
 impl EventView {
+    /// The group events that have the kind of records. A filter would also read all other
+    /// application data of that kind. Group events are never offloaded.
+    fn record_ids(&self) -> Result<BTreeSet<EventId>, redb::Error> {
+        let keys = Window::ALL.keys(&grouped(key::kind(kind::RECORD)));
+        let mut ids = BTreeSet::new();
+        for row in self.snapshot().tables.facet_rows(keys)? {
+            let (_, id) = key::decode_facet(&row?.0).ok_or_else(|| damaged("a facet row"))?;
+            ids.insert(id);
+        }
+        Ok(ids)
+    }
+
     /// The matches, newest first, with the rights of the relay's key, which reads every group.
     pub fn scan_as_relay(
         &self,

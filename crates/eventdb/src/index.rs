@@ -12,8 +12,9 @@ use crate::{
     db::EventDb,
     error::{Cause, Context, EventDbError},
     key, limit, meta,
+    moved::Brought,
     row::{EntryRow, Expires},
-    view::EventView,
+    view::{EventView, Snapshot},
 };
 
 /// A shared handle to the index of an open store.
@@ -77,8 +78,11 @@ impl EventIndex {
         let Some(topic) = self.store.topic_number(&snapshot.txn, &id)? else {
             return Ok(None);
         };
+        let moved = self.db.moves.lock().pass(id, lsn);
         let Some(row) = snapshot.tables.entry.get(&key::entry(topic, lsn))? else {
-            return Ok(None);
+            return Ok(moved
+                .map(|moved| fresh_of_moved(snapshot, &moved, now))
+                .transpose()?);
         };
         let EntryRow { commit, first } = EntryRow::decode(row.value())?;
         let cached = self.db.fresh.lock().remove(&(id, lsn));
@@ -158,4 +162,24 @@ impl EventIndex {
         };
         Ok(self.store.project("purge the event index of", run)?)
     }
+}
+
+/// Reads the events that an entry brought before it moved, from wherever they are now.
+fn fresh_of_moved(
+    snapshot: &Snapshot,
+    moved: &Brought,
+    now: Seconds,
+) -> Result<Fresh, redb::Error> {
+    let mut events = Vec::new();
+    for id in &moved.ids {
+        if let Some(row) = snapshot.row(id)?
+            && !row.expires.is_expired(now)
+        {
+            events.push(read_event(&snapshot.items, row.position)?);
+        }
+    }
+    Ok(Fresh {
+        commit: moved.commit,
+        events,
+    })
 }

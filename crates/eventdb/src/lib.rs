@@ -32,6 +32,7 @@
 //! | `postdated` | events dated too far ahead to take effect |
 //! | `facet`, `sets`, `sketch` | an event's index rows, NIP-77 sets and cached counts |
 //! | `apply`, `deferred`, `purge`, `grace` | the write path, dropping hidden bodies |
+//! | `moved` | live delivery when an entry gains missing text |
 //! | `topic_effect`, `request`, `outbox` | getting deletions into the topics of their targets |
 //! | `moderation` | removals, bans, reports and their log |
 //! | `plan`, `cursor`, `merge`, `search`, `walk` | from a filter to candidates |
@@ -69,6 +70,7 @@ pub mod limit;
 mod merge;
 mod meta;
 mod moderation;
+mod moved;
 mod outbox;
 mod overlay;
 mod plan;

@@ -11,6 +11,10 @@ pub(crate) const OUTBOX_STEP_EVENTS: usize = 64;
 /// Over it: the oldest are read from the disk when asked for.
 pub const FRESH_ENTRIES_MAX: usize = 64;
 
+/// Entries that gained text and whose old position the fan-out has not passed, at up to 8 KiB each.
+/// Over it: the events that such an entry already had are delivered again.
+pub const MOVED_ENTRIES_MAX: usize = 1_024;
+
 /// Rows per cursor read. More would waste reads, fewer would seek more often.
 pub(crate) const CURSOR_ROWS_MAX: usize = 256;
 

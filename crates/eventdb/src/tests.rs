@@ -13,5 +13,6 @@ mod property;
 mod request;
 mod small;
 mod support;
+mod text;
 mod turn;
 mod vector;

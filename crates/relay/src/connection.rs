@@ -17,7 +17,7 @@ use std::{
 
 use osier_nostr::{
     Connection as Machine, Event, EventForged, EventId, Generation, Input, Output, Published,
-    Purpose, Reason, ScanEnd, UnverifiedEvent,
+    Purpose, Reason, ScanEnd, UnverifiedEvent, nip::nip67::Gaps,
 };
 use tokio::time::{Sleep, sleep};
 use tokio_tungstenite::tungstenite::{Error, Message};
@@ -299,11 +299,8 @@ impl Connection {
                 }
                 self.outputs.extend(out);
                 if let ControlFlow::Break(mut end) = end {
-                    if let Some(shortfall) = self.shortfalls.get(&generation)
-                        && let ScanEnd::Done { drained, more, .. } = &mut end
-                    {
-                        *drained = false;
-                        *more |= *shortfall == Shortfall::More;
+                    if let Some(shortfall) = self.shortfalls.get(&generation) {
+                        shortfall.add_to(&mut end);
                     }
                     self.finish_request(generation);
                     self.handle(Input::ScanEnded { generation, end });
@@ -400,6 +397,7 @@ impl Connection {
             drained: true,
             more: false,
             synced: true,
+            gaps: Gaps::default(),
             commit: self.relay.index.commit(),
         };
         self.handle(Input::ScanEnded { generation, end });

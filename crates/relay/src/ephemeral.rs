@@ -58,6 +58,14 @@ impl Ephemeral {
         kept.events(self.clock.now().wall)
     }
 
+    /// Whether an event of a kind that the filter names was dropped early (`NOS-61`).
+    pub(crate) fn has_lost(&self, filter: &Filter) -> bool {
+        let now = self.clock.now().wall;
+        let kept = self.kept.lock();
+        let kinds = filter.kinds().unwrap_or_default();
+        kinds.iter().any(|kind| kept.has_lost(*kind, now))
+    }
+
     /// Handles an item from another node. Invalid items are dropped, as there is no client to
     /// answer. Blocks on the index.
     pub(crate) fn receive_remote(&self, kind: Kind, item: &[u8]) {
@@ -73,8 +81,17 @@ impl Ephemeral {
         let Ok(event) = event.verify() else {
             return;
         };
-        if self.admit(&event).is_none() {
-            self.deliver(event);
+        match self.admit(&event) {
+            None => {
+                self.deliver(event);
+            }
+            // The other node has accepted it, so its author will not send it again.
+            Some(Published::Refused(reason))
+                if matches!(reason.prefix(), Some(Prefix::RateLimited | Prefix::Error)) =>
+            {
+                self.kept.lock().miss(&event, self.clock.now().wall);
+            }
+            Some(_) => {}
         }
     }
 

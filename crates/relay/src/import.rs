@@ -1,9 +1,9 @@
 //! Verifies and stores events from files and other relays.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use bytes::Bytes;
-use osier::Topic;
+use osier::{Topic, TopicId};
 use osier_eventdb::{Admission, EventIndex, verify_in_parallel};
 use osier_nostr::{
     Event, EventKind, Hidden, Prefix, PublicKey, Reason, UnverifiedEvent,
@@ -18,6 +18,7 @@ use crate::{
     ingest::no_topic,
     limit,
     plugin::{Decision, Plugin, Request, Source},
+    running_imports::{ImportGuard, LeaseRefused, RunningImports},
     target::Target,
 };
 
@@ -28,6 +29,7 @@ pub struct Importer {
     /// How far ahead an event may be dated: the same limit as for clients.
     newest_s: u64,
     plugin: Arc<Plugin>,
+    running: Arc<RunningImports>,
 }
 
 /// The source of the events. It decides whether protected events are accepted (`NOS-32`).
@@ -54,6 +56,10 @@ impl EventSource<'_> {
                 Prefix::Restricted,
                 "its group is hosted here; publish it to this relay",
             )),
+            // Anybody can sign one, and it would cost every broad query its `finish` (`NOS-61`).
+            Self::Relay { .. } if groups.is_some_and(|it| it.is_foreign_record(event)) => Some(
+                Reason::new(Prefix::Restricted, "it is a group record of another relay"),
+            ),
             Self::Relay { keys, .. } => lists
                 .refusal(event)
                 .or_else(|| nip70::check(event, keys).err()),
@@ -86,13 +92,39 @@ type Numbered<T> = (u64, T);
 type Checked = Numbered<Result<Event, String>>;
 
 impl Importer {
-    pub(crate) fn new(index: EventIndex, clock: Clock, newest_s: u64, plugin: Arc<Plugin>) -> Self {
+    pub(crate) fn new(
+        index: EventIndex,
+        clock: Clock,
+        newest_s: u64,
+        plugin: Arc<Plugin>,
+        running: Arc<RunningImports>,
+    ) -> Self {
         Self {
             index,
             clock,
             newest_s,
             plugin,
+            running,
         }
+    }
+
+    /// Announces an import of many requests, for [`limit::IMPORT_LEASE`] from now (`NOS-61`).
+    pub fn renew_lease(&self, topic: TopicId, name: &str) -> Result<(), LeaseRefused> {
+        if !self.index.db().serves(&topic) {
+            return Ok(());
+        }
+        self.running.renew(topic, name, Instant::now())
+    }
+
+    pub fn end_lease(&self, topic: TopicId, name: &str) {
+        self.running.end(topic, name);
+    }
+
+    /// Withholds `finish` while the guard lives, unless the relay serves none of the topics.
+    pub(crate) fn guard(&self, target: &Target) -> Option<ImportGuard> {
+        let mut topics = target.topics();
+        let is_served = topics.any(|topic| self.index.db().serves(&topic.id()));
+        is_served.then(|| self.running.guard())
     }
 
     /// Durably stores the new, visible events among these JSON lines. Needs a multi-threaded
@@ -103,6 +135,11 @@ impl Importer {
         lines: &Bytes,
         event_source: EventSource<'_>,
     ) -> Result<Imported, RelayError> {
+        // A transfer has a guard of its own. Live events and the relay's own are no import.
+        let _guard = match event_source {
+            EventSource::Operator => self.guard(target),
+            EventSource::Own | EventSource::Relay { .. } => None,
+        };
         let mut imported = Imported::default();
         let all: Vec<Numbered<&[u8]>> = (0..).zip(lines.split(|byte| *byte == b'\n')).collect();
         for batch in all.chunks(limit::APPEND_EVENTS_MAX) {

@@ -24,6 +24,7 @@
 //! | `topics`, `feed`, `purge` | topic completion, new entries, expired events |
 //! | `moderator`, `management` | removals and bans, and NIP-86 |
 //! | `import`, `mirror` | events from files, and the client for other relays |
+//! | `running_imports` | the imports during which `finish` is withheld |
 //! | `workers`, `fair_queue` | thread pools that serve clients round-robin |
 //! | `metric`, [`limit`] | counters, and every limit with its reason |
 //!
@@ -62,6 +63,7 @@ mod purge;
 mod quota;
 mod rate_limiter;
 mod relay;
+mod running_imports;
 mod scan;
 mod search;
 mod server;
@@ -98,6 +100,7 @@ pub use osier_nostr::{
 };
 pub use plugin::{PluginError, PluginSettings};
 pub use proxies::{Network, NotANetwork, Proxies};
+pub use running_imports::LeaseRefused;
 pub use server::{Attached, Bridge, Server};
 pub use settings::Settings;
 pub use target::Target;

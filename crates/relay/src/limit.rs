@@ -207,6 +207,16 @@ const _: () = assert!(INGEST_BYTES_PER_CLIENT_MAX < INGEST_BYTES_WAITING_MAX);
 /// Refused lines reported with a reason. The rest are only counted.
 pub const IMPORT_REASONS_MAX: usize = 20;
 
+/// How long an announced import counts as running without a renewal. After it, the importer is
+/// taken for dead and `finish` returns.
+pub const IMPORT_LEASE: Duration = Duration::from_secs(10);
+
+/// Announced imports at one time. Each `REQ` looks at all of them. Beyond it, new ones are refused.
+pub const IMPORT_LEASES_MAX: usize = 256;
+
+/// Bytes of an announced import's name. A longer one is refused.
+pub const IMPORT_NAME_BYTES_MAX: usize = 64;
+
 /// Time to connect to another relay, TLS and handshake included.
 pub const MIRROR_CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 

@@ -128,6 +128,11 @@ impl Mirror {
     /// Transfers events once. After an error, what was already transferred stays.
     pub async fn run(&self, target: &Target, options: &TransferOptions) -> Result<TransferReport> {
         let transfer = Transfer::connect(self, target, options).await?;
+        // Only once connected: a relay that is down must not cost ours its `finish` (`NOS-61`).
+        let _guard = match options.direction {
+            Direction::Pull | Direction::Sync => self.importer.guard(target),
+            Direction::Push => None,
+        };
         Box::pin(transfer.run()).await
     }
 }

@@ -73,6 +73,7 @@ impl Relay {
             index,
             clock,
             plugin,
+            imports,
         } = attached;
         signer.configure(&settings);
         ephemeral.keep_for(settings.ephemeral_lifetime_s);
@@ -80,6 +81,7 @@ impl Relay {
             index: index.clone(),
             search,
             completion,
+            imports,
             clock,
             neg_items_max: settings.nostr.neg_items_max,
             memory: MemoryBudget::new(

@@ -7,6 +7,7 @@ use std::{
     ops::ControlFlow::{self, Break, Continue},
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Weak},
+    time::Instant,
 };
 
 use osier_eventdb::{
@@ -16,6 +17,7 @@ use osier_nostr::{
     CountAnswer, Event, Filter, Generation, Page, Prefix, Reason, ScanEnd,
     nip::{
         nip17::Viewer,
+        nip67::Gaps,
         nip77::{NegEnd, NegSession},
     },
 };
@@ -26,6 +28,7 @@ use crate::{
     limit,
     memory_budget::{MemoryBudget, Reservation},
     peer::{ConnectionEvent, Peer},
+    running_imports::RunningImports,
     topics::Completion,
     workers::Job,
 };
@@ -80,6 +83,7 @@ pub(crate) struct Cursor {
     scan: Scan,
     /// Whether all topics were complete when the snapshot was taken.
     synced: bool,
+    gaps: Gaps,
 }
 
 /// A negentropy session over a snapshot.
@@ -95,6 +99,7 @@ pub(crate) struct Reader {
     pub(crate) index: EventIndex,
     pub(crate) search: Option<SearchIndex>,
     pub(crate) completion: Arc<Completion>,
+    pub(crate) imports: Arc<RunningImports>,
     pub(crate) clock: Clock,
     /// Records that one negentropy session may collect.
     pub(crate) neg_items_max: u64,
@@ -193,9 +198,18 @@ impl Reader {
         let now = self.clock.now().wall;
         match work {
             Work::StartScan(mut pages, viewer) => {
-                // Checked first, so that the snapshot contains whatever made the topics complete.
+                // Checked first, so that the snapshot contains whatever made the topics complete,
+                // and all events of an import that has ended.
                 let synced = self.completion.is_complete();
+                let is_importing = self.imports.is_any(Instant::now());
                 let view = self.index.view()?;
+                let gaps = Gaps {
+                    is_importing,
+                    // Checked last, so that the groups are at least as new as the snapshot.
+                    has_foreign_group: self.reaches_foreign_group(&pages),
+                    // The connection sends those events, and adds this.
+                    has_lost_ephemeral: false,
+                };
                 let search = self
                     .search_for(pages.iter().map(|it| &it.filter))
                     .map(|index| {
@@ -207,6 +221,7 @@ impl Reader {
                     search,
                     scan,
                     synced,
+                    gaps,
                 };
                 self.first_step(peer, &view, Work::Scan(Box::new(cursor)))
             }
@@ -233,6 +248,13 @@ impl Reader {
             Work::NegCollect(collector, memory, frame) => self.collect(collector, memory, frame),
             Work::NegAnswer(session, frame) => Ok(Break(neg_answer(session, &frame))),
         }
+    }
+
+    fn reaches_foreign_group(&self, pages: &[Page]) -> bool {
+        let Some(groups) = self.index.db().settings().gate.groups() else {
+            return false;
+        };
+        pages.iter().any(|page| groups.hides_foreign(&page.filter))
     }
 
     /// A quick job starts on the connection's task, which must not wait for a bucket.
@@ -314,6 +336,7 @@ fn scan_step(mut cursor: Box<Cursor>) -> Step {
             // Never for a search: clients would page by time, and skip lower-ranked matches.
             more: outcome.more,
             synced: cursor.synced,
+            gaps: cursor.gaps,
             commit: cursor.scan.view().commit(),
         }),
     };
@@ -376,6 +399,7 @@ mod tests {
             index: fixture.index.clone(),
             search: None,
             completion: Arc::new(Completion::new(watch::channel(0).1, 0)),
+            imports: Arc::default(),
             clock: fixture.clock,
             neg_items_max: 10_000,
             memory: MemoryBudget::new(held_max, held_max),

@@ -36,6 +36,7 @@ use crate::{
     plugin::Plugin,
     purge,
     relay::{Relay, cores},
+    running_imports::RunningImports,
     settings::Settings,
     target::Target,
     topics::{Completion, Feed, TopicWatcher},
@@ -58,6 +59,7 @@ pub struct Attached {
     pub(crate) clock: Clock,
     /// Shared by clients and mirrors.
     pub(crate) plugin: Arc<Plugin>,
+    pub(crate) imports: Arc<RunningImports>,
 }
 
 /// A running relay. Dropping it closes all connections without waiting for them.
@@ -143,6 +145,7 @@ impl Bridge {
             osier: osier.clone(),
             index,
             clock: Clock::start(),
+            imports: Arc::default(),
         })
     }
 }
@@ -182,6 +185,7 @@ impl Attached {
             self.clock,
             self.settings.nostr.newest_s,
             Arc::clone(&self.plugin),
+            Arc::clone(&self.imports),
         )
     }
 

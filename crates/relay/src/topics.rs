@@ -69,8 +69,9 @@ impl State {
     fn synced(synced: &Synced) -> Self {
         match (synced.coverage == Coverage::Complete, synced.session) {
             (false, _) => Self::From,
+            (true, _) if synced.as_of.is_some() => Self::Archived,
             (true, None) if synced.away.is_empty() => Self::Sole,
-            (true, _) => synced.as_of.map_or(Self::Complete, |_| Self::Archived),
+            (true, _) => Self::Complete,
         }
     }
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use osier_core::{
-    EntryDraft, Seq, Timestamp,
+    DropReason, Entry, EntryDraft, Seq, SignedEntry, Timestamp, Verified, WireEntry,
     testing::{secret, topic},
 };
 use osier_eventdb::{EventDb, EventIndex, Settings};
@@ -72,6 +72,11 @@ impl Fixture {
     }
 
     fn store(&mut self, events: &[Event]) {
+        let entry = self.entry(events);
+        self.commit(entry);
+    }
+
+    fn entry(&mut self, events: &[Event]) -> Verified<Entry> {
         for event in events {
             self.events.db().mark_verified(event);
         }
@@ -85,8 +90,12 @@ impl Fixture {
             kind: ENTRY_KIND,
             items: events.iter().map(Event::to_bytes).collect(),
         };
+        draft.sign(&secret(self.entries)).unwrap()
+    }
+
+    fn commit(&self, entry: Verified<Entry>) {
         let mut batch = Batch::new();
-        batch.push(draft.sign(&secret(self.entries)).unwrap());
+        batch.push(entry);
         self.events.store().commit(&batch).unwrap();
     }
 
@@ -337,4 +346,28 @@ fn all_removals_by_moderators_are_erased_in_one_commit() {
         .unwrap();
     fixture.follow();
     assert!(!fixture.files_have("illegal") && fixture.files_have("kept"));
+}
+
+/// CMP-43: the entry leaves the event index and returns, and each of its events is found once.
+#[test]
+fn text_that_arrives_later_is_found_once() {
+    let mut fixture = Fixture::new();
+    let full = fixture.entry(&[note(1, 1, "willow"), note(1, 2, "willow")]);
+    let mut items = full.items().to_vec();
+    items[1] = items[1].gone(DropReason::Deleted);
+    let wire = WireEntry::from_parts(full.header_bytes().clone(), &full.signature(), items);
+    fixture.commit(SignedEntry::parse(wire).unwrap().trust_stored());
+    fixture.follow();
+    let filters = [Filter::parse(r#"{"search":"willow"}"#).unwrap()];
+    assert_eq!(fixture.search(&filters), (vec![1], true));
+
+    fixture.commit(full);
+    // First from the journal's backlog, then from the index.
+    for _ in 0..2 {
+        let (mut times, is_drained) = fixture.search(&filters);
+        times.sort_unstable();
+        assert_eq!((times, is_drained), (vec![1, 2], true));
+        assert_eq!(fixture.count(filters.to_vec()).count, 2);
+        fixture.follow();
+    }
 }

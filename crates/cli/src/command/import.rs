@@ -6,6 +6,7 @@
 mod checkpoint;
 mod decode;
 mod events;
+mod lease;
 mod record;
 mod repair;
 mod report;
@@ -21,6 +22,7 @@ use std::{
 use self::{
     checkpoint::CheckpointFile,
     events::EventWriter,
+    lease::Lease,
     record::{Content, Record},
     report::Report,
     scan::Scanner,
@@ -40,6 +42,14 @@ const BATCH_BYTES: usize = 512 * 1024;
 pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let out = context.out;
     let (input, size) = open(&args.file)?;
+    // Before the first read, which can wait long for a pipe. Plain text is never served.
+    let announce = || {
+        if args.plain {
+            return Ok(None);
+        }
+        Lease::take(context, &args.topic)
+    };
+    let early_lease = announce()?;
     let bar = match size {
         Some(size) => progress::bytes(out, "import", size),
         None => progress::spinner(out, "import"),
@@ -50,6 +60,11 @@ pub(crate) fn run(context: &Context, args: &ImportArgs) -> Result {
     let mut records = Scanner::new(input, !args.plain);
     let node = context.connect()?;
     let topic = node.topic(&args.topic)?;
+    // The node may have started meanwhile.
+    let _lease = match early_lease {
+        None if node.is_running() => announce()?,
+        lease => lease,
+    };
 
     let mut report = Report::new(out, bar, args);
     let mut events = EventWriter::new(&node, &topic);

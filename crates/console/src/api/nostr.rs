@@ -2,9 +2,14 @@
 
 use std::sync::Arc;
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{
+    Json,
+    extract::{Path, State},
+    http::StatusCode,
+};
 use bytes::Bytes;
-use osier_api::{Imported, MirrorReport, MirrorRequest};
+use osier_api::{ImportLease, Imported, MirrorReport, MirrorRequest};
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Body, TopicParam};
@@ -29,6 +34,42 @@ pub(crate) async fn import(
         let hint = "send the lines again: known events are skipped";
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error, hint)
     })
+}
+
+#[derive(Deserialize)]
+pub(crate) struct ImportPath {
+    name: String,
+}
+
+/// Announces an import of many requests, or renews the announcement.
+///
+/// While it lasts, the relay does not say `finish`.
+#[utoipa::path(put, path = "/v1/topics/{t}/nostr/imports/{name}", tag = "entries",
+    params(("name" = String, Path, description = "Chosen by the importer; up to 64 bytes")),
+    responses((status = 200, body = ImportLease)))]
+pub(crate) async fn renew_import(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Path(path): Path<ImportPath>,
+) -> ApiResult<Json<ImportLease>> {
+    let lease = bridge(&shared)?.renew_import(&topic, &path.name);
+    let hint = "use a shorter name, or wait until another import has ended";
+    let lease = lease.map_err(|error| ApiError::bad(error, hint))?;
+    let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
+    Ok(Json(ImportLease { lease_ms }))
+}
+
+/// Ends an announced import.
+#[utoipa::path(delete, path = "/v1/topics/{t}/nostr/imports/{name}", tag = "entries",
+    params(("name" = String, Path, description = "The name that it was announced with")),
+    responses((status = 200, body = ImportLease)))]
+pub(crate) async fn end_import(
+    State(shared): State<Shared>,
+    TopicParam(topic): TopicParam,
+    Path(path): Path<ImportPath>,
+) -> ApiResult<Json<ImportLease>> {
+    bridge(&shared)?.end_import(&topic, &path.name);
+    Ok(Json(ImportLease { lease_ms: 0 }))
 }
 
 /// Pulls events from another relay, pushes them there, or both.

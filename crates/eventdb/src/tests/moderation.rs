@@ -23,13 +23,13 @@ fn node(n: u64) -> NodeId {
     secret(n).node_id()
 }
 
-fn identified(fixture: Fixture) -> Fixture {
+pub(super) fn identified(fixture: Fixture) -> Fixture {
     fixture.index.identify(node(1)).unwrap();
     fixture
 }
 
 /// Returns the number of events removed.
-fn act(fixture: &Fixture, verb: Verb, subject: Subject) -> u64 {
+pub(super) fn act(fixture: &Fixture, verb: Verb, subject: Subject) -> u64 {
     let action = Action::new(verb, subject, "").unwrap();
     fixture
         .index

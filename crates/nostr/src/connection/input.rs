@@ -7,7 +7,7 @@ use crate::{
     event::{Event, EventForged},
     key::EventId,
     message::CountAnswer,
-    nip::nip77::NegEnd,
+    nip::{nip67::Gaps, nip77::NegEnd},
     reason::Reason,
     subscription::Generation,
     time::Seconds,
@@ -125,6 +125,7 @@ pub enum ScanEnd {
         more: bool,
         /// Whether every topic that could hold matches was complete when the snapshot was taken.
         synced: bool,
+        gaps: Gaps,
         /// The last commit in the snapshot.
         commit: Commit,
     },

@@ -223,13 +223,14 @@ impl Connection {
         end: ScanEnd,
         out: &mut Vec<Output>,
     ) {
-        let (drained, more, synced, after) = match end {
+        let (drained, more, synced, gaps, after) = match end {
             ScanEnd::Done {
                 drained,
                 more,
                 synced,
+                gaps,
                 commit,
-            } => (drained, more, synced, commit),
+            } => (drained, more, synced, gaps, commit),
             ScanEnd::Failed(reason) => return self.end(generation, reason, out),
         };
         let Some(subscription) = self.subscriptions.get_mut(&generation) else {
@@ -246,6 +247,7 @@ impl Connection {
                 withheld: scan.withheld.is_possible(),
                 challenged: true,
                 synced: synced || !self.settings.finish_needs_sync,
+                gaps,
             });
         }
         let buffered = std::mem::take(&mut scan.buffered);

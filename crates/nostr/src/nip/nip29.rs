@@ -10,6 +10,7 @@
 //! can backdate or delete. The rules are in `specs/11-groups.md`.
 
 mod decide;
+mod foreign;
 mod group;
 pub mod kind;
 pub mod limit;
@@ -27,6 +28,7 @@ pub use list::ListUpdate;
 pub use record::Removal;
 
 use self::{
+    foreign::ForeignRecords,
     group::{Flag, Group},
     record::Record,
 };
@@ -60,6 +62,7 @@ struct State {
     confidential: BTreeSet<Box<str>>,
     changed: BTreeSet<Box<str>>,
     removals: BTreeSet<Removal>,
+    foreign: ForeignRecords,
 }
 
 impl Groups {
@@ -86,7 +89,7 @@ impl Groups {
     /// Applies an event if it is a record. Order and repetition do not matter (`GRP-1`).
     pub fn observe(&self, event: &Event) {
         if !self.is_record(event) {
-            return;
+            return self.observe_foreign(event);
         }
         if let Some(removal) = Removal::parse(event) {
             self.write().removals.insert(removal);

@@ -35,6 +35,25 @@ pub struct ScanSummary {
     pub challenged: bool,
     /// Every served topic is complete, or the settings don't require it.
     pub synced: bool,
+    pub gaps: Gaps,
+}
+
+/// Reasons why the relay knows that it cannot show all matches, even if its topics are complete
+/// (`NOS-61`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Gaps {
+    /// An import is filling a served topic.
+    pub is_importing: bool,
+    /// A filter can match events of a group that was recorded under another relay key.
+    pub has_foreign_group: bool,
+    /// A filter names an ephemeral kind of which an event was dropped before its time.
+    pub has_lost_ephemeral: bool,
+}
+
+impl Gaps {
+    const fn is_any(self) -> bool {
+        self.is_importing || self.has_foreign_group || self.has_lost_ephemeral
+    }
 }
 
 /// What authenticating could add to a result. Depends only on the request and on the events sent,
@@ -73,8 +92,10 @@ impl Hints {
     /// Sets only the hints that are certain (`NOS-60`).
     pub const fn decide(scan: ScanSummary) -> Self {
         let auth = scan.withheld && scan.challenged;
+        let has_sent_all = scan.drained && !scan.more && (!scan.withheld || auth);
+        let holds_all = scan.synced && !scan.gaps.is_any();
         Self {
-            finish: scan.drained && !scan.more && scan.synced && (!scan.withheld || auth),
+            finish: has_sent_all && holds_all,
             more: scan.more,
             auth,
         }
@@ -117,10 +138,10 @@ impl Hints {
 mod tests {
     use super::*;
 
-    /// NOS-60: the whole table.
+    /// NOS-60, NOS-61: the whole table.
     #[test]
     fn finish_is_said_only_when_everything_holds() {
-        for bits in 0_u8..32 {
+        for bits in 0..=u8::MAX {
             let bit = |n: u8| bits & (1 << n) != 0;
             let scan = ScanSummary {
                 drained: bit(0),
@@ -128,12 +149,17 @@ mod tests {
                 withheld: bit(2),
                 challenged: bit(3),
                 synced: bit(4),
+                gaps: Gaps {
+                    is_importing: bit(5),
+                    has_foreign_group: bit(6),
+                    has_lost_ephemeral: bit(7),
+                },
             };
             let hints = Hints::decide(scan);
             let silent = scan.withheld && !scan.challenged;
             assert_eq!(
                 hints.finish,
-                bit(0) && !bit(1) && bit(4) && !silent,
+                bit(0) && !bit(1) && bit(4) && !silent && !bit(5) && !bit(6) && !bit(7),
                 "{scan:?}"
             );
             assert_eq!(hints.more, scan.more);

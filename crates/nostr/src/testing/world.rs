@@ -15,6 +15,7 @@ use crate::{
     message::CountAnswer,
     nip::{
         nip42::RelayUrl,
+        nip67::Gaps,
         nip77::{NegEnd, NegSession},
     },
     subscription::{ConnectionId, Generation, RequestKey},
@@ -125,6 +126,7 @@ impl World {
             drained,
             more: !drained,
             synced: self.synced,
+            gaps: Gaps::default(),
             commit: self.commit,
         };
         self.input(id, Input::ScanEnded { generation, end });

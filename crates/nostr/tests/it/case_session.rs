@@ -3,7 +3,8 @@
 use osier_core::{Duration, Instant};
 use osier_nostr::{
     Commit, Connection, ConnectionId, CountAnswer, EventDraft, EventKind, Generation, Input, Now,
-    Output, Published, Purpose, Reason, ScanEnd, Seconds, Settings, limit, nip::nip42::RelayUrl,
+    Output, Published, Purpose, Reason, ScanEnd, Seconds, Settings, limit,
+    nip::{nip42::RelayUrl, nip67::Gaps},
     testing,
 };
 
@@ -37,6 +38,7 @@ fn done() -> ScanEnd {
         drained: true,
         more: false,
         synced: true,
+        gaps: Gaps::default(),
         commit: Commit(9),
     }
 }

@@ -3,7 +3,7 @@
 use osier_core::Instant;
 use osier_nostr::{
     Commit, Connection, ConnectionId, CountAnswer, Generation, Input, Now, Output, Prefix,
-    Published, Purpose, Reason, ScanEnd, Seconds, Settings, limit, testing,
+    Published, Purpose, Reason, ScanEnd, Seconds, Settings, limit, nip::nip67::Gaps, testing,
 };
 
 fn now() -> Now {
@@ -49,6 +49,7 @@ fn end(commit: u64) -> ScanEnd {
         drained: true,
         more: false,
         synced: true,
+        gaps: Gaps::default(),
         commit: Commit(commit),
     }
 }

@@ -14,6 +14,30 @@ use crate::{limit, scan::index_failure};
 pub(super) enum Shortfall {
     Unread,
     More,
+    /// Events that may have matched are no longer kept, although their time is not up.
+    Lost,
+}
+
+impl Shortfall {
+    pub(super) fn add_to(self, end: &mut ScanEnd) {
+        let ScanEnd::Done {
+            drained,
+            more,
+            gaps,
+            ..
+        } = end
+        else {
+            return;
+        };
+        match self {
+            Self::Unread => *drained = false,
+            Self::More => {
+                *drained = false;
+                *more = true;
+            }
+            Self::Lost => gaps.has_lost_ephemeral = true,
+        }
+    }
 }
 
 impl Connection {
@@ -24,6 +48,10 @@ impl Connection {
             self.send_invite(generation)
         } else if filters.iter().any(asks_for_kept) {
             let kept = self.relay.ephemeral.subscribe(key, filters);
+            let mut asking = filters.iter().filter(|it| asks_for_kept(it));
+            if asking.any(|filter| self.relay.ephemeral.has_lost(filter)) {
+                self.shortfalls.insert(generation, Shortfall::Lost);
+            }
             let sent = block_in_place(|| self.send_kept(generation, filters, &kept));
             sent.map_err(|error| index_failure(&error))
         } else {

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use osier_nostr::{Event, PublicKey, Seconds, nip::nip43};
+use osier_nostr::{Event, EventKind, PublicKey, Seconds, nip::nip43};
 
 use crate::limit;
 
@@ -16,19 +16,21 @@ pub(super) struct Kept {
     events: VecDeque<(Seconds, Arc<Event>)>,
     bytes: usize,
     bytes_by_signer: BTreeMap<PublicKey, usize>,
+    /// For each kind, the latest arrival of an event that was dropped early. There are 10,000
+    /// ephemeral kinds.
+    lost: BTreeMap<EventKind, Seconds>,
 }
 
 impl Kept {
     /// Returns whether the event is kept.
     pub(super) fn insert(&mut self, event: &Event, now: Seconds) -> bool {
-        let is_fresh = event.created_at().min(now).after(self.lifetime_s) > now;
-        // A request to join carries an invite code, which another node may honour.
-        if !is_fresh || event.kind() == nip43::JOIN {
+        if !self.should_keep(event, now) {
             return false;
         }
         self.evict(now);
         let own = self.bytes_by_signer.entry(event.pubkey()).or_default();
         if *own >= limit::EPHEMERAL_KEPT_BYTES_PER_SIGNER_MAX {
+            self.miss(event, now);
             return false;
         }
         *own += event.json().len();
@@ -46,12 +48,35 @@ impl Kept {
             .collect()
     }
 
+    /// Notes an event that arrived and cannot be kept.
+    pub(super) fn miss(&mut self, event: &Event, now: Seconds) {
+        if self.should_keep(event, now) {
+            self.lost.insert(event.kind(), now);
+        }
+    }
+
+    /// Whether an event of this kind would still be kept, if there had been room.
+    pub(super) fn has_lost(&self, kind: EventKind, now: Seconds) -> bool {
+        let arrived = self.lost.get(&kind);
+        arrived.is_some_and(|arrived| arrived.after(self.lifetime_s) > now)
+    }
+
+    fn should_keep(&self, event: &Event, now: Seconds) -> bool {
+        let is_fresh = event.created_at().min(now).after(self.lifetime_s) > now;
+        // A request to join carries an invite code, which another node may honour.
+        is_fresh && event.kind() != nip43::JOIN
+    }
+
     fn evict(&mut self, now: Seconds) {
         while let Some((arrived, event)) = self.events.front()
             && (arrived.after(self.lifetime_s) <= now
                 || self.events.len() > limit::EPHEMERAL_KEPT_MAX
                 || self.bytes > limit::EPHEMERAL_KEPT_BYTES_MAX)
         {
+            if arrived.after(self.lifetime_s) > now {
+                let latest = self.lost.entry(event.kind()).or_insert(*arrived);
+                *latest = (*latest).max(*arrived);
+            }
             self.bytes -= event.json().len();
             if let Entry::Occupied(mut own) = self.bytes_by_signer.entry(event.pubkey()) {
                 *own.get_mut() -= event.json().len();
@@ -69,6 +94,38 @@ mod tests {
     use osier_nostr::testing;
 
     use super::*;
+
+    /// NOS-61.
+    #[test]
+    fn an_event_that_is_dropped_early_counts_as_lost_for_its_lifetime() {
+        let mut kept = Kept {
+            lifetime_s: 300,
+            ..Kept::default()
+        };
+        let at = |seconds| Seconds::ZERO.after(seconds);
+        let request = testing::event(1, 0, 24_133, &[], "");
+        let typing = testing::event(2, 10, 20_001, &[], "");
+        let large = testing::event(3, 320, 20_002, &[], &"x".repeat(100_000));
+        assert!(kept.insert(&request, at(0)));
+        assert!(kept.insert(&typing, at(10)));
+        assert!(!kept.has_lost(request.kind(), at(10)));
+
+        // The oldest is pushed out.
+        for signer in 4..8 {
+            let event = testing::event(signer, 10, 20_003, &[], "");
+            while kept.events.len() < limit::EPHEMERAL_KEPT_MAX && kept.insert(&event, at(10)) {}
+        }
+        assert!(kept.insert(&typing, at(10)));
+        assert!(kept.has_lost(request.kind(), at(299)));
+        assert!(!kept.has_lost(request.kind(), at(300)));
+        assert!(!kept.has_lost(typing.kind(), at(10)));
+
+        // Expiry is no loss, but a signer's full share is.
+        assert!(kept.events(at(310)).is_empty());
+        assert!(!kept.has_lost(typing.kind(), at(310)));
+        assert!((0..20).any(|_| !kept.insert(&large, at(320))));
+        assert!(kept.has_lost(large.kind(), at(619)));
+    }
 
     /// ACC-5.
     #[test]

@@ -2,13 +2,18 @@
 
 mod upkeep;
 
-use std::{collections::BTreeMap, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    panic::AssertUnwindSafe,
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::FutureExt;
 use osier::TopicId;
 use osier_eventdb::EventDbError;
 use osier_nostr::{
-    Event, EventDraft, Filter, Prefix, Published, Reason,
+    Event, EventDraft, Filter, Prefix, PublicKey, Published, Reason,
     nip::nip29::{self, Facts, Groups, Policy, kind},
 };
 use tokio::{task::block_in_place, time::MissedTickBehavior};
@@ -26,6 +31,8 @@ pub(crate) struct GroupHost {
     /// Whether all topics have been complete at some time since the start.
     has_synced: bool,
     backlog: Backlog,
+    /// The other relay keys that have been warned of.
+    foreign_keys: BTreeSet<PublicKey>,
 }
 
 impl GroupHost {
@@ -51,6 +58,7 @@ impl GroupHost {
             completion,
             has_synced: false,
             backlog: Backlog::default(),
+            foreign_keys: BTreeSet::new(),
         })
     }
 

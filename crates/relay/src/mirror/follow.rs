@@ -19,6 +19,8 @@ impl Mirror {
     pub async fn follow(&self, target: &Target, options: &TransferOptions) -> Result<Infallible> {
         let mut transfer = Transfer::connect(self, target, options).await?;
         transfer.is_live = true;
+        // Catching up is an import, and following is not (`NOS-61`).
+        let catching_up = self.importer.guard(target);
         // Subscribe before the run, to leave no gap. Relays disagree about `limit: 0`, so ask for
         // one stored event and discard it.
         let filter = options.filter.clone().with_limit(Some(1));
@@ -31,6 +33,7 @@ impl Mirror {
             ended = &mut live => return ended,
             report = Box::pin(self.run(target, options)) => log_report(&options.url, &report?),
         }
+        drop(catching_up);
         live.await
     }
 }

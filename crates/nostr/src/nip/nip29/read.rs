@@ -89,7 +89,7 @@ fn readable(group: &Group, kinds: &[EventKind], keys: &Keys) -> impl Iterator<It
 
 /// The groups to which a filter is confined, unless checking each would be too much work for a
 /// connection's task. Such a filter is served, with every event checked as usual.
-fn named_groups(filter: &Filter) -> Option<&[Box<str>]> {
+pub(super) fn named_groups(filter: &Filter) -> Option<&[Box<str>]> {
     let kinds = filter.kinds().unwrap_or_default();
     let only_lists = !kinds.is_empty() && kinds.iter().all(|it| kind::is_list(*it));
     let ids = filter.tag(if only_lists { D } else { H })?.values();

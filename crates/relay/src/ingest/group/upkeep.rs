@@ -22,6 +22,7 @@ pub(super) struct Backlog {
 
 impl GroupHost {
     pub(super) async fn upkeep(&mut self) {
+        self.warn_of_foreign_keys();
         self.remove_events();
         self.backlog.changed.extend(self.groups.take_changed());
         for id in take(&mut self.backlog.changed) {
@@ -38,6 +39,20 @@ impl GroupHost {
         self.backlog.own.insert(id.into());
         self.remove_events();
         self.refresh(id).await;
+    }
+
+    /// Tells the operator why groups are hidden and `finish` is withheld (`NOS-61`).
+    fn warn_of_foreign_keys(&mut self) {
+        let keys = self.groups.foreign_keys();
+        for key in keys.difference(&self.foreign_keys) {
+            tracing::warn!(
+                "the store has groups of the relay key {key}, but this node's key is {}, so they \
+                 are hidden and EOSE does not say finish; copy relay.key from the node that hosts \
+                 them and restart, or give them up with `osier moderate remove key {key} --local`",
+                self.groups.relay()
+            );
+        }
+        self.foreign_keys = keys;
     }
 
     fn remove_events(&mut self) {
