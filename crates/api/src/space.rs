@@ -1,6 +1,6 @@
 //! Spaces: several topics as one.
 
-use osier::{SpaceEvent, SpaceMember};
+use osier::{SpaceCompletion, SpaceEvent, SpaceMember};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -31,6 +31,14 @@ pub struct Space {
 pub struct SpaceState {
     #[schema(inline)]
     pub verdict: SpaceVerdict,
+    /// Whether the control topic and every listed topic are complete now. `synced` says less.
+    #[serde(default)]
+    #[schema(required)]
+    pub complete: bool,
+    /// The topics that are not complete, the control topic first.
+    #[serde(default)]
+    #[schema(required)]
+    pub incomplete: Vec<IncompleteTopic>,
     #[serde(default)]
     #[schema(required)]
     pub badge: Badge,
@@ -52,6 +60,31 @@ pub struct SpaceTopic {
     pub name: String,
     #[schema(inline)]
     pub state: SpaceStanding,
+}
+
+/// A topic that keeps its space from being complete.
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct IncompleteTopic {
+    /// That of the control topic is the space's.
+    pub id: Hex,
+    pub name: String,
+    pub reason: Shortfall,
+}
+
+/// Why a topic of a space is not complete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Shortfall {
+    /// It is syncing or behind, or the node is offline.
+    Pending,
+    /// Older history is missing.
+    Floor,
+    /// Only a bucket confirms it, so newer history may be missing.
+    AsOf,
+    Failed,
+    Diverged,
+    /// The control topic holds no list of topics.
+    NoManifest,
 }
 
 /// Creates a space from `name`, or joins one by `ticket`.
@@ -77,12 +110,19 @@ pub struct SpaceVersion {
 pub enum SpaceMessage {
     /// Sent first and after each change.
     State(SpaceState),
-    /// Every listed topic has synced, failed or diverged.
+    /// Every listed topic has synced, failed or diverged. Repeated when `incomplete` changes.
     SpaceSynced {
         version: u64,
         topics: u64,
         /// The topics that failed or diverged.
         degraded: Vec<Hex>,
+        /// Whether the control topic and every listed topic are complete now.
+        #[serde(default)]
+        #[schema(required)]
+        complete: bool,
+        #[serde(default)]
+        #[schema(required)]
+        incomplete: Vec<IncompleteTopic>,
     },
     /// It was synced and no longer is.
     SpaceWithdrawn {
@@ -125,20 +165,27 @@ pub enum WithdrawReason {
 }
 
 impl Space {
-    pub fn new(space: &osier::Space, state: &osier::SpaceState) -> Self {
+    pub fn new(
+        space: &osier::Space,
+        state: &osier::SpaceState,
+        completion: &SpaceCompletion,
+    ) -> Self {
         Self {
             id: hex(space.id()),
             name: space.name().to_owned(),
-            state: SpaceState::new(state),
+            state: SpaceState::new(state, completion),
             ticket: None,
         }
     }
 }
 
 impl SpaceState {
-    fn new(state: &osier::SpaceState) -> Self {
-        let (badge, text) = wording::space::describe(state);
+    fn new(state: &osier::SpaceState, completion: &SpaceCompletion) -> Self {
+        let incomplete = IncompleteTopic::all(completion);
+        let (badge, text) = wording::space::describe(state, &incomplete);
         Self {
+            complete: completion.is_complete(),
+            incomplete,
             badge,
             text,
             verdict: match state.verdict {
@@ -165,10 +212,28 @@ impl SpaceTopic {
     }
 }
 
+impl IncompleteTopic {
+    fn all(completion: &SpaceCompletion) -> Vec<Self> {
+        let describe = |topic: &osier::IncompleteTopic| Self {
+            id: hex(topic.id),
+            name: topic.name.clone(),
+            reason: match topic.reason {
+                osier::Shortfall::Floor => Shortfall::Floor,
+                osier::Shortfall::AsOf => Shortfall::AsOf,
+                osier::Shortfall::Failed => Shortfall::Failed,
+                osier::Shortfall::Diverged => Shortfall::Diverged,
+                osier::Shortfall::NoManifest => Shortfall::NoManifest,
+                _ => Shortfall::Pending,
+            },
+        };
+        completion.incomplete.iter().map(describe).collect()
+    }
+}
+
 impl SpaceMessage {
-    pub fn new(event: &SpaceEvent) -> Self {
+    pub fn new(event: &SpaceEvent, completion: &SpaceCompletion) -> Self {
         match event {
-            SpaceEvent::State(state) => Self::State(SpaceState::new(state)),
+            SpaceEvent::State(state) => Self::State(SpaceState::new(state, completion)),
             SpaceEvent::Synced {
                 version,
                 topics,
@@ -177,6 +242,8 @@ impl SpaceMessage {
                 version: *version,
                 topics: *topics as u64,
                 degraded: degraded.iter().map(hex).collect(),
+                complete: completion.is_complete(),
+                incomplete: IncompleteTopic::all(completion),
             },
             SpaceEvent::Withdrawn(reason) => {
                 let (reason, waiting) = match reason {

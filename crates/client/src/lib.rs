@@ -76,8 +76,8 @@ pub use osier_engine::{
 };
 pub use osier_node::{EphemeralStream, EventStream, Figure, NodeMetrics, random_bytes};
 pub use osier_policy::{
-    Phase as SessionPhase, Rank, Rule, RuleTextInvalid, SpaceVerdict, TopicState as SpaceStanding,
-    WithdrawReason,
+    Phase as SessionPhase, Rank, Rule, RuleTextInvalid, Shortfall, SpaceVerdict,
+    TopicState as SpaceStanding, WithdrawReason,
 };
 pub use osier_proto::{Lsn, Mode};
 pub use osier_store::{Compacted, Projection, Restored, Store};
@@ -93,7 +93,9 @@ pub use self::{
     page::{Order, Page, TimeMark, TimeMarkTextInvalid},
     position::{Position, PositionTextInvalid},
     resolve::{TopicLabel, Unresolved},
-    space::{Space, SpaceEvent, SpaceMember, SpaceState, SpaceWatch},
+    space::{
+        IncompleteTopic, Space, SpaceCompletion, SpaceEvent, SpaceMember, SpaceState, SpaceWatch,
+    },
     stream::Watch,
     topic::{Topic, TopicInfo, Trusted},
 };

@@ -2,15 +2,16 @@
 //!
 //! A space is a control topic in which the owner lists topics. Members join every listed topic.
 
+mod completion;
 mod watch;
 
-use std::collections::BTreeMap;
-
+pub use completion::{IncompleteTopic, SpaceCompletion};
 use osier_core::{Control, Manifest, Ticket, TopicId, Writing};
 use osier_node::is_space;
-use osier_policy::{SpaceFacts, SpaceManifest};
+use osier_policy::{SpaceManifest, TopicHistory};
 pub use watch::{SpaceEvent, SpaceMember, SpaceState, SpaceWatch};
 
+use self::completion::{Observed, PENDING, history_in};
 use crate::{
     error::{Error, Result},
     node::{JoinOptions, Osier},
@@ -189,25 +190,44 @@ impl Space {
     /// # Errors
     /// If the store cannot be read.
     pub async fn state(&self) -> Result<SpaceState> {
+        Ok(self.observe().await?.state(self))
+    }
+
+    /// Whether all of the space's history is here, and which topics fall short.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn completion(&self) -> Result<SpaceCompletion> {
+        Ok(self.observe().await?.completion(self))
+    }
+
+    /// [`Space::state`] and [`Space::completion`] of the same moment.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub async fn state_with_completion(&self) -> Result<(SpaceState, SpaceCompletion)> {
+        let observed = self.observe().await?;
+        Ok((observed.state(self), observed.completion(self)))
+    }
+
+    async fn observe(&self) -> Result<Observed> {
+        let mut observed = Observed::default();
+        // Before the list is read, so that the list is at least as new as this verdict.
+        let control = history_of(&self.control).await?;
         let manifest = self.manifest()?;
-        let mut topics = BTreeMap::new();
-        let mut names = BTreeMap::new();
         for listed in manifest.iter().flat_map(Manifest::topics) {
             let id = listed.ticket()?.topic();
-            names.insert(id, listed.name.clone());
+            observed.names.insert(id, listed.name.clone());
             if let Ok(topic) = self.node.topic(id) {
-                topics.insert(id, watch::standing_of(&topic).await?);
+                observed.histories.insert(id, history_of(&topic).await?);
             }
         }
-        let facts = SpaceFacts {
-            control: watch::standing_of(&self.control).await?,
-            manifest: manifest.map(|manifest| SpaceManifest {
-                version: manifest.version(),
-                topics: names.keys().copied().collect(),
-            }),
-            topics,
-        };
-        Ok(SpaceState::of(&facts, &names))
+        observed.histories.insert(self.id(), control);
+        observed.manifest = manifest.map(|manifest| SpaceManifest {
+            version: manifest.version(),
+            topics: observed.names.keys().copied().collect(),
+        });
+        Ok(observed)
     }
 
     /// Joins topics as the owner lists them, until the space is left or the node is shut down.
@@ -239,6 +259,11 @@ impl Space {
         }
         Ok(topics)
     }
+}
+
+async fn history_of(topic: &Topic) -> Result<TopicHistory> {
+    let state = topic.info().await?.state;
+    Ok(state.as_ref().map_or(PENDING, history_in))
 }
 
 #[cfg(test)]

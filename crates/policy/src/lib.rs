@@ -51,8 +51,8 @@ pub use reason::{Failure, Reason};
 pub use rule::{Rule, RuleTextInvalid};
 pub use self_check::unseen;
 pub use space::{
-    SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, WithdrawReason, space_change,
-    space_verdict,
+    Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
+    WithdrawReason, space_change, space_shortfalls, space_verdict,
 };
 pub use trust::{LocalTrust, Rank, RankTextInvalid, Standing, TrustList, TrustListFull};
 pub use verdict::{AgreementGroup, Convergence, Verdict, Voucher, verdict};

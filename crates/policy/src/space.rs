@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use osier_core::TopicId;
+use osier_core::{Coverage, Timestamp, TopicId};
 
 use crate::{outcome::Proof, verdict::Verdict};
 
@@ -98,6 +98,79 @@ pub fn space_verdict(facts: &SpaceFacts) -> SpaceVerdict {
         topics: manifest.topics.len(),
         degraded: in_state(TopicState::Degraded),
     }
+}
+
+/// Whether all of a topic's history is here now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TopicHistory {
+    Complete,
+    Incomplete(Shortfall),
+}
+
+impl TopicHistory {
+    /// The history of a topic that is synced.
+    pub const fn synced(coverage: Coverage, as_of: Option<Timestamp>) -> Self {
+        match (coverage, as_of) {
+            (Coverage::Complete, None) => Self::Complete,
+            (Coverage::Complete, Some(_)) => Self::Incomplete(Shortfall::AsOf),
+            (Coverage::From { .. }, _) => Self::Incomplete(Shortfall::Floor),
+        }
+    }
+}
+
+impl From<TopicHistory> for TopicState {
+    fn from(history: TopicHistory) -> Self {
+        use Shortfall::{AsOf, Diverged, Failed, Floor, NoManifest, Pending};
+        match history {
+            TopicHistory::Complete | TopicHistory::Incomplete(Floor | AsOf | NoManifest) => {
+                Self::Synced
+            }
+            TopicHistory::Incomplete(Failed | Diverged) => Self::Degraded,
+            TopicHistory::Incomplete(Pending) => Self::Pending,
+        }
+    }
+}
+
+/// Why a topic keeps its space from being complete.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[deny(missing_docs)]
+#[non_exhaustive]
+pub enum Shortfall {
+    /// It is syncing or behind, or the node is offline.
+    Pending,
+    /// It is synced from a floor, so older history is missing.
+    Floor,
+    /// It is synced as of a bucket's last upload, so newer history may be missing.
+    AsOf,
+    /// No provider can complete it.
+    Failed,
+    /// Its trusted providers disagree.
+    Diverged,
+    /// It is the control topic, and holds no list of topics.
+    NoManifest,
+}
+
+/// The topics that keep a space from being complete, the control topic first (`POL-6`). The space
+/// is complete if there are none. A topic missing from `histories` is pending.
+pub fn space_shortfalls(
+    control: TopicId,
+    manifest: Option<&SpaceManifest>,
+    histories: &BTreeMap<TopicId, TopicHistory>,
+) -> Vec<(TopicId, Shortfall)> {
+    let shortfall = |topic: &TopicId| match histories.get(topic) {
+        None => Some((*topic, Shortfall::Pending)),
+        Some(TopicHistory::Incomplete(shortfall)) => Some((*topic, *shortfall)),
+        Some(TopicHistory::Complete) => None,
+    };
+    let Some(manifest) = manifest else {
+        return vec![shortfall(&control).unwrap_or((control, Shortfall::NoManifest))];
+    };
+    let listed = manifest.topics.iter().filter(|topic| **topic != control);
+    [&control]
+        .into_iter()
+        .chain(listed)
+        .filter_map(shortfall)
+        .collect()
 }
 
 /// A change of a space's verdict that applications should see.

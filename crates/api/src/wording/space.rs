@@ -5,15 +5,15 @@ use std::fmt;
 use osier::{SpaceStanding, SpaceState, SpaceVerdict};
 
 use super::join;
-use crate::{Badge, BadgeKind, SpaceMessage, WithdrawReason};
+use crate::{Badge, BadgeKind, IncompleteTopic, Shortfall, SpaceMessage, WithdrawReason};
 
-pub(crate) fn describe(state: &SpaceState) -> (Badge, String) {
+pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (Badge, String) {
     let names = |standing| {
         let topics = state.topics.iter().filter(|it| it.state == standing);
         join(topics.map(|it| format!("{:?}", it.name)), ", ")
     };
     let pending = format!("Waiting for {}.", names(SpaceStanding::Pending));
-    let failed = format!("Could not sync {}.", names(SpaceStanding::Degraded));
+    let partly = format!("Not complete: {}.", IncompleteTopic::list(incomplete));
     let (kind, badge, text): (_, _, &str) = match &state.verdict {
         SpaceVerdict::ControlPending => (
             BadgeKind::Syncing,
@@ -31,12 +31,38 @@ pub(crate) fn describe(state: &SpaceState) -> (Badge, String) {
             "Waiting for the owner to list topics. A topic's ticket needs `osier topic join`.",
         ),
         SpaceVerdict::Pending { .. } => (BadgeKind::Syncing, "syncing", &pending),
-        SpaceVerdict::Synced { degraded, .. } if degraded.is_empty() => {
+        SpaceVerdict::Synced { .. } if incomplete.is_empty() => {
             (BadgeKind::Synced, "synced", "All topics are synced.")
         }
-        SpaceVerdict::Synced { .. } => (BadgeKind::Degraded, "partly synced", &failed),
+        SpaceVerdict::Synced { degraded, .. } if degraded.is_empty() => {
+            (BadgeKind::Floor, "not complete", &partly)
+        }
+        SpaceVerdict::Synced { .. } => (BadgeKind::Degraded, "partly synced", &partly),
     };
     (kind.badge(badge), text.to_owned())
+}
+
+impl IncompleteTopic {
+    /// Names each topic with its reason.
+    pub fn list(topics: &[Self]) -> String {
+        let each = topics
+            .iter()
+            .map(|it| format!("{:?} ({})", it.name, it.reason));
+        join(each, ", ")
+    }
+}
+
+impl fmt::Display for Shortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Pending => "pending",
+            Self::Floor => "recent history only",
+            Self::AsOf => "only up to a bucket's last upload",
+            Self::Failed => "failed",
+            Self::Diverged => "diverged",
+            Self::NoManifest => "no list of topics",
+        })
+    }
 }
 
 impl fmt::Display for SpaceMessage {
@@ -49,11 +75,17 @@ impl fmt::Display for SpaceMessage {
                 version,
                 topics,
                 degraded,
-            } => write!(
-                f,
-                "SpaceSynced: version {version}, {topics} topics, {} degraded",
-                degraded.len()
-            ),
+                incomplete,
+                ..
+            } => {
+                let noun = if *topics == 1 { "topic" } else { "topics" };
+                write!(f, "SpaceSynced: version {version}, {topics} {noun}, ")?;
+                write!(f, "{} degraded", degraded.len())?;
+                match &incomplete[..] {
+                    [] => Ok(()),
+                    topics => write!(f, "; not complete: {}", IncompleteTopic::list(topics)),
+                }
+            }
             Self::SpaceWithdrawn { reason, .. } => f.write_str(match reason {
                 WithdrawReason::ManifestGrew => "SpaceWithdrawn: the owner added topics",
                 WithdrawReason::TopicsBehind => "SpaceWithdrawn: topics are catching up",

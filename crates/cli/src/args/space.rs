@@ -40,7 +40,7 @@ pub(crate) enum SpaceCommand {
     Watch {
         /// Space: name, id or id prefix
         space: String,
-        /// Exit once every topic is synced (0), or has settled with some degraded (6)
+        /// Exit once every topic is complete (0), or all have settled and some are not (6)
         #[arg(long)]
         until_synced: bool,
     },

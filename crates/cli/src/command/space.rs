@@ -2,7 +2,9 @@
 
 use std::fmt::Display;
 
-use osier_api::{AddSpace, Space, SpaceMessage, SpaceVerdict, SpaceVersion, Spaces};
+use osier_api::{
+    AddSpace, IncompleteTopic, Space, SpaceMessage, SpaceState, SpaceVerdict, SpaceVersion, Spaces,
+};
 
 use super::{Context, topic, watch};
 use crate::{
@@ -95,7 +97,7 @@ fn list(out: Output, list: &Spaces) -> Result {
         let cells = [
             space.name.clone(),
             space.id.short().to_owned(),
-            spaced(space.state.verdict),
+            verdict(&space.state),
             space.state.topics.len().to_string(),
             or_dash(space.state.version),
         ];
@@ -109,14 +111,16 @@ fn show(out: Output, space: &Space) -> Result {
     let mut lines = vec![format!(
         "{}: {}, version {}, control topic {}",
         title(space),
-        spaced(state.verdict),
+        verdict(state),
         or_dash(state.version),
         state.control
     )];
     lines.push(one_line(&state.text));
     if !state.topics.is_empty() {
         let rows = state.topics.iter().map(|it| {
-            let cells = [it.name.clone(), it.id.short().into(), it.state.to_string()];
+            let shortfall = state.incomplete.iter().find(|other| other.id == it.id);
+            let standing = shortfall.map_or(it.state.to_string(), |it| it.reason.to_string());
+            let cells = [it.name.clone(), it.id.short().into(), standing];
             (Tone::Plain, cells)
         });
         lines.push(table::render(out, ["topic", "id", "state"], rows));
@@ -128,12 +132,20 @@ fn is_last(message: &SpaceMessage, until_synced: bool) -> Result<bool> {
     let problem = match message {
         SpaceMessage::Broken { error } => return Err(watch::broken(error)),
         _ if !until_synced => return Ok(false),
+        SpaceMessage::SpaceSynced { incomplete, .. } if !incomplete.is_empty() => {
+            not_complete(incomplete)
+        }
+        // An older node lists only the degraded topics.
         SpaceMessage::SpaceSynced { degraded, .. } => match degraded.len() {
             0 => return Ok(true),
             count => format!("{count} topics of the space could not be synced"),
         },
         SpaceMessage::State(state) if state.verdict == SpaceVerdict::ControlDegraded => {
-            "the space's list of topics could not be synced".to_owned()
+            let problem = "the space's list of topics could not be synced";
+            match &state.incomplete[..] {
+                [] => problem.to_owned(),
+                topics => format!("{problem}, so {}", not_complete(topics)),
+            }
         }
         // Every space starts with a manifest, so waiting for one would never end.
         SpaceMessage::State(state) if state.verdict == SpaceVerdict::NoManifest => {
@@ -146,6 +158,19 @@ fn is_last(message: &SpaceMessage, until_synced: bool) -> Result<bool> {
         _ => return Ok(false),
     };
     Err(Failure::new(Exit::Incomplete, problem).hint("`osier status` says why"))
+}
+
+fn not_complete(topics: &[IncompleteTopic]) -> String {
+    let topics = one_line(&IncompleteTopic::list(topics));
+    format!("the space is not complete: {topics}")
+}
+
+/// The verdict `synced` only means that every topic has settled.
+fn verdict(state: &SpaceState) -> String {
+    match state.verdict {
+        SpaceVerdict::Synced if !state.incomplete.is_empty() => "not complete".to_owned(),
+        verdict => spaced(verdict),
+    }
 }
 
 fn title(space: &Space) -> String {
@@ -180,5 +205,22 @@ mod tests {
         assert_eq!(code(&degraded, true), Some(Exit::Incomplete));
         let broken = json!({ "type": "broken", "error": "no disk" });
         assert_eq!(code(&broken, false), Some(Exit::Store));
+    }
+
+    #[test]
+    fn a_topic_with_a_floor_is_named_and_fails_the_watch() {
+        let incomplete = json!([{ "id": "aa", "name": "general", "reason": "floor" }]);
+        let synced = json!({
+            "type": "space_synced", "topics": 1, "degraded": [], "incomplete": incomplete,
+        });
+        let failure = is_last(&response(&synced), true).unwrap_err();
+        assert_eq!(failure.exit, Exit::Incomplete);
+        let words = failure.to_string();
+        assert!(
+            words.contains(r#""general" (recent history only)"#),
+            "{words}"
+        );
+        let state = json!({ "verdict": "synced", "incomplete": incomplete });
+        assert_eq!(verdict(&response(&state)), "not complete");
     }
 }

@@ -6,14 +6,17 @@ use std::{
 };
 
 use osier_core::{Kind, TopicId};
-use osier_engine::{SyncEvent, TopicPhase};
+use osier_engine::SyncEvent;
 use osier_policy::{
-    SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicState, WithdrawReason, space_change,
-    space_verdict,
+    Shortfall, SpaceChange, SpaceFacts, SpaceManifest, SpaceVerdict, TopicHistory, TopicState,
+    WithdrawReason, space_change, space_verdict,
 };
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
-use super::Space;
+use super::{
+    Space, SpaceCompletion,
+    completion::{Observed, PENDING, history_in, history_when},
+};
 use crate::{
     error::{Error, Result},
     event::Event,
@@ -33,9 +36,10 @@ const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// An item of a [`SpaceWatch`].
 #[derive(Debug)]
 pub enum SpaceEvent {
-    /// The current state, sent first and after each change.
+    /// The current state, sent first and after each change, also of [`SpaceWatch::completion`].
     State(SpaceState),
-    /// Every listed topic has synced, failed or diverged.
+    /// Every listed topic has synced, failed or diverged. [`SpaceWatch::completion`] says whether
+    /// that makes the space complete, and the event is repeated when the answer changes.
     Synced {
         /// The list's version.
         version: u64,
@@ -94,7 +98,7 @@ pub struct SpaceMember {
 
 #[derive(Debug)]
 enum Change {
-    State(TopicId, TopicState),
+    History(TopicId, TopicHistory),
     ControlEntry,
     Broken(Error),
 }
@@ -108,9 +112,9 @@ pub struct SpaceWatch {
     /// Each task returns its topic's id when the topic needs a new stream.
     streams: JoinSet<TopicId>,
     followed: BTreeSet<TopicId>,
-    names: BTreeMap<TopicId, String>,
-    facts: SpaceFacts,
+    observed: Observed,
     reported: Option<SpaceState>,
+    completion: SpaceCompletion,
     waiting: Option<SpaceEvent>,
     broken: bool,
 }
@@ -128,13 +132,9 @@ impl Space {
             sender,
             streams: JoinSet::new(),
             followed: BTreeSet::new(),
-            names: BTreeMap::new(),
-            facts: SpaceFacts {
-                control: TopicState::Pending,
-                manifest: None,
-                topics: BTreeMap::new(),
-            },
+            observed: Observed::default(),
             reported: None,
+            completion: Observed::default().completion(self),
             waiting: None,
             broken: false,
         };
@@ -154,9 +154,10 @@ impl SpaceWatch {
             if let Some(event) = self.waiting.take() {
                 return Some(event);
             }
-            let state = self.state();
-            if self.reported.as_ref() != Some(&state) {
-                return Some(self.report(&state));
+            let state = self.observed.state(&self.space);
+            let completion = self.observed.completion(&self.space);
+            if self.reported.as_ref() != Some(&state) || self.completion != completion {
+                return Some(self.report(&state, completion));
             }
             // This end of the channel is kept, so it does not close by itself.
             let change = tokio::select! {
@@ -182,6 +183,11 @@ impl SpaceWatch {
         }
     }
 
+    /// Whether the space was complete at the last event.
+    pub fn completion(&self) -> &SpaceCompletion {
+        &self.completion
+    }
+
     /// Drives the watch until the space is left, restarting it after errors.
     pub(super) async fn run(mut self) {
         while let Some(event) = self.next().await {
@@ -197,9 +203,14 @@ impl SpaceWatch {
     }
 
     /// Returns the state event, and queues the transition that it implies.
-    fn report(&mut self, state: &SpaceState) -> SpaceEvent {
+    fn report(&mut self, state: &SpaceState, completion: SpaceCompletion) -> SpaceEvent {
         let before = self.reported.replace(state.clone());
-        let before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
+        let mut before = before.map_or(SpaceVerdict::ControlPending, |state| state.verdict);
+        // An equal verdict with another completion is news to those who wait for `Synced`.
+        if before == state.verdict && self.completion != completion {
+            before = SpaceVerdict::ControlPending;
+        }
+        self.completion = completion;
         if let Some(change) = space_change(&before, &state.verdict) {
             self.waiting = Some(change.into());
         }
@@ -208,15 +219,12 @@ impl SpaceWatch {
 
     async fn take(&mut self, change: Change) -> Result<()> {
         match change {
-            Change::State(id, state) if id == self.space.id() => {
-                self.facts.control = state;
-                // A first state can precede the entries that it counts.
-                if self.facts.manifest.is_none() {
+            Change::History(id, history) => {
+                self.observed.histories.insert(id, history);
+                // A state can precede the entries that it counts.
+                if id == self.space.id() {
                     self.read_manifest().await?;
                 }
-            }
-            Change::State(id, state) => {
-                self.facts.topics.insert(id, state);
             }
             Change::ControlEntry => self.read_manifest().await?,
             Change::Broken(error) => return Err(error),
@@ -230,12 +238,14 @@ impl SpaceWatch {
             return Ok(());
         };
         let topics = self.space.join_listed(&manifest).await?;
-        self.facts.manifest = Some(SpaceManifest {
+        self.observed.manifest = Some(SpaceManifest {
             version: manifest.version(),
             topics: topics.iter().map(Topic::id).collect(),
         });
         for topic in topics {
-            self.names.insert(topic.id(), topic.name().to_owned());
+            self.observed
+                .names
+                .insert(topic.id(), topic.name().to_owned());
             if !self.followed.contains(&topic.id()) {
                 let watch = topic.watch_events().await;
                 self.follow_once_open(&topic, watch);
@@ -250,7 +260,7 @@ impl SpaceWatch {
         let topic = match self.space.node.topic(id) {
             Ok(topic) => topic,
             Err(Error::UnknownTopic(_)) => {
-                self.facts.topics.remove(&id);
+                self.observed.histories.remove(&id);
                 if id == self.space.id() {
                     self.streams.abort_all();
                 }
@@ -299,7 +309,7 @@ impl SpaceWatch {
                     }
                     Event::Entry { .. } => None,
                     Event::Sync(event) => {
-                        standing_after(&event).map(|state| Change::State(id, state))
+                        history_after(&event).map(|history| Change::History(id, history))
                     }
                     Event::Broken(error) => Some(Change::Broken(error)),
                 };
@@ -311,10 +321,6 @@ impl SpaceWatch {
             }
             id
         });
-    }
-
-    fn state(&self) -> SpaceState {
-        SpaceState::of(&self.facts, &self.names)
     }
 }
 
@@ -349,27 +355,14 @@ impl From<SpaceChange> for SpaceEvent {
     }
 }
 
-pub(super) async fn standing_of(topic: &Topic) -> Result<TopicState> {
-    let state = topic.info().await?.state;
-    Ok(state.map_or(TopicState::Pending, |state| standing(state.phase)))
-}
-
-fn standing(phase: TopicPhase) -> TopicState {
-    match phase {
-        TopicPhase::Synced => TopicState::Synced,
-        TopicPhase::Failed | TopicPhase::Diverged => TopicState::Degraded,
-        TopicPhase::Syncing | TopicPhase::Behind => TopicState::Pending,
-    }
-}
-
-fn standing_after(event: &SyncEvent) -> Option<TopicState> {
+fn history_after(event: &SyncEvent) -> Option<TopicHistory> {
     match event {
-        SyncEvent::State(state) => Some(standing(state.phase)),
-        SyncEvent::HistorySynced(_) | SyncEvent::CaughtUp { .. } => Some(TopicState::Synced),
-        SyncEvent::HistorySyncFailed { .. } | SyncEvent::Diverged { .. } => {
-            Some(TopicState::Degraded)
-        }
-        SyncEvent::Behind { .. } => Some(TopicState::Pending),
+        SyncEvent::State(state) => Some(history_in(state)),
+        // `CaughtUp` does not say to what extent. This event follows it.
+        SyncEvent::HistorySynced(synced) => Some(history_when(synced)),
+        SyncEvent::HistorySyncFailed { .. } => Some(TopicHistory::Incomplete(Shortfall::Failed)),
+        SyncEvent::Diverged { .. } => Some(TopicHistory::Incomplete(Shortfall::Diverged)),
+        SyncEvent::Behind { .. } => Some(PENDING),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use osier::{Osier, Rank, Role, SpaceEvent, SpaceWatch, WithdrawReason};
+use osier::{Osier, Rank, Role, Shortfall, SpaceEvent, SpaceWatch, WithdrawReason};
 
 /// The timeout for every wait.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -79,6 +79,44 @@ async fn a_space_of_twenty_topics_joins_with_one_word() {
     until_version(&mut watch, version).await;
     assert_eq!(joiner.spaces().unwrap().len(), 1);
     joiner.shutdown().await;
+    owner.shutdown().await;
+}
+
+/// `POL-6`: the verdict stays `Synced` while a topic goes from complete to a floor.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_watch_reports_a_change_of_completeness_alone() {
+    let (here, there) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let owner = node(here.path()).await;
+    let space = owner.create_space("team").await.unwrap();
+    let topic = owner.create_topic("general").await.unwrap();
+    space.add(&topic).await.unwrap();
+    let replay = Osier::builder().data_dir(there.path()).mdns(false);
+    let replay = replay.replay_entries(5).open().await.unwrap();
+    let ticket = topic.ticket().unwrap();
+    replay.join_as(&ticket, Role::Replay).await.unwrap();
+    let joined = replay.join_space(&space.ticket().unwrap()).await.unwrap();
+    let mut watch = joined.watch().await.unwrap();
+    assert!(!watch.completion().is_complete());
+    assert_eq!(synced(news(&mut watch).await), (2, 1));
+    assert!(watch.completion().is_complete());
+
+    // One at a time, so that gossip delivers them and the topic need not fall behind.
+    for n in 0..20 {
+        topic.publish(format!("entry {n}")).await.unwrap();
+    }
+    while !matches!(news(&mut watch).await, SpaceEvent::Synced { .. })
+        || watch.completion().is_complete()
+    {}
+    let [incomplete] = &watch.completion().incomplete[..] else {
+        panic!("{:?}", watch.completion());
+    };
+    assert_eq!(
+        (incomplete.id, &*incomplete.name, incomplete.reason),
+        (topic.id(), "general", Shortfall::Floor)
+    );
+    assert!(!joined.completion().await.unwrap().is_complete());
+    assert!(space.completion().await.unwrap().is_complete());
+    replay.shutdown().await;
     owner.shutdown().await;
 }
 

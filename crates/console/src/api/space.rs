@@ -118,7 +118,8 @@ pub(crate) async fn stream(
 ) -> ApiResult<Response> {
     let space = space(&shared, &named)?;
     let events = unfold(space.watch().await?, |mut watch| async move {
-        let message = SpaceMessage::new(&watch.next().await?);
+        let event = watch.next().await?;
+        let message = SpaceMessage::new(&event, watch.completion());
         Some((sse::Event::default().json_data(message), watch))
     });
     event::respond(&shared, events)
@@ -130,5 +131,6 @@ fn space(shared: &Shared, named: &str) -> ApiResult<Space> {
 }
 
 async fn describe(space: &Space) -> ApiResult<osier_api::Space> {
-    Ok(osier_api::Space::new(space, &space.state().await?))
+    let (state, completion) = space.state_with_completion().await?;
+    Ok(osier_api::Space::new(space, &state, &completion))
 }

@@ -139,3 +139,59 @@ fn withdrawn_when_something_falls_behind() {
         assert_eq!(change, Some(SpaceChange::Withdrawn(reason)));
     }
 }
+
+/// `POL-6`: only a complete control topic with complete topics makes a complete space.
+#[test]
+fn every_shortfall_of_any_topic_is_named() {
+    use Shortfall::{AsOf, Diverged, Failed, Floor};
+    let list = manifest(3, &[1, 2]);
+    let complete = BTreeMap::from([9, 1, 2].map(|n| (topic(n), TopicHistory::Complete)));
+    let shortfalls = |histories: &_| space_shortfalls(topic(9), Some(&list), histories);
+    assert_eq!(shortfalls(&complete), []);
+    for id in [9, 1, 2].map(topic) {
+        let mut histories = complete.clone();
+        for shortfall in [Shortfall::Pending, Floor, AsOf, Failed, Diverged] {
+            histories.insert(id, TopicHistory::Incomplete(shortfall));
+            assert_eq!(shortfalls(&histories), [(id, shortfall)]);
+        }
+        histories.remove(&id);
+        assert_eq!(shortfalls(&histories), [(id, Shortfall::Pending)]);
+    }
+    let all = [9, 1, 2].map(|n| (topic(n), Shortfall::Pending));
+    assert_eq!(shortfalls(&BTreeMap::new()), all);
+    let mut unlisted = complete;
+    unlisted.insert(topic(3), TopicHistory::Incomplete(Failed));
+    assert_eq!(shortfalls(&unlisted), []);
+}
+
+#[test]
+fn a_space_without_a_list_is_not_complete() {
+    let complete = BTreeMap::from([(topic(9), TopicHistory::Complete)]);
+    let shortfalls = |histories: &_| space_shortfalls(topic(9), None, histories);
+    assert_eq!(shortfalls(&complete), [(topic(9), Shortfall::NoManifest)]);
+    assert_eq!(
+        shortfalls(&BTreeMap::new()),
+        [(topic(9), Shortfall::Pending)]
+    );
+}
+
+#[test]
+fn a_floor_or_a_bucket_is_synced_but_not_complete() {
+    let floor = Coverage::From {
+        floor: osier_core::OrderKey::MIN,
+    };
+    let as_of = Some(Timestamp::from_millis(1));
+    for (coverage, as_of, expected) in [
+        (Coverage::Complete, None, TopicHistory::Complete),
+        (
+            Coverage::Complete,
+            as_of,
+            TopicHistory::Incomplete(Shortfall::AsOf),
+        ),
+        (floor, None, TopicHistory::Incomplete(Shortfall::Floor)),
+        (floor, as_of, TopicHistory::Incomplete(Shortfall::Floor)),
+    ] {
+        assert_eq!(TopicHistory::synced(coverage, as_of), expected);
+        assert_eq!(TopicState::from(expected), Synced);
+    }
+}
