@@ -1,18 +1,18 @@
 //! Decoders of `osier-proto` and `osier-reconcile`.
 
 use osier_core::{
-    KeyCache, NodeSecret, Payload, Signed, decode_canonical, encode_canonical, limit,
+    Checkpoint, KeyCache, NodeSecret, Payload, Signed, decode_canonical, encode_canonical, limit,
 };
 use osier_proto::{
-    FrameDecoder, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Token, TokenSeal,
-    decode_gossip, encode_frame,
+    BucketMarker, FrameDecoder, HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed,
+    Token, TokenSeal, decode_gossip, encode_frame,
 };
 use osier_reconcile::Frame;
 
 /// Bytes of a gossip message.
 const ROOM: usize = 4096 - 39;
 
-/// Markers and gossip messages in their envelopes (ENV-2, ENV-3, GOS-4).
+/// Markers, checkpoints and gossip messages in their envelopes (ENV-2, ENV-3, GOS-4).
 ///
 /// A fuzzer cannot sign. So the bytes are read as an envelope, which must refuse or be canonical,
 /// and also as a payload that somebody does sign, which must be refused or mean what it says.
@@ -20,6 +20,8 @@ pub fn envelope(bytes: &[u8]) {
     unsigned::<HistorySyncComplete>(bytes);
     unsigned::<HistorySyncCompleteV1>(bytes);
     unsigned::<HistorySyncFailed>(bytes);
+    unsigned::<BucketMarker>(bytes);
+    unsigned::<Checkpoint>(bytes);
     let _ = decode_gossip(bytes, ROOM, &mut KeyCache::new());
 }
 

@@ -5,15 +5,16 @@
 use std::fs;
 
 use osier_core::{
-    Away, Completeness, Coverage, Domain, EntryHash, Kind, NodeSecret, OrderKey, RequestId,
-    SessionId, SetSum, Signed, StateHash, Timestamp, encode_canonical,
+    Away, Checkpoint, Completeness, Cover, Coverage, Currency, Domain, EntryHash, Kind, NodeSecret,
+    OrderKey, RequestId, Sequel, SessionId, SetSum, Signed, StateHash, Timestamp, Tips, Version,
+    encode_canonical,
     testing::{Chain, secret, topic},
 };
 use osier_proto::{
-    Alive, Entries, Expect, FailureReason, Gossip, GossipMessage, Heads, HistorySyncComplete,
-    HistorySyncCompleteV1, HistorySyncFailed, Lsn, Message, PeerAddress, Phase, RangeFrame, Refuse,
-    RefuseReason, ResumePoint, StoreId, Streamed, Summary, TokenSeal, Vouched, Watermark,
-    encode_frame, encode_gossip,
+    Alive, Checkpoints, Entries, Expect, FailureReason, Gossip, GossipMessage, Heads,
+    HistorySyncComplete, HistorySyncCompleteV1, HistorySyncFailed, Lsn, Message, PeerAddress,
+    Phase, RangeFrame, Refuse, RefuseReason, ResumePoint, StoreId, Streamed, Summary, TokenSeal,
+    Vouched, Watermark, encode_frame, encode_gossip,
 };
 
 #[path = "../../../../tests/fuzz/src/wire.rs"]
@@ -87,6 +88,36 @@ fn failed() -> HistorySyncFailed {
     }
 }
 
+fn checkpoint() -> Checkpoint {
+    let (store, time) = (StoreId::from_bytes([1; 16]), Timestamp::from_millis(5));
+    let version = Version {
+        position: 9,
+        sequence: 2,
+    };
+    Checkpoint {
+        topic: topic(),
+        store,
+        run: 7,
+        version,
+        time,
+        set: SetSum::from_parts(9, [4; 32]),
+        state: StateHash::empty(),
+        tips: Tips {
+            after: 0,
+            hashes: vec![EntryHash::MAX],
+        },
+        currency: Currency::Current,
+        complete_until: Some(time),
+        covers: vec![Cover {
+            node: secret(3).node_id(),
+            store,
+            version,
+            time,
+            sequel: Sequel::Left,
+        }],
+    }
+}
+
 fn point() -> ResumePoint {
     ResumePoint {
         store: StoreId::from_bytes([1; 16]),
@@ -121,7 +152,14 @@ fn the_corpus_of_envelope_holds() {
     let signed = encode_canonical(&Signed::sign(&secret(1), &complete()));
     let v1 = HistorySyncCompleteV1::from(complete());
     let signed_failed = encode_canonical(&Signed::sign(&secret(1), &failed()));
+    let signed_checkpoint = Signed::sign(&secret(1), &checkpoint());
     let seeds = [
+        ("checkpoint", encode_canonical(&signed_checkpoint)),
+        ("checkpoint-payload", encode_canonical(&checkpoint())),
+        (
+            "checkpoint-gossip",
+            gossip(Gossip::Checkpoint(signed_checkpoint)),
+        ),
         ("complete", signed),
         ("complete-payload", encode_canonical(&complete())),
         ("complete-v1-payload", encode_canonical(&v1)),
@@ -166,6 +204,10 @@ fn messages() -> Vec<Message> {
             addresses: vec!["192.0.2.7:4433".to_owned()],
             age_secs: 300,
         }]),
+        Message::Checkpoints(Checkpoints {
+            own: Signed::sign(&secret(1), &checkpoint()),
+            passed_on: vec![Signed::sign(&secret(2), &checkpoint())],
+        }),
     ]
 }
 

@@ -1,10 +1,11 @@
 //! Golden vectors of the sync wire: `specs/vectors/message.json`, `marker.json`, `gossip.json`,
-//! `checkpoint.json` and `token.json`.
+//! `checkpoint.json`, `checkpoint-v2.json` and `token.json`.
 //!
 //! The bytes are put together field by field, without the encoder under test. With `OSIER_BLESS=1`
 //! the files are written.
 
 mod checkpoint;
+mod checkpoint_v2;
 mod gossip;
 mod marker;
 mod message;

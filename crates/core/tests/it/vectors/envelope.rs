@@ -29,7 +29,7 @@ impl Payload for Note {
     const WHAT: &'static str = "note";
 }
 
-const DOMAINS: [Domain; 22] = [
+const DOMAINS: [Domain; 23] = [
     Domain::EntryHash,
     Domain::EntrySignature,
     Domain::Item,
@@ -52,6 +52,7 @@ const DOMAINS: [Domain; 22] = [
     Domain::BucketKey,
     Domain::BucketRecovery,
     Domain::BucketHead,
+    Domain::CheckpointV2,
 ];
 
 /// ENV-2, ENV-3: contexts, canonical form and verification failures.

@@ -1,4 +1,4 @@
-//! The payload of a checkpoint: `checkpoint.json`.
+//! The payload of a bucket's marker, which older releases call a checkpoint: `checkpoint.json`.
 
 use osier_core::decode_canonical;
 use osier_proto::BucketMarker;

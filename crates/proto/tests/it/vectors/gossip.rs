@@ -8,7 +8,7 @@ use osier_proto::{
 use serde_json::{Value, json};
 
 use super::{
-    CLIENT, entry,
+    CLIENT, checkpoint_v2, entry,
     marker::enveloped,
     readable, summary_fields,
     support::{Fields, File, sized, unannotated, varint},
@@ -26,7 +26,7 @@ const ABOUT: &[&str] = &[
 fn gossip_vectors_hold() {
     let mut file = File::open("gossip.json", ABOUT);
     let mut vectors = good();
-    assert_eq!(vectors.len(), 5, "every body has a vector");
+    assert_eq!(vectors.len(), 6, "every body has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.close();
@@ -85,6 +85,10 @@ fn good() -> Vec<Value> {
         vector("Watermark", &message(&watermark)),
         vector("Provider", &message(&body(3).field("role: archive", [0]))),
         vector("Ephemeral", &message(&ephemeral(b"{}"))),
+        vector(
+            "Checkpoint",
+            &message(&body(5).then(&checkpoint_v2::envelope())),
+        ),
     ]
 }
 

@@ -5,7 +5,7 @@ use osier_proto::{FrameDecoder, Message, encode_frame, limit::FRAME_BYTES_MAX};
 use serde_json::{Value, json};
 
 use super::{
-    entry, head_fields, marker, readable, summary_fields,
+    checkpoint_v2, entry, head_fields, marker, readable, summary_fields,
     support::{Fields, File, sized, unannotated, varint},
     vector,
 };
@@ -26,7 +26,7 @@ fn message_vectors_hold() {
         .iter()
         .map(|name| name.split(',').next().unwrap_or_default())
         .collect();
-    assert_eq!(kinds.len(), 16, "every variant has a vector");
+    assert_eq!(kinds.len(), 17, "every variant has a vector");
     vectors.extend(bad());
     file.list("messages", vectors, &judge);
     file.list("frames", frames(), &judge_frame);
@@ -101,6 +101,10 @@ fn ack() -> Fields {
         .field("mode: ranges", [4])
         .field("token unserviceable: no", [0])
         .field("no window", [0])
+}
+
+fn checkpoints() -> Fields {
+    kind(16).then(&checkpoint_v2::envelope())
 }
 
 fn good() -> Vec<Value> {
@@ -193,6 +197,13 @@ fn good() -> Vec<Value> {
                 .field("address", sized(b"192.0.2.7:4433"))
                 .field("age, s", varint(300)),
         ),
+        vector("Checkpoints", &checkpoints().field("none passed on", [0])),
+        vector(
+            "Checkpoints, with one passed on",
+            &checkpoints()
+                .field("one passed on", [1])
+                .then(&checkpoint_v2::envelope()),
+        ),
     ]
 }
 
@@ -200,7 +211,7 @@ fn bad() -> Vec<Value> {
     let expect = kind(6).field("entries", varint(300));
     vec![
         vector("no bytes", &Fields::default()),
-        vector("a kind that is not", &kind(16)),
+        vector("a kind that is not", &kind(17)),
         vector("a role that is not", &hello().with("role: peer", [3])),
         vector("a mode that is not", &ack().with("mode: ranges", [5])),
         vector(
