@@ -149,6 +149,22 @@ test("a topic without a reachable provider fails, with the reason", async (t) =>
   await why.filter({ hasText: archive.id.slice(0, 8) }).waitFor();
 });
 
+test("a member sees in local time up to when its history is proven", async (t) => {
+  const owner = await Node.start(t);
+  const ticket = await owner.newTopic("news");
+  const member = await Node.start(t);
+  await member.osier("topic", "join", ticket);
+  const page = await logIn(t, browser, member);
+  await openTopic(page, "news");
+  await untilBadge(page, "synced");
+  await owner.kill();
+  await untilBadge(page, "failed");
+  const proof = /^Everything up to [^TZ]*\d\d:\d\d:\d\d is here\. The owner has been away since\./;
+  await page.locator("#verdict", { hasText: proof }).waitFor();
+  await page.locator("#verdict code", { hasText: "osier run" }).waitFor();
+  assert.doesNotMatch(await page.locator("#verdict").textContent(), /declare-complete/);
+});
+
 test("a failing provider reads the same while it is retried", async (t) => {
   const archive = await Node.start(t);
   const ticket = await archive.newTopic("news");

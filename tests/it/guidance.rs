@@ -96,6 +96,47 @@ fn a_joiner_through_a_replay_node_is_told_how_to_trust_it() {
     joiner.until_status("photos", |it| it["synced"]["coverage"]["from"].is_object());
 }
 
+/// A second archive that nobody trusts, as in the first guide, only waits for its owner.
+#[test]
+fn a_member_without_its_owner_is_told_how_far_history_is_proven() {
+    let (owner, member) = (Node::start(), Node::start());
+    member.join_as(&owner.new_topic("notes"), "archive");
+    member.until_status("notes", is_complete);
+    let (folder, id) = (member.stop(), owner.id());
+    owner.stop();
+    let member = Node::start_in(folder);
+    let state = member.until_state("notes", |state| state["phase"] == "failed");
+    let step = serde_json::json!({ "action": "reach_archives", "nodes": [id] });
+    assert_eq!(state["status"]["next_step"], step);
+    assert!(state["status"]["complete_until"].is_u64(), "{state}");
+    let text = member.ok(&["status", "notes"]);
+    for words in [
+        "held     proven up to 2",
+        "is here. The owner has been away since.",
+    ] {
+        assert!(text.contains(words), "{text}");
+    }
+    assert!(!text.contains("declare-complete"), "{text}");
+}
+
+#[test]
+fn a_recovering_node_writes_only_when_forced() {
+    let (owner, absent) = (Node::start(), Folder::new());
+    let archive = json(&absent.path(), &["topic", "new", "other"]);
+    owner.ok(&["grant", "lobby", archive["owner"].as_str().unwrap()]);
+    let backup = arg(&owner.data().with_extension("backup"));
+    owner.ok(&["backup", &backup]);
+    let folder = owner.stop();
+    ok(&folder.path(), &["restore", &backup, "--replace"]);
+    let owner = Node::start_in(folder);
+    assert_eq!(owner.status("lobby")["status"]["recovering"], true);
+    let (code, error) = fails(&owner.data(), &["publish", "lobby", "hello"]);
+    assert_eq!(code, 6, "{error}");
+    assert!(error.contains("--force"), "{error}");
+    owner.ok(&["publish", "lobby", "hello", "--force"]);
+    assert_eq!(owner.status("lobby")["entries"], 2);
+}
+
 #[test]
 fn a_refused_writer_is_told_the_write_grant() {
     let (owner, writer) = (Node::start(), Node::start());

@@ -1,5 +1,6 @@
 """The Python package against a running node."""
 
+import json
 import os
 import subprocess
 import sys
@@ -35,6 +36,24 @@ def test_status_says_why_a_topic_is_incomplete(node: Node, tmp_path: Path) -> No
     status = osier.status("photos")
     assert not status["complete"]
     assert status["text"].startswith(("Waiting for", "No trusted provider"))
+    assert status["complete_until"] is None
+    assert osier.status("lobby")["complete_until"]
+
+
+def test_a_recovering_node_writes_only_when_forced(node: Node, tmp_path: Path) -> None:
+    absent = Node(tmp_path / "absent").run("topic", "new", "photos", "--json")
+    node.run("grant", "lobby", json.loads(absent)["owner"])
+    backup = str(tmp_path / "backup")
+    node.run("backup", backup)
+    node.kill()
+    node.run("restore", backup, "--replace")
+    node.start()
+    osier = Osier(node.data_dir)
+    assert osier.status("lobby")["recovering"]
+    with pytest.raises(OsierError) as refusal:
+        osier.publish("lobby", "hello")
+    assert (refusal.value.status, refusal.value.code) == (503, "recovering")
+    assert len(osier.publish("lobby", "hello", force=True)) == 1
 
 
 def test_follow_resumes_after_a_crash_and_from_a_position(node: Node) -> None:

@@ -1,6 +1,6 @@
 //! Rewrites derived schemas into equivalent ones that client generators understand.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 pub(super) fn adapt(schemas: &mut Value) {
     bound_tuples(schemas);
@@ -17,6 +17,33 @@ pub(super) fn adapt(schemas: &mut Value) {
         messages.push(reference(&name));
     }
     schemas["Message"]["oneOf"] = messages.into();
+    inline_fields(schemas, "Completion");
+}
+
+/// Copies the fields of a flattened schema into the objects that have it. As intersections, those
+/// objects would change their shape in generated clients.
+fn inline_fields(schemas: &mut Value, name: &str) {
+    let (fields, reference) = (schemas[name].clone(), reference(name));
+    let schemas = schemas.as_object_mut().expect("schemas have names");
+    for schema in schemas.values_mut() {
+        let Some([first, own @ ..]) = schema["allOf"].as_array().map(Vec::as_slice) else {
+            continue;
+        };
+        if *first != reference {
+            continue;
+        }
+        let (mut properties, mut required) = (Map::new(), Vec::new());
+        for part in own.iter().chain([&fields]) {
+            properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
+            required.extend(part["required"].as_array().cloned().unwrap_or_default());
+        }
+        let mut object =
+            json!({ "type": "object", "properties": properties, "required": required });
+        if let Some(description) = schema.get("description") {
+            object["description"] = description.clone();
+        }
+        *schema = object;
+    }
 }
 
 /// Replaces `items: false` by a length, because openapi-python-client rejects boolean schemas.

@@ -24,11 +24,17 @@ _CONTROL_KIND = 2
 
 
 class OsierError(Exception):
-    """A failed request. `status` is the HTTP status, or None if the node was not reached."""
+    """A failed request. `status` is the HTTP status, or None if the node was not reached.
 
-    def __init__(self, error: str, hint: str, status: int | None = None) -> None:
+    `code` is "recovering" for a write that was held back, and otherwise None.
+    """
+
+    def __init__(
+        self, error: str, hint: str, status: int | None = None, code: str | None = None
+    ) -> None:
         super().__init__(f"{error}; {hint}" if hint else error)
         self.status = status
+        self.code = code
 
 
 class Disconnected(TypedDict):
@@ -55,13 +61,17 @@ class Osier:
         """Whether the history is `complete` right now. If not, `text` says why."""
         return cast(Status, self._json("GET", _path(topic))["status"])
 
-    def publish(self, topic: str, *entries: str | bytes) -> list[str]:
-        """Appends all entries or none, and returns their hashes once they are durable."""
+    def publish(self, topic: str, *entries: str | bytes, force: bool = False) -> list[str]:
+        """Appends all entries or none, and returns their hashes once they are durable.
+
+        `force` writes even if the node is recovering lost entries, which may fork its chain.
+        """
         drafts = [
             entry if isinstance(entry, str) else {"base64": base64.b64encode(entry).decode()}
             for entry in entries
         ]
-        written = self._json("POST", f"{_path(topic)}/entries", {"entries": drafts})
+        query = "?force=true" if force else ""
+        written = self._json("POST", f"{_path(topic)}/entries{query}", {"entries": drafts})
         return cast(list[str], written["hashes"])
 
     def follow(
@@ -144,6 +154,6 @@ def _path(topic: str) -> str:
 def _refusal(response: httpx.Response) -> OsierError:
     try:
         body = json.loads(response.read())
-        return OsierError(body["error"], body["hint"], response.status_code)
+        return OsierError(body["error"], body["hint"], response.status_code, body.get("code"))
     except (ValueError, KeyError, TypeError):
         return OsierError(f"unexpected HTTP {response.status_code}", "", response.status_code)

@@ -46,11 +46,6 @@ Convergence: TypeAlias = Convergence1 | Convergence2 | Convergence3
 Camp1: TypeAlias = str
 
 
-class DivergedEvent(TypedDict):
-    camps: list[tuple[Camp1, list[str]]]
-    type: Literal["diverged"]
-
-
 Hex: TypeAlias = str
 
 
@@ -91,16 +86,6 @@ class Reasons6(TypedDict):
     kind: Literal["local_disk"]
 
 
-class HistorySyncFailedEvent(TypedDict):
-    reasons: list[
-        tuple[
-            Reason1,
-            Reasons | Reasons1 | Reasons2 | Reasons3 | Reasons4 | Reasons5 | Reasons6,
-        ]
-    ]
-    type: Literal["history_sync_failed"]
-
-
 class Item1(TypedDict):
     text: str
 
@@ -119,6 +104,21 @@ class LaggedEvent(TypedDict):
 
 
 Mode: TypeAlias = Literal["equal", "empty", "resume", "heads", "ranges"]
+
+
+NextAction: TypeAlias = Literal[
+    "reach_archives",
+    "reach_members",
+    "repair_bucket",
+    "trust_archive",
+    "ask_archive",
+    "declare_complete",
+]
+
+
+class NextStep(TypedDict):
+    action: NextAction
+    nodes: list[Hex]
 
 
 Phase: TypeAlias = Literal[
@@ -287,9 +287,15 @@ class Behind(TypedDict):
 
 
 class BehindEvent(TypedDict):
+    away: list[Away]
     cause: Cause
+    complete_until: int | None
+    duplicate_key: bool
     lag_entries: int
+    next_step: NextStep | None
+    recovering: bool
     type: Literal["behind"]
+    withheld_items: int
 
 
 class BehindMessage(BehindEvent):
@@ -320,8 +326,14 @@ class Camp(TypedDict):
 
 
 class CaughtUpEvent(TypedDict):
+    away: list[Away]
+    complete_until: int | None
+    duplicate_key: bool
+    next_step: NextStep | None
+    recovering: bool
     state_hash: Hex
     type: Literal["caught_up"]
+    withheld_items: int
 
 
 class CaughtUpMessage(CaughtUpEvent):
@@ -329,6 +341,25 @@ class CaughtUpMessage(CaughtUpEvent):
     text: str
     tone: Tone
     topic: Hex
+
+
+class Completion(TypedDict):
+    complete_until: int | None
+    duplicate_key: bool
+    next_step: NextStep | None
+    recovering: bool
+    withheld_items: int
+
+
+class DivergedEvent(TypedDict):
+    away: list[Away]
+    camps: list[tuple[Camp1, list[str]]]
+    complete_until: int | None
+    duplicate_key: bool
+    next_step: NextStep | None
+    recovering: bool
+    type: Literal["diverged"]
+    withheld_items: int
 
 
 class DivergedMessage(DivergedEvent):
@@ -380,6 +411,22 @@ class HistorySyncDegradedMessage(HistorySyncDegradedEvent):
     text: str
     tone: Tone
     topic: Hex
+
+
+class HistorySyncFailedEvent(TypedDict):
+    away: list[Away]
+    complete_until: int | None
+    duplicate_key: bool
+    next_step: NextStep | None
+    reasons: list[
+        tuple[
+            Reason1,
+            Reasons | Reasons1 | Reasons2 | Reasons3 | Reasons4 | Reasons5 | Reasons6,
+        ]
+    ]
+    recovering: bool
+    type: Literal["history_sync_failed"]
+    withheld_items: int
 
 
 class HistorySyncFailedMessage(HistorySyncFailedEvent):
@@ -444,12 +491,18 @@ class ProviderUpMessage(ProviderUpEvent):
 
 
 class Status(TypedDict):
+    away: list[Away]
     badge: Badge
     brief: str
     complete: bool
+    complete_until: int | None
+    duplicate_key: bool
     missing: NotRequired[int | None]
+    next_step: NextStep | None
     progress: NotRequired[Progress | None]
+    recovering: bool
     text: str
+    withheld_items: int
 
 
 class SyncEndedMessage(SyncEndedEvent):
@@ -553,7 +606,7 @@ class Topic(TypedDict):
     writing: Writing
 
 
-class HistorySyncedEvent(Synced):
+class HistorySyncedEvent(Synced, Completion):
     type: Literal["history_synced"]
 
 

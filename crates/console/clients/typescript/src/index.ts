@@ -22,6 +22,14 @@ export interface FollowOptions {
   signal?: AbortSignal;
 }
 
+export interface PublishOptions {
+  /** Writes even if the node is recovering lost entries, which may fork its chain. */
+  force?: boolean;
+}
+
+type Content = string | Uint8Array;
+type Refusal = { error?: string; hint?: string; code?: string };
+
 // An idle stream carries a keep-alive every 15 s.
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 1000;
@@ -35,6 +43,8 @@ export class OsierError extends Error {
     error: string,
     hint?: string,
     readonly status?: number,
+    /** `"recovering"` for a write that was held back. */
+    readonly code?: string,
   ) {
     super(hint ? `${error}; ${hint}` : error);
   }
@@ -54,11 +64,16 @@ export class Osier {
   }
 
   /** Appends all entries or none, and returns their hashes once they are durable. */
-  async publish(topic: string, ...entries: (string | Uint8Array)[]): Promise<string[]> {
+  publish(topic: string, ...args: [...Content[], PublishOptions]): Promise<string[]>;
+  publish(topic: string, ...entries: Content[]): Promise<string[]>;
+  async publish(topic: string, ...args: (Content | PublishOptions)[]): Promise<string[]> {
+    const last = args.at(-1);
+    const options = isOptions(last) ? last : undefined;
+    const entries = (options ? args.slice(0, -1) : args) as Content[];
     const drafts = entries.map((entry) =>
       typeof entry === "string" ? entry : { base64: Buffer.from(entry).toString("base64") },
     );
-    const path = `${topicPath(topic)}/entries`;
+    const path = `${topicPath(topic)}/entries${options?.force ? "?force=true" : ""}`;
     return (await this.#json<{ hashes: string[] }>(path, { entries: drafts })).hashes;
   }
 
@@ -129,8 +144,8 @@ export class Osier {
     });
     const status = response.statusCode ?? 500;
     if (status < 300) return response;
-    const refusal = (await json(response).catch(() => ({}))) as { error?: string; hint?: string };
-    throw new OsierError(refusal.error ?? `unexpected HTTP ${status}`, refusal.hint, status);
+    const { error, hint, code } = (await json(response).catch(() => ({}))) as Refusal;
+    throw new OsierError(error ?? `unexpected HTTP ${status}`, hint, status, code);
   }
 
   #error(cause: unknown): OsierError {
@@ -144,6 +159,12 @@ export class Osier {
 export function texts(entry: Entry): string[] {
   if (entry.kind === CONTROL_KIND) return [];
   return entry.items.flatMap((item) => ("text" in item ? [item.text] : []));
+}
+
+/** Any other object stays an entry, so that a mistaken one fails instead of being left out. */
+function isOptions(value: unknown): value is PublishOptions {
+  if (Object.prototype.toString.call(value) !== "[object Object]") return false;
+  return Object.keys(value as object).every((key) => key === "force");
 }
 
 function topicPath(topic: string): string {

@@ -46,7 +46,7 @@ export interface components {
             node: components["schemas"]["Hex"];
             /**
              * Format: int64
-             * @description Since when, in milliseconds since 1970.
+             * @description Since when, in milliseconds since 1970; 0 if nothing of it is known.
              */
             since: number;
         };
@@ -76,11 +76,29 @@ export interface components {
         };
         /** @description The topic is no longer known to be synced. */
         BehindEvent: {
+            /** @description The archives whose entries are proven only up to a time before `complete_until`. */
+            away: components["schemas"]["Away"][];
             cause: components["schemas"]["Cause"];
+            /**
+             * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
             /** Format: int64 */
             lag_entries: number;
+            next_step: components["schemas"]["NextStep"] | null;
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
             /** @enum {string} */
             type: "behind";
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
         };
         BehindMessage: components["schemas"]["BehindEvent"] & {
             /** @description The resume point, for `Last-Event-ID`. */
@@ -131,9 +149,27 @@ export interface components {
         };
         /** @description Synced again after being behind. */
         CaughtUpEvent: {
+            /** @description The archives whose entries are proven only up to a time before `complete_until`. */
+            away: components["schemas"]["Away"][];
+            /**
+             * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
+            next_step: components["schemas"]["NextStep"] | null;
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
             state_hash: components["schemas"]["Hex"];
             /** @enum {string} */
             type: "caught_up";
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
         };
         CaughtUpMessage: components["schemas"]["CaughtUpEvent"] & {
             /** @description The resume point, for `Last-Event-ID`. */
@@ -148,6 +184,25 @@ export interface components {
          * @enum {string}
          */
         Cause: "gossip_lagged" | "link_lost" | "new_provider" | "gap" | "watermark";
+        /** @description The evidence behind a phase. */
+        Completion: {
+            /**
+             * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
+            next_step: components["schemas"]["NextStep"] | null;
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
+        };
         /** @description Whether this node's history and the providers' agree. */
         Convergence: {
             /** @enum {string} */
@@ -168,13 +223,31 @@ export interface components {
         Coverage: "complete" | components["schemas"]["FromCoverage"];
         /** @description Trusted providers disagree. */
         DivergedEvent: {
+            /** @description The archives whose entries are proven only up to a time before `complete_until`. */
+            away: components["schemas"]["Away"][];
             /** @description Each state with those who hold it, the followed one first. */
             camps: [
                 string,
                 string[]
             ][];
+            /**
+             * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
+            next_step: components["schemas"]["NextStep"] | null;
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
             /** @enum {string} */
             type: "diverged";
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
         };
         DivergedMessage: components["schemas"]["DivergedEvent"] & {
             /** @description The resume point, for `Last-Event-ID`. */
@@ -274,6 +347,17 @@ export interface components {
         };
         /** @description No trusted provider is left that could complete history. */
         HistorySyncFailedEvent: {
+            /** @description The archives whose entries are proven only up to a time before `complete_until`. */
+            away: components["schemas"]["Away"][];
+            /**
+             * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
+            next_step: components["schemas"]["NextStep"] | null;
             /** @description Why, for each provider; empty when there is none. */
             reasons: [
                 string,
@@ -312,8 +396,15 @@ export interface components {
                     kind: "local_disk";
                 }
             ][];
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
             /** @enum {string} */
             type: "history_sync_failed";
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
         };
         HistorySyncFailedMessage: components["schemas"]["HistorySyncFailedEvent"] & {
             /** @description The resume point, for `Last-Event-ID`. */
@@ -324,7 +415,7 @@ export interface components {
             topic: components["schemas"]["Hex"];
         };
         /** @description History is complete to the extent stated. */
-        HistorySyncedEvent: components["schemas"]["Synced"] & {
+        HistorySyncedEvent: components["schemas"]["Synced"] & components["schemas"]["Completion"] & {
             /** @enum {string} */
             type: "history_synced";
         };
@@ -386,6 +477,14 @@ export interface components {
          * @enum {string}
          */
         Mode: "equal" | "empty" | "resume" | "heads" | "ranges";
+        /** @enum {string} */
+        NextAction: "reach_archives" | "reach_members" | "repair_bucket" | "trust_archive" | "ask_archive" | "declare_complete";
+        /** @description The one thing that helps a topic to become complete. */
+        NextStep: {
+            action: components["schemas"]["NextAction"];
+            /** @description The nodes that the action is about. */
+            nodes: components["schemas"]["Hex"][];
+        };
         /** @enum {string} */
         Phase: "syncing" | "synced" | "behind" | "diverged" | "failed" | "offline";
         Progress: {
@@ -579,6 +678,8 @@ export interface components {
         };
         /** @description Whether a topic is complete, and if not, why. */
         Status: {
+            /** @description The archives whose entries are proven only up to a time before `complete_until`. */
+            away: components["schemas"]["Away"][];
             badge: components["schemas"]["Badge"];
             /** @description A few words for a list. */
             brief: string;
@@ -586,12 +687,28 @@ export interface components {
             complete: boolean;
             /**
              * Format: int64
+             * @description The history is proven up to this time, in milliseconds since 1970, except as `away` says.
+             *     It may be early but is never late. Null if nothing is proven.
+             */
+            complete_until: number | null;
+            /** @description Whether another process was running with this node's key a short while ago. */
+            duplicate_key: boolean;
+            /**
+             * Format: int64
              * @description At least this many entries are missing; null when unknown.
              */
             missing?: number | null;
+            next_step: components["schemas"]["NextStep"] | null;
             progress?: components["schemas"]["Progress"] | null;
+            /** @description Whether this node may have lost entries, and holds back writes until it has them again. */
+            recovering: boolean;
             /** @description Full sentences, with commands in backticks. */
             text: string;
+            /**
+             * Format: int64
+             * @description Items that arrived without their text, which no archive has supplied.
+             */
+            withheld_items: number;
         };
         /** @description That session is over. */
         SyncEndedEvent: {

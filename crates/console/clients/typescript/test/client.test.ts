@@ -72,6 +72,8 @@ describe("against a running node", { timeout: 180_000 }, () => {
     const { complete, text } = await osier.status("photos");
     assert(!complete);
     assert.match(text, /^(Waiting for|No trusted provider)/);
+    assert.equal((await osier.status("photos")).complete_until, null);
+    assert((await osier.status("lobby")).complete_until);
   });
 
   test("the example shows a topic", async (t) => {
@@ -107,5 +109,19 @@ describe("against a running node", { timeout: 180_000 }, () => {
   test("errors say what to do", async () => {
     await assert.rejects(osier.follow("loby").next(), /did you mean "lobby"/);
     await assert.rejects(new Osier(root).follow("lobby").next(), /osier run/);
+  });
+
+  // Last, because the restore affects every topic.
+  test("a recovering node writes only when forced", async () => {
+    const absent = run("topic", "new", "other", "--json", "--data-dir", join(root, "absent"));
+    run("topic", "new", "diary");
+    run("grant", "diary", JSON.parse(absent).owner);
+    run("backup", join(root, "backup"));
+    await kill();
+    run("restore", join(root, "backup"), "--replace");
+    await start();
+    assert((await osier.status("diary")).recovering);
+    await assert.rejects(osier.publish("diary", "hello"), { status: 503, code: "recovering" });
+    assert.equal((await osier.publish("diary", "hello", { force: true })).length, 1);
   });
 });
