@@ -35,7 +35,7 @@ pub(crate) fn describe(state: &SpaceState, incomplete: &[IncompleteTopic]) -> (B
             (BadgeKind::Synced, "synced", "All topics are synced.")
         }
         SpaceVerdict::Synced { degraded, .. } if degraded.is_empty() => {
-            (BadgeKind::Floor, "not complete", &partly)
+            (BadgeKind::Floor, "partly synced", &partly)
         }
         SpaceVerdict::Synced { .. } => (BadgeKind::Degraded, "partly synced", &partly),
     };

@@ -35,16 +35,23 @@ pub(crate) fn run(context: &Context, command: SpaceCommand) -> Result {
         SpaceCommand::Watch {
             space,
             until_synced,
-        } => watch::follow(
-            context,
-            &(path(&space) + "/events"),
-            |_| None,
-            |message: SpaceMessage| {
-                out.print(&message, one_line(&message.to_string()))?;
-                is_last(&message, until_synced)
-            },
-        ),
+        } => follow(context, &space, until_synced),
     }
+}
+
+fn follow(context: &Context, space: &str, until_synced: bool) -> Result {
+    let (out, path) = (context.out, path(space) + "/events");
+    let mut shown = String::new();
+    let handle = |message: SpaceMessage| {
+        let line = one_line(&message.to_string());
+        // Many states differ only in what the sentence leaves out.
+        if out.json || line != shown {
+            out.print(&message, &line)?;
+            shown = line;
+        }
+        is_last(&message, until_synced)
+    };
+    watch::follow(context, &path, |_| None, handle)
 }
 
 fn path(space: &str) -> String {

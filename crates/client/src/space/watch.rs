@@ -283,6 +283,7 @@ impl SpaceWatch {
         if let Ok(watch) = watch {
             self.follow(topic, watch);
         } else if self.followed.insert(id) {
+            self.observed.histories.remove(&id);
             self.streams.spawn(async move {
                 sleep(RETRY_DELAY).await;
                 id
