@@ -3,7 +3,7 @@
 //! A thread renews the lease, because the input may be silent for longer than a lease lasts.
 
 use std::{
-    sync::mpsc::{self, RecvTimeoutError, Sender},
+    sync::mpsc::{self, RecvTimeoutError, SyncSender},
     thread::{self, JoinHandle},
 };
 
@@ -21,7 +21,7 @@ use crate::{
 
 /// Ends the lease when it is dropped.
 pub(super) struct Lease {
-    stop: Sender<()>,
+    stop: SyncSender<()>,
     renewer: Option<JoinHandle<()>>,
 }
 
@@ -40,7 +40,7 @@ impl Lease {
             Err(failure) if failure.exit == Exit::NotFound => return Ok(None),
             Err(failure) => return Err(failure),
         }
-        let (stop, stopped) = mpsc::channel();
+        let (stop, stopped) = mpsc::sync_channel(1);
         let renew = move || {
             // Failures are ignored: a node that is gone fails the next batch, and a lease that is
             // not ended runs out.
