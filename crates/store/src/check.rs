@@ -19,7 +19,9 @@ use crate::{
     hole::Missing,
     key,
     key::TopicNo,
-    log as log_row, note, order,
+    log as log_row, note,
+    offload::stub::is_stub,
+    order,
     order::OrderIndex,
     row::TopicStats,
     schema::{Fixed, ReadTables},
@@ -142,6 +144,7 @@ impl TopicCheck<'_> {
         self.compare("set of entries", self.stats.set, self.totals.set);
         self.check_control()?;
         self.check_acl()?;
+        self.check_missing_text()?;
         // These only have to decode.
         self.tables.record(self.no)?;
         note::read(self.tables, self.no)?;
@@ -220,6 +223,27 @@ impl TopicCheck<'_> {
                 self.inconsistent(format!("a chunk has {} entries", sum.count));
             }
         }
+        Ok(())
+    }
+
+    /// The log cannot say who dropped an item, but a listed one must be absent from it.
+    fn check_missing_text(&mut self) -> Result<()> {
+        let (tables, no) = (self.tables, self.no);
+        let mut listed = 0;
+        for lsn in tables.missing_text.keys(log_row::after(no, Lsn::START))? {
+            let lsn: Lsn = lsn?;
+            let items = tables.missing_items(no, lsn)?;
+            listed += items.len() as u64;
+            let is_right = tables.log.get(&key::log(no, lsn))?.is_some_and(|row| {
+                let absent = log_row::absent_items(row.value());
+                is_stub(row.value()) || items.iter().all(|item| absent.contains(item))
+            });
+            if !is_right {
+                let at = lsn.get();
+                self.inconsistent(format!("text at {at} is wrongly listed as missing"));
+            }
+        }
+        self.compare("count of missing items", tables.missing_count(no)?, listed);
         Ok(())
     }
 

@@ -61,7 +61,7 @@ impl<T: Transaction> TableSet<T> {
         positions.take(max).map(|lsn| with_hash(lsn?)).collect()
     }
 
-    fn missing_count(&self, no: TopicNo) -> Result<u64> {
+    pub(crate) fn missing_count(&self, no: TopicNo) -> Result<u64> {
         let row = self.missing_text.get(&key::log(no, Lsn::START))?;
         row.map_or(Ok(0), |row| codec::decode(WHAT, row.value()))
     }
@@ -123,8 +123,7 @@ fn fill_entry(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, copy: &Entry) -> Result<Op
     if found.is_empty() {
         return Ok(None);
     }
-    // A stub stands for the bucket's copy, which this node cannot change.
-    let Some(stored) = topic.tables.local_entry_at(topic.no, lsn)? else {
+    let Some(stored) = stored_copy(topic, lsn, copy)? else {
         return Ok(None);
     };
     let mut items = log::trusted(stored.clone())?.items().to_vec();
@@ -139,6 +138,16 @@ fn fill_entry(topic: &mut TopicTxn<'_, '_>, lsn: Lsn, copy: &Entry) -> Result<Op
     let moved_to = move_to_end(topic, (lsn, stored), &filled)?;
     set(topic.tables, topic.no, moved_to, &still_missing)?;
     Ok(Some(moved_to))
+}
+
+/// The entry as it is stored, unless some of its text is offloaded. A commit must not need the
+/// bucket, and projections do not expect offloaded items to move.
+fn stored_copy(topic: &TopicTxn<'_, '_>, lsn: Lsn, copy: &Entry) -> Result<Option<WireEntry>> {
+    let Some(stub) = topic.tables.stub_at(topic.no, lsn)? else {
+        return topic.tables.local_entry_at(topic.no, lsn);
+    };
+    let has_no_text = stub.gone.len() == copy.items().len();
+    Ok(has_no_text.then(|| stub.restore(copy)))
 }
 
 /// Gives an entry a new position. Watchers, indexes and uploads follow the log, so they all get the
@@ -184,7 +193,7 @@ impl Store {
             .missing_text
             .contains(&key::log(TopicNo::UNKNOWN, Lsn::START))?
         {
-            return Ok(());
+            return self.unlist_removed(&tables);
         }
         self.write_with(&mut *self.writer()?, |txn| {
             for (_, no) in tables.numbers()? {
@@ -198,6 +207,32 @@ impl Store {
                 }
             }
             mark_listed(&mut txn.tables)
+        })
+    }
+
+    /// An older release may have used the store since, and removes entries without their rows here.
+    /// Nobody could send their text, and every session would fail to list it.
+    fn unlist_removed(&self, tables: &ReadTables) -> Result<()> {
+        let mut removed = Vec::new();
+        for (_, no) in tables.numbers()? {
+            if tables.stats(no).is_ok_and(|stats| stats.pruned == 0) {
+                continue;
+            }
+            for lsn in tables.missing_text.keys(log::after(no, Lsn::START))? {
+                let lsn = lsn?;
+                if !tables.log.contains(&key::log(no, lsn))? {
+                    removed.push((no, lsn));
+                }
+            }
+        }
+        if removed.is_empty() {
+            return Ok(());
+        }
+        self.write_with(&mut *self.writer()?, |txn| {
+            for &(no, lsn) in &removed {
+                set(&mut txn.tables, no, lsn, &[])?;
+            }
+            Ok(())
         })
     }
 }

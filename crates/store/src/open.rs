@@ -147,7 +147,7 @@ impl StoreOptions {
         catch_corruption(|| format::create_missing_tables(&db))?;
         let store = Store::new(db, Wal::new(wal, id), path, id, self);
         store.recover()?;
-        store.list_missing_text()?;
+        catch_corruption(|| store.list_missing_text())?;
         Ok(store)
     }
 }

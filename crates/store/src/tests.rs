@@ -9,6 +9,7 @@ mod forget;
 mod fork;
 mod granted;
 mod history;
+mod missing_text;
 mod model;
 mod note;
 mod property;

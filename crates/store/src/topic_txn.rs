@@ -111,8 +111,10 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
                 let entry = self.tables.local_entry_at(no, lsn)?;
                 dropped.extend(entry.map(|entry| (lsn, entry)));
             }
+            let (author, _) = self.author(header.author())?;
+            ensure(!author.new, HeadRow::NAME)?;
+            author.record_dropped(header.seq());
             self.remove_rows(lsn, &header, &hash)?;
-            self.author(header.author())?.0.record_dropped(header.seq());
             hole::unlink(self, &header, lsn)?;
             let time = header.time();
             items.push(range_item(&OrderKey { time, hash }));
@@ -122,7 +124,7 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
         self.edit_order(&[], &items)
     }
 
-    /// Removes the rows that name an entry by its position.
+    /// Removes the rows that name an entry by its position. This very commit may have added it.
     pub(crate) fn remove_rows(
         &mut self,
         lsn: Lsn,
@@ -131,7 +133,6 @@ impl<'a, 'txn> TopicTxn<'a, 'txn> {
     ) -> Result<()> {
         let no = self.no;
         let (author, tables) = self.author(header.author())?;
-        ensure(!author.new, HeadRow::NAME)?;
         let chain_key = key::chain(no, author.row.number, header.seq().get(), lsn);
         tables.chain.remove(&chain_key)?;
         tables.by_hash.remove(&key::by_hash(no, hash, lsn))?;

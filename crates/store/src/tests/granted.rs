@@ -13,6 +13,7 @@ use proptest::prelude::*;
 
 use super::{
     history::{steps, write},
+    missing_text::{missing, without},
     model::Model,
 };
 use crate::{
@@ -328,4 +329,29 @@ proptest! {
             prop_assert_eq!(view.holes(None, 1000).unwrap(), model.holes());
         }
     }
+}
+
+/// `CMP-43`, `ENT-40`: only entries that are stored lack text.
+#[test]
+fn missing_text_follows_grants_and_revocations() {
+    let (store, mut owner, entries) = (granted(Retention::All), Owner::default(), chain(1, 4));
+    let stripped: Vec<_> = entries.iter().map(|it| without(it, &[0])).collect();
+    commit(&store, &stripped);
+    assert_eq!(missing(&store).0, 0);
+    let done = commit(&store, &[owner.grant(1)]);
+    assert_eq!(done.missing_text.unwrap().items, 4);
+
+    let done = commit(&store, &entries[..1]);
+    assert!(matches!(done.entries[..], [(_, InsertOutcome::New(_))]));
+    assert_eq!(done.missing_text.unwrap().items, 3);
+    let done = commit(&store, &[owner.revoke(1, Some(&entries[1]))]);
+    assert_eq!(done.missing_text.unwrap().items, 1);
+    assert_eq!(held(&store, &entries), [true, true, false, false]);
+
+    let done = commit(&store, &entries);
+    assert_eq!(
+        (done.missing_text.unwrap().items, missing(&store).0),
+        (0, 0)
+    );
+    assert_eq!(held(&store, &entries), [true, true, false, false]);
 }

@@ -1,11 +1,13 @@
-//! Completeness records and known peers (`STO-22`).
+//! Completeness records, ledgers, losses, known peers and the port (`STO-22`).
 
 use osier_core::{
     CompletenessRecord, KnownPeer, NodeId, Note, Role, Timestamp, TopicNotes, testing::topic,
 };
 use osier_proto::StoreId;
 
-use crate::{Batch, KNOWN_PEERS_MAX, Retention, Store, TopicRecord, restore};
+use crate::{
+    Batch, KNOWN_PEERS_MAX, Retention, Store, StoreOptions, TopicRecord, restore, testing::SimDisk,
+};
 
 const ID: StoreId = StoreId::from_bytes([3; 16]);
 
@@ -115,4 +117,80 @@ fn a_loss_voids_having_been_in_sync() {
     store.commit(&batch).unwrap();
     store.lose_completeness(&[topic()].into()).unwrap();
     assert_eq!(store.notes(topic()).unwrap().peers, [peer(1, 1_000)]);
+}
+
+fn keep_ledger(store: &Store, ledger: &[u8]) {
+    let mut batch = Batch::new();
+    batch.keep_note(topic(), Note::Ledger(ledger.to_vec()));
+    store.commit(&batch).unwrap();
+}
+
+fn ledger_and_loss(store: &Store) -> (Option<Vec<u8>>, bool) {
+    let notes = store.notes(topic()).unwrap();
+    (notes.ledger, notes.has_lost_entries)
+}
+
+#[test]
+fn a_loss_is_remembered_until_the_next_ledger() {
+    let store = Store::in_memory(ID).unwrap();
+    keep_ledger(&store, b"first");
+    assert_eq!(ledger_and_loss(&store), (Some(b"first".to_vec()), false));
+    store.lose_completeness(&[topic()].into()).unwrap();
+    let mut batch = Batch::new();
+    batch.keep_note(topic(), Note::Peer(peer(1, 1_000)));
+    store.commit(&batch).unwrap();
+    assert_eq!(ledger_and_loss(&store), (Some(b"first".to_vec()), true));
+    keep_ledger(&store, b"second");
+    assert_eq!(ledger_and_loss(&store), (Some(b"second".to_vec()), false));
+}
+
+#[test]
+fn a_removed_topic_leaves_neither_ledger_nor_loss() {
+    let store = Store::in_memory(ID).unwrap();
+    keep_ledger(&store, b"ledger");
+    store.lose_completeness(&[topic()].into()).unwrap();
+    store.remove_topic(topic()).unwrap();
+    while store.clear_removed().unwrap() {}
+    let tables = crate::schema::ReadTables::open(&store.begin_read().unwrap()).unwrap();
+    let left = crate::note::read(&tables, crate::TopicNo(1)).unwrap();
+    assert_eq!(left, TopicNotes::default());
+}
+
+#[test]
+fn a_backup_keeps_the_ledger_and_the_port_and_is_a_loss() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let store = Store::open(&path("live"), ID).unwrap();
+    assert_eq!(store.p2p_port().unwrap(), None);
+    keep_ledger(&store, b"ledger");
+    for port in [80, 4919] {
+        store.set_p2p_port(port).unwrap();
+    }
+    store.backup(&path("backup")).unwrap();
+    drop(store);
+    restore(&path("live"), &path("restored"), false).unwrap();
+    for (name, is_loss) in [("live", false), ("backup", true), ("restored", true)] {
+        let store = Store::open(&path(name), ID).unwrap();
+        assert_eq!(ledger_and_loss(&store), (Some(b"ledger".to_vec()), is_loss));
+        assert_eq!(store.p2p_port().unwrap(), Some(4919));
+    }
+}
+
+/// `STO-23`: the write-ahead log has no record for a ledger, which older releases could not replay.
+#[test]
+fn a_ledger_is_durable_with_its_entries_but_never_logged() {
+    let (disk, mut chain) = (SimDisk::new(), osier_core::testing::Chain::new(1));
+    let store = disk.open(StoreOptions::new(), ID).unwrap();
+    for round in 0..12 {
+        let mut batch = Batch::new();
+        batch.push(chain.next(b"x"));
+        if round == 11 {
+            batch.keep_note(topic(), Note::Ledger(b"ledger".to_vec()));
+            assert_eq!(crate::wal::record::encode(&batch, false), None);
+        }
+        store.commit(&batch).unwrap();
+    }
+    let crashed = disk.crash(1).open(StoreOptions::new(), ID).unwrap();
+    assert_eq!(ledger_and_loss(&crashed), (Some(b"ledger".to_vec()), false));
+    assert_eq!(crashed.check(&mut |_, _| {}).unwrap().entries, 12);
 }
