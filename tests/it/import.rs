@@ -276,7 +276,14 @@ fn an_import_resumes_after_its_log_was_deleted() {
     let ticket = ok(&data, &["topic", "ticket", "lobby"]);
     let file = interrupt_import(&data);
     ok(&data, &["topic", "leave", "lobby", "--delete-history"]);
-    ok(&data, &["topic", "join", ticket.trim()]);
+    ok(
+        &data,
+        &["topic", "join", ticket.trim(), "--role", "archive"],
+    );
+    // The node has lost its own entries, so it writes only after a person's decision.
+    let (code, error) = fails(&data, &["import", "lobby", "--plain", &file]);
+    assert_eq!(code, 6, "{error}");
+    ok(&data, &["topic", "declare-complete", "lobby", "--yes"]);
     ok(&data, &["import", "lobby", "--plain", &file]);
     assert_eq!(
         ok(&data, &["export", "lobby"]),
