@@ -188,6 +188,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
     let notes = TopicNotes {
         completeness: Some(CompletenessRecord::new(true, at(0))),
         peers: vec![known],
+        ..TopicNotes::default()
     };
     let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
     owner.pass(2_000);
@@ -210,7 +211,7 @@ fn an_owner_that_starts_compares_with_known_peers_first() {
 fn an_owner_that_lost_its_store_is_complete_by_an_archive_or_by_declaration() {
     let notes = TopicNotes {
         completeness: Some(CompletenessRecord::new(false, at(0))),
-        peers: Vec::new(),
+        ..TopicNotes::default()
     };
     let mut owner = starts_with(1, 1, Role::Archive, notes.clone());
     owner.trusts_as(3, Role::Peer);

@@ -82,6 +82,9 @@ fn setup(owner: u64, role: Role) -> TopicSetup {
         own_tip: None,
         notes: TopicNotes::default(),
         forks: Forks::default(),
+        heads: Vec::new(),
+        missing_text: osier_proto::MissingText::default(),
+        own_bucket: None,
     }
 }
 
@@ -340,6 +343,7 @@ impl Desk {
                     withheld: Vec::new(),
                     removed: Vec::new(),
                     missed: false,
+                    missing_text: None,
                 };
                 self.give(Input::Durable {
                     batch: commit.batch,

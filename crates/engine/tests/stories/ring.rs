@@ -34,6 +34,7 @@ fn what_the_store_does_not_take_is_not_acknowledged() {
         withheld: Vec::new(),
         removed: Vec::new(),
         missed: false,
+        missing_text: None,
     };
     desk.give(Input::Durable {
         batch: commit.batch,

@@ -53,6 +53,8 @@ fn signed_with(node: u8, entries: u8, ms: u64, change: impl FnOnce(&mut Checkpoi
         topic: topic(),
         store: store(node),
         run: 1,
+        // Unless a test says otherwise, a new run begins with all that the earlier ones had.
+        run_start: entries.into(),
         version: Version {
             position: entries.into(),
             sequence: ms,
@@ -338,4 +340,44 @@ fn a_full_ledger_evicts_the_oldest_settled_store_and_lists_the_newest() {
         listed,
         newest.map(|it| it.checkpoint.store).collect::<Vec<_>>()
     );
+}
+
+#[test]
+fn a_copy_that_has_outgrown_what_it_lost_does_not_answer_for_it() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 7, 100));
+    let copy = signed_with(A, 9, 200, |it| (it.run, it.run_start) = (2, 5));
+    ledger.meet(&copy);
+    ledger.cover(&copy);
+    assert_eq!(ledger.account(id(A), true), Account::Ahead);
+
+    let restarted = signed_with(A, 9, 300, |it| (it.run, it.run_start) = (3, 7));
+    ledger.meet(&restarted);
+    ledger.cover(&restarted);
+    assert_eq!(ledger.account(id(A), true), Account::Settled);
+}
+
+#[test]
+fn a_declaration_covers_the_last_checkpoints_of_that_run_but_not_a_new_run() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 7, 100));
+    ledger.declare_lost(at(1_000));
+    ledger.learn(&signed(A, 7, 200));
+    assert_eq!(ledger.account(id(A), false), Account::Settled);
+
+    let back = signed_with(A, 8, 2_000, |it| it.run = 2);
+    ledger.cover(&back);
+    assert_eq!(ledger.account(id(A), false), Account::Open);
+}
+
+/// `CMP-43`: filling in text moves an entry, so the log grows while the count does not.
+#[test]
+fn an_archive_that_has_gained_text_is_asked_again() {
+    let mut ledger = ledger();
+    ledger.learn(&signed(A, 7, 100));
+    ledger.set_text_asked(id(A), TextSource::Node, 4);
+    ledger.learn(&signed(A, 8, 200));
+    assert_eq!(ledger.text_asked(id(A), TextSource::Node), 4);
+    ledger.learn(&signed_with(A, 8, 300, |it| it.version.position = 9));
+    assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
 }

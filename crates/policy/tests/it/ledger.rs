@@ -110,6 +110,7 @@ fn heard() -> Fields {
         .field("checkpoint: topic", [9; 32])
         .field("store", [0x52; 16])
         .field("run", [7])
+        .field("run's start", [2])
         .field("version: position, sequence", [5, 6])
         .field("time", varint(1_000))
         .field("set: count", [5])

@@ -36,6 +36,7 @@ pub(super) fn largest() -> Checkpoint {
         topic: topic(),
         store,
         run: u64::MAX,
+        run_start: u64::MAX,
         version,
         time,
         set: SetSum::from_parts(u64::MAX, [2; 32]),

@@ -98,6 +98,7 @@ fn checkpoint() -> Checkpoint {
         topic: topic(),
         store,
         run: 7,
+        run_start: 2,
         version,
         time,
         set: SetSum::from_parts(9, [4; 32]),

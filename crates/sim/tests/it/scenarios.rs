@@ -5,6 +5,7 @@ mod bucket;
 mod canary;
 mod case;
 mod complete;
+mod derived;
 mod grant;
 mod granted;
 mod hint;

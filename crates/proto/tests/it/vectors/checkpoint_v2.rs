@@ -63,6 +63,7 @@ fn payload() -> Fields {
         .field("topic", [9; 32])
         .field("store", [0x52; 16])
         .field("run", varint(70_000))
+        .field("run's start", [2])
         .field("version: position", varint(310))
         .field("sequence", varint(12))
         .field("time", varint(1_800_000_000_000))
