@@ -1,14 +1,16 @@
-//! Compatibility with the released version: protocol, stored data and interfaces. `cargo xtask test
-//! it` builds that version.
+//! Compatibility with the releases: protocol, stored data and interfaces. `cargo xtask test
+//! it` builds them.
 
+mod bucket;
 mod data_directory;
 mod kept;
 mod offered;
+mod upgrade;
 
 use serde_json::Value;
 
 use crate::support::{
-    node::{Folder, Node, lines},
+    node::{Folder, Node, is_complete, lines},
     program::Program,
     watcher::Watcher,
 };
@@ -18,12 +20,71 @@ const BEFORE: usize = 100;
 
 #[test]
 fn a_released_owner_and_a_new_joiner_share_history() {
-    share(&Program::released(), &Program::present());
+    for release in Program::releases() {
+        share(&release, &Program::present());
+    }
 }
 
 #[test]
 fn a_new_owner_and_a_released_joiner_share_history() {
-    share(&Program::present(), &Program::released());
+    for release in Program::releases() {
+        share(&Program::present(), &release);
+    }
+}
+
+#[test]
+fn a_released_owner_and_a_new_archive_confirm_each_other() {
+    for release in Program::releases() {
+        archive_together(&release, &Program::present());
+    }
+}
+
+#[test]
+fn a_new_owner_and_a_released_archive_confirm_each_other() {
+    for release in Program::releases() {
+        archive_together(&Program::present(), &release);
+    }
+}
+
+/// Each archive catches up on what the other took while it was off, and then confirms the history.
+fn archive_together(of_owner: &Program, of_archive: &Program) {
+    let (owner, archive) = owner_and_archive(of_owner, of_archive);
+    let archive = archive.stop();
+    owner.publish_lines("notes", &lines("by the owner", 5));
+    let archive = Node::start_of(of_archive, archive);
+    until_complete([&owner, &archive], BEFORE + 6);
+
+    let owner = owner.stop();
+    archive.publish_lines("notes", &lines("by the archive", 5));
+    let owner = Node::start_of(of_owner, owner);
+    until_complete([&owner, &archive], BEFORE + 11);
+
+    let joiner = Node::joined(&Program::present(), &archive.ticket("notes"), "peer");
+    until_complete([&joiner], BEFORE + 11);
+}
+
+/// Both are complete, with `BEFORE` entries and the grant.
+fn owner_and_archive(of_owner: &Program, of_archive: &Program) -> (Node, Node) {
+    let owner = Node::start_of(of_owner, Folder::new());
+    let ticket = owner.new_topic("notes");
+    owner.publish_lines("notes", &lines("before", BEFORE));
+    let archive = Node::joined(of_archive, &ticket, "archive");
+    until_complete([&archive], BEFORE);
+    owner.ok(&["grant", "notes", &archive.id(), "--role", "archive"]);
+    until_complete([&owner, &archive], BEFORE + 1);
+    (owner, archive)
+}
+
+/// Waits until each node is complete with so many entries, and no archive is away that runs.
+fn until_complete<const N: usize>(nodes: [&Node; N], entries: usize) {
+    let running = nodes.map(Node::id);
+    for node in nodes {
+        node.until_status("notes", |status| {
+            let mut away = status["synced"]["away"].as_array().into_iter().flatten();
+            let misses_one = away.any(|away| running.iter().any(|id| away["node"] == *id));
+            is_complete(status) && status["entries"] == entries && !misses_one
+        });
+    }
 }
 
 /// Entries written before and after the nodes meet reach both, and the joiner becomes complete.

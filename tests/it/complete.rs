@@ -149,7 +149,7 @@ fn a_restored_owner_is_not_complete_until_a_person_declares_it() {
     }
 }
 
-/// The owner is restored and writes before it has its own last entry back.
+/// The owner is restored, and is forced to write before it has its own last entry back.
 #[test]
 fn a_fork_is_still_shown_after_a_restart() {
     let (owner, archive) = owner_and_archive();
@@ -160,7 +160,7 @@ fn a_fork_is_still_shown_after_a_restart() {
     });
     let archive = archive.stop();
     let owner = Node::start_in(folder);
-    owner.publish_lines(TOPIC, &lines("other", 1));
+    owner.ok(&["publish", TOPIC, "other", "--force"]);
     let archive = Node::start_in(archive);
     archive.until_status(TOPIC, |status| status["forks"][0]["author"] == author);
 

@@ -8,11 +8,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::Value;
-
 use crate::support::{
     network::Network,
-    node::{Folder, Node, is_complete, lines},
+    node::{Folder, Node, is_complete, lines, reaches},
     program::Program,
 };
 
@@ -47,11 +45,6 @@ fn all_complete<'a>(nodes: impl IntoIterator<Item = &'a Node>, entries: u64, wit
             it["entries"] == entries && is_complete(it)
         });
     }
-}
-
-fn reaches(status: &Value, other: &Node) -> bool {
-    let mut providers = status["providers"].as_array().into_iter().flatten();
-    providers.any(|it| it["node"] == other.id() && it["connected"] == true)
 }
 
 #[test]
@@ -96,11 +89,13 @@ fn a_partition_heals_while_the_owner_is_away() {
     let (owner, members) = topic_of(roles, |host| network.host(host));
     let [b, d, c, e] = &members;
     let before = entries(&owner);
-    b.until_status(TOPIC, |status| reaches(status, c));
+    b.until_status(TOPIC, |status| reaches(status, &c.id()));
     owner.stop();
     network.cut(&[2, 3], &[4, 5]);
     for (here, there) in [(b, [c, e]), (d, [c, e]), (c, [b, d]), (e, [b, d])] {
-        here.until_status(TOPIC, |it| !there.iter().any(|node| reaches(it, node)));
+        here.until_status(TOPIC, |it| {
+            !there.iter().any(|node| reaches(it, &node.id()))
+        });
     }
     d.publish_lines(TOPIC, &lines("left", 1));
     e.publish_lines(TOPIC, &lines("right", 2));

@@ -8,7 +8,7 @@ use crate::{left_out::LeftOut, released, report, system, test, tool, workspace::
 const NEED_NAMESPACES: &str = "test(/^local_network::/) \
     | test(=members::a_partition_heals_while_the_owner_is_away)";
 
-/// The tests that call `Program::released`.
+/// The tests that run a release, such as `Program::released`.
 const NEED_A_RELEASE: &str = "(test(/^compat::/) - test(/^compat::kept::/)) \
     | test(=moderation::one_command_removes_a_post_from_three_nodes_for_good) \
     | test(=relay_transfer::case_n2_25_progress_saved_by_the_release_hides_nothing) \

@@ -1,4 +1,4 @@
-//! The released `osier` for the compatibility tests: built from git history once, and then kept.
+//! The releases of `osier` for the compatibility tests: built from git history once, and then kept.
 
 use std::fs;
 
@@ -11,15 +11,25 @@ use crate::{
     workspace::{Workspace, git},
 };
 
-/// `Program::released` in `tests/it/support` names this commit too.
-const COMMIT: &str = "e7f97f795b01a2601d133ce835c670135ee691c9";
+/// `Program` in `tests/it/support` names these commits too.
+const COMMITS: [&str; 2] = [
+    "e7f97f795b01a2601d133ce835c670135ee691c9",
+    "9f6db0fbf1c15a45545fe9c5c509952d4d546c35",
+];
 
-/// Puts the binary beside the tests. This may displace the current `osier`, so build that afterwards.
+/// Puts the binaries beside the tests. This may displace the current `osier`, so build that afterwards.
 pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
-    let name = format!("osier-{}", &COMMIT[..7]);
+    for commit in COMMITS {
+        provide_one(workspace, commit)?;
+    }
+    Ok(())
+}
+
+fn provide_one(workspace: &Workspace, commit: &str) -> Result<()> {
+    let name = format!("osier-{}", &commit[..7]);
     let kept = workspace.cache.join("released").join(&name);
     if !kept.exists() {
-        build(workspace, &workspace.target.join(&name))?;
+        build(workspace, commit, &workspace.target.join(&name))?;
         copy(&workspace.binary("osier"), &kept)?;
     }
     let beside_the_tests = workspace.binary(&name);
@@ -29,12 +39,12 @@ pub(crate) fn provide(workspace: &Workspace) -> Result<()> {
     Ok(())
 }
 
-fn build(workspace: &Workspace, source: &Utf8Path) -> Result<()> {
+fn build(workspace: &Workspace, commit: &str, source: &Utf8Path) -> Result<()> {
     if source.exists() {
         fs::remove_dir_all(source)?;
     }
     fs::create_dir_all(source)?;
-    unpack(source)?;
+    unpack(commit, source)?;
     // With the current profile, and the features that an example activates, many third-party crates
     // that the suites have built are used again. Those whose features differ are built once more.
     let manifest = source.join("Cargo.toml");
@@ -49,13 +59,13 @@ fn build(workspace: &Workspace, source: &Utf8Path) -> Result<()> {
     Ok(fs::remove_dir_all(source)?)
 }
 
-fn unpack(into: &Utf8Path) -> Result<()> {
+fn unpack(commit: &str, into: &Utf8Path) -> Result<()> {
     let mut archive = git("")?;
-    if git("cat-file -e")?.args([COMMIT]).output().is_err() {
+    if git("cat-file -e")?.args([commit]).output().is_err() {
         let repository = into.join("fetched.git");
-        fetch(&repository).map_err(|error| {
+        fetch(commit, &repository).map_err(|error| {
             Unavailable(format!(
-                "this clone lacks commit {COMMIT}, and its origin did not send it; try \
+                "this clone lacks commit {commit}, and its origin did not send it; try \
                  `git fetch --unshallow` ({error:#})"
             ))
         })?;
@@ -63,13 +73,15 @@ fn unpack(into: &Utf8Path) -> Result<()> {
     }
     let tar = into.join("source.tar");
     archive
-        .args(["archive", "--output", tar.as_str(), COMMIT])
+        .args(["archive", "--output", tar.as_str(), commit])
         .run()?;
-    Cmd::new("tar -xf source.tar").dir(into).run()
+    // The releases have the same crate names and version, so Cargo tells their files apart only by
+    // time. With the commit's time, it would take the other release's crates for up to date.
+    Cmd::new("tar -xmf source.tar").dir(into).run()
 }
 
 /// Fetches the commit into a new repository, so that a shallow clone stays as it is.
-fn fetch(repository: &Utf8Path) -> Result<()> {
+fn fetch(commit: &str, repository: &Utf8Path) -> Result<()> {
     let origin = git("remote get-url origin")?.output()?;
     git("init --quiet --bare")?.args([repository]).run()?;
     git("--git-dir")?
@@ -78,7 +90,7 @@ fn fetch(repository: &Utf8Path) -> Result<()> {
             "fetch",
             "--depth=1",
             origin.trim(),
-            COMMIT,
+            commit,
         ])
         .output()?;
     Ok(())

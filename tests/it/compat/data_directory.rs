@@ -1,4 +1,4 @@
-//! A data directory of the released version opens intact.
+//! A data directory of a release opens intact.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -16,20 +16,28 @@ use crate::support::{
 /// What was published at the relay.
 const EVENTS: usize = 200;
 
-/// A node with plain lines, signed events, a granted topic and a space, and a replay node of it.
 #[test]
-fn what_the_released_version_stored_is_there() {
-    let released = Program::released();
-    let owner = Node::start_of(&released, Folder::new());
-    let replay = fill(&owner);
+fn what_the_first_release_stored_is_there() {
+    opens_intact(&Program::released());
+}
+
+#[test]
+fn what_the_second_release_stored_is_there() {
+    opens_intact(&Program::released_with_buckets());
+}
+
+/// A node with plain lines, signed events, a granted topic and a space, and a replay node of it.
+fn opens_intact(released: &Program) {
+    let owner = Node::start_of(released, Folder::new());
+    let replay = fill(released, &owner);
     let events = answers(&owner);
     assert_eq!(events["stored"].as_array().map(Vec::len), Some(EVENTS - 2));
     let folders = [owner, replay].map(Node::kill);
-    // The release wrongly exports the deleted note and the replaced profile until it purges them.
+    // The first release wrongly exports the deleted note and the replaced profile until it purges them.
     let hidden = [r#""note 0""#, r#"\"old\""#];
     let before = folders
         .each_ref()
-        .map(|it| account(&released, &it.path(), &hidden));
+        .map(|it| account(released, &it.path(), &hidden));
 
     for (folder, before) in folders.iter().zip(&before) {
         let now = account(&Program::present(), &folder.path(), &[]);
@@ -46,7 +54,7 @@ fn what_the_released_version_stored_is_there() {
 }
 
 /// Writes something of every kind, and returns the replay node of `notes`.
-fn fill(owner: &Node) -> Node {
+fn fill(released: &Program, owner: &Node) -> Node {
     let ticket = owner.new_topic("notes");
     let file = owner.data().join("notes.txt");
     std::fs::write(&file, lines("line", 2000).join("\n")).expect("the folder takes a file");
@@ -54,7 +62,7 @@ fn fill(owner: &Node) -> Node {
     owner.ok(&["topic", "new", "granted", "--writing", "granted"]);
     owner.publish_lines("granted", &lines("by the owner", 3));
 
-    let replay = Node::start_of(&Program::released(), Folder::new());
+    let replay = Node::start_of(released, Folder::new());
     replay.join_as(&ticket, "replay");
     let id = replay.id();
     owner.ok(&["grant", "granted", &id]);

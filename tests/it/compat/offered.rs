@@ -1,4 +1,4 @@
-//! The released version's commands, settings and API routes still exist.
+//! The releases' commands, settings and API routes still exist.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,14 @@ use crate::support::{
 
 #[test]
 fn every_command_has_the_flags_that_it_had() {
+    Program::releases().iter().for_each(has_the_flags_of);
+}
+
+fn has_the_flags_of(release: &Program) {
     let folder = Folder::new();
-    let script = Program::released().ok(&folder.path(), &["completions", "bash"]);
+    let script = release.ok(&folder.path(), &["completions", "bash"]);
+    // The script spells the hyphen in a command's name like the gap between two commands.
+    let script = script.replace("declare__subcmd__complete", "declare-complete");
     let commands = commands(&script);
     assert!(commands.len() > 40, "{commands:?}");
     for (command, flags) in commands {
@@ -48,9 +54,13 @@ fn commands(script: &str) -> Vec<(Vec<&str>, Vec<&str>)> {
 
 #[test]
 fn every_setting_is_taken_as_it_was() {
+    Program::releases().iter().for_each(takes_the_settings_of);
+}
+
+fn takes_the_settings_of(release: &Program) {
     let folder = Folder::new();
     let data = folder.path();
-    let printed = Program::released().ok(&data, &["--print-config"]);
+    let printed = release.ok(&data, &["--print-config"]);
     let file = data.with_extension("toml");
     std::fs::write(&file, &printed).expect("the folder takes a file");
     let taken = ok(&data, &["--config", &arg(&file), "--print-config"]);
@@ -65,28 +75,37 @@ fn without_source(line: &str) -> &str {
     line.split(" # ").next().unwrap_or_default()
 }
 
-/// No path, parameter or field is gone, and none has become required.
 #[test]
 fn the_local_api_has_what_it_had() {
+    Program::releases().iter().for_each(has_the_api_of);
+}
+
+/// No path, parameter or field is gone, and none has become required.
+fn has_the_api_of(release: &Program) {
     let of = |program| {
         let node = Node::start_of(&program, Folder::new());
         let text = node.get("/openapi.json");
         serde_json::from_str::<Value>(&text).expect("JSON")
     };
-    let (mut before, now) = (of(Program::released()), of(Program::present()));
-    // The release took raw bytes here too, but wrongly described them as a JSON array.
+    let (mut before, now) = (of(release.clone()), of(Program::present()));
+    // The first release took raw bytes here too, but wrongly described them as a JSON array.
     let publish = &mut before["paths"]["/v1/topics/{t}/entries"]["post"]["requestBody"];
-    publish["content"]["application/octet-stream"]["schema"] =
-        serde_json::json!({ "type": "string", "format": "binary" });
+    let raw = &mut publish["content"]["application/octet-stream"]["schema"];
+    if raw["type"] == "array" {
+        *raw = serde_json::json!({ "type": "string", "format": "binary" });
+    }
     let mut respelled = now.clone();
     respell(&mut respelled, &before, &now);
-    assert_eq!(lost(&before, &respelled), [] as [String; 0]);
+    let mut flat = before.clone();
+    flatten(&mut flat);
+    flatten(&mut respelled);
+    assert_eq!(lost(&flat, &respelled), [] as [String; 0]);
     for (path, methods) in before["paths"].as_object().expect("paths") {
         for (method, operation) in methods.as_object().expect("operations") {
             let now = demanded(&now, &now["paths"][path][method]);
             let mut before = demanded(&before, operation);
             if path.ends_with("/nostr/mirror") {
-                // The release needed these too, but had no schema for the body.
+                // The first release needed these too, but had no schema for the body.
                 before.extend([r#""url""#, r#""direction""#].map(String::from));
             }
             let more: Vec<_> = now.difference(&before).collect();
@@ -107,6 +126,27 @@ fn demanded(description: &Value, operation: &Value) -> BTreeSet<String> {
     let fields = schema.map(|it| list(&it["required"])).unwrap_or_default();
     let names = parameters.map(|it| it["name"].clone()).chain(fields);
     names.map(|name| name.to_string()).collect()
+}
+
+/// Merges the objects of each `allOf`, which is how shared fields are added to a schema.
+fn flatten(schema: &mut Value) {
+    match schema {
+        Value::Object(fields) => fields.values_mut().for_each(flatten),
+        Value::Array(items) => items.iter_mut().for_each(flatten),
+        _ => {}
+    }
+    let parts = schema["allOf"].as_array().cloned().unwrap_or_default();
+    if parts.is_empty() || parts.iter().any(|part| part["type"] != "object") {
+        return;
+    }
+    let mut properties = serde_json::Map::new();
+    let mut required = Vec::new();
+    for part in parts {
+        properties.extend(part["properties"].as_object().cloned().unwrap_or_default());
+        required.extend(part["required"].as_array().cloned().unwrap_or_default());
+    }
+    *schema =
+        serde_json::json!({ "type": "object", "properties": properties, "required": required });
 }
 
 /// Undoes two changes of notation: schemas that got a name, and tuples that state their length.

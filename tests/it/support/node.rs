@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use serde_json::Value;
@@ -38,6 +38,27 @@ impl Folder {
 
     pub(crate) fn path(&self) -> PathBuf {
         self.0.path().join("data")
+    }
+
+    /// Copies a data folder with `cp -a`. Its node must be stopped or suspended.
+    pub(crate) fn copy_of(data: &Path) -> Self {
+        let copy = Self::new();
+        let copied = Command::new("cp")
+            .arg("-a")
+            .arg(data)
+            .arg(copy.path())
+            .status();
+        assert!(copied.is_ok_and(|status| status.success()));
+        // It would send commands about the copy to the original.
+        remove_if_there(&copy.path().join("run.json"));
+        copy
+    }
+
+    /// Deletes the store of a stopped node, and keeps its key.
+    pub(crate) fn wipe(&self) {
+        for file in ["store.redb", "store.redb.wal"] {
+            remove_if_there(&self.path().join(file));
+        }
     }
 
     /// The log file, appended to across restarts.
@@ -241,12 +262,31 @@ impl Node {
              Connection: close\r\n\r\n"
         );
         let mut stream = TcpStream::connect(api).expect("the API listens");
+        stream.set_read_timeout(Some(PATIENCE)).expect("not zero");
         stream.write_all(request.as_bytes()).expect("it reads");
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("it closes");
         assert!(answer.starts_with("HTTP/1.1 200"), "{path}: {answer}");
         let (_, body) = answer.split_once("\r\n\r\n").expect("a head");
         body.to_owned()
+    }
+
+    /// A topic's state from the local API, which answers much sooner than a command.
+    pub(crate) fn state(&self, topic: &str) -> Value {
+        serde_json::from_str(&self.get(&format!("/v1/topics/{topic}"))).expect("it is JSON")
+    }
+
+    /// Polls the state until `wanted` holds, and returns it.
+    pub(crate) fn until_state(&self, topic: &str, wanted: impl Fn(&Value) -> bool) -> Value {
+        let limit = Instant::now() + PATIENCE;
+        loop {
+            let state = self.state(topic);
+            if wanted(&state) {
+                return state;
+            }
+            assert!(Instant::now() < limit, "the state stays {state}");
+            thread::sleep(Duration::from_millis(50));
+        }
     }
 
     fn said(&self, key: &str) -> String {
@@ -284,12 +324,31 @@ impl Node {
 
     /// Stops the node as a service manager would, and keeps its folder.
     pub(crate) fn stop(self) -> Folder {
-        let signal = format!("kill -TERM {}", self.child.id());
-        let sent = Command::new("/bin/sh").args(["-c", &signal]).status();
-        assert!(sent.is_ok_and(|status| status.success()));
+        self.signal("kill -TERM $0");
         let (code, log, folder) = self.until_it_ends();
         assert_eq!(code, Some(0), "{log}");
         folder
+    }
+
+    /// Freezes the process, as a closed lid or a paused virtual machine does.
+    pub(crate) fn suspend(&self) {
+        self.signal("kill -STOP $0");
+    }
+
+    pub(crate) fn resume(&self) {
+        self.signal("kill -CONT $0");
+    }
+
+    /// Lets a suspended node run for a moment, so that a test can halt it in the middle of its work.
+    pub(crate) fn run_briefly(&self) {
+        self.signal("kill -CONT $0 && sleep 0.02 && kill -STOP $0");
+    }
+
+    /// Runs a shell script in which `$0` is the process id.
+    fn signal(&self, script: &str) {
+        let id = self.child.id().to_string();
+        let sent = Command::new("/bin/sh").args(["-c", script, &id]).status();
+        assert!(sent.is_ok_and(|status| status.success()));
     }
 
     pub(crate) fn log(&self) -> String {
@@ -318,6 +377,24 @@ impl Drop for Node {
 /// Whether a status says "complete".
 pub(crate) fn is_complete(status: &Value) -> bool {
     status["synced"]["coverage"] == "complete"
+}
+
+/// Whether a status lists the node as a provider that is connected.
+pub(crate) fn reaches(status: &Value, node: &str) -> bool {
+    let mut providers = status["providers"].as_array().into_iter().flatten();
+    providers.any(|provider| provider["node"] == node && provider["connected"] == true)
+}
+
+/// Milliseconds since 1970, as in a status.
+pub(crate) fn now_ms() -> u64 {
+    let now = SystemTime::UNIX_EPOCH.elapsed().expect("it is after 1970");
+    u64::try_from(now.as_millis()).expect("it fits")
+}
+
+fn remove_if_there(file: &Path) {
+    if file.exists() {
+        fs::remove_file(file).expect("the folder is ours");
+    }
 }
 
 pub(crate) fn lines(of: &str, count: usize) -> Vec<String> {

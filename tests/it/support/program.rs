@@ -45,9 +45,19 @@ impl Program {
         Self::of(binary())
     }
 
-    /// The one that users have: the commit is named in `crates/xtask/src/released.rs`, too.
+    /// Those that users have, oldest first. `crates/xtask/src/released.rs` names the commits too.
+    pub(crate) fn releases() -> [Self; 2] {
+        [Self::released(), Self::released_with_buckets()]
+    }
+
+    /// The first release.
     pub(crate) fn released() -> Self {
         Self::of(beside_the_tests("osier-e7f97f7"))
+    }
+
+    /// The second release: it has buckets, but signs no checkpoints.
+    pub(crate) fn released_with_buckets() -> Self {
+        Self::of(beside_the_tests("osier-9f6db0f"))
     }
 
     fn of(binary: PathBuf) -> Self {
@@ -75,7 +85,9 @@ impl Program {
                 command
             }
         };
-        command.env_remove("OSIER_TEST_WEED");
+        for variable in ["OSIER_TEST_WEED", "OSIER_WALK_SEEDS", "OSIER_WALK_JOBS"] {
+            command.env_remove(variable);
+        }
         command.env("NO_COLOR", "1").arg("--data-dir").arg(data);
         command
     }
