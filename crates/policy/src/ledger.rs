@@ -293,7 +293,9 @@ impl Ledger {
         let is_equal = |it: &&Heard| it.checkpoint.set == set && it.checkpoint.state == state;
         let uncovered = self.records.values().flat_map(Record::uncovered);
         let equal: Vec<Heard> = uncovered.filter(is_equal).cloned().collect();
-        equal.iter().for_each(|heard| self.cover(heard));
+        for heard in &equal {
+            self.cover(heard);
+        }
         !equal.is_empty() || self.hints.len() < hints
     }
 

@@ -5,7 +5,7 @@ use super::*;
 /// A checkpoint of `node` that lists another.
 fn listing(node: u8, listed: &Heard, sequel: Sequel) -> Heard {
     signed_with(node, 20, 500, |it| {
-        it.covers = vec![cover_of(listed, sequel)]
+        it.covers = vec![cover_of(listed, sequel)];
     })
 }
 

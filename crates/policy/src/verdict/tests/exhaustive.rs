@@ -89,8 +89,8 @@ fn all_states() -> Vec<TestProvider> {
         (Account::Ahead, true, drained(Coverage::Complete, 1)),
     ];
     states.extend(unsettled.map(|(account, connected, outcome)| TestProvider {
-        account,
         connected,
+        account,
         ..provider(0, Role::Archive, outcome)
     }));
     states.push(TestProvider {
