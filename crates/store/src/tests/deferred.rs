@@ -15,6 +15,7 @@ use osier_core::{
 use osier_proto::{Lsn, StoreId, View};
 use proptest::prelude::*;
 
+use super::missing_text::report_in_full;
 use crate::{
     Batch, ControlRow, InsertOutcome, LogChange, Projection, Retention, Store, StoreOptions,
     TopicNo, TopicRecord,
@@ -65,7 +66,7 @@ proptest! {
         let (first, mut late) = (next[0].hash(), Vec::new());
         for step in steps {
             let batch = batch(next.clone());
-            prop_assert_eq!(store.commit(&batch).unwrap(), direct.commit(&batch).unwrap());
+            prop_assert_eq!(report_in_full(&store, &batch), direct.commit(&batch).unwrap());
             match step {
                 0..=2 => chains.rotate_left(1),
                 3 => late.push(chains[0].next(b"a gap")),

@@ -13,9 +13,9 @@ use redb::{WriteTransaction, backends::InMemoryBackend};
 
 use super::history::{chain, deal, steps, write};
 use crate::{
-    Batch, InsertOutcome, ItemLocation, LogChange, Projection, Retention, Store, StoreOptions,
-    TopicNo, TopicRecord, key, log, missing_text, offload::testing::MemoryBucket, schema,
-    testing::SimDisk,
+    Batch, Committed, InsertOutcome, ItemLocation, LogChange, Projection, Retention, Store,
+    StoreOptions, TopicNo, TopicRecord, key, log, missing_text, offload::testing::MemoryBucket,
+    schema, testing::SimDisk,
 };
 
 const ID: StoreId = StoreId::from_bytes([4; 16]);
@@ -81,6 +81,15 @@ fn commit(store: &Store, entries: &[Verified<Entry>]) -> Vec<InsertOutcome> {
         assert_eq!(reported, view.missing_text().unwrap());
     }
     done.entries.iter().map(|(_, outcome)| *outcome).collect()
+}
+
+/// Commits to a store that lacks no text. A deferred commit does not repeat that.
+pub(super) fn report_in_full(store: &Store, batch: &Batch) -> Committed {
+    let mut committed = store.commit(batch).unwrap();
+    for topic in committed.topics.values_mut() {
+        topic.missing_text.get_or_insert_default();
+    }
+    committed
 }
 
 /// Checks the store, and returns the count of missing items and the positions of their entries.

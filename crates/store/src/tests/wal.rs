@@ -14,7 +14,7 @@ use osier_core::{
 use osier_proto::{Lsn, StoreId, Token, View};
 use redb::{Database, ReadableDatabase};
 
-use super::history::chain;
+use super::{history::chain, missing_text::report_in_full};
 use crate::{
     Batch, LogChange, Projection, Retention, Store, StoreFault, StoreOptions, TopicRecord,
     codec::Row,
@@ -89,7 +89,7 @@ fn every_crash_image_has_the_acknowledged_positions() {
         let store = open(&disk);
         states.push((disk.syncs(), logs(&direct)));
         for batch in run {
-            assert_eq!(store.commit(batch).unwrap(), direct.commit(batch).unwrap());
+            assert_eq!(report_in_full(&store, batch), direct.commit(batch).unwrap());
             states.push((disk.syncs(), logs(&direct)));
         }
     }
