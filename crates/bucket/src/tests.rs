@@ -1,5 +1,8 @@
 //! Archives in a directory, with small segments. `tests/it/bucket.rs` covers the network.
 
+mod checkpoint;
+mod text;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -10,8 +13,8 @@ use std::{
 use data_encoding::HEXLOWER;
 use futures_util::TryStreamExt;
 use osier_core::{
-    Completeness, DropReason, Entry, SignedEntry, Ticket, Timestamp, TopicSecret, Verified,
-    WireEntry,
+    Checkpoint, Completeness, Currency, Entry, Signed, StoreId, Ticket, Timestamp, Tips,
+    TopicSecret, Verified, Version, WireEntry,
     testing::{Chain, secret},
 };
 use osier_proto::{BucketMarker, testing::MemorySource};
@@ -46,12 +49,35 @@ fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
         source.snapshot(topic),
         Completeness::Complete { away: Vec::new() },
     );
+    let marker = BucketMarker::of(topic, &view, complete, now).unwrap();
     Upload {
-        marker: BucketMarker::of(topic, &view, complete, now).unwrap(),
+        checkpoint: checkpoint_of(&marker),
+        marker,
         view: Box::new(view),
         revoked: Arc::default(),
         audit: Audit::Daily,
     }
+}
+
+fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
+    let set = marker.summary.set;
+    let checkpoint = Checkpoint {
+        topic: marker.topic,
+        store: StoreId::from_bytes([1; 16]),
+        run: 1,
+        version: Version {
+            position: set.count(),
+            sequence: marker.time.as_millis(),
+        },
+        time: marker.time,
+        set,
+        state: marker.summary.state,
+        tips: Tips::default(),
+        currency: Currency::Current,
+        complete_until: Some(marker.time),
+        covers: Vec::new(),
+    };
+    Signed::sign(&secret(1), &checkpoint)
 }
 
 fn files(dir: &Path) -> Vec<PathBuf> {
@@ -132,6 +158,8 @@ async fn the_golden_bucket_is_read_and_continued() {
         for count in 1..=4 {
             rig.upload(&entries[..count], 0).await;
         }
+        // It stands for the releases that upload none.
+        fs::remove_file(rig.path("checkpoint")).unwrap();
         let objects = rig
             .objects()
             .into_iter()
@@ -153,11 +181,13 @@ async fn the_golden_bucket_is_read_and_continued() {
         rig.bucket.put(name, bytes.into()).await.unwrap();
     }
     rig.assert_holds(&entries).await;
+    assert_eq!(rig.archive.checkpoint().await.unwrap(), None);
     let before = rig.archive.manifest().await.unwrap().segments;
     assert_eq!(
         rig.upload(&entries, AUDIT_EVERY_MS).await.manifest.segments,
         before
     );
+    assert!(rig.archive.checkpoint().await.unwrap().is_some());
 }
 
 /// BKT-1, BKT-2, BKT-7.
@@ -168,6 +198,7 @@ async fn nothing_is_readable_without_the_secret() {
     rig.upload(&entries, 0).await;
     let recovery = |node| Recovery::new(&rig.bucket, &secret(node)).unwrap();
     recovery(1).save(topic, &ticket).await.unwrap();
+    recovery(1).save_members(topic, &[owner]).await.unwrap();
     let (hash, key) = (entries[59].hash(), secret(1).to_bytes());
     let zstd_magic = [0x28, 0xb5, 0x2f, 0xfd];
     let telltales: [&[u8]; 8] = [
@@ -225,14 +256,11 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let (old, partial) = (rig.path(&before[0].path()), rig.path("seg/abcd#1"));
     fs::write(&partial, "cut").unwrap();
 
-    let items = vec![entries[3].items()[0].gone(DropReason::Deleted)];
-    let wire = WireEntry::from_parts(
-        entries[3].header_bytes().clone(),
-        &entries[3].signature(),
-        items,
-    );
-    entries[3] = SignedEntry::parse(wire).unwrap().trust_stored();
-    let after = rig.upload(&entries, AUDIT_EVERY_MS).await.manifest;
+    let source = MemorySource::with(1, &entries);
+    source.drop_text(&entries[3]);
+    entries[3] = osier_proto::testing::without_text(&entries[3]);
+    let audited = rig.send(snapshot(&source, AUDIT_EVERY_MS)).await;
+    let after = audited.unwrap().manifest;
     assert_eq!(after.segments[1..], before[1..]);
     let due = AUDIT_EVERY_MS + GARBAGE_KEPT_MS;
     rig.archive
@@ -240,7 +268,7 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
         .await
         .unwrap();
     assert!(old.exists(), "a reader may still need it");
-    rig.upload(&entries, due).await;
+    rig.send(snapshot(&source, due)).await.unwrap();
     assert!(!old.exists() && !partial.exists());
     rig.assert_holds(&entries).await;
     assert_eq!(other.check(None).await.unwrap().faults, []);
@@ -284,7 +312,7 @@ async fn only_a_revocation_removes_entries() {
 }
 
 #[tokio::test]
-async fn a_checkpoint_never_gets_older_or_needlessly_weaker() {
+async fn a_marker_never_gets_older_or_needlessly_weaker() {
     let (rig, entries) = (Rig::new(), history(3));
     rig.upload(&entries[..1], 50).await;
     for (count, expected) in [(1, (50, true)), (2, (51, false))] {
@@ -308,6 +336,8 @@ async fn every_damaged_object_is_named() {
     let manifest = rig.upload(&entries, 0).await.manifest;
     let sampled = rig.archive.check(Some(0)).await.unwrap();
     assert!(sampled.faults.is_empty() && sampled.read_bytes < manifest.bytes() * 2 / 3);
+    // A reader does without it, which `tests/checkpoint.rs` covers.
+    fs::remove_file(rig.path("checkpoint")).unwrap();
     for (name, bytes) in rig.objects() {
         let (path, mut flipped) = (rig.dir.path().join(&name), bytes.clone());
         flipped[20] ^= 1;

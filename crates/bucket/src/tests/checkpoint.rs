@@ -1,0 +1,101 @@
+//! The objects that older releases do not have: the checkpoint (`BKT-4`) and the members (`BKT-7`).
+
+use super::*;
+
+fn members() -> Vec<String> {
+    vec!["192.0.2.7:4919".to_owned()]
+}
+
+/// The checkpoint of an upload of the first `count` entries.
+fn checkpoint_at(count: usize, now_ms: u64) -> Signed<Checkpoint> {
+    snapshot(&MemorySource::with(1, &history(count)), now_ms).checkpoint
+}
+
+/// The objects are read, not compared, like those of `bucket.json`.
+#[tokio::test]
+async fn the_golden_checkpoint_and_members_are_read() {
+    let file = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../specs/vectors/bucket-checkpoint.json"
+    );
+    let (expected, topic) = (checkpoint_at(4, 5), ticket().topic());
+    if std::env::var_os("OSIER_BLESS").is_some() {
+        let rig = Rig::new();
+        rig.archive.put_checkpoint(&expected).await.unwrap();
+        let recovery = Recovery::new(&rig.bucket, &secret(1)).unwrap();
+        recovery.save_members(topic, &members()).await.unwrap();
+        let objects = rig.objects().into_iter();
+        let golden = json!({
+            "about": "The checkpoint and a record of members, beside bucket.json (09-bucket.md).",
+            "members": members(),
+            "objects": objects.map(|(name, it)| (name, HEXLOWER.encode(&it))).collect::<Value>(),
+        });
+        fs::write(file, format!("{golden:#}\n")).unwrap();
+    }
+    let golden: Value = fs::read_to_string(file).unwrap().parse().unwrap();
+    let rig = Rig::new();
+    for (name, hex) in golden["objects"].as_object().unwrap() {
+        let bytes = HEXLOWER.decode(hex.as_str().unwrap().as_bytes()).unwrap();
+        rig.bucket.put(name, bytes.into()).await.unwrap();
+    }
+    assert_eq!(rig.archive.checkpoint().await.unwrap(), Some(expected));
+    let recovery = Recovery::new(&rig.bucket, &secret(1)).unwrap();
+    assert_eq!(recovery.load_members(topic).await.unwrap(), Some(members()));
+}
+
+#[tokio::test]
+async fn the_checkpoint_changes_only_with_the_marker() {
+    let (rig, entries) = (Rig::new(), history(3));
+    rig.upload(&entries[..1], 10).await;
+    let manifest = rig.upload(&entries, 20).await.manifest;
+    let stored = async || rig.archive.checkpoint().await.unwrap();
+    assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
+
+    let behind = snapshot(&MemorySource::with(1, &entries[..2]), 30);
+    rig.send(behind).await.unwrap_err();
+    let mut unsure = snapshot(&MemorySource::with(1, &entries), 40);
+    unsure.marker.completeness = Completeness::Outdated {
+        complete_until: Timestamp::default(),
+        unseen: vec![secret(2).node_id()],
+    };
+    rig.send(unsure).await.unwrap();
+    for ms in [AUDIT_EVERY_MS, AUDIT_EVERY_MS + GARBAGE_KEPT_MS] {
+        let now = Timestamp::from_millis(ms);
+        rig.archive.collect_garbage(&manifest, now).await.unwrap();
+    }
+    assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
+}
+
+#[tokio::test]
+async fn a_damaged_checkpoint_hides_no_entry_and_is_replaced() {
+    let (rig, entries) = (Rig::new(), history(3));
+    rig.upload(&entries, 10).await;
+    let head = fs::read(rig.path(HEAD)).unwrap();
+    for (damaged, now_ms) in [(&b"cut"[..], 20), (&head, 30)] {
+        fs::write(rig.path("checkpoint"), damaged).unwrap();
+        assert_eq!(rig.archive.checkpoint().await.unwrap(), None);
+        rig.assert_holds(&entries).await;
+        rig.upload(&entries, now_ms).await;
+        assert_eq!(
+            rig.archive.checkpoint().await.unwrap(),
+            Some(checkpoint_at(3, now_ms))
+        );
+    }
+}
+
+#[tokio::test]
+async fn members_are_private_and_no_record_to_an_older_release() {
+    let (rig, topic) = (Rig::new(), ticket().topic());
+    let recovery = |node| Recovery::new(&rig.bucket, &secret(node)).unwrap();
+    let load = async |node| recovery(node).load_members::<Vec<String>>(topic).await;
+    assert_eq!(load(1).await, Ok(None));
+    recovery(1).save_members(topic, &members()).await.unwrap();
+    assert_eq!(
+        (load(1).await, load(2).await),
+        (Ok(Some(members())), Ok(None))
+    );
+    assert_eq!(recovery(1).load::<Ticket>().await.unwrap(), []);
+
+    fs::write(&files(rig.dir.path())[0], "cut").unwrap();
+    assert!(matches!(load(1).await, Err(BucketError::Corrupt(..))));
+}
