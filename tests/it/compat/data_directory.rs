@@ -46,7 +46,11 @@ fn opens_intact(released: &Program) {
         assert!(report.contains("every table agrees"), "{report}");
     }
     let [owner, replay] = folders.map(Node::start_in);
-    assert_eq!(answers(&owner), events);
+    // The hints may gain `finish`: the first release waited for a granted archive that never joined.
+    let now = answers(&owner);
+    assert_eq!(lost(&events, &now), [] as [String; 0]);
+    assert_eq!(now["stored"], events["stored"]);
+    assert_eq!(now["tagged"], events["tagged"]);
     owner.publish_lines("notes", &["of the new version".to_owned()]);
     for node in [&owner, &replay] {
         node.until_status("notes", |status| status["entries"] == 2001);
