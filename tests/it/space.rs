@@ -90,7 +90,7 @@ fn a_space_names_the_topics_that_are_not_complete() {
 }
 
 fn until_space(node: &Node, wanted: impl Fn(&Value) -> bool) -> Value {
-    let space = || serde_json::from_str(&node.get("/v1/spaces/guild")).unwrap();
+    let space = || serde_json::from_str(&node.get("/v1/spaces/guild")).expect("JSON");
     node.until_state("guild", |_| wanted(&space()));
     space()
 }
@@ -98,9 +98,9 @@ fn until_space(node: &Node, wanted: impl Fn(&Value) -> bool) -> Value {
 /// Every command that shows the space names the topic, and none calls the space synced.
 fn assert_incomplete(node: &Node, topic: &str) {
     let watch = run(&node.data(), &["space", "watch", "guild", "--until-synced"]);
-    let error = String::from_utf8(watch.stderr).unwrap();
+    let error = String::from_utf8(watch.stderr).expect("text");
     assert_eq!(watch.status.code(), Some(6), "{error}");
-    let told = String::from_utf8(watch.stdout).unwrap();
+    let told = String::from_utf8(watch.stdout).expect("text");
     for text in [error, told, node.ok(&["space", "show", "guild"])] {
         assert!(text.contains(topic), "{text}");
         assert!(!text.contains("All topics are synced"), "{text}");

@@ -65,6 +65,7 @@ fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
         topic: marker.topic,
         store: StoreId::from_bytes([1; 16]),
         run: 1,
+        run_start: 0,
         version: Version {
             position: set.count(),
             sequence: marker.time.as_millis(),

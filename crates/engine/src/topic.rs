@@ -303,10 +303,10 @@ impl Topic {
                 ..
             } => self.change_trust(command, (node, entry), cx),
             Input::DeclareComplete { command, .. } => {
-                self.declare(command, Declaration::Complete, cx)
+                self.declare(command, Declaration::Complete, cx);
             }
             Input::DeclareRestored { command, .. } => {
-                self.declare(command, Declaration::Restored, cx)
+                self.declare(command, Declaration::Restored, cx);
             }
             Input::AllowWrites { command, .. } => self.allow_writes(command, cx),
             Input::BucketAhead { url, .. } => self.on_bucket_ahead(url, cx),

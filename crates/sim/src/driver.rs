@@ -30,6 +30,7 @@ pub(crate) struct Driver {
 }
 
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most effects are outputs")]
 pub(crate) enum Effect {
     /// An output that needs the host's network, disk or application. Never a session command.
     Output(Output),

@@ -171,5 +171,5 @@ fn every_event_that_reports_a_phase_carries_the_evidence() {
         carriers.push(message["type"].clone());
     }
     let expected = "state history_synced history_sync_failed diverged behind caught_up";
-    assert_eq!(carriers, Vec::from_iter(expected.split(' ')));
+    assert_eq!(carriers, expected.split(' ').collect::<Vec<_>>());
 }

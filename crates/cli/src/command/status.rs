@@ -204,7 +204,8 @@ mod tests {
             "complete": true, "duplicate_key": true, "withheld_items": 2, "brief": "", "text": "",
             "badge": { "kind": "synced", "text": "" },
         }});
-        let labels = |topic: &_| Vec::from_iter(caveats(&response(topic)).map(|(label, _)| label));
+        let labels =
+            |topic: &_| -> Vec<_> { caveats(&response(topic)).map(|(label, _)| label).collect() };
         assert_eq!(labels(&topic), ["key", "withheld"]);
         topic["why"] = json!("The reason repeats them.");
         assert_eq!(labels(&topic), [""; 0]);

@@ -75,7 +75,7 @@ impl Topic {
             Origin::Token(peer, last) => token = Some((*peer, last.clone())),
             Origin::Trust(_, change) => trust = Some(*change),
             Origin::Declared(_, record, what) => {
-                notes.extend(self.declaration_notes(*record, *what))
+                notes.extend(self.declaration_notes(*record, *what));
             }
             Origin::Ledger => notes.extend([
                 Note::Completeness(self.completeness),
@@ -283,7 +283,7 @@ impl Topic {
             Origin::Gossip => self.fall_behind(BehindCause::Gap, cx),
             Origin::Session(session, batch, _) => self.session_stored(session, batch, Err(()), cx),
             Origin::Trust(command, _) | Origin::Declared(command, ..) => {
-                cx.reply(command, failed())
+                cx.reply(command, failed());
             }
             Origin::BucketRead(key, _) => {
                 let (doing, cause) = ("recording a bucket's marker", error.to_string());

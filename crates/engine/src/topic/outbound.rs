@@ -177,7 +177,7 @@ impl Topic {
                 self.on_client_checkpoints(key, checkpoints, cx);
             }
             SessionEvent::Checkpoints(checkpoints) => {
-                self.on_provider_checkpoints(peer, checkpoints, cx)
+                self.on_provider_checkpoints(peer, checkpoints, cx);
             }
             SessionEvent::ProviderEnded(end) => self.inbound_ended(key, &end, cx),
             SessionEvent::Started { mode, .. } if side == Side::Provider => {

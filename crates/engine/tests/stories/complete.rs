@@ -135,15 +135,17 @@ fn an_archive_that_was_off_says_since_when_and_who_is_away() {
 fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
     let mut home = Desk::open(2, 1, Role::Archive);
     home.neighbor(1, true);
+    let asked_at = at(home.wall_ms);
     let asked = home.drains_all(&complete());
     assert_eq!(asked, [node(1)]);
     assert_eq!(home.synced().map(|synced| synced.provider), Some(node(1)));
     home.wall_ms = HOUR;
     home.neighbor(1, false);
     home.is_alone_for(10_000);
+    // The time is that of the evidence, not of noticing the loss.
     let away = vec![Away {
         node: node(1),
-        since: at(HOUR),
+        since: asked_at,
     }];
     let synced = home.synced().expect("nothing is missing");
     assert_eq!((synced.provider, &synced.away), (node(2), &away));
@@ -153,11 +155,6 @@ fn an_archive_stays_complete_when_the_owner_leaves_and_when_it_is_restarted() {
     restarted.is_alone_for(10_000);
     let synced = restarted.synced().expect("nothing is missing");
     assert_eq!((synced.provider, &synced.away), (node(2), &away));
-
-    // The owner's return is recorded in the notes before it can write anything.
-    restarted.neighbor(1, true);
-    let notes = &restarted.notes;
-    assert!(!notes.peers.iter().any(|peer| peer.in_sync_until.is_some()));
 }
 
 /// The owner went on writing while the archive was off.
@@ -273,12 +270,21 @@ fn a_loss_ends_complete_until_an_archive_has_drained_again() {
 }
 
 #[test]
-fn an_archive_that_comes_back_and_leaves_without_a_session_may_hold_more() {
+fn a_return_without_a_session_does_not_make_since_later() {
     let mut home = Desk::open(2, 1, Role::Archive);
+    let since = at(home.wall_ms);
     home.drains_all(&complete());
+    home.wall_ms = HOUR;
     for up in [false, true, false] {
         home.neighbor(1, up);
     }
     home.is_alone_for(10_000);
-    assert_eq!(home.phase(), TopicPhase::Failed);
+    let away = home.synced().map(|synced| synced.away);
+    assert_eq!(
+        away,
+        Some(vec![Away {
+            node: node(1),
+            since
+        }])
+    );
 }

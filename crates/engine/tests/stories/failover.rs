@@ -90,9 +90,9 @@ fn a_postponed_provider_gets_its_full_timeout() {
     );
 }
 
-/// `POL-17`: a provider that resumes gets a longer deadline, so a flaky link is reported once.
+/// `POL-17`: a short pause is no failure, and a provider that resumes after a long one counts again.
 #[test]
-fn a_pause_is_told_once() {
+fn only_a_long_pause_is_a_failure() {
     let mut desk = Desk::open(2, 1, Role::Peer);
     let (_, key) = desk.next_asked().expect("the owner is asked");
     desk.starts(key, Mode::Empty);
@@ -102,11 +102,11 @@ fn a_pause_is_told_once() {
         desk.moves(key, received);
     };
     for _ in 0..15 {
-        desk.pass(400);
+        desk.pass(4_000);
         go_on(&mut desk);
     }
     assert_eq!(desk.phase(), TopicPhase::Syncing);
-    desk.pass(700);
+    desk.pass(5_100);
     assert_eq!(desk.phase(), TopicPhase::Failed);
     for _ in 0..15 {
         go_on(&mut desk);

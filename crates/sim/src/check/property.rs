@@ -6,7 +6,8 @@
 //! entries that an archive listed as away took after its `since`, and entries that a person declared
 //! lost. `complete_until` and `as_of` are the same claim about an earlier time.
 //!
-//! "Away since" is a claim too: the archive went out of reach while another one was running.
+//! "Away since" is a claim too: the archive went out of reach while another one was running. The same
+//! goes for a disk that was wiped or restored, since the new one does not answer for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +36,8 @@ pub(crate) struct Truth {
     declared_lost: BTreeSet<EntryHash>,
     /// Archives that went out of reach while another one was running, or were declared lost.
     seen_leaving: BTreeSet<NodeIndex>,
+    /// When each node's disk was last wiped or restored.
+    replaced: BTreeMap<NodeIndex, Time>,
     /// The latest time that each node's wall clock has shown before a jump.
     clocks: BTreeMap<NodeIndex, Timestamp>,
 }
@@ -128,6 +131,10 @@ impl Truth {
         self.forgot(node, None);
     }
 
+    pub(crate) fn disk_replaced(&mut self, node: NodeIndex, now: Time) {
+        self.replaced.insert(node, now);
+    }
+
     pub(crate) fn was_seen_leaving(&mut self, archive: NodeIndex) {
         self.seen_leaving.insert(archive);
     }
@@ -171,6 +178,21 @@ impl Checks {
         });
         let (archive, _) = away.next()?;
         Some(format!("no running archive saw n{archive} go away"))
+    }
+
+    /// Says why a node must not ignore the earlier disk of an archive that it is in sync with.
+    pub(crate) fn refutes_replacements(&self, claim: &Claim) -> Option<String> {
+        let announced = self.truth.announced.get(&(claim.node, claim.topic))?;
+        let mut unaccounted = self.truth.replaced.iter().filter(|(archive, replaced)| {
+            let mut heard = announced.iter();
+            claim.archives.contains(&(**archive, None))
+                && !self.truth.seen_leaving.contains(archive)
+                && heard.any(|((by, _), at)| by == *archive && at < replaced)
+        });
+        let (archive, _) = unaccounted.next().filter(|_| !self.has_liars())?;
+        Some(format!(
+            "no running archive saw the earlier disk of n{archive} go away"
+        ))
     }
 
     fn lacks_durable(

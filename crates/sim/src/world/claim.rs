@@ -40,6 +40,9 @@ impl World {
                     .refutes_departures(&self.out_of_reach(&state, &claim))
             });
         }
+        if synced.as_of.is_none() && self.nodes[index].spec.role == Role::Archive {
+            wrong = wrong.or_else(|| self.checks.refutes_replacements(&claim));
+        }
         if let Some(what) = wrong.or_else(|| self.lacks_text(&claim)) {
             self.fail(format!("n{index}: HistorySynced, complete, and {what}"));
         }

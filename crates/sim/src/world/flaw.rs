@@ -10,7 +10,7 @@ use osier_proto::{Gossip, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
 use super::World;
 use crate::event::NodeIndex;
 
-/// The values of the knob `canary`. All but the first remove one part of `POL-5`.
+/// The values of the knob `canary`. All but the first two remove one part of `POL-5`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter)]
 pub enum Flaw {
     /// Batches are acknowledged before they are durable.
@@ -23,6 +23,8 @@ pub enum Flaw {
     ForgetsCheckpoints,
     /// Holding as many entries as a checkpoint counts as covering it.
     CoversByCount,
+    /// A start takes every archive that it cannot account for as gone.
+    AssumesDepartures,
     /// The time of a checkpoint is when it arrives.
     LocalTimes,
     /// A restored store answers for the one that it replaces.
@@ -46,6 +48,13 @@ impl World {
                 let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
                 setup.notes.ledger = stored.map(|mut ledger| {
                     ledger.retain(|_| false);
+                    ledger.encode()
+                });
+            }
+            Input::Open(setup) if self.has_flaw(Flaw::AssumesDepartures) => {
+                let stored = setup.notes.ledger.as_deref().and_then(Ledger::decode);
+                setup.notes.ledger = stored.map(|mut ledger| {
+                    ledger.declare_lost(self.wall(index));
                     ledger.encode()
                 });
             }

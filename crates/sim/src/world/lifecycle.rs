@@ -158,6 +158,7 @@ impl World {
         let id = StoreId::from_bytes(self.rng.node.bytes());
         self.nodes[index].storage = Storage::new(id, is_relay);
         self.checks.wiped(index);
+        self.checks.truth.disk_replaced(index, self.now);
     }
 
     /// Fills a stopped node's store and marks it complete, as if it had synced with the owner.
@@ -177,6 +178,7 @@ impl World {
         if self.nodes[index].storage.restore(id, records_loss) {
             trace!(self, index, "is restored from a backup");
             self.checks.wiped(index);
+            self.checks.truth.disk_replaced(index, self.now);
         }
     }
 

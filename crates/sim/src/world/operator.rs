@@ -31,7 +31,7 @@ impl World {
                 return false;
             }
             NextStep::ReachMembers(_) | NextStep::DeclareComplete => {
-                self.declare_complete(node, topic)
+                self.declare_complete(node, topic);
             }
             NextStep::RepairBucket => {
                 return self

@@ -5,7 +5,6 @@ use osier_sim::{
     Flaw, TraceMode,
     life::{ARCHIVE, MEMBER, OWNER, Plot, STRANGER, Step, Step::*, follow},
 };
-use strum::IntoEnumIterator;
 
 fn going_away(node: usize) -> Vec<Step> {
     vec![Stop(node), Suspend(node), Kill(node), Partition(node)]
@@ -96,18 +95,6 @@ fn text_comes_from_a_member() -> Plot {
     ])
 }
 
-fn plots() -> [Plot; 7] {
-    [
-        text_comes_from_a_member(),
-        an_announcement_is_lost(),
-        one_misses_the_other(ARCHIVE, OWNER),
-        clocks_are_wrong(),
-        one_misses_the_other(OWNER, ARCHIVE),
-        a_third_archive_joins(),
-        copies_and_text(),
-    ]
-}
-
 fn holds(plot: &Plot) {
     println!("{} paths", plot.paths());
     let Some((path, violation)) = plot.check(None) else {
@@ -152,9 +139,22 @@ fn copies_and_dropped_text_lose_nothing() {
 
 #[test]
 fn removing_any_part_of_the_design_is_found() {
+    let flaws = [
+        (Flaw::NoCheckpoints, an_announcement_is_lost()),
+        (Flaw::ForgetsCheckpoints, an_announcement_is_lost()),
+        (Flaw::CoversByCount, an_announcement_is_lost()),
+        (
+            Flaw::AssumesDepartures,
+            one_misses_the_other(ARCHIVE, OWNER),
+        ),
+        (Flaw::LocalTimes, clocks_are_wrong()),
+        (Flaw::KeepsStoreId, one_misses_the_other(ARCHIVE, OWNER)),
+        (Flaw::NeverSleeps, one_misses_the_other(ARCHIVE, OWNER)),
+        (Flaw::IgnoresText, text_comes_from_a_member()),
+    ];
     let mut unnoticed = Vec::new();
-    for flaw in Flaw::iter().filter(|flaw| *flaw != Flaw::EarlyAcknowledgement) {
-        match plots().iter().find_map(|plot| plot.check(Some(flaw))) {
+    for (flaw, plot) in flaws {
+        match plot.check(Some(flaw)) {
             Some((path, violation)) => println!("{flaw:?}: {path:?}: {violation}"),
             None => unnoticed.push(flaw),
         }

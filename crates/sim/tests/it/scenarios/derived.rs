@@ -13,7 +13,7 @@ const CONTROL: usize = 0;
 const CHANNEL: usize = 1;
 
 fn history(world: &World, node: usize, topic: usize) -> TopicHistory {
-    match world.state(node, topic).unwrap().synced {
+    match world.state(node, topic).expect("it runs").synced {
         Some(synced) => TopicHistory::synced(synced.coverage, synced.as_of),
         None => TopicHistory::Incomplete(Shortfall::Failed),
     }

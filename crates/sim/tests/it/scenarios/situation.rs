@@ -280,7 +280,7 @@ fn join_through_a_member_without_the_text() -> (World, osier_core::EntryHash) {
     world.publish(OWNER, 0, 20);
     world.start(MEMBER);
     world.run_for(10 * SEC);
-    let hash = world.drop_text(MEMBER, 7).unwrap();
+    let hash = world.drop_text(MEMBER, 7).expect("it has entries");
     world.stop(OWNER);
     world.start(ARCHIVE);
     world.run_for(20 * SEC);
@@ -326,7 +326,7 @@ fn run_a_clone(is_copied_while_running: bool) {
         copy_at_rest
     };
     assert!(
-        !world.detail(MEMBER, 0).unwrap().has_duplicate,
+        !world.detail(MEMBER, 0).expect("it runs").has_duplicate,
         "a restart is none"
     );
     world.start(clone);
@@ -335,12 +335,15 @@ fn run_a_clone(is_copied_while_running: bool) {
     world.run_for(15 * SEC);
     no_violation(&world);
     for node in [MEMBER, clone] {
-        assert!(world.detail(node, 0).unwrap().has_duplicate, "n{node}");
+        assert!(
+            world.detail(node, 0).expect("it runs").has_duplicate,
+            "n{node}"
+        );
         assert_eq!(entries(&world, node), 10, "n{node}");
     }
     world.stop(clone);
     world.run_for(150 * SEC);
-    assert!(!world.detail(MEMBER, 0).unwrap().has_duplicate);
+    assert!(!world.detail(MEMBER, 0).expect("it runs").has_duplicate);
 }
 
 /// Situation 11.
