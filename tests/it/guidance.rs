@@ -182,7 +182,11 @@ fn a_store_without_its_key_gets_no_new_identity() {
 
 /// The arguments of the first command that `text` suggests.
 fn suggested(text: &str) -> Vec<&str> {
-    let command = text.split('`').find_map(|part| part.strip_prefix("osier "));
+    let mut commands = text
+        .split('`')
+        .filter_map(|part| part.strip_prefix("osier "));
+    // That one is for the archive's machine.
+    let command = commands.find(|command| *command != "run");
     command.expect(text).split(' ').collect()
 }
 

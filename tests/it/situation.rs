@@ -161,6 +161,24 @@ fn a_restored_owner_keeps_its_port_and_writes_once_it_has_recovered() {
 }
 
 #[test]
+fn a_member_that_left_and_joined_again_fetches_its_entries_before_it_writes() {
+    let owner = Node::start();
+    let member = member_of(&owner, "peer");
+    member.publish_lines(TOPIC, &lines("early", 5));
+    until_complete(&owner, 5);
+    let ticket = owner.ticket(TOPIC);
+    let owner = owner.stop();
+    member.ok(&["topic", "leave", TOPIC, "--delete-history"]);
+    member.ok(&["topic", "join", &ticket]);
+    refuses_to_publish(&member.data());
+
+    let owner = Node::start_in(owner);
+    until_complete(&member, 5);
+    member.ok(&["publish", TOPIC, "after"]);
+    assert_eq!(until_complete(&owner, 6)["forks"], json!([]));
+}
+
+#[test]
 fn a_forced_write_does_not_end_a_recovery() {
     let (member, restored, _bucket) = member_and_restored_owner();
     member.stop();

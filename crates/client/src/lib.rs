@@ -52,6 +52,7 @@ mod error;
 mod event;
 mod feature;
 mod home;
+mod left;
 mod node;
 mod owner;
 mod page;

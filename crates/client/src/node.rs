@@ -15,7 +15,7 @@ use crate::{
     builder::Builder,
     error::{Error, Result},
     home::Home,
-    page::blocking,
+    page::{self, blocking},
     record,
     resolve::LabelCache,
     topic::Topic,
@@ -199,6 +199,14 @@ impl Osier {
             blocking(move || Ok(create_topic(&store, &record)?)).await?;
         }
         let (running, id) = (self.inner.running(), ticket.topic());
+        if known.is_none() && self.home().has_left(id) {
+            let (store, record) = (self.inner.store()?, record.clone());
+            let save = move || {
+                store.set_topic(id, &record)?;
+                Ok(store.lose_completeness(&[id].into())?)
+            };
+            blocking(save).await?;
+        }
         if let Some(node) = running.filter(|_| known.is_some()) {
             // An open topic keeps its role and addresses until it is closed.
             node.close(id).await?;
@@ -265,7 +273,8 @@ impl Osier {
         Topic::new(&self.inner, &record.ok_or(Error::UnknownTopic(id))?)
     }
 
-    /// Leaves a topic and deletes its local history.
+    /// Leaves a topic and deletes its local history. A node that has written in it, and joins again,
+    /// holds back writes until it has fetched its entries.
     ///
     /// # Errors
     /// If the topic is unknown, a space lists it, or the store cannot be written.
@@ -284,8 +293,16 @@ impl Osier {
                 node.close(id).await?;
             }
             inner.buckets.forget(id)?;
-            let store = inner.store()?;
-            blocking(move || Ok(store.remove_topic(id)?)).await?;
+            let (store, home, me) = (inner.store()?, inner.home.clone(), inner.id());
+            let remove = move || {
+                // A topic that cannot be read must still be removable.
+                let own = page::view(&store, id).and_then(|view| page::last_of(&*view, me));
+                if !matches!(own, Ok(None)) {
+                    home.remember_left(id)?;
+                }
+                Ok(store.remove_topic(id)?)
+            };
+            blocking(remove).await?;
             inner.topics_changed();
             Ok(())
         };

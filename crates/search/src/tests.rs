@@ -358,7 +358,7 @@ fn text_that_arrives_later_is_found_once() {
     let wire = WireEntry::from_parts(full.header_bytes().clone(), &full.signature(), items);
     fixture.commit(SignedEntry::parse(wire).unwrap().trust_stored());
     fixture.follow();
-    let filters = [Filter::parse(r#"{"search":"willow"}"#).unwrap()];
+    let filters = [query("willow")];
     assert_eq!(fixture.search(&filters), (vec![1], true));
 
     fixture.commit(full);

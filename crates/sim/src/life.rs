@@ -143,7 +143,7 @@ fn take(world: &mut World, step: Step) {
     match step {
         Step::Nothing => return,
         Step::Write(node) if world.is_up(node) => world.publish(node, 0, 2),
-        Step::Write(node) => world.befall(node, Mishap::WriteWhileStopped),
+        Step::Write(node) => write_unseen(world, node),
         Step::Announce(node) => announce(world, node),
         Step::Start(node) => bring_back(world, node),
         Step::Stop(node) => stop(world, node),
@@ -188,7 +188,7 @@ fn take(world: &mut World, step: Step) {
 /// The node writes while it is stopped. The member then holds as many entries, but other ones.
 fn announce(world: &mut World, node: NodeIndex) {
     stop(world, node);
-    world.befall(node, Mishap::WriteWhileStopped);
+    write_unseen(world, node);
     if world.is_awake(MEMBER) {
         world.publish(MEMBER, 0, 2);
         world.run_for(SEC);
@@ -198,6 +198,15 @@ fn announce(world: &mut World, node: NodeIndex) {
     world.run_for(2 * SEC);
     world.crash(node);
     world.sends_no_entries = None;
+}
+
+/// The command on a stopped node is over before any peer has heard of it.
+fn write_unseen(world: &mut World, node: NodeIndex) {
+    let others = world.others(node);
+    world.partition(&[node], &others);
+    world.befall(node, Mishap::WriteWhileStopped);
+    world.run_for(SEC);
+    world.reconnect(&[node], &others);
 }
 
 fn drop_newest_text(world: &mut World, node: NodeIndex) {

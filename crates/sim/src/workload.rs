@@ -109,6 +109,8 @@ pub enum Mishap {
         span: Time,
     },
     WriteWhileStopped,
+    /// Ends a command on a stopped node.
+    Quit,
     /// The disk and its last backup change places, and the node is not told.
     RollBack {
         span: Time,

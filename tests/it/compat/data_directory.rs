@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{kept::lost, lines};
 use crate::support::{
     client::Client,
-    node::{Folder, Node, arg},
+    node::{Folder, Node, arg, is_complete},
     ok,
     program::Program,
 };
@@ -46,6 +46,10 @@ fn opens_intact(released: &Program) {
         assert!(report.contains("every table agrees"), "{report}");
     }
     let [owner, replay] = folders.map(Node::start_in);
+    // Until the owner has compared with the replay node, it rightly withholds `finish`.
+    for topic in ["lobby", "notes", "granted", "home"] {
+        owner.until_status(topic, is_complete);
+    }
     // The hints may gain `finish`: the first release waited for a granted archive that never joined.
     let now = answers(&owner);
     assert_eq!(lost(&events, &now), [] as [String; 0]);

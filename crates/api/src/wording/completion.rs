@@ -8,6 +8,8 @@ use crate::{Completion, TopicContext};
 /// Nodes that a sentence names. It counts the others.
 const NAMES_MAX: usize = 4;
 
+const WITHHELD: &str = ": deleted, replaced, or withheld by the archives.";
+
 /// Says up to when an incomplete history is proven, and whose absence ends the proof there.
 pub(super) fn proof(context: &TopicContext) -> Option<String> {
     let detail = &context.detail;
@@ -92,9 +94,9 @@ impl Completion {
     pub fn warnings(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
         let withheld = match self.withheld_items {
             0 => None,
-            1 => Some("1 item arrived without its text, and no archive has supplied it.".into()),
+            1 => Some(format!("1 item is here without its text{WITHHELD}")),
             count => Some(format!(
-                "{count} items arrived without their text, and no archive has supplied it."
+                "{count} items are here without their text{WITHHELD}"
             )),
         };
         [

@@ -159,6 +159,12 @@ pub(super) fn restore(context: &Context, url: &str, key: Option<&Path>) -> Resul
                 .hint("Run it again to resume, or start the node to sync from its peers"),
         );
     }
+    if topics.iter().any(|topic| topic.declared) {
+        out.note(
+            "The bucket does not know members that joined after its last upload. Let those \
+             connect before you write, or a write may fork this node's chain for good.",
+        );
+    }
     if topics.iter().any(|topic| topic.recovering) {
         out.note(recovery_note(context));
     } else {

@@ -128,9 +128,12 @@ fn obstacles(out: Output, topic: &Topic) -> Option<String> {
 /// Labelled facts that matter even when a topic is complete.
 fn caveats(topic: &Topic) -> impl Iterator<Item = (&'static str, String)> {
     let away = text::list(topic.synced.iter().flat_map(|synced| &synced.away));
-    let declared = topic
-        .declared_complete
-        .map(|at| format!("complete by a person, at {}", osier_api::time(at)));
+    let declared = topic.declared_complete.map(|at| {
+        format!(
+            "complete by a person or a restore, at {}",
+            osier_api::time(at)
+        )
+    });
     let forks = text::list(&topic.forks).map(|forks| match topic.more_forks {
         0 => forks,
         more => format!("{forks} and {more} more"),
@@ -200,7 +203,7 @@ mod tests {
 
     #[test]
     fn a_complete_topic_shows_its_warnings() {
-        let mut topic = json!({ "status": {
+        let mut topic = json!({ "why": null, "status": {
             "complete": true, "duplicate_key": true, "withheld_items": 2, "brief": "", "text": "",
             "badge": { "kind": "synced", "text": "" },
         }});

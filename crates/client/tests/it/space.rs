@@ -100,9 +100,9 @@ async fn a_watch_reports_a_change_of_completeness_alone() {
     assert_eq!(synced(news(&mut watch).await), (2, 1));
     assert!(watch.completion().is_complete());
 
-    // One at a time, so that gossip delivers them and the topic need not fall behind.
-    for n in 0..20 {
-        topic.publish(format!("entry {n}")).await.unwrap();
+    // A ring prunes once in 1,024 entries, and only whole milliseconds.
+    for _ in 0..30 {
+        topic.publish_many(vec!["entry".into(); 50]).await.unwrap();
     }
     while !matches!(news(&mut watch).await, SpaceEvent::Synced { .. })
         || watch.completion().is_complete()

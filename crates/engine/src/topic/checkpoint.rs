@@ -10,7 +10,7 @@ use osier_policy::Heard;
 use osier_proto::{Checkpoints, Gossip, Lsn, limit::CHECKPOINTS_PASSED_ON_MAX};
 
 use super::Topic;
-use crate::{context::Context, limit};
+use crate::{context::Context, event::BehindCause, limit};
 
 /// The state of signing and exchanging checkpoints that a restart forgets.
 #[derive(Debug)]
@@ -183,6 +183,9 @@ impl Topic {
         let is_fresh = opened >= self.run.awake_since;
         let peer = self.peer_mut(heard.node, cx.now);
         let is_reached = peer.is_reached();
+        let store = peer.presented.as_ref().map(|it| it.heard.checkpoint.store);
+        let is_void =
+            peer.proof().is_some() && store.is_some_and(|it| it != heard.checkpoint.store);
         peer.comparison.exchanged = cx.now;
         peer.presented = Some(Presented {
             heard: Arc::clone(heard),
@@ -191,6 +194,10 @@ impl Topic {
         });
         if !self.is_archive(heard.node) {
             return;
+        }
+        if is_void {
+            // It came back with another store before its link could time out.
+            self.fall_behind(BehindCause::NewProvider, cx);
         }
         if is_fresh {
             self.ledger.meet(heard);

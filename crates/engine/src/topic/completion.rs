@@ -193,6 +193,7 @@ impl Topic {
         self.update_search(cx.now);
         self.dial_lost(cx);
         self.time_out_writers(cx);
+        self.ask_members(cx);
         self.update_recovery(cx);
         self.let_announcements_settle(cx);
         let facts = self.facts(cx.me, cx.now);
@@ -203,11 +204,14 @@ impl Topic {
             self.read_buckets(cx);
         }
         let fallback = self.fallback(&facts, &verdict, cx.me);
-        let was_complete = self.completion.is_complete();
+        let (was_complete, was_stuck) = (self.completion.is_complete(), self.is_stuck());
         self.report_verdict(verdict, fallback, cx);
         if !was_complete && self.completion.is_complete() && self.vouches_for_itself(cx.me) {
             // Clients that found this archive incomplete ask again when they hear its watermark.
             self.reset_trickle(cx);
+        }
+        if !was_stuck && self.is_stuck() {
+            self.ask_members(cx);
         }
         self.schedule_comparisons(cx);
         self.open_planned_sessions(cx);

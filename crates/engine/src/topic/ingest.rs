@@ -297,7 +297,9 @@ impl Topic {
 
     fn set_store_state(&mut self, summary: Summary, holes: u64) {
         if self.is_whole() && !summary.coverage.is_complete() {
+            // The first floor ends "complete".
             self.ledger.forget_coverage();
+            self.facts_changed = true;
         }
         self.held.summary = summary;
         self.held.holes = holes;

@@ -142,7 +142,7 @@ impl Topic {
     fn wanted_peers(&self, me: NodeId) -> Vec<NodeId> {
         let mut wanted = self.peers_where(|id, _| self.trusts(id));
         wanted.extend(self.ticket.bootstrap().map(|(node, _)| node));
-        wanted.extend(self.unmet());
+        wanted.extend(self.members_to_meet(me));
         if !self.completion.has_provider && !self.is_trusted_archive(me) {
             let has_address = |id: &NodeId| !self.peers[id].addresses.is_empty();
             wanted.extend(self.recent_peers().into_iter().filter(has_address));

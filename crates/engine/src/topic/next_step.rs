@@ -14,7 +14,7 @@ impl Topic {
     pub(crate) fn detail(&self, me: NodeId, now: Now) -> CompletionDetail {
         let as_of = self.completion.synced().and_then(|synced| synced.as_of);
         let complete_until = if self.completion.is_complete() {
-            Some(self.ledger.proven_until(now.wall)).max(self.ledger.complete_until())
+            Some(self.ledger.proven_until(now.wall))
         } else {
             // The bucket of an older release has no checkpoint.
             self.complete_until().or(as_of.filter(|_| self.is_whole()))
@@ -33,13 +33,17 @@ impl Topic {
         }
     }
 
-    fn next_step(&self, me: NodeId) -> Option<NextStep> {
-        let is_stuck = match self.completion.phase() {
+    /// Whether the verdict is in, and short of complete.
+    pub(super) fn is_stuck(&self) -> bool {
+        match self.completion.phase() {
             TopicPhase::Failed => true,
             TopicPhase::Synced => !self.completion.is_complete() && self.is_whole(),
             TopicPhase::Syncing | TopicPhase::Behind | TopicPhase::Diverged => false,
-        };
-        if !is_stuck {
+        }
+    }
+
+    fn next_step(&self, me: NodeId) -> Option<NextStep> {
+        if !self.is_stuck() {
             return None;
         }
         let archives = self.peers_where(|node, _| self.is_archive(node));
@@ -115,7 +119,7 @@ impl Topic {
         if let Some(bucket) = own_bucket.filter(|_| !self.has_read_own_bucket(me)) {
             return bucket.fault.is_some().then_some(NextStep::RepairBucket);
         }
-        let mut unmet = self.unmet();
+        let mut unmet = self.members_to_meet(me);
         if unmet
             .iter()
             .any(|node| self.peers.get(node).is_some_and(|it| it.is_reached()))

@@ -117,8 +117,12 @@ impl Topic {
 
     /// Whether the bucket has nothing more for this node, or there is none.
     pub(super) fn has_read_own_bucket(&self, me: NodeId) -> bool {
+        // The owner names a bucket only after an upload, so that one is not empty but unreachable.
+        let is_in_ticket = self.ticket.buckets().any(|(writer, _)| writer == me);
+        let was_written = !is_in_ticket && self.access.buckets(&self.ticket).contains_key(&me);
         self.buckets.get(&me).is_none_or(|bucket| {
             let was_never_written = matches!(bucket.fault, Some(BucketFault::Missing(_)))
+                && !was_written
                 && bucket.progress.session.is_none();
             bucket.evidence.is_some() || was_never_written
         })

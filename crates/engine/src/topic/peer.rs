@@ -1,7 +1,7 @@
 //! Per-peer state: reachability, the outbound session and its outcome.
 
 use osier_core::{Bucket, Instant, Role, SessionId, Timestamp};
-use osier_policy::{Backoff, Outcome, Phase, UNTRUSTED_MARKER_TTL};
+use osier_policy::{Backoff, Outcome, Phase, RefuseReason, UNTRUSTED_MARKER_TTL};
 use osier_proto::{Evidence, Gossip, GossipMessage, Summary};
 
 use super::{checkpoint::Presented, compare::Comparison, outbound::OutboundSession};
@@ -197,6 +197,17 @@ impl Peer {
         if self.proof().is_some() {
             self.outcome = Outcome::Lost;
         }
+    }
+
+    /// Whether it has said that it does not know the topic.
+    pub(crate) const fn has_left_topic(&self) -> bool {
+        matches!(
+            self.outcome,
+            Outcome::Refused {
+                reason: RefuseReason::UnknownTopic,
+                ..
+            }
+        )
     }
 
     pub(crate) fn may_ask(&self, now: Instant) -> bool {

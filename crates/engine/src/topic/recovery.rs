@@ -5,7 +5,7 @@
 //! of a topic also ends it by reading its bucket and meeting its members.
 
 use osier_core::{Instant, NodeId, StoreId, Timestamp};
-use osier_policy::{Account, Heard, Outcome, Proof, Recovery, RefuseReason, confirming_archive};
+use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
 
 use super::Topic;
 use crate::{
@@ -111,6 +111,31 @@ impl Topic {
         recovery.flat_map(|it| &it.unmet).copied().collect()
     }
 
+    /// The members to sync with before anybody gives history up: those that a recovery waits for
+    /// and, on an archive that cannot complete, all others that it has heard of.
+    pub(super) fn members_to_meet(&self, me: NodeId) -> Vec<NodeId> {
+        let mut members = self.unmet();
+        if !self.acts_as_archive(me) || !self.is_stuck() {
+            return members;
+        }
+        for node in self.recent_peers() {
+            let peer = &self.peers[&node];
+            let is_member = peer.reached > Timestamp::default() && !peer.has_left_topic();
+            let is_met = peer.presented.as_ref().is_some_and(|it| it.is_covered);
+            // One that is in reach but never finishes must not hide the next step.
+            let has_failed = peer.is_reached() && !peer.reported_outcome().is_open();
+            if is_member
+                && !is_met
+                && !has_failed
+                && !self.is_archive(node)
+                && !members.contains(&node)
+            {
+                members.push(node);
+            }
+        }
+        members
+    }
+
     /// Begins or ends a recovery, and records that this store has been complete.
     pub(super) fn update_recovery(&mut self, cx: &mut Context<'_>) {
         if !self.is_recovering() && self.account(cx.me) != Account::Settled {
@@ -120,7 +145,6 @@ impl Topic {
         if !is_filling && !self.is_recovering() {
             return;
         }
-        self.ask_unmet(cx);
         let confirming = confirming_archive(&self.facts(cx.me, cx.now));
         let proof = confirming.and_then(|archive| self.peers.get(&archive)?.proof());
         let has_whole_history = proof.is_some_and(|proof| proof.coverage().is_complete());
@@ -135,13 +159,19 @@ impl Topic {
         }
     }
 
-    /// Whether the only archive has heard everybody who could have what it lost.
+    /// Whether a node without another archive has heard everybody who could have what it lost.
     fn has_recovered_alone(&self, me: NodeId) -> bool {
-        self.has_everything()
-            && self.is_only_archive(me)
+        let has_own_history = if self.acts_as_archive(me) {
+            self.has_everything() && self.has_read_own_bucket(me)
+        } else {
+            // It confirms nothing anyway, and nobody could declare it complete.
+            true
+        };
+        let others = self.peers_where(|node, _| self.is_archive(node));
+        has_own_history
+            && others.is_empty()
             && self.account(me) != Account::Ahead
             && self.unmet().is_empty()
-            && self.has_read_own_bucket(me)
     }
 
     pub(super) fn is_only_archive(&self, me: NodeId) -> bool {
@@ -150,18 +180,11 @@ impl Topic {
     }
 
     /// The plan asks untrusted members only as a last resort, but a recovery needs them all.
-    fn ask_unmet(&mut self, cx: &mut Context<'_>) {
-        for node in self.unmet() {
+    pub(super) fn ask_members(&mut self, cx: &mut Context<'_>) {
+        for node in self.members_to_meet(cx.me) {
             let is_left_to_plan = self.trusts(node) || self.is_serving(node);
             let peer = self.peer_mut(node, cx.now);
-            let has_left_topic = matches!(
-                peer.outcome,
-                Outcome::Refused {
-                    reason: RefuseReason::UnknownTopic,
-                    ..
-                }
-            );
-            if has_left_topic {
+            if peer.has_left_topic() {
                 self.mark_met(node);
             } else if !is_left_to_plan
                 && peer.session.is_none()

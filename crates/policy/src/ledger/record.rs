@@ -278,7 +278,8 @@ impl Record {
     }
 
     pub(super) fn cover(&mut self, heard: &Heard) -> Change {
-        if self.covered.is_some_and(|it| it.version > heard.version()) {
+        let is_copy = heard.checkpoint.diverges_from(&self.newest.checkpoint);
+        if is_copy || self.covered.is_some_and(|it| it.version > heard.version()) {
             return Change::None;
         }
         let position = self.covered.map(|covered| covered.version.position);

@@ -354,7 +354,9 @@ impl System {
         }
     }
 
-    fn dial(&mut self, open: osier_engine::OpenSession) {
+    fn dial(&mut self, mut open: osier_engine::OpenSession) {
+        // The providers have no engine to read them, and each message multiplies the paths.
+        open.checkpoints = None;
         self.effects += 1;
         self.watch.asked(self.now, SLACK);
         let provider = self.provider_of(open.provider);

@@ -7,22 +7,26 @@ use osier_store::ItemLocation;
 
 use super::{Event, Work, World};
 use crate::{
-    clock::Time,
+    clock::{MS, Time},
     disk::read_log,
     event::NodeIndex,
     node::{NodeSpec, Sleep},
     workload::{Action, Mishap},
 };
 
+/// How long a command on a stopped node runs: enough to look at its bucket and to write.
+const COMMAND: Time = 400 * MS;
+
 impl World {
     /// Carries out a mishap, unless the node is not in the state for it.
     pub(crate) fn befall(&mut self, node: NodeIndex, mishap: Mishap) {
         match mishap {
             Mishap::Suspend { span } => self.suspend(node, span),
-            Mishap::WriteWhileStopped if !self.is_up(node) => self.while_stopped(node, |world| {
-                world.publish(node, 0, 2);
-                world.flush(node);
-            }),
+            Mishap::WriteWhileStopped if !self.is_up(node) => {
+                self.start_for_a_command(node);
+                self.publish(node, 0, 2);
+            }
+            Mishap::Quit if self.is_up(node) => self.stop(node),
             Mishap::RollBack { span } if self.is_up(node) => {
                 self.stop(node);
                 self.roll_back(node);
@@ -39,14 +43,10 @@ impl World {
                     rank: 100,
                     role,
                 };
-                if self.is_up(0) {
-                    self.publish_control(0, 0, &grant);
-                } else {
-                    self.while_stopped(0, |world| {
-                        world.publish_control(0, 0, &grant);
-                        world.flush(0);
-                    });
+                if !self.is_up(0) {
+                    self.start_for_a_command(0);
                 }
+                self.publish_control(0, 0, &grant);
             }
             Mishap::Trust { archive } if self.is_awake(node) && archive != node => {
                 self.trust(node, 0, archive, Some((100, Role::Archive)));
@@ -54,6 +54,12 @@ impl World {
             Mishap::DropText { choice } if self.is_awake(node) => _ = self.drop_text(node, choice),
             _ => {}
         }
+    }
+
+    fn start_for_a_command(&mut self, node: NodeIndex) {
+        self.start(node);
+        let mishap = Mishap::Quit;
+        self.plan(self.now + COMMAND, Action::Mishap { node, mishap });
     }
 
     /// Freezes a node, as a closed lid or a paused virtual machine does. Its clocks go on.

@@ -47,12 +47,18 @@ const PROVIDERS: &[Row] = &[
     (
         "provider answers, then stalls",
         ("slow", "provider_answers_then_stalls"),
-        ("engine/tests/stories/failover.rs", "a_pause_is_told_once"),
+        (
+            "engine/tests/stories/failover.rs",
+            "only_a_long_pause_is_a_failure",
+        ),
     ),
     (
         "one entry each 400 ms for ever",
         ("slow", "one_entry_each_400_ms"),
-        ("policy/src/deadline.rs", "steady_stream_is_never_silent"),
+        (
+            "policy/src/deadline.rs",
+            "silence_is_five_seconds_after_the_last_progress",
+        ),
     ),
     (
         "never-ending stream",

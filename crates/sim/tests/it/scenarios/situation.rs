@@ -185,6 +185,47 @@ fn an_archive_without_a_grant_leaves_the_decision_to_the_owner() {
     assert_eq!(next_step(&world, OWNER), Some(NextStep::DeclareComplete));
 }
 
+/// `CMP-44`: a declaration now would let the owner fork its chain.
+#[test]
+fn nobody_suggests_a_declaration_while_a_member_may_hold_more() {
+    let mut world = two_archives();
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    world.act(&Action::BackUp { node: OWNER });
+    world.stop(ARCHIVE);
+    world.publish(OWNER, 0, 5);
+    reaches(&mut world, MEMBER, 106, 10 * SEC);
+    world.stop(MEMBER);
+    world.stop(OWNER);
+    world.wipe(OWNER);
+    world.start(OWNER);
+    world.start(ARCHIVE);
+    world.run_for(30 * SEC);
+    let member = Some(NextStep::ReachMembers(vec![world.node_id(MEMBER)]));
+    assert_eq!(
+        [OWNER, ARCHIVE].map(|it| next_step(&world, it)),
+        [member.clone(), member]
+    );
+    world.start(MEMBER);
+    world.run_for(30 * SEC);
+    assert_eq!(entries(&world, OWNER), 106);
+    assert_eq!(next_step(&world, ARCHIVE), Some(NextStep::DeclareComplete));
+}
+
+#[test]
+fn the_word_of_an_archive_ends_when_it_returns_with_another_store() {
+    let mut world = in_ticket(&[OWNER, MEMBER], 0);
+    world.start(OWNER);
+    world.publish(OWNER, 0, 5);
+    world.start(MEMBER);
+    world.run_for(10 * SEC);
+    world.crash(OWNER);
+    world.wipe(OWNER);
+    world.start(OWNER);
+    world.run_for(2 * SEC);
+    assert_eq!(complete(&world, MEMBER), None);
+}
+
 /// Situation 4.
 #[test]
 fn an_owner_restored_from_its_bucket_meets_its_members_first() {
