@@ -7,7 +7,10 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use osier_core::{
     Checkpoint, Cover, Currency, EntryHash, NodeId, SetSum, Signed, StateHash, StoreId, Timestamp,
@@ -196,6 +199,9 @@ impl Ledger {
 impl Ledger {
     /// Remembers a checkpoint, whoever delivered it. An older one never replaces a newer.
     pub fn learn(&mut self, heard: &Heard) {
+        let filed = self.file(heard);
+        let is_new_copy = filed.key() != heard.key() && !self.records.contains_key(&filed.key());
+        let heard = &*filed;
         // The checkpoint says the same as the hint, and can be verified.
         self.cover_hint(heard.node, heard.checkpoint.set.count());
         let change = if let Some(record) = self.records.get_mut(&heard.key()) {
@@ -209,7 +215,12 @@ impl Ledger {
         } else {
             self.text_asked.remove(&(heard.node, TextSource::Node));
             self.make_room();
-            self.records.insert(heard.key(), Record::new(heard.clone()));
+            let mut record = Record::new(heard.clone());
+            if is_new_copy {
+                // It takes a new id as soon as it is shown the original's checkpoint.
+                record.mark_left();
+            }
+            self.records.insert(heard.key(), record);
             Change::Standing
         };
         self.note(change);
@@ -220,6 +231,7 @@ impl Ledger {
     /// those, including the ones that this node did not know of then.
     pub fn learn_own(&mut self, heard: &Heard) {
         self.learn(heard);
+        let heard = &*self.file(heard);
         let is_given_up = Some(heard.checkpoint.time) <= self.declared;
         if let Some(record) = self.records.get_mut(&heard.key()).filter(|_| is_given_up)
             && record.account(false) != Account::Settled
@@ -232,6 +244,7 @@ impl Ledger {
     /// Records that a node has presented its own checkpoint in a session, and so is in reach.
     pub fn meet(&mut self, heard: &Heard) {
         self.learn(heard);
+        let heard = &*self.file(heard);
         let mut change = Change::None;
         for (key, record) in self.records.range_mut(stores_of(heard.node)) {
             let made = if *key == heard.key() {
@@ -284,6 +297,7 @@ impl Ledger {
     /// Records that this node holds everything in a checkpoint, because a session has proved it.
     pub fn cover(&mut self, heard: &Heard) {
         self.learn(heard);
+        let heard = &*self.file(heard);
         if let Some(record) = self.records.get_mut(&heard.key()) {
             let change = record.cover(heard);
             self.note(change);
@@ -371,6 +385,17 @@ impl Ledger {
         if position > self.text_asked(node, source) {
             self.text_asked.insert((node, source), position);
             self.note(Change::Progress);
+        }
+    }
+
+    /// Gives a checkpoint the store id under which it is kept. Two copies of a store that have grown
+    /// apart are two stores: neither makes up for what the other has announced.
+    fn file<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
+        let original = self.records.get(&heard.key()).map(Record::newest);
+        if original.is_some_and(|it| heard.checkpoint.diverges_from(&it.checkpoint)) {
+            Cow::Owned(heard.as_of_a_copy())
+        } else {
+            Cow::Borrowed(heard)
         }
     }
 

@@ -8,6 +8,8 @@ use osier_core::{
 };
 use osier_proto::{BucketFault, BucketMarker, Part};
 
+use crate::clock::Time;
+
 /// Entries per part, few enough that small runs have several.
 const PART_ENTRIES: usize = 10;
 
@@ -38,6 +40,8 @@ pub(crate) struct Bucket {
     /// For a restore.
     pub(crate) members: Vec<KnownPeer>,
     pub(crate) damage: Option<Damage>,
+    /// When an operator last ended the damage.
+    pub(crate) repaired_at: Time,
 }
 
 #[derive(Debug)]

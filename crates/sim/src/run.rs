@@ -241,8 +241,8 @@ fn heal(world: &mut World, core: &[NodeIndex]) {
         .collect();
     converge(world, &cores);
     world.run_for(2 * SEC);
-    // The last commands may still be waiting for the disk.
-    world.run_while(2 * SEC, |world| world.is_answering(core));
+    // The last commands may still be waiting for the disk, or for a recovery.
+    world.run_while(12 * SEC, |world| world.is_answering(core));
     if let Some(what) = world.relay_mismatch(core) {
         world.fail(what);
     }

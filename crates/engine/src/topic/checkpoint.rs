@@ -74,8 +74,9 @@ impl Topic {
         secret: &NodeSecret,
         wall: Timestamp,
     ) -> Signed<Checkpoint> {
+        let time = self.reported_until(wall);
         let complete_until = if completeness.is_complete() {
-            Some(self.ledger.proven_until(wall))
+            Some(self.ledger.proven_until(time))
         } else {
             self.complete_until()
         };
@@ -88,7 +89,7 @@ impl Topic {
                 position: self.held.last.get(),
                 sequence: self.ledger.next_sequence(),
             },
-            time: wall,
+            time,
             set: self.held.summary.set,
             state: self.held.summary.state,
             tips: self.tips.list(self.held.last),

@@ -3,7 +3,9 @@
 //! A batch leaves as `Output::Commit` and returns as `Input::Durable`. Nothing is acknowledged,
 //! gossiped or shown to watchers before that.
 
-use osier_core::{CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Verified};
+use osier_core::{
+    CompletenessRecord, Entry, EntryHash, NodeId, Note, OrderKey, Timestamp, Verified,
+};
 use osier_proto::{BucketEvidence, Summary, Token, ViewError};
 
 use super::{Topic, access::TrustChange, completeness::Declaration, near_future};
@@ -39,6 +41,8 @@ pub(super) enum Origin {
 #[derive(Debug)]
 pub(super) struct Batch {
     origin: Origin,
+    /// Its entries may be on disk from this time on.
+    issued: Timestamp,
     /// Each entry's place, for this node's tips and the dependencies of its later entries.
     links: Vec<ChainLink>,
     /// The greatest order key among the entries.
@@ -88,6 +92,7 @@ impl Topic {
         let control = self.control_records(&entries);
         let pending = Batch {
             origin,
+            issued: cx.wall,
             links: entries
                 .iter()
                 .map(|entry| ChainLink {
@@ -128,6 +133,15 @@ impl Topic {
         let with_entries = |(_, batch): &(&BatchId, &Batch)| !batch.links.is_empty();
         let pending = self.batches.iter().filter(with_entries);
         pending.map(|(batch, _)| *batch)
+    }
+
+    /// The last time at which the store is known to have held no more than has been reported.
+    pub(super) fn reported_until(&self, now: Timestamp) -> Timestamp {
+        let pending = self
+            .batches
+            .values()
+            .filter(|batch| !batch.links.is_empty());
+        pending.map(|batch| batch.issued).fold(now, Timestamp::min)
     }
 
     /// Handles `Input::Durable`, which also reports a failed commit.

@@ -1,11 +1,12 @@
 //! Reachability and redialling. A peer is reachable through gossip or a session connection.
 
 use osier_core::{Instant, NodeId};
-use osier_policy::Outcome;
+use osier_policy::{Outcome, Phase};
 
 use super::{
     Topic,
     peer::{Link, Peer},
+    session_result::SessionResult,
 };
 use crate::{
     context::Context,
@@ -165,6 +166,28 @@ impl Topic {
                 let at = peer.backoff.failed(cx.now, None, cx.random_u64());
                 self.retry_at(node, at, cx);
             }
+        }
+    }
+
+    /// An archive that has just finished a session of its own is alive. A request that it never
+    /// answered went to its previous run or a dead connection, and is not worth waiting for.
+    pub(super) fn ask_again_if_silent(&mut self, node: NodeId, cx: &mut Context<'_>) {
+        let is_unanswered = |peer: &Peer| {
+            matches!(
+                peer.outcome,
+                Outcome::Silent {
+                    phase: Phase::Hello
+                }
+            )
+        };
+        if self.is_archive(node)
+            && self
+                .peers
+                .get(&node)
+                .is_some_and(|peer| is_unanswered(peer))
+        {
+            self.cancel_session(node, SessionResult::Silent, cx);
+            self.retry_at(node, cx.now, cx);
         }
     }
 

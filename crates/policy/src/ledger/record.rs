@@ -62,6 +62,16 @@ impl Heard {
         (self.node, self.checkpoint.store)
     }
 
+    /// The same checkpoint, filed under a store id of its own. A copy of a store has the original's
+    /// id until it finds out. Every node derives the same id, whose first half is the original's.
+    pub(super) fn as_of_a_copy(&self) -> Self {
+        let mut id = *self.checkpoint.store.as_bytes();
+        id[8..].copy_from_slice(&self.checkpoint.run.to_be_bytes());
+        let mut heard = self.clone();
+        heard.checkpoint.store = StoreId::from_bytes(id);
+        heard
+    }
+
     pub(super) fn time(&self) -> Timestamp {
         self.checkpoint.time.min(self.at)
     }
@@ -152,10 +162,6 @@ impl Record {
         if heard.signed.is_none() {
             return self.learn_unsigned(heard);
         }
-        // A copy that was rolled back does not make up for its loss by growing again.
-        if heard.checkpoint.diverges_from(&self.newest.checkpoint) {
-            return Change::None;
-        }
         if heard.version() <= self.newest.version() {
             let is_useful = heard.version() < self.newest.version()
                 && !self.covers_version(heard.version())
@@ -237,8 +243,7 @@ impl Record {
     pub(super) fn visit(&mut self, heard: &Heard) -> Change {
         let (run, version) = (heard.checkpoint.run, heard.version());
         let is_same_process = heard.signed.is_some() && run == self.newest.checkpoint.run;
-        let is_behind = version.position < self.newest.version().position && !is_same_process;
-        if is_behind || heard.checkpoint.diverges_from(&self.newest.checkpoint) {
+        if version.position < self.newest.version().position && !is_same_process {
             // A rolled-back copy does not answer for the store whose id it still has.
             return Change::None;
         }
@@ -278,8 +283,7 @@ impl Record {
     }
 
     pub(super) fn cover(&mut self, heard: &Heard) -> Change {
-        let is_copy = heard.checkpoint.diverges_from(&self.newest.checkpoint);
-        if is_copy || self.covered.is_some_and(|it| it.version > heard.version()) {
+        if self.covered.is_some_and(|it| it.version > heard.version()) {
             return Change::None;
         }
         let position = self.covered.map(|covered| covered.version.position);
@@ -356,7 +360,8 @@ impl Record {
     /// Whether this store's newest checkpoint knows of `other`.
     pub(super) fn lists(&self, other: &Self) -> bool {
         let mut covers = self.newest.checkpoint.covers.iter();
-        covers.any(|cover| (cover.node, cover.store) == other.newest.key())
+        let (node, store) = other.newest.key();
+        covers.any(|cover| cover.node == node && have_one_origin(cover.store, store))
     }
 
     /// Newest first.
@@ -420,4 +425,9 @@ impl Record {
         self.covered
             .is_some_and(|covered| covered.version >= version)
     }
+}
+
+/// Whether two ids are equal, or one is of a copy of the other ([`Heard::as_of_a_copy`]).
+fn have_one_origin(one: StoreId, other: StoreId) -> bool {
+    one.as_bytes()[..8] == other.as_bytes()[..8]
 }

@@ -381,3 +381,17 @@ fn an_archive_that_has_gained_text_is_asked_again() {
     ledger.learn(&signed_with(A, 8, 300, |it| it.version.position = 9));
     assert_eq!(ledger.text_asked(id(A), TextSource::Node), 0);
 }
+
+#[test]
+fn what_a_copy_announces_counts_too() {
+    let mut ledger = ledger();
+    let original = signed_with(A, 7, 100, |it| it.run_start = 2);
+    ledger.meet(&original);
+    ledger.cover(&original);
+    ledger.leave(id(A));
+    let copy = signed_with(A, 6, 200, |it| (it.run, it.run_start) = (2, 5));
+    ledger.learn(&copy);
+    assert_eq!(ledger.account(id(A), false), Account::Ahead);
+    ledger.cover_state(set(6), state(6));
+    assert_eq!(ledger.account(id(A), false), Account::Settled);
+}

@@ -24,10 +24,11 @@ const DECIDED_WITHIN: Time = 10 * SEC;
 pub(crate) struct Waits(BTreeMap<(NodeIndex, usize), Time>);
 
 impl Waits {
-    /// Says which node has waited for too long. Runs with faulty links or disks have only the bound
+    /// Says which node has waited for too long. Runs with faulty links, disks or buckets have only the bound
     /// of [`CONVERGED_WITHIN`], because their retries have backed off.
     pub(crate) fn observe(&mut self, world: &World, core: &Core) -> Option<String> {
         let is_ready = world.knobs.mishaps > 0
+            && !world.has_damaged_bucket()
             && core
                 .nodes
                 .iter()

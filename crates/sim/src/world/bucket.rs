@@ -60,6 +60,10 @@ impl World {
             .uploaded(self.now, (index, node.id), topic, time);
     }
 
+    pub(crate) fn has_damaged_bucket(&self) -> bool {
+        self.buckets.values().any(|bucket| bucket.damage.is_some())
+    }
+
     fn is_bucket_ahead(&self, index: NodeIndex, view: &dyn View) -> bool {
         let stored = self.buckets.get(&index).map(Bucket::entries);
         stored.unwrap_or_default().iter().any(|entry| {

@@ -168,6 +168,11 @@ impl World {
 
     /// Records that a node goes out of reach of all others, or only of one.
     pub(super) fn goes_out_of_reach(&mut self, index: NodeIndex, of: Option<NodeIndex>) {
+        for up in self.nodes.iter_mut().filter_map(|node| node.up.as_mut()) {
+            if let Some(sleep) = up.sleep.as_mut().filter(|_| of.is_none()) {
+                sleep.missed.push(index);
+            }
+        }
         let is_witness = |other: &NodeIndex| {
             let is_archive = self.nodes[*other].spec.role == Role::Archive || *other == 0;
             *other != index

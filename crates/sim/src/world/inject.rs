@@ -283,6 +283,7 @@ impl World {
             self.push_input(index, Input::GossipLagged { topic });
             self.settle();
             // A node that is synced without a session has no evidence to invalidate.
+            let synced = synced.filter(|_| self.is_awake(index));
             if synced.is_some_and(|synced| synced.session.is_some() && synced.as_of.is_none()) {
                 self.checks.lagged(self.now, index, topic);
             }

@@ -7,7 +7,7 @@ use osier_store::ItemLocation;
 
 use super::{Event, Work, World};
 use crate::{
-    clock::{MS, Time},
+    clock::{MS, SEC, Time},
     disk::read_log,
     event::NodeIndex,
     node::{NodeSpec, Sleep},
@@ -16,6 +16,9 @@ use crate::{
 
 /// How long a command on a stopped node runs: enough to look at its bucket and to write.
 const COMMAND: Time = 400 * MS;
+
+/// A shorter suspension is no stop: the node finds what it has missed in its sockets.
+const STOPPED_AFTER: Time = 5 * SEC;
 
 impl World {
     /// Carries out a mishap, unless the node is not in the state for it.
@@ -74,6 +77,7 @@ impl World {
             since: self.now,
             until,
             inputs: Vec::new(),
+            missed: Vec::new(),
             cut_off: others.clone(),
         });
         self.checks.suspended(index, span);
@@ -90,6 +94,11 @@ impl World {
         trace!(self, index, "resumes");
         self.reconnect(&[index], &sleep.cut_off);
         self.notice_sleep(index, self.nodes[index].clock.read(sleep.since));
+        if self.now - sleep.since < STOPPED_AFTER {
+            for node in sleep.missed {
+                self.goes_out_of_reach(node, Some(index));
+            }
+        }
         self.push_input(index, Input::Tick);
         for input in sleep.inputs {
             self.push_input(index, input);

@@ -4,7 +4,13 @@ use osier_core::{NodeId, Role};
 use osier_engine::NextStep;
 
 use super::World;
-use crate::event::NodeIndex;
+use crate::{
+    clock::{SEC, Time},
+    event::NodeIndex,
+};
+
+/// The longest backoff of a bucket's reader, with its jitter.
+const RETRIED_WITHIN: Time = 120 * SEC;
 
 impl World {
     /// Takes the first step that any of `nodes` names. Every other node is gone for good.
@@ -34,10 +40,15 @@ impl World {
                 self.declare_complete(node, topic);
             }
             NextStep::RepairBucket => {
-                return self
-                    .buckets
-                    .get_mut(&node)
-                    .is_some_and(|it| it.damage.take().is_some());
+                let bucket = self.buckets.entry(node).or_default();
+                if bucket.damage.take().is_some() {
+                    bucket.repaired_at = self.now;
+                } else if self.now > bucket.repaired_at + RETRIED_WITHIN {
+                    // Its fault is of another kind, such as a date far ahead. It is given up.
+                    self.declare_complete(node, topic);
+                } else {
+                    return false;
+                }
             }
             NextStep::TrustArchive(archive) => {
                 let archive = self.index_of(*archive).expect("a node");

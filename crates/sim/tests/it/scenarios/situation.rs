@@ -222,7 +222,7 @@ fn the_word_of_an_archive_ends_when_it_returns_with_another_store() {
     world.crash(OWNER);
     world.wipe(OWNER);
     world.start(OWNER);
-    world.run_for(2 * SEC);
+    world.run_for(6 * SEC);
     assert_eq!(complete(&world, MEMBER), None);
 }
 
