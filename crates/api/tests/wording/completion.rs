@@ -140,7 +140,11 @@ fn only_a_trusted_archive_is_told_how_to_give_up_on_others() {
 fn warnings_are_shown_whether_or_not_the_history_is_complete() {
     let context = full_context();
     for status in [failed(&context), Status::new(&context, &state())] {
-        for warning in ["this node's key", "writes are held back", "3 items are here"] {
+        for warning in [
+            "this node's key",
+            "writes are held back",
+            "3 items are here",
+        ] {
             assert!(status.text.contains(warning), "{}", status.text);
         }
     }
