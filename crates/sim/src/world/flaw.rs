@@ -2,10 +2,9 @@
 //!
 //! The engine has no switches. A flaw changes what goes into it or comes out of it instead.
 
-use osier_core::{Completeness, KeyCache, Signed};
+use osier_core::{Checkpoint, Completeness, KeyCache, SetSum, Signed, StateHash, Tips};
 use osier_engine::{Input, Output, SessionEvent};
 use osier_policy::Ledger;
-use osier_proto::{Gossip, decode_gossip, limit::GOSSIP_PAYLOAD_BYTES_MAX};
 
 use super::World;
 use crate::event::NodeIndex;
@@ -17,8 +16,8 @@ pub enum Flaw {
     EarlyAcknowledgement = 1,
     /// Every provider that has pruned nothing says that it is complete.
     AlwaysComplete,
-    /// Nobody receives checkpoints.
-    NoCheckpoints,
+    /// A checkpoint that is passed on does not say what its signer holds.
+    NoSummary,
     /// A restart forgets the checkpoints of other archives.
     ForgetsCheckpoints,
     /// Holding as many entries as a checkpoint counts as covering it.
@@ -58,22 +57,19 @@ impl World {
                     ledger.encode()
                 });
             }
-            Input::Gossip { bytes, .. } if self.has_flaw(Flaw::NoCheckpoints) => {
-                let message = decode_gossip(bytes, GOSSIP_PAYLOAD_BYTES_MAX, &mut KeyCache::new());
-                if message.is_ok_and(|it| matches!(it.body, Gossip::Checkpoint(_))) {
-                    return None;
-                }
-            }
             Input::Session {
                 event: SessionEvent::Checkpoints(checkpoints),
                 ..
             } => {
-                if self.has_flaw(Flaw::NoCheckpoints) {
-                    return None;
-                }
-                if self.has_flaw(Flaw::LocalTimes) {
-                    for signed in &mut checkpoints.passed_on {
-                        *signed = self.dated_now(index, signed.clone());
+                for signed in &mut checkpoints.passed_on {
+                    if self.has_flaw(Flaw::NoSummary) {
+                        self.alter(signed, |checkpoint| {
+                            checkpoint.set = SetSum::EMPTY;
+                            checkpoint.state = StateHash::empty();
+                            checkpoint.tips = Tips::default();
+                        });
+                    } else if self.has_flaw(Flaw::LocalTimes) {
+                        self.alter(signed, |checkpoint| checkpoint.time = self.wall(index));
                     }
                 }
             }
@@ -92,17 +88,13 @@ impl World {
         }
     }
 
-    fn dated_now(
-        &self,
-        receiver: NodeIndex,
-        signed: Signed<osier_core::Checkpoint>,
-    ) -> Signed<osier_core::Checkpoint> {
-        let verified = signed
-            .verify(&mut KeyCache::new())
-            .expect("a node signed it");
+    /// Has a checkpoint's signer sign another in its place.
+    fn alter(&self, signed: &mut Signed<Checkpoint>, change: impl FnOnce(&mut Checkpoint)) {
+        let verified = signed.clone().verify(&mut KeyCache::new());
+        let verified = verified.expect("a node signed it");
         let signer = self.index_of(verified.signer()).expect("a node");
         let mut checkpoint = verified.into_inner();
-        checkpoint.time = self.nodes[receiver].clock.read(self.now).wall;
-        Signed::sign(&self.nodes[signer].secret, &checkpoint)
+        change(&mut checkpoint);
+        *signed = Signed::sign(&self.nodes[signer].secret, &checkpoint);
     }
 }

@@ -140,7 +140,7 @@ fn copies_and_dropped_text_lose_nothing() {
 #[test]
 fn removing_any_part_of_the_design_is_found() {
     let flaws = [
-        (Flaw::NoCheckpoints, one_misses_the_other(ARCHIVE, OWNER)),
+        (Flaw::NoSummary, an_announcement_is_lost()),
         (Flaw::ForgetsCheckpoints, an_announcement_is_lost()),
         (Flaw::CoversByCount, an_announcement_is_lost()),
         (
