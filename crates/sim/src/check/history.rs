@@ -127,6 +127,8 @@ impl Checks {
             len: self.history.len_at(archive, topic, time),
             floor: None,
         };
-        self.lacks_of(&prefix, node, OrderKey::MIN, Some(upto))
+        // A node's own write is on its disk a moment before the node is told so.
+        let upto = (archive != node).then_some(upto);
+        self.lacks_of(&prefix, node, OrderKey::MIN, upto)
     }
 }

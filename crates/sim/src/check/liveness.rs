@@ -117,7 +117,7 @@ impl World {
         by_itself || trusted.iter().any(can_confirm)
     }
 
-    fn archives_trusted_by(&self, node: NodeIndex, topic: usize) -> Vec<NodeIndex> {
+    pub(crate) fn archives_trusted_by(&self, node: NodeIndex, topic: usize) -> Vec<NodeIndex> {
         let providers = self
             .state(node, topic)
             .into_iter()

@@ -27,7 +27,10 @@ impl World {
     fn take_step(&mut self, node: NodeIndex, topic: usize, step: &NextStep) -> bool {
         match step {
             NextStep::ReachArchives(archives) => {
-                let gone = self.stopped(archives);
+                // The others are named because another archive waits for them, which says so too.
+                let trusted = self.archives_trusted_by(node, topic);
+                let mut gone = self.stopped(archives);
+                gone.retain(|archive| trusted.contains(archive));
                 for archive in &gone {
                     self.trust(node, topic, *archive, None);
                 }
