@@ -6,6 +6,9 @@
 //! entries that an archive listed as away took after its `since`, and entries that a person declared
 //! lost. `complete_until` and `as_of` are the same claim about an earlier time.
 //!
+//! A topic's owner may choose a rule that asks for agreement, so that one liar cannot block it. Under
+//! such a rule, the archives that confirm the claim outvote the announcements of fewer that are away.
+//!
 //! "Away since" is a claim too: the archive went out of reach while another one was running. The same
 //! goes for a disk that was wiped or restored, since the new one does not answer for it.
 
@@ -59,6 +62,8 @@ pub(crate) struct Claim {
     /// Every other archive that the node trusts, and the time since which it is listed as away.
     pub(crate) archives: Vec<(NodeIndex, Option<Timestamp>)>,
     pub(crate) about: About,
+    /// The nodes that agree on the claim. None, unless the topic's rule asks for agreement.
+    pub(crate) votes: usize,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -164,11 +169,23 @@ impl Checks {
         if self.has_liars() {
             return None;
         }
-        let mut archives = claim.archives.iter();
-        archives.find_map(|(archive, since)| {
-            self.lacks_durable(claim, *archive, *since)
-                .or_else(|| self.lacks_announced(claim, *archive, *since))
-        })
+        let mut unheard = Vec::new();
+        for (archive, since) in &claim.archives {
+            if let Some(what) = self.lacks_durable(claim, *archive, *since) {
+                return Some(what);
+            }
+            let Some(what) = self.lacks_announced(claim, *archive, *since) else {
+                continue;
+            };
+            if since.is_none() {
+                return Some(what);
+            }
+            unheard.push(what);
+        }
+        if claim.votes > unheard.len() {
+            return None;
+        }
+        unheard.into_iter().next()
     }
 
     /// Says why a node that vouches for itself must not list its archives as away.

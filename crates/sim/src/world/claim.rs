@@ -2,6 +2,7 @@
 
 use osier_core::{Away, EntryHash, Role, SessionId, Timestamp, TopicId};
 use osier_engine::{SyncEvent, Synced, TopicState};
+use osier_policy::Rule;
 use osier_proto::Lsn;
 
 use super::World;
@@ -32,6 +33,7 @@ impl World {
             upto,
             archives: self.archives_in(&state, &synced.away),
             about: synced.as_of.map_or(About::Now { began }, About::Earlier),
+            votes: self.votes_for(index, &state, &synced.away),
         };
         let mut wrong = self.checks.refutes(&claim);
         if synced.session.is_none() {
@@ -46,6 +48,18 @@ impl World {
         if let Some(what) = wrong.or_else(|| self.lacks_text(&claim)) {
             self.fail(format!("n{index}: HistorySynced, complete, and {what}"));
         }
+    }
+
+    /// The trusted nodes that stand behind a claim, if the topic's rule counts votes.
+    fn votes_for(&self, index: NodeIndex, state: &TopicState, away: &[Away]) -> usize {
+        let spec = &self.nodes[index].spec;
+        if !matches!(spec.rule, Rule::StrictMajority | Rule::Quorum { .. }) {
+            return 0;
+        }
+        let is_away = |node| away.iter().any(|it| it.node == node);
+        let providers = state.providers.iter();
+        let present = providers.filter(|it| it.trusted && it.connected && !is_away(it.node));
+        present.count() + usize::from(spec.role == Role::Archive)
     }
 
     /// The archives that a claim lists as away, without those that are in reach but do not answer.
@@ -79,6 +93,7 @@ impl World {
             upto: state.upto,
             archives: self.archives_in(&state, &detail.away),
             about: About::Earlier(until),
+            votes: 0,
         };
         if let Some(what) = self.checks.refutes(&claim) {
             self.fail(format!("n{index}: complete until {until:?}, and {what}"));
