@@ -1,6 +1,10 @@
 //! Reads one writer's copy of a topic. Every byte is checked against the writer's signature.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream, stream::BoxStream};
@@ -14,7 +18,9 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::{
     bucket::Bucket,
     error::{BucketError, Result},
-    limit::{BLOCK_ENTRIES_MAX, MANIFEST_BYTES_MAX, PROGRESS_EVERY, REQUESTS_MAX},
+    limit::{
+        BLOCK_ENTRIES_MAX, DAMAGED_MAX, MANIFEST_BYTES_MAX, PROGRESS_EVERY, REQUESTS_MAX, Sizes,
+    },
     manifest::{self, HEAD, Head, Manifest, list_path},
     seal::{Corrupt, Hash, Keys, Purpose},
     segment::{Block, Extent, Segment},
@@ -25,10 +31,15 @@ use crate::{
 pub struct Archive {
     pub(crate) bucket: Bucket,
     pub(crate) keys: Arc<Keys>,
-    topic: TopicId,
+    pub(crate) topic: TopicId,
     writer: NodeId,
+    pub(crate) sizes: Sizes,
     /// The lists of the last manifest, so that reading the next one usually takes one request.
     lists: Arc<Mutex<BTreeMap<Hash, Bytes>>>,
+    /// The objects that reads have found missing or corrupt. The writer's next upload repairs them.
+    pub(crate) damaged: Arc<Mutex<BTreeSet<String>>>,
+    /// Unlisted segments whose indexes were read, so that an interrupted search resumes.
+    pub(crate) found: Arc<Mutex<BTreeMap<Hash, Segment>>>,
 }
 
 impl Archive {
@@ -42,17 +53,23 @@ impl Archive {
             keys: Arc::new(keys),
             topic,
             writer,
+            sizes: Sizes::USUAL,
             lists: Arc::default(),
+            damaged: Arc::default(),
+            found: Arc::default(),
         }
     }
 
     /// Fetches the current manifest. The caller must judge its age.
     pub async fn manifest(&self) -> Result<Manifest> {
-        self.resolve(&self.bucket.get(HEAD, None).await?.0).await
+        let fetched = async { self.resolve(&self.bucket.get(HEAD, None).await?.0).await };
+        fetched.await.inspect_err(|error| self.note(HEAD, error))
     }
 
     /// The entries of `segments`, in order, a block at a time. Downloads run ahead in parallel.
     /// An empty batch shows that a slow one is making progress.
+    ///
+    /// A missing or corrupt part hides no other: the first such error comes last.
     pub fn entries(&self, segments: Vec<Segment>) -> BoxStream<'static, Result<Vec<WireEntry>>> {
         let archive = self.clone();
         let blocks = stream::iter(segments)
@@ -61,21 +78,25 @@ impl Archive {
             .buffered(REQUESTS_MAX)
             .map(|joined| joined.map_err(BucketError::from).flatten())
             .try_flatten()
+            .fuse()
             .boxed();
-        stream::unfold(
-            (blocks, self.bucket.clone()),
-            |(mut blocks, bucket)| async move {
-                let before = bucket.received_bytes();
-                let batch = loop {
-                    match timeout(PROGRESS_EVERY, blocks.next()).await {
-                        Ok(batch) => break batch?,
-                        Err(_) if bucket.received_bytes() > before => break Ok(Vec::new()),
-                        Err(_) => {}
+        let start = (blocks, self.bucket.clone(), None);
+        stream::unfold(start, |(mut blocks, bucket, mut damage)| async move {
+            let before = bucket.received_bytes();
+            let batch = loop {
+                match timeout(PROGRESS_EVERY, blocks.next()).await {
+                    Ok(Some(Err(error))) if error.is_damage() => {
+                        damage.get_or_insert(error);
+                        break Ok(Vec::new());
                     }
-                };
-                Some((batch, (blocks, bucket)))
-            },
-        )
+                    Ok(Some(batch)) => break batch,
+                    Ok(None) => break Err(damage.take()?),
+                    Err(_) if bucket.received_bytes() > before => break Ok(Vec::new()),
+                    Err(_) => {}
+                }
+            };
+            Some((batch, (blocks, bucket, damage)))
+        })
         .boxed()
     }
 
@@ -86,10 +107,7 @@ impl Archive {
 
     /// Fetches a block or index with one range request. It is verified, and still encrypted.
     pub async fn fetch(&self, segment: &Segment, extent: &Extent) -> Result<Bytes> {
-        let (sealed, _) = self
-            .bucket
-            .get(&segment.path(), Some(extent.range()))
-            .await?;
+        let sealed = self.get(segment, Some(extent.range())).await?;
         extent
             .hash
             .verify(&sealed)
@@ -121,7 +139,9 @@ impl Archive {
         if marker.topic != self.topic {
             return Err(corrupt("it describes another topic"));
         }
-        let (mut segments, mut lists, mut bytes) = (Vec::new(), BTreeMap::new(), 0);
+        let (mut segments, mut bytes) = (Vec::new(), 0);
+        let named: BTreeSet<&Hash> = head.lists.iter().collect();
+        self.lists.lock().retain(|name, _| named.contains(name));
         let mut fetches = stream::iter(head.lists.clone())
             .map(|name| self.fetch_list(name))
             .buffered(REQUESTS_MAX);
@@ -133,13 +153,13 @@ impl Archive {
                 return Err(corrupt("it lists too many segments"));
             }
             segments.extend(list);
-            lists.insert(name, sealed);
+            // At once, so that a slow manifest need not load in one attempt.
+            self.lists.lock().insert(name, sealed);
         }
         segments.extend_from_slice(&head.newest);
         if manifest::sum(&segments) != marker.summary.set {
             return Err(corrupt("its segments do not add up to its marker"));
         }
-        *self.lists.lock() = lists;
         Ok(Manifest {
             marker,
             segments,
@@ -152,7 +172,39 @@ impl Archive {
     }
 
     pub(crate) fn corrupt(&self, segment: &Segment, why: Corrupt) -> BucketError {
-        self.bucket.corrupt(&segment.path(), why)
+        self.corrupt_at(&segment.path(), why)
+    }
+
+    fn corrupt_at(&self, path: &str, why: Corrupt) -> BucketError {
+        let error = self.bucket.corrupt(path, why);
+        self.note(path, &error);
+        error
+    }
+
+    pub(crate) fn note(&self, path: &str, error: &BucketError) {
+        let mut damaged = self.damaged.lock();
+        if error.is_damage() && damaged.len() < DAMAGED_MAX {
+            damaged.insert(path.to_owned());
+        }
+    }
+
+    async fn get(&self, segment: &Segment, range: Option<Range<u64>>) -> Result<Bytes> {
+        if segment.is_placeholder() {
+            let entries = segment.span.set.count();
+            let what = format!("a run of {entries} entries that the writer has lost");
+            return Err(BucketError::Missing(what));
+        }
+        let (path, is_part) = (segment.path(), range.is_some());
+        let error = match self.bucket.get(&path, range).await {
+            Ok((bytes, _)) => return Ok(bytes),
+            Err(error) => error,
+        };
+        // Services have no common way of saying that a range lies beyond an object's end.
+        if is_part && error.is_out_of_range() {
+            return Err(self.corrupt(segment, "it is cut off"));
+        }
+        self.note(&path, &error);
+        Err(error)
     }
 
     async fn fetch_list(&self, name: Hash) -> Result<(Hash, Bytes)> {
@@ -168,7 +220,7 @@ impl Archive {
         self,
         segment: Segment,
     ) -> Result<BoxStream<'static, Result<Vec<WireEntry>>>> {
-        let (object, _) = self.bucket.get(&segment.path(), None).await?;
+        let object = self.get(&segment, None).await?;
         let index = segment.index.within(&object);
         let index = self.open_index(&segment, index.map_err(|why| self.corrupt(&segment, why))?)?;
         let open = move |block: Block| {
@@ -191,6 +243,6 @@ impl Archive {
     ) -> Result<T> {
         hash.verify(sealed)
             .and_then(|()| self.keys.open(purpose, sealed))
-            .map_err(|why| self.bucket.corrupt(path, why))
+            .map_err(|why| self.corrupt_at(path, why))
     }
 }

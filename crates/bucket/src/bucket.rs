@@ -1,11 +1,14 @@
 //! Requests to a storage service, bounded in size and time.
 
 mod connect;
+mod directory;
+mod environment;
 mod failure;
+mod replace;
 mod transport;
 
 use std::{
-    fmt, fs,
+    fmt,
     ops::Range,
     path::PathBuf,
     sync::{
@@ -16,17 +19,18 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt};
-use object_store::{
-    Attribute, GetOptions, ObjectStore, ObjectStoreExt, PutMode, PutOptions, UpdateVersion,
-    path::Path,
-};
+pub(crate) use object_store::UpdateVersion;
+use object_store::{GetOptions, ObjectStore, ObjectStoreExt, path::Path};
+use osier_core::Timestamp;
 use tokio::time::timeout;
 
+use self::replace::Quirks;
 use crate::{
+    blocking::blocking,
     credentials::Credentials,
     error::{BucketError, Result},
     limit::{LISTED_MAX, OBJECT_BYTES_MAX, SILENCE_MAX},
-    location::Location,
+    location::{Listed, Location},
     seal::Corrupt,
 };
 
@@ -40,13 +44,32 @@ pub struct Bucket {
     /// Why nothing can be written or listed.
     read_only: Option<&'static str>,
     received_bytes: Arc<AtomicU64>,
+    quirks: Arc<Quirks>,
 }
 
 impl Bucket {
     /// Sends no request, but may read certificates and credentials from disk.
     pub fn open(location: &Location, credentials: Credentials) -> Result<Self> {
+        Self::check_environment(location)?;
         connect::open(location, credentials)
             .map_err(|error| BucketError::Invalid(format!("cannot use {location}: {error}")))
+    }
+
+    /// Fails with the name of an environment variable that the location's service cannot use.
+    pub fn check_environment(location: &Location) -> Result<()> {
+        connect::check_environment(location)
+            .map_err(|why| BucketError::Invalid(format!("cannot use {location}: {why}")))
+    }
+
+    pub(crate) fn over(store: Arc<dyn ObjectStore>, prefix: Path) -> Self {
+        Self {
+            store,
+            prefix,
+            directory: None,
+            read_only: None,
+            received_bytes: Arc::default(),
+            quirks: Arc::default(),
+        }
     }
 
     pub(crate) fn child(&self, name: &str) -> Self {
@@ -117,32 +140,6 @@ impl Bucket {
         }
     }
 
-    /// Writes an object if it still has the `expected` version, where the service can tell.
-    pub(crate) async fn replace(
-        &self,
-        name: &str,
-        bytes: Bytes,
-        expected: Option<UpdateVersion>,
-    ) -> Result<()> {
-        let mut options = PutOptions::from(expected.map_or(PutMode::Create, PutMode::Update));
-        options
-            .attributes
-            .insert(Attribute::CacheControl, "no-cache".into());
-        match self
-            .store
-            .put_opts(&self.path(name), bytes.clone().into(), options)
-            .await
-        {
-            Ok(_) => Ok(()),
-            Err(object_store::Error::NotImplemented { .. }) => self.put(name, bytes).await,
-            // If a response is lost, the retry conflicts with our own write.
-            Err(error) => match self.get(name, None).await {
-                Ok((stored, _)) if stored == bytes => Ok(()),
-                _ => Err(self.failed(name, &error)),
-            },
-        }
-    }
-
     pub(crate) async fn delete(&self, name: &str) -> Result<()> {
         match self.store.delete(&self.path(name)).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => Ok(()),
@@ -150,39 +147,47 @@ impl Bucket {
         }
     }
 
-    /// The names of all objects, from every page of the listing.
-    pub(crate) async fn list(&self) -> Result<Vec<String>> {
+    /// The objects directly below the prefix, by name, from every page of the listing.
+    pub(crate) async fn list(&self) -> Result<Vec<Listed>> {
+        self.require_credentials()?;
+        let mut listed = match self.directory.clone() {
+            Some(path) => blocking(move || directory::list(&path)).await?,
+            None => self.list_remote().await?,
+        };
+        listed.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(listed)
+    }
+
+    async fn list_remote(&self) -> Result<Vec<Listed>> {
         let prefix = format!("{}/", self.prefix);
-        let (mut objects, mut names) = (self.store.list(Some(&self.prefix)), Vec::new());
+        let (mut objects, mut listed) = (self.store.list(Some(&self.prefix)), Vec::new());
         for _ in 0..LISTED_MAX {
             let next = objects.try_next().await;
             let Some(object) = next.map_err(|error| self.failed("", &error))? else {
-                return Ok(names);
+                return Ok(listed);
             };
-            names.extend(
-                object
-                    .location
-                    .as_ref()
-                    .strip_prefix(&prefix)
-                    .map(str::to_owned),
-            );
+            let name = object.location.as_ref().strip_prefix(&prefix);
+            let modified_ms = u64::try_from(object.last_modified.timestamp_millis());
+            listed.extend(name.filter(|it| !it.contains('/')).map(|name| Listed {
+                name: name.to_owned(),
+                bytes: object.size,
+                modified: Timestamp::from_millis(modified_ms.unwrap_or(0)),
+            }));
         }
         Err(BucketError::Unreachable(
             "its listing does not end".to_owned(),
         ))
     }
 
-    /// Removes what interrupted writes left in a directory, as far as possible. `object_store`
-    /// names these files `NAME#N`, and neither lists nor deletes them.
+    /// The prefix as a local directory, if it is one and does not exist.
+    pub(crate) fn absent_directory(&self) -> Option<&std::path::Path> {
+        self.directory.as_deref().filter(|path| !path.is_dir())
+    }
+
+    /// Removes what interrupted writes left in a directory, as far as possible.
     pub(crate) fn remove_partial_files(&self) {
-        let files = self
-            .directory
-            .iter()
-            .flat_map(fs::read_dir)
-            .flatten()
-            .flatten();
-        for file in files.filter(|it| it.file_name().as_encoded_bytes().contains(&b'#')) {
-            let _ = fs::remove_file(file.path());
+        if let Some(path) = &self.directory {
+            directory::remove_partial_files(path);
         }
     }
 

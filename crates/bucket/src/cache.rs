@@ -44,10 +44,19 @@ impl Cache {
         // It is usually absent. Any other problem is reported by the first write.
         let _ = fs::remove_dir_all(&directory);
         Self {
-            indexes: Mutex::new(LruCache::new(DECODED_MAX)),
-            blocks: Mutex::new(LruCache::new(DECODED_MAX)),
             directory,
             bytes_max,
+            ..Self::in_memory()
+        }
+    }
+
+    /// A cache that writes no files.
+    pub fn in_memory() -> Self {
+        Self {
+            indexes: Mutex::new(LruCache::new(DECODED_MAX)),
+            blocks: Mutex::new(LruCache::new(DECODED_MAX)),
+            directory: PathBuf::new(),
+            bytes_max: 0,
             files: Mutex::new(Files {
                 sizes: LruCache::unbounded(),
                 bytes: 0,

@@ -38,9 +38,7 @@ impl Archive {
         while let Some(result) = results.next().await {
             match result {
                 Ok(bytes) => read_bytes += bytes,
-                Err(fault @ (BucketError::Missing(_) | BucketError::Corrupt(..))) => {
-                    faults.push(fault);
-                }
+                Err(fault) if fault.is_damage() => faults.push(fault),
                 Err(error) => return Err(error),
             }
         }
@@ -52,7 +50,7 @@ impl Archive {
     }
 
     async fn check_sample(&self, segment: &Segment, number: usize) -> Result<u64> {
-        if !self.bucket.has(&segment.path(), segment.bytes()).await? {
+        if segment.is_placeholder() || !self.bucket.has(&segment.path(), segment.bytes()).await? {
             // Finds out what is wrong with it.
             return self.check_whole(segment).await;
         }
@@ -63,7 +61,7 @@ impl Archive {
         Ok(u64::from(segment.index.len) + u64::from(block.extent.len))
     }
 
-    async fn check_whole(&self, segment: &Segment) -> Result<u64> {
+    pub(crate) async fn check_whole(&self, segment: &Segment) -> Result<u64> {
         let (mut blocks, mut set) = (self.entries(vec![segment.clone()]), SetSum::EMPTY);
         while let Some(entries) = blocks.try_next().await? {
             set.add(&entries.iter().map(WireEntry::hash).collect());

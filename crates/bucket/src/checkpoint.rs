@@ -29,6 +29,7 @@ impl Archive {
     /// Must follow the head, or it would announce entries that the bucket lacks.
     pub(crate) async fn put_checkpoint(&self, checkpoint: &Signed<Checkpoint>) -> Result<()> {
         let sealed = self.keys.seal(Purpose::Checkpoint, checkpoint);
-        self.bucket.put(CHECKPOINT, sealed.into()).await
+        self.bucket.overwrite(CHECKPOINT, sealed.into()).await?;
+        Ok(())
     }
 }

@@ -37,9 +37,38 @@ pub enum BucketError {
     /// This node's store failed, or the node is stopping.
     #[error("{0}")]
     Local(String),
+    /// The service refused a conditional write, although the head had not changed.
+    #[error(
+        "the service says that the bucket's head was replaced during the upload, but still shows \
+         the old one"
+    )]
+    ConditionRefused,
+    /// A directory that this node has archived to is gone.
+    #[error("the copy in the directory {0} has vanished")]
+    Vanished(String),
+    /// Entries left the log during an upload.
+    #[error("the history changed during the upload")]
+    Changed,
 }
 
 impl BucketError {
+    /// Whether an object is gone or unreadable, as opposed to out of reach.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Missing(_) | Self::Corrupt(..))
+    }
+
+    /// Whether a range request failed because the object is shorter than it should be.
+    pub(crate) fn is_out_of_range(&self) -> bool {
+        // S3 and Azure, any web server, and `object_store`'s own checks.
+        let signs = [
+            "InvalidRange",
+            "416 Range",
+            "Wanted range starting at",
+            "Requested ",
+        ];
+        matches!(self, Self::Unreachable(why) if signs.iter().any(|sign| why.contains(sign)))
+    }
+
     /// What to do next. May be empty.
     pub fn hint(&self) -> &'static str {
         match self {
@@ -50,6 +79,14 @@ impl BucketError {
                 "check the URL, or see \"Repair\" in docs/guide/bucket.md"
             }
             Self::Conflict => "make sure that no other node runs with this key, and try again",
+            Self::ConditionRefused => {
+                "if no other node runs with this key, the service lacks conditional writes: set \
+                 AWS_CONDITIONAL_PUT=disabled"
+            }
+            Self::Vanished(_) => {
+                "mount its drive again, and uploads go on; `osier archive TOPIC` starts a new copy there"
+            }
+            Self::Changed => "try again; finished segments are kept",
             Self::Incomplete => "let it sync first; `osier status` says what it waits for",
             Self::Ahead(_) => {
                 "a running node fetches it from the bucket; `osier status` shows how far it is"

@@ -3,8 +3,9 @@
 //! | module | purpose |
 //! | --- | --- |
 //! | `archive` | reads one writer's copy of one topic: **start here** |
-//! | `upload`, `merge`, `garbage` | keep that copy up to date |
-//! | `lookup`, `cache` | fetch single entries that a store has offloaded |
+//! | `upload`, `merge` | keep that copy up to date, audit it and collect its garbage |
+//! | `rebuild` | finds its segments without the head |
+//! | `tier`, `lookup`, `cache` | fetch single entries that a store has offloaded |
 //! | `checkpoint` | the writer's checkpoint beside it |
 //! | `check` | verifies it |
 //! | `recovery` | what a lost node needs besides its key |
@@ -15,6 +16,7 @@
 //! and decides whether they are complete.
 
 mod archive;
+mod blocking;
 #[cfg_attr(not(feature = "object-storage"), path = "bucket/absent.rs")]
 mod bucket;
 mod cache;
@@ -22,7 +24,6 @@ mod check;
 mod checkpoint;
 mod credentials;
 mod error;
-mod garbage;
 #[cfg_attr(
     not(feature = "object-storage"),
     expect(dead_code, reason = "some limits are about requests")
@@ -32,9 +33,13 @@ mod location;
 mod lookup;
 mod manifest;
 mod merge;
+mod rebuild;
 mod recovery;
 mod seal;
 mod segment;
+#[cfg(feature = "testing")]
+pub mod testing;
+mod tier;
 mod upload;
 
 pub use self::{
@@ -45,12 +50,13 @@ pub use self::{
     credentials::Credentials,
     error::{BucketError, Result},
     location::Location,
-    lookup::Lookup,
+    lookup::{Lookup, Origin},
     manifest::Manifest,
     recovery::Recovery,
     seal::{Hash, VERSION as FORMAT_VERSION},
     segment::{Block, Extent, Segment, Span},
-    upload::{Audit, Upload, Uploaded},
+    tier::Tier,
+    upload::{Audit, Log, Revocation, Statement, Upload, Uploaded, Uploader},
 };
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use osier_core::Timestamp;
 use url::Url;
 
 use crate::{
@@ -13,7 +14,20 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Location(pub(crate) Url);
 
+/// An object in a listing.
+#[derive(Debug, Clone)]
+pub(crate) struct Listed {
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+    /// By the service's clock.
+    pub(crate) modified: Timestamp,
+}
+
 impl Location {
+    pub fn is_directory(&self) -> bool {
+        self.0.scheme() == "file"
+    }
+
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }

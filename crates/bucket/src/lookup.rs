@@ -2,81 +2,93 @@
 //!
 //! Entries are found by time and hash, so it does not matter how segments are merged or rewritten.
 
+mod manifest;
+
 use std::{
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicBool, Ordering},
-        mpsc,
-    },
-    time::{Duration, Instant},
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+    time::Duration,
 };
 
-use osier_core::{Entry, OrderKey, SignedEntry, Timestamp, Verified};
+use bytes::Bytes;
+use osier_core::{Entry, OrderKey, SignedEntry, Verified};
 use parking_lot::Mutex;
-use tokio::{runtime::Handle, task::block_in_place};
-use tokio_util::task::AbortOnDropHandle;
+use tokio::time::Instant;
 
+pub(crate) use self::manifest::KnownManifest;
 use crate::{
     archive::Archive,
     cache::{Cache, Decoded, Entries},
     error::{BucketError, Result},
     manifest::Manifest,
-    segment::{Block, Extent, Segment, Span},
+    seal::Hash,
+    segment::{Block, Extent, Segment},
 };
 
-/// How long a reader waits for a request and its retries: less than a session may be silent.
-const WAIT_MAX: Duration = Duration::from_secs(8);
+/// How long a damaged part or a search for unlisted segments is not repeated. Reading a lost range
+/// would otherwise cost a request per entry.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
 
-/// After an outage, requests fail unsent for this many times as long as it took to notice. Readers
-/// share threads with queries that need no bucket.
-const PAUSE_FACTOR: u32 = 4;
+/// The segments searched for an entry that is dated after the manifest, and so is probably in none.
+const SEGMENTS_IF_LATER_MAX: usize = 2;
 
-/// A request that takes longer marks the bucket as slow.
-const SLOW_AFTER: Duration = Duration::from_millis(500);
+pub(crate) type Found = Option<Arc<Verified<Entry>>>;
 
-/// The least time between two requests for the manifest.
-const RELOAD_AFTER: Duration = Duration::from_secs(1);
+/// Whose archive is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// This node's, so it may also use the segments that the head does not list.
+    Own,
+    Foreign,
+}
 
-/// A blocking reader of one archive.
+/// A reader of one archive.
 #[derive(Debug)]
 pub struct Lookup {
     archive: Archive,
+    origin: Origin,
     cache: Arc<Cache>,
-    runtime: Handle,
-    /// The newest one seen, so that a rollback has no effect.
-    manifest: Mutex<Option<Arc<Manifest>>>,
-    reloaded: Mutex<Option<(Instant, Result<Arc<Manifest>>)>>,
-    paused: Mutex<Option<(Instant, BucketError)>>,
-    is_slow: AtomicBool,
+    pub(crate) manifest: KnownManifest,
+    unlisted: tokio::sync::Mutex<Option<(Instant, Arc<[Segment]>)>>,
+    /// By the hash of the part.
+    damaged: Mutex<BTreeMap<Hash, (Instant, BucketError)>>,
+}
+
+/// Where a search gets the parts of segments.
+enum Reach<'a> {
+    Cache,
+    CacheOrBucket,
+    /// The entry itself must come from the bucket, in this pass.
+    Bucket(&'a mut Pass),
+}
+
+/// What one pass of reading entries back has fetched. The shared cache would hide that a segment
+/// has been damaged since it was filled.
+pub(crate) struct Pass {
+    cache: Cache,
+    /// The segments whose indexes were fetched.
+    segments: BTreeSet<Hash>,
+}
+
+impl Pass {
+    pub(crate) fn new() -> Self {
+        Self {
+            cache: Cache::in_memory(),
+            segments: BTreeSet::new(),
+        }
+    }
 }
 
 impl Lookup {
-    pub fn new(archive: Archive, cache: Arc<Cache>, runtime: Handle) -> Self {
+    pub fn new(archive: Archive, origin: Origin, cache: Arc<Cache>) -> Self {
         Self {
+            manifest: KnownManifest::new(archive.clone()),
             archive,
+            origin,
             cache,
-            runtime,
-            manifest: Mutex::default(),
-            reloaded: Mutex::default(),
-            paused: Mutex::default(),
-            is_slow: AtomicBool::new(false),
+            unlisted: tokio::sync::Mutex::default(),
+            damaged: Mutex::default(),
         }
-    }
-
-    /// Returns `None` if the last manifest lacks the entry. The caller must have authenticated the
-    /// hash, which the result is checked against.
-    pub fn entry(&self, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>> {
-        let known = self.manifest.lock().clone();
-        match known.map(|manifest| self.find(&manifest, key)) {
-            // Segments disappear a day after they were replaced.
-            None | Some(Err(BucketError::Missing(_))) => self.find(&*self.reload()?, key),
-            Some(found) => found,
-        }
-    }
-
-    /// Fetches the manifest again and returns its time.
-    pub fn refresh(&self) -> Result<Timestamp> {
-        Ok(self.reload()?.marker.time)
     }
 
     /// Whether it was made from this archive, or a clone.
@@ -84,130 +96,223 @@ impl Lookup {
         Arc::ptr_eq(&self.archive.keys, &archive.keys)
     }
 
-    /// Whether the archive was never read, because it is absent or access is denied. Never waits.
-    pub fn is_unusable(&self) -> bool {
-        use BucketError::{Denied, Missing};
-        let last = self.reloaded.try_lock();
-        matches!(
-            last.as_deref(),
-            Some(Some((_, Err(Denied(_) | Missing(_)))))
-        ) && self.manifest.lock().is_none()
+    /// Sends no request, and is ready at its first poll.
+    pub(crate) async fn cached(&self, key: &OrderKey) -> Found {
+        let manifest = self.manifest.get()?;
+        let segments = nearest_first(&manifest.segments, key);
+        self.find(segments, key, Reach::Cache).await.ok()?
     }
 
-    /// Whether the last request was slow.
-    pub fn is_slow(&self) -> bool {
-        self.is_slow.load(Ordering::Relaxed)
-    }
-
-    fn reload(&self) -> Result<Arc<Manifest>> {
-        // Held throughout, so that concurrent readers share the request.
-        let mut reloaded = block_in_place(|| self.reloaded.lock());
-        if let Some((at, result)) = &*reloaded
-            && at.elapsed() < RELOAD_AFTER
-        {
-            return result.clone();
+    /// Returns `None` if the archive lacks the entry. The caller must have authenticated the hash,
+    /// which the result is checked against.
+    pub(crate) async fn entry(&self, key: &OrderKey) -> Result<Found> {
+        if let Some(known) = self.manifest.get() {
+            match self.find_in(&known.segments, key).await {
+                found @ (Ok(Some(_)) | Err(BucketError::Unreachable(_))) => return found,
+                // Segments disappear a day after they were replaced. S3 then denies them to
+                // readers who may not list the bucket.
+                _ => {}
+            }
         }
-        let archive = self.archive.clone();
-        let result = self
-            .wait(async move { archive.manifest().await })
-            .map(|fetched| {
-                let mut known = self.manifest.lock();
-                known.take_if(|known| known.marker.time <= fetched.marker.time);
-                Arc::clone(known.get_or_insert_with(|| Arc::new(fetched)))
-            });
-        *reloaded = Some((Instant::now(), result.clone()));
-        result
+        let found = match self.manifest.reload().await {
+            Ok(manifest) => self.find_in(&manifest.segments, key).await,
+            Err(error) => Err(error),
+        };
+        match found {
+            Ok(None) => {}
+            Err(error) if error.is_damage() => {}
+            found => return found,
+        }
+        if self.origin == Origin::Foreign {
+            return Ok(None);
+        }
+        undamaged(self.find_in(&self.unlisted().await?, key).await)
     }
 
-    fn find(&self, manifest: &Manifest, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>> {
-        let covers = |span: &Span| (span.oldest..=span.newest).contains(key);
+    /// Reads an entry back from a segment that `manifest` lists (`TIE-1`).
+    pub(crate) async fn copy(
+        &self,
+        manifest: &Manifest,
+        key: &OrderKey,
+        pass: &mut Pass,
+    ) -> Result<Found> {
+        let mut segments = nearest_first(&manifest.segments, key);
+        if key.time > manifest.marker.time {
+            // If that misses the entry, it only stays on disk for longer.
+            segments.truncate(SEGMENTS_IF_LATER_MAX);
+        }
+        undamaged(self.find(segments, key, Reach::Bucket(pass)).await)
+    }
+
+    async fn find_in(&self, segments: &[Segment], key: &OrderKey) -> Result<Found> {
+        self.find(nearest_first(segments, key), key, Reach::CacheOrBucket)
+            .await
+    }
+
+    /// A damaged segment does not hide the others, but is the error if none has the entry.
+    async fn find(
+        &self,
+        segments: Vec<&Segment>,
+        key: &OrderKey,
+        mut reach: Reach<'_>,
+    ) -> Result<Found> {
+        let mut absent = Ok(None);
+        for segment in segments {
+            match self.search(segment, key, &mut reach).await {
+                Ok(None) => {}
+                Err(error) if error.is_damage() => absent = Err(error),
+                found => return found,
+            }
+        }
+        absent
+    }
+
+    async fn search(
+        &self,
+        segment: &Segment,
+        key: &OrderKey,
+        reach: &mut Reach<'_>,
+    ) -> Result<Found> {
+        let may_fetch = !matches!(reach, Reach::Cache);
+        let Some(index) = self.index(segment, may_fetch).await? else {
+            return Ok(None);
+        };
         let prefix: [u8; 4] = std::array::from_fn(|at| key.hash.as_bytes()[at]);
-        for segment in manifest.segments.iter().filter(|it| covers(&it.span)) {
-            let open = |sealed: &[u8]| Ok(self.archive.open_index(segment, sealed)?.into());
-            let index = self.read(&self.cache.indexes, segment, segment.index, open)?;
-            for block in index.iter().filter(|it| covers(&it.span)) {
-                for at in (0..block.prefixes.len()).filter(|at| block.prefixes[*at] == prefix) {
-                    let entry = self.entry_at(segment, block, at)?;
-                    if entry.hash() == key.hash {
-                        return Ok(Some(entry));
+        for block in index.iter() {
+            if block.span.depth_of(key).is_none() || !block.prefixes.contains(&prefix) {
+                continue;
+            }
+            let cache = match reach {
+                Reach::Bucket(pass) => {
+                    if !pass.segments.contains(&segment.name) {
+                        self.fetch(segment, segment.index).await?;
+                        pass.segments.insert(segment.name);
                     }
+                    &pass.cache
+                }
+                Reach::Cache | Reach::CacheOrBucket => &self.cache,
+            };
+            let Some(entries) = self.block(cache, segment, block, may_fetch).await? else {
+                continue;
+            };
+            for at in (0..entries.len()).filter(|at| block.prefixes[*at] == prefix) {
+                let entry = parsed(&entries, at)
+                    .ok_or_else(|| self.archive.corrupt(segment, "an entry is malformed"))?;
+                if entry.hash() == key.hash {
+                    return Ok(Some(entry));
                 }
             }
         }
         Ok(None)
     }
 
-    fn entry_at(
+    async fn index(&self, segment: &Segment, may_fetch: bool) -> Result<Option<Arc<[Block]>>> {
+        let open = |sealed: &[u8]| Ok(self.archive.open_index(segment, sealed)?.into());
+        let caches = (&self.cache.indexes, &*self.cache);
+        self.read(caches, (segment, segment.index), may_fetch, open)
+            .await
+    }
+
+    async fn block(
         &self,
+        cache: &Cache,
         segment: &Segment,
         block: &Block,
-        at: usize,
-    ) -> Result<Arc<Verified<Entry>>> {
-        let entries: Arc<Entries> =
-            self.read(&self.cache.blocks, segment, block.extent, |sealed| {
-                let rows = self.archive.open_block(segment, block, sealed)?.into_iter();
-                Ok(rows.map(|(_, wire)| (wire, OnceLock::new())).collect())
-            })?;
-        let entry = entries.get(at).and_then(|(wire, parsed)| {
-            let parse = || {
-                Some(Arc::new(
-                    SignedEntry::parse(wire.clone()).ok()?.trust_stored(),
-                ))
-            };
-            parsed.get_or_init(parse).clone()
-        });
-        entry.ok_or_else(|| self.archive.corrupt(segment, "an entry is malformed"))
+        may_fetch: bool,
+    ) -> Result<Option<Arc<Entries>>> {
+        let open = |sealed: &[u8]| {
+            let rows = self.archive.open_block(segment, block, sealed)?.into_iter();
+            Ok(rows.map(|(_, wire)| (wire, OnceLock::new())).collect())
+        };
+        let caches = (&cache.blocks, cache);
+        self.read(caches, (segment, block.extent), may_fetch, open)
+            .await
     }
 
     /// Reads from memory, disk or the bucket, whichever has the extent first.
-    fn read<T: ?Sized>(
+    async fn read<T: ?Sized + Send + Sync>(
         &self,
-        memory: &Decoded<T>,
-        segment: &Segment,
-        extent: Extent,
+        (memory, disk): (&Decoded<T>, &Cache),
+        (segment, extent): (&Segment, Extent),
+        may_fetch: bool,
         open: impl FnOnce(&[u8]) -> Result<Arc<T>>,
-    ) -> Result<Arc<T>> {
+    ) -> Result<Option<Arc<T>>> {
         if let Some(decoded) = memory.lock().get(&extent.hash.0) {
-            return Ok(Arc::clone(decoded));
+            return Ok(Some(Arc::clone(decoded)));
         }
-        let decoded = if let Some(sealed) = self.cache.read(extent.hash) {
+        let decoded = if let Some(sealed) = disk.read(extent.hash) {
             open(&sealed)?
-        } else {
-            let (archive, segment) = (self.archive.clone(), segment.clone());
-            let sealed = self.wait(async move { archive.fetch(&segment, &extent).await })?;
-            if let Err(error) = self.cache.write(extent.hash, &sealed) {
-                tracing::warn!(cache = ?self.cache, %error, "cannot cache a part of the bucket");
+        } else if may_fetch {
+            let sealed = self.fetch(segment, extent).await?;
+            if let Err(error) = disk.write(extent.hash, &sealed) {
+                tracing::warn!(cache = ?disk, %error, "cannot cache a part of the bucket");
             }
             open(&sealed)?
+        } else {
+            return Ok(None);
         };
         memory.lock().put(extent.hash.0, Arc::clone(&decoded));
-        Ok(decoded)
+        Ok(Some(decoded))
     }
 
-    /// Unlike `block_on`, this does not panic while the runtime shuts down.
-    fn wait<T: Send + 'static>(
-        &self,
-        request: impl Future<Output = Result<T>> + Send + 'static,
-    ) -> Result<T> {
-        let started = Instant::now();
-        if let Some((until, error)) = &*self.paused.lock()
-            && started < *until
+    async fn fetch(&self, segment: &Segment, extent: Extent) -> Result<Bytes> {
         {
-            return Err(error.clone());
+            let mut damaged = self.damaged.lock();
+            damaged.retain(|_, (at, _)| at.elapsed() < RETRY_AFTER);
+            if let Some((_, error)) = damaged.get(&extent.hash) {
+                return Err(error.clone());
+            }
         }
-        let (sender, receiver) = mpsc::sync_channel(1);
-        let task = self
-            .runtime
-            .spawn(async move { drop(sender.send(request.await)) });
-        let _task = AbortOnDropHandle::new(task);
-        let silent = |_| Err(BucketError::Unreachable("it does not answer".to_owned()));
-        let result = block_in_place(|| receiver.recv_timeout(WAIT_MAX)).unwrap_or_else(silent);
-        self.is_slow
-            .store(started.elapsed() > SLOW_AFTER, Ordering::Relaxed);
-        if let Err(error @ BucketError::Unreachable(_)) = &result {
-            let until = Instant::now() + started.elapsed() * PAUSE_FACTOR;
-            *self.paused.lock() = Some((until, error.clone()));
+        let fetched = self.archive.fetch(segment, &extent).await;
+        if let Err(error) = &fetched
+            && error.is_damage()
+        {
+            let failure = (Instant::now(), error.clone());
+            self.damaged.lock().insert(extent.hash, failure);
         }
-        result
+        fetched
+    }
+
+    async fn unlisted(&self) -> Result<Arc<[Segment]>> {
+        // Held throughout, so that concurrent readers share the search.
+        let mut last = self.unlisted.lock().await;
+        if let Some((at, segments)) = &*last
+            && at.elapsed() < RETRY_AFTER
+        {
+            return Ok(Arc::clone(segments));
+        }
+        let known = self.manifest.get();
+        let listed = known.as_ref().map_or(&[][..], |it| &it.segments);
+        let segments: Arc<[Segment]> = self.archive.unlisted(listed).await?.into();
+        *last = Some((Instant::now(), Arc::clone(&segments)));
+        Ok(segments)
+    }
+}
+
+/// The segments whose times include the entry's. One entry from a wrong clock stretches a segment
+/// over all later or earlier ones, but its other bound still lies near the rest of its entries.
+fn nearest_first<'a>(segments: &'a [Segment], key: &OrderKey) -> Vec<&'a Segment> {
+    let stored = segments.iter().filter(|it| !it.is_placeholder());
+    let mut candidates: Vec<&Segment> = stored
+        .filter(|it| it.span.depth_of(key).is_some())
+        .collect();
+    candidates.sort_by_key(|it| it.span.depth_of(key));
+    candidates
+}
+
+fn parsed(entries: &Entries, at: usize) -> Found {
+    let (wire, parsed) = entries.get(at)?;
+    let parse = || {
+        let entry = SignedEntry::parse(wire.clone()).ok()?;
+        Some(Arc::new(entry.trust_stored()))
+    };
+    parsed.get_or_init(parse).clone()
+}
+
+/// A damaged copy is no copy.
+fn undamaged(found: Result<Found>) -> Result<Found> {
+    match found {
+        Err(error) if error.is_damage() => Ok(None),
+        found => found,
     }
 }

@@ -37,6 +37,12 @@ impl Manifest {
         self.segments.iter().map(Segment::bytes).sum()
     }
 
+    /// How many entries the writer lists although it has lost them.
+    pub fn lost_entries(&self) -> u64 {
+        let lost = self.segments.iter().filter(|it| it.is_placeholder());
+        lost.map(|it| it.span.set.count()).sum()
+    }
+
     /// The objects that the head refers to.
     pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
         let lists = self.head.lists.iter().copied().map(list_path);

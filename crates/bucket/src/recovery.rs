@@ -2,12 +2,15 @@
 //!
 //! Only the node's key finds and opens the records. The key itself is never stored.
 
+use std::path::Path;
+
 use osier_core::{Domain, NodeSecret, TopicId};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     bucket::Bucket,
     error::{BucketError, Result},
+    location::Listed,
     seal::{Keys, Purpose},
 };
 
@@ -28,6 +31,15 @@ impl Recovery {
             bucket: bucket.child(&keys.name(b"")),
             keys,
         })
+    }
+
+    /// Fails if the bucket is a directory without this node's records, as beneath the mount point of
+    /// a drive that is gone. Call it only if the node has archived there.
+    pub fn require_present(&self) -> Result<()> {
+        match self.bucket.absent_directory().and_then(Path::parent) {
+            Some(path) => Err(BucketError::Vanished(path.display().to_string())),
+            None => Ok(()),
+        }
     }
 
     /// Stores how to find a topic's members again.
@@ -66,7 +78,11 @@ impl Recovery {
     /// Reads every record. One that cannot be read does not hide the others.
     pub async fn load<T: DeserializeOwned>(&self) -> Result<Vec<Result<T>>> {
         let mut records = Vec::new();
-        for name in self.bucket.list().await? {
+        for Listed { name, .. } in self.bucket.list().await? {
+            // Other programs leave files in a directory too.
+            if !Keys::is_name(&name) {
+                continue;
+            }
             records.push(self.bucket.get(&name, None).await.and_then(|(sealed, _)| {
                 let record = self.keys.open(Purpose::Recovery, &sealed);
                 record.map_err(|why| self.bucket.corrupt(&name, why))

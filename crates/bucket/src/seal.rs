@@ -18,6 +18,12 @@ pub const VERSION: u8 = 1;
 /// Why stored bytes are rejected.
 pub(crate) type Corrupt = &'static str;
 
+/// An object of a later format is not damaged, and must never be replaced.
+pub(crate) const NEWER_FORMAT: Corrupt = "its format is unknown; a newer osier may have written it";
+
+/// The first bytes of a zstd frame, and so of every plaintext.
+const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+
 /// The BLAKE3 hash of stored bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hash(pub(crate) [u8; 32]);
@@ -25,6 +31,12 @@ pub struct Hash(pub(crate) [u8; 32]);
 impl Hash {
     pub fn of(bytes: &[u8]) -> Self {
         Self(blake3::hash(bytes).into())
+    }
+
+    /// Reads an object's name. Files that other programs leave in a directory have other names.
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        let hash = Self(blake3::Hash::from_hex(name).ok()?.into());
+        (hash.to_string() == name).then_some(hash)
     }
 
     pub(crate) fn verify(self, bytes: &[u8]) -> Result<(), Corrupt> {
@@ -52,6 +64,7 @@ pub(crate) enum Purpose {
     Recovery = 5,
     Checkpoint = 6,
     Members = 7,
+    Audit = 8,
 }
 
 /// The keys of one directory.
@@ -76,6 +89,11 @@ impl Keys {
         let mut name = Hash(keyed_hash(&self.name, &[of])).to_string();
         name.truncate(32);
         name
+    }
+
+    /// Whether [`Self::name`] can return this text.
+    pub(crate) fn is_name(text: &str) -> bool {
+        text.len() == 32 && text.bytes().all(|c| c.is_ascii_hexdigit())
     }
 
     /// Equal values give equal bytes, which lets an upload resume. The nonce is a MAC of exactly
@@ -104,8 +122,10 @@ impl Keys {
         let ([version, nonce @ ..], body) = sealed
             .split_first_chunk::<{ 1 + NONCE_LEN }>()
             .ok_or("it is cut off")?;
-        if *version != VERSION {
-            return Err("its format is unknown; a newer osier may have written it");
+        match *version {
+            VERSION => {}
+            0 => return Err("it does not decrypt"),
+            _ => return Err(NEWER_FORMAT),
         }
         let (nonce, mut body) = (Nonce::assume_unique_for_key(*nonce), body.to_vec());
         let compressed = self
@@ -118,6 +138,30 @@ impl Keys {
             Ok((value, [])) => Ok(value),
             _ => Err("it does not decode"),
         }
+    }
+
+    /// Opens the value with which `bytes` end, and returns it with its offset.
+    pub(crate) fn open_last<T: DeserializeOwned>(
+        &self,
+        purpose: Purpose,
+        bytes: &[u8],
+    ) -> Option<(usize, T)> {
+        let offsets = (0..bytes.len()).rev();
+        let mut starts = offsets.filter(|at| self.may_start_value(&bytes[*at..]));
+        starts.find_map(|at| Some((at, self.open(purpose, &bytes[at..]).ok()?)))
+    }
+
+    /// Decrypts four bytes only, so that a search costs one pass.
+    fn may_start_value(&self, bytes: &[u8]) -> bool {
+        let Some(([VERSION, nonce @ ..], body)) = bytes.split_first_chunk::<{ 1 + NONCE_LEN }>()
+        else {
+            return false;
+        };
+        let (nonce, mut expected) = (Nonce::assume_unique_for_key(*nonce), ZSTD_MAGIC);
+        let sealed = self
+            .cipher
+            .seal_in_place_separate_tag(nonce, Aad::empty(), &mut expected);
+        sealed.is_ok() && body.starts_with(&expected)
     }
 }
 

@@ -9,12 +9,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     error::{BucketError, Result},
-    limit::{SEGMENT_BYTES, SEGMENT_TIPS_MAX},
+    limit::SEGMENT_TIPS_MAX,
     seal::{Corrupt, Hash, Keys, Purpose},
 };
 
 /// An entry with its position in the writer's log.
 pub(crate) type Row = (Lsn, WireEntry);
+
+/// The content of a description that stands for entries which nobody has any more.
+const LOST: Hash = Hash([0; 32]);
+
+/// The content of a description that was made from the segment's index alone.
+const UNKNOWN: Hash = Hash([0xff; 32]);
 
 /// A manifest's description of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +36,43 @@ pub struct Segment {
 }
 
 impl Segment {
+    /// Describes a stored object by its index. The next audit completes the description.
+    pub(crate) fn of_index(name: Hash, index: Extent, blocks: &[Block]) -> Option<Self> {
+        Some(Self {
+            name,
+            index,
+            span: span_of(blocks)?,
+            content: UNKNOWN,
+            tips: Vec::new(),
+        })
+    }
+
+    /// Stands in for entries that the writer can no longer read, so that the sums still add up and
+    /// readers learn of the gap. It counts as `bytes` large, and has no object.
+    pub(crate) fn placeholder(rows: &[(Lsn, OrderKey)], bytes: u64) -> Option<Self> {
+        let spans = rows.iter().map(|(lsn, key)| Span::of(*lsn, *key, 0));
+        let span = spans.reduce(Span::followed_by)?;
+        Some(Self {
+            name: LOST,
+            index: Extent {
+                offset: 0,
+                len: 0,
+                hash: LOST,
+            },
+            span: Span { bytes, ..span },
+            content: LOST,
+            tips: Vec::new(),
+        })
+    }
+
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.content == LOST
+    }
+
+    pub(crate) fn is_fully_described(&self) -> bool {
+        self.content != UNKNOWN
+    }
+
     /// The size of the stored object.
     pub fn bytes(&self) -> u64 {
         self.index.range().end
@@ -90,12 +133,30 @@ pub struct Span {
 }
 
 impl Span {
+    fn of(lsn: Lsn, key: OrderKey, bytes: u64) -> Self {
+        Self {
+            first: lsn,
+            last: lsn,
+            set: SetSum::from_iter([key.hash]),
+            oldest: key,
+            newest: key,
+            bytes,
+        }
+    }
+
+    /// How far an entry is from the nearer bound, in milliseconds. `None` if it cannot be inside.
+    pub(crate) fn depth_of(&self, key: &OrderKey) -> Option<u64> {
+        let distance = |bound: OrderKey| bound.time.as_millis().abs_diff(key.time.as_millis());
+        let is_inside = (self.oldest..=self.newest).contains(key);
+        is_inside.then(|| distance(self.oldest).min(distance(self.newest)))
+    }
+
     fn followed_by(mut self, next: Self) -> Self {
         self.last = next.last;
         self.set.add(&next.set);
         self.oldest = self.oldest.min(next.oldest);
         self.newest = self.newest.max(next.newest);
-        self.bytes += next.bytes;
+        self.bytes = self.bytes.saturating_add(next.bytes);
         self
     }
 }
@@ -105,10 +166,8 @@ impl Span {
 pub(crate) struct RowDigest(blake3::Hasher);
 
 impl RowDigest {
-    pub(crate) fn update(&mut self, rows: &[Row]) {
-        for row in rows {
-            self.0.update(&encode_canonical(row));
-        }
+    pub(crate) fn update(&mut self, row: &Row) {
+        self.0.update(&encode_canonical(row));
     }
 
     pub(crate) fn finish(&self) -> Hash {
@@ -136,17 +195,10 @@ impl SegmentBuilder {
             let key = entry.trust_stored().order_key();
             self.hashes.push(key.hash);
             prefixes.push(std::array::from_fn(|at| key.hash.as_bytes()[at]));
-            spans.push(Span {
-                first: *lsn,
-                last: *lsn,
-                set: SetSum::from_iter([key.hash]),
-                oldest: key,
-                newest: key,
-                bytes: wire.size() as u64,
-            });
+            spans.push(Span::of(*lsn, key, wire.size() as u64));
         }
         if let Some(span) = spans.into_iter().reduce(Span::followed_by) {
-            self.content.update(rows);
+            rows.iter().for_each(|row| self.content.update(row));
             let extent = self.append(&keys.seal(Purpose::Block, &rows));
             self.blocks.push(Block {
                 extent,
@@ -157,13 +209,14 @@ impl SegmentBuilder {
         Ok(())
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.span().is_some_and(|span| span.bytes >= SEGMENT_BYTES)
+    /// The size of its entries before compression.
+    pub(crate) fn entry_bytes(&self) -> u64 {
+        self.blocks.iter().map(|block| block.span.bytes).sum()
     }
 
     /// Returns the description and the object, unless there are no entries.
     pub(crate) fn finish(mut self, keys: &Keys) -> Option<(Segment, Bytes)> {
-        let span = self.span()?;
+        let span = span_of(&self.blocks)?;
         let index = self.append(&keys.seal(Purpose::Index, &self.blocks));
         let mut tips = self.hashes;
         tips.retain(|hash| !self.predecessors.contains(hash));
@@ -181,13 +234,6 @@ impl SegmentBuilder {
         Some((segment, self.object.into()))
     }
 
-    fn span(&self) -> Option<Span> {
-        self.blocks
-            .iter()
-            .map(|it| it.span)
-            .reduce(Span::followed_by)
-    }
-
     fn append(&mut self, sealed: &[u8]) -> Extent {
         let size = |bytes: &[u8]| u32::try_from(bytes.len()).expect("a segment has a few MiB");
         let extent = Extent {
@@ -198,4 +244,8 @@ impl SegmentBuilder {
         self.object.extend_from_slice(sealed);
         extent
     }
+}
+
+fn span_of(blocks: &[Block]) -> Option<Span> {
+    blocks.iter().map(|it| it.span).reduce(Span::followed_by)
 }

@@ -1,6 +1,7 @@
 //! Archives in a directory, with small segments. `tests/it/bucket.rs` covers the network.
 
 mod checkpoint;
+mod repair;
 mod text;
 
 use std::{
@@ -17,7 +18,7 @@ use osier_core::{
     TopicSecret, Verified, Version, WireEntry,
     testing::{Chain, secret},
 };
-use osier_proto::{BucketMarker, testing::MemorySource};
+use osier_proto::{BucketMarker, View, testing::MemorySource};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -43,7 +44,7 @@ fn history(count: usize) -> Vec<Verified<Entry>> {
         .collect()
 }
 
-fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
+fn snapshot(source: &Arc<MemorySource>, now_ms: u64) -> Upload {
     let (topic, now) = (ticket().topic(), Timestamp::from_millis(now_ms));
     let (view, complete) = (
         source.snapshot(topic),
@@ -51,12 +52,43 @@ fn snapshot(source: &MemorySource, now_ms: u64) -> Upload {
     );
     let marker = BucketMarker::of(topic, &view, complete, now).unwrap();
     Upload {
-        checkpoint: checkpoint_of(&marker),
-        marker,
-        view: Box::new(view),
-        revoked: Arc::default(),
+        log: Log::new(Arc::clone(source) as _, topic, Arc::default()),
+        statement: Statement {
+            checkpoint: checkpoint_of(&marker),
+            marker,
+            point: view.point(),
+        },
+        revocations: Arc::default(),
         audit: Audit::Daily,
     }
+}
+
+/// Uploads as a process that has just started, until the audit has no steps left.
+async fn send_as(writer: u64, archive: &Archive, upload: Upload) -> Result<Uploaded> {
+    let Upload {
+        log,
+        statement,
+        revocations,
+        audit,
+    } = upload;
+    let (mut uploader, mut sent_bytes) = (Uploader::new(archive.clone()), 0);
+    for _ in 0..100 {
+        let step = Upload {
+            log: log.clone(),
+            statement: statement.clone(),
+            revocations: Arc::clone(&revocations),
+            audit,
+        };
+        let uploaded = uploader.upload(&secret(writer), step).await?;
+        sent_bytes += uploaded.sent_bytes;
+        if !uploaded.is_auditing {
+            return Ok(Uploaded {
+                sent_bytes,
+                ..uploaded
+            });
+        }
+    }
+    panic!("the audit does not end");
 }
 
 fn checkpoint_of(marker: &BucketMarker) -> Signed<Checkpoint> {
@@ -99,7 +131,7 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let location = dir.path().to_str().unwrap().parse().unwrap();
         let bucket = Bucket::open(&location, Credentials::Anonymous).unwrap();
-        let archive = Archive::new(&bucket, &ticket(), secret(1).node_id());
+        let archive = Archive::new(&bucket, &ticket(), secret(1).node_id()).with_small_sizes();
         Self {
             dir,
             bucket,
@@ -108,7 +140,7 @@ impl Rig {
     }
 
     async fn send(&self, upload: Upload) -> Result<Uploaded> {
-        self.archive.upload(&secret(1), upload).await
+        send_as(1, &self.archive, upload).await
     }
 
     async fn upload(&self, entries: &[Verified<Entry>], now_ms: u64) -> Uploaded {
@@ -249,8 +281,7 @@ async fn uploads_resume_send_only_news_and_merge() {
 async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let (rig, mut entries) = (Rig::new(), history(60));
     let other = Archive::new(&rig.bucket, &ticket(), secret(2).node_id());
-    other
-        .upload(&secret(2), snapshot(&MemorySource::with(2, &entries), 0))
+    send_as(2, &other, snapshot(&MemorySource::with(2, &entries), 0))
         .await
         .unwrap();
     let before = rig.upload(&entries, 0).await.manifest.segments;
@@ -264,12 +295,15 @@ async fn a_dropped_body_leaves_the_bucket_and_other_writers_are_untouched() {
     let after = audited.unwrap().manifest;
     assert_eq!(after.segments[1..], before[1..]);
     let due = AUDIT_EVERY_MS + GARBAGE_KEPT_MS;
-    rig.archive
-        .collect_garbage(&after, Timestamp::from_millis(due - 1))
+    let early = Upload {
+        audit: Audit::Now,
+        ..snapshot(&source, due - 1)
+    };
+    rig.send(early).await.unwrap();
+    assert!(old.exists(), "a reader may still need it");
+    rig.send(snapshot(&source, due + AUDIT_EVERY_MS))
         .await
         .unwrap();
-    assert!(old.exists(), "a reader may still need it");
-    rig.send(snapshot(&source, due)).await.unwrap();
     assert!(!old.exists() && !partial.exists());
     rig.assert_holds(&entries).await;
     assert_eq!(other.check(None).await.unwrap().faults, []);
@@ -283,7 +317,7 @@ async fn only_a_revocation_removes_entries() {
     let source = MemorySource::with(1, &entries);
     source.withdraw(&entries[39]);
     let mut partial = snapshot(&source, 1);
-    partial.marker.completeness = Completeness::Partial;
+    partial.statement.marker.completeness = Completeness::Partial;
     assert_eq!(
         rig.send(partial).await.unwrap_err(),
         BucketError::Incomplete
@@ -294,13 +328,17 @@ async fn only_a_revocation_removes_entries() {
     );
     rig.assert_holds(&entries).await;
 
-    let revoked = [secret(1).node_id()].into();
-    rig.send(Upload {
-        revoked,
+    let revoked_after = |last: &Verified<Entry>| Upload {
+        revocations: Arc::new([Revocation {
+            author: secret(1).node_id(),
+            last: Some(last.hash()),
+        }]),
         ..snapshot(&source, 1)
-    })
-    .await
-    .unwrap();
+    };
+    // This revocation keeps the entry, so it does not explain why the log lacks it.
+    let refused = rig.send(revoked_after(&entries[39])).await.unwrap_err();
+    assert_eq!(refused, BucketError::Ahead(entries[39].hash()));
+    rig.send(revoked_after(&entries[38])).await.unwrap();
     entries.pop();
     rig.assert_holds(&entries).await;
 
@@ -318,7 +356,7 @@ async fn a_marker_never_gets_older_or_needlessly_weaker() {
     rig.upload(&entries[..1], 50).await;
     for (count, expected) in [(1, (50, true)), (2, (51, false))] {
         let mut upload = snapshot(&MemorySource::with(1, &entries[..count]), 10);
-        upload.marker.completeness = Completeness::Outdated {
+        upload.statement.marker.completeness = Completeness::Outdated {
             complete_until: Timestamp::default(),
             unseen: vec![secret(2).node_id()],
         };

@@ -5,7 +5,7 @@ mod header;
 #[deny(missing_docs)]
 mod wire;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 
@@ -202,6 +202,17 @@ impl Entry {
             signature: self.0.signature,
             items: self.0.items.clone(),
         }
+    }
+
+    /// Like [`Self::to_wire`], with the items of these numbers dropped.
+    pub fn to_wire_without(&self, gone: &BTreeMap<u16, DropReason>) -> WireEntry {
+        let mut wire = self.to_wire();
+        for (&number, &reason) in gone {
+            if let Some(item) = wire.items.get_mut(usize::from(number)) {
+                *item = item.gone(reason);
+            }
+        }
+        wire
     }
 }
 

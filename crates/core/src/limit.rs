@@ -64,3 +64,9 @@ const _: () = assert!(ENTRY_BODY_BYTES_MAX <= u32::MAX as usize);
 const _: () = assert!(SPACE_TOPICS_MAX * (TOPIC_NAME_BYTES_MAX + 70) < CONTROL_BYTES_MAX);
 const _: () = assert!(CONTROL_BYTES_MAX < ENTRY_BODY_BYTES_MAX);
 const _: () = assert!(TICKET_ADDRESSES_MAX * TICKET_ADDRESS_BYTES_MAX < TICKET_BYTES_MAX);
+
+/// How far a time may be ahead of the local clock before one of the two clocks counts as wrong.
+pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
+
+/// A clock that shows a time before this, the start of 2020, has not been set yet.
+pub const CLOCK_SET_MS_MIN: u64 = 1_577_836_800_000;

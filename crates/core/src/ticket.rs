@@ -296,6 +296,9 @@ impl FromStr for Ticket {
     fn from_str(text: &str) -> Result<Self, TicketInvalid> {
         // Mail wraps long lines, quotes them with `>` and marks soft breaks with `=`.
         let text = text.replace(|c: char| c.is_whitespace() || c == '>' || c == '=', "");
+        // Prose adds quotes, brackets and a full stop, and phones add capitals.
+        let is_wrapping = |c: char| c.is_ascii_punctuation() || "“”‘’«»„".contains(c);
+        let text = text.trim_matches(is_wrapping).to_ascii_lowercase();
         let body = text.strip_prefix(PREFIX).ok_or(TicketInvalid::Prefix)?;
         if body.len() > limit::TICKET_BYTES_MAX * 2 {
             return Err(TicketInvalid::Damaged);

@@ -90,4 +90,9 @@ impl Timestamp {
     pub const fn as_millis(self) -> u64 {
         self.0
     }
+
+    /// Whether it is over ten minutes after `now`, so that one of the two clocks was wrong.
+    pub const fn is_far_ahead_of(self, now: Self) -> bool {
+        self.0 > now.0.saturating_add(crate::limit::FUTURE_SLACK_MS)
+    }
 }

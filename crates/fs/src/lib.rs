@@ -13,6 +13,7 @@ use std::{
     fs::File,
     io,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 /// What gives other users access to a file.
@@ -41,6 +42,17 @@ pub fn create_private_file(path: &Path) -> io::Result<File> {
 /// `None` if the file is private.
 pub fn exposure(path: &Path) -> io::Result<Option<Exposure>> {
     system::exposure(path)
+}
+
+/// Takes other users' access to a file away. Only its owner can do that.
+pub fn make_private(path: &Path) -> io::Result<()> {
+    system::make_private(path)
+}
+
+/// Gives what root has written below `dir` since `since` to the directory's owner, as far as this
+/// user may. A service could not open the files that `sudo` leaves in its directory otherwise.
+pub fn hand_to_owner(dir: &Path, since: SystemTime) {
+    system::hand_to_owner(dir, since);
 }
 
 /// Makes the name of a new or renamed file survive a power cut.

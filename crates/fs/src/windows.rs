@@ -62,3 +62,11 @@ pub(crate) fn exposure(path: &Path) -> io::Result<Option<Exposure>> {
 pub(crate) fn sync_dir(_: &Path) -> io::Result<()> {
     Ok(())
 }
+
+/// A file has no permission bits here, so nothing calls for this.
+pub(crate) fn make_private(_: &Path) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+/// New files inherit their directory's access control list.
+pub(crate) fn hand_to_owner(_: &Path, _: std::time::SystemTime) {}

@@ -42,6 +42,46 @@ impl BucketMarker {
             completeness,
         })
     }
+
+    /// Describes segments that a writer has found in its own bucket, and that no usable head lists.
+    /// It confirms nothing. `complete_until` is the time of a complete head that they continue, or 0.
+    pub fn of_found(
+        topic: TopicId,
+        set: SetSum,
+        time: Timestamp,
+        complete_until: Timestamp,
+    ) -> Self {
+        Self {
+            topic,
+            time,
+            summary: Summary {
+                set,
+                ..Summary::empty()
+            },
+            holes: Vec::new(),
+            completeness: Completeness::Outdated {
+                complete_until,
+                unseen: Vec::new(),
+            },
+        }
+    }
+
+    /// Whether its entries include all of a snapshot that was complete when it was taken.
+    pub fn includes_complete_snapshot(&self) -> bool {
+        match &self.completeness {
+            Completeness::Complete { .. } => self.summary.coverage.is_complete(),
+            Completeness::Outdated { complete_until, .. } => {
+                self.is_of_found() && *complete_until > Timestamp::default()
+            }
+            Completeness::Partial => false,
+        }
+    }
+
+    /// Whether [`Self::of_found`] made it. Its state hash is then unknown.
+    fn is_of_found(&self) -> bool {
+        let has_entries_without_authors = self.summary.authors == 0 && !self.summary.set.is_empty();
+        has_entries_without_authors && !self.completeness.is_complete()
+    }
 }
 
 impl Payload for BucketMarker {

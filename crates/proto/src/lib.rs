@@ -50,6 +50,7 @@ pub mod limit;
 mod liveness;
 mod marker;
 mod message;
+mod offloaded;
 mod output;
 mod peer_address;
 mod proof;
@@ -84,6 +85,7 @@ pub use message::{
     Alive, Entries, Expect, Heads, Hello, HelloAck, Message, Mode, Phase, RangeFrame, Received,
     Refuse, RefuseReason, Summary, Verdict, Want, Window,
 };
+pub use offloaded::{Copies, LogRow, Offloaded, RowPage};
 pub use osier_core::StoreId;
 pub use output::{ClientEnd, CutReason, Ingest, ProviderEnd, SessionOutput, Started};
 pub use peer_address::PeerAddress;

@@ -4,7 +4,10 @@ use osier_core::{EntryHash, Head, NodeId, OrderKey, Seq, StoreId, TopicId, WireE
 use osier_reconcile::{Item, Storage};
 use serde::{Deserialize, Serialize};
 
-use crate::message::Summary;
+use crate::{
+    message::Summary,
+    offloaded::{LogRow, RowPage},
+};
 
 /// An entry's position in this node's log of a topic, from 1. Not comparable between nodes.
 #[derive(
@@ -66,7 +69,7 @@ impl ViewError {
     pub(crate) fn not_stored() -> Self {
         Self {
             doing: "storing a batch",
-            cause: "the batch was not stored".to_owned(),
+            cause: "the disk is nearly full or has failed; the log says which".to_owned(),
         }
     }
 }
@@ -87,6 +90,24 @@ pub trait View: Send {
 
     /// Reads the log from `after`, within both limits. The first entry may exceed `bytes_max`.
     fn log(&self, after: Lsn, entries_max: usize, bytes_max: usize) -> Result<LogPage, ViewError>;
+
+    /// Like [`View::entry`], but never waits for a bucket.
+    fn row(&self, hash: &EntryHash) -> Result<Option<LogRow>, ViewError> {
+        Ok(self.entry(hash)?.map(LogRow::Local))
+    }
+
+    /// Like [`View::log`], but never waits for a bucket. Offloaded entries count as no bytes.
+    fn rows(&self, after: Lsn, rows_max: usize, bytes_max: usize) -> Result<RowPage, ViewError> {
+        let LogPage { entries, done } = self.log(after, rows_max, bytes_max)?;
+        let local = |(lsn, entry)| (lsn, LogRow::Local(entry));
+        let rows = entries.into_iter().map(local).collect();
+        Ok(RowPage { rows, done })
+    }
+
+    /// Whether any entry is only in a bucket.
+    fn has_offloaded(&self) -> Result<bool, ViewError> {
+        Ok(false)
+    }
 
     /// The sorted tips of authors greater than `after`. Stops at the first author boundary after
     /// `heads_min` tips; an empty result marks the end.
@@ -162,6 +183,12 @@ pub trait Source: Send + Sync {
 
     /// Whether the topic's entries only pass through the disk on their way to a bucket (`TIE-1`).
     fn offloads(&self, _topic: TopicId) -> bool {
+        false
+    }
+
+    /// Whether entries arrive faster than they leave for a working bucket, so that the topic's
+    /// downloads should pause.
+    fn is_backlogged(&self, _topic: TopicId) -> bool {
         false
     }
 }

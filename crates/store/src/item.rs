@@ -1,9 +1,9 @@
 //! Log access for projections, including single items.
 
 use bytes::Bytes;
-use osier_core::WireEntry;
-use osier_proto::Lsn;
-use redb::{ReadOnlyTable, ReadTransaction, Table};
+use osier_core::{Timestamp, WireEntry};
+use osier_proto::{Lsn, RowPage};
+use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table};
 
 use crate::{
     error::Result,
@@ -43,7 +43,8 @@ pub struct ItemLocation {
 /// Reads single items.
 pub trait ItemSource {
     /// Returns an item's bytes if they are stored. Costs one lookup, or two for a large entry, and
-    /// one copy. An offloaded item blocks on the bucket.
+    /// one copy. For an offloaded item, a snapshot waits for the bucket, and a write needs
+    /// [`Store::with_entries`].
     fn item(&self, location: ItemLocation) -> Result<Option<Bytes>, redb::Error>;
 }
 
@@ -82,6 +83,30 @@ impl<'a> LogItems<'a> {
             entries_max,
             bytes_max,
         )
+    }
+
+    /// Like [`Self::entries`], but needs no bucket.
+    pub fn rows(
+        &self,
+        topic: TopicNo,
+        after: Lsn,
+        rows_max: usize,
+        bytes_max: usize,
+    ) -> Result<RowPage, redb::Error> {
+        let tables = (self.log, self.body);
+        Ok(log::rows(tables, (topic, after), rows_max, bytes_max)?)
+    }
+
+    /// The signed time of an entry, if it is held. Needs no bucket.
+    pub fn time(&self, topic: TopicNo, lsn: Lsn) -> Result<Option<Timestamp>, redb::Error> {
+        if let Some(stub) = log::stub_at(self.log, topic, lsn)? {
+            return Ok(Some(stub.key.time));
+        }
+        let Some(row) = self.log.get(&key::log(topic, lsn))? else {
+            return Ok(None);
+        };
+        let (header, _) = log::decode_header(row.value())?;
+        Ok(Some(header.time()))
     }
 
     /// Whether reading this entry needs the bucket.

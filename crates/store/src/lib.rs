@@ -65,6 +65,7 @@ mod topic;
 mod topic_txn;
 mod trust;
 mod wal;
+mod want_text;
 
 pub use acl::quarantine::{
     QUARANTINE_BYTES_MAX, QUARANTINE_BYTES_PER_AUTHOR_MAX, QUARANTINE_MAX,
@@ -81,12 +82,15 @@ pub use format::VERSION as FORMAT_VERSION;
 pub use item::{ItemLocation, ItemReader, ItemSource, LogEnd, LogItems};
 pub use key::TopicNo;
 pub use note::KNOWN_PEERS_MAX;
-pub use offload::cold::{ColdFault, ColdStorage};
 #[cfg(any(test, feature = "testing"))]
 pub use offload::testing::MemoryBucket;
+pub use offload::{
+    cold::{ColdFault, ColdStorage},
+    step::OffloadStep,
+};
 pub use open::{CACHE_BYTES_DEFAULT, StoreOptions};
 // Types that projections need.
-pub use osier_proto::{Lsn, StoreId, ViewError};
+pub use osier_proto::{LogRow, Lsn, StoreId, ViewError};
 pub use osier_reconcile::{Bound, Item, Storage, Sum, Summary, VectorStorage};
 pub use projection::{LogChange, Projection};
 pub use range_set::{RangeSet, RangeSets};

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use osier_core::{
     Entry, EntryHash, EntryHeader, Item, SignedEntry, Verified, WireEntry, decode_canonical, limit,
 };
-use osier_proto::Lsn;
+use osier_proto::{LogRow, Lsn, RowPage};
 use redb::Table;
 
 use crate::{
@@ -112,7 +112,7 @@ pub(crate) fn after(no: TopicNo, lsn: Lsn) -> impl RangeBounds<[u8; 12]> {
     (Bound::Excluded(first), Bound::Included(last))
 }
 
-/// Decodes the row at `lsn`, including its external items. A stub blocks on the bucket.
+/// Decodes the row at `lsn`, including its external items. A stub needs the bucket.
 pub(crate) fn read(
     body: &impl Scan<14, Blob>,
     cold: &Cold,
@@ -122,8 +122,25 @@ pub(crate) fn read(
 ) -> Result<WireEntry> {
     match Stub::decode(row)? {
         Some(stub) => cold.fetch(no, &stub).map(|copy| stub.restore(&copy)),
-        None => decode(row, &|item| read_body(body, &key::body(no, lsn, item))),
+        None => read_local(body, no, lsn, row),
     }
+}
+
+/// Like [`read`], but leaves a stub to the caller.
+pub(crate) fn read_row(
+    body: &impl Scan<14, Blob>,
+    no: TopicNo,
+    lsn: Lsn,
+    row: &[u8],
+) -> Result<LogRow> {
+    match Stub::decode(row)? {
+        Some(stub) => Ok(LogRow::Offloaded(stub.into())),
+        None => read_local(body, no, lsn, row).map(LogRow::Local),
+    }
+}
+
+fn read_local(body: &impl Scan<14, Blob>, no: TopicNo, lsn: Lsn, row: &[u8]) -> Result<WireEntry> {
+    decode(row, &|item| read_body(body, &key::body(no, lsn, item)))
 }
 
 /// Decodes a row. `body` fetches an external item by number.
@@ -252,4 +269,31 @@ fn check_length(bytes: Option<Bytes>, length: usize) -> Result<Bytes> {
     bytes
         .filter(|bytes| bytes.len() == length)
         .ok_or(Cause::Damaged("body row"))
+}
+
+/// The rows after `after`, within both limits. The first may exceed `bytes_max`.
+pub(crate) fn rows(
+    (log, body): (&impl Scan<12, Blob>, &impl Scan<14, Blob>),
+    (no, after): (TopicNo, Lsn),
+    rows_max: usize,
+    bytes_max: usize,
+) -> Result<RowPage> {
+    let (mut page, mut bytes) = (RowPage::default(), 0);
+    for row in log.scan(self::after(no, after))? {
+        let (key, row) = row?;
+        if page.rows.len() >= rows_max {
+            return Ok(page);
+        }
+        let lsn = key::fields(key.value())?;
+        let row = read_row(body, no, lsn, row.value())?;
+        if let LogRow::Local(entry) = &row {
+            bytes += entry.size();
+        }
+        if bytes > bytes_max && !page.rows.is_empty() {
+            return Ok(page);
+        }
+        page.rows.push((lsn, row));
+    }
+    page.done = true;
+    Ok(page)
 }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use osier_core::{EntryHash, EntryHeader, NodeId, OrderKey, Seq, WireEntry};
-use osier_proto::Lsn;
+use osier_proto::{LogRow, Lsn};
 use redb::{AccessGuard, ReadableTable};
 
 use crate::{
@@ -13,17 +13,19 @@ use crate::{
     key,
     key::{AuthorNo, TopicNo},
     log,
-    offload::stub::{Stub, is_stub},
+    offload::{
+        cold::Cold,
+        stub::{Stub, is_stub},
+    },
     row::{HeadRow, Tip, TopicStats},
     schema::{Blob, TableSet, Transaction},
-    store::Store,
     table::Scan,
 };
 
 impl<T: Transaction> TableSet<T> {
     /// Lets lookups read offloaded entries.
-    pub(crate) fn with_buckets(mut self, store: &Store) -> Self {
-        self.cold = store.cold();
+    pub(crate) fn with_buckets(mut self, cold: Cold) -> Self {
+        self.cold = cold;
         self
     }
 
@@ -69,6 +71,10 @@ impl<T: Transaction> TableSet<T> {
             lsn,
             self.row_at(no, lsn)?.value(),
         )
+    }
+
+    pub(crate) fn log_row_at(&self, no: TopicNo, lsn: Lsn) -> Result<LogRow> {
+        log::read_row(&self.body, no, lsn, self.row_at(no, lsn)?.value())
     }
 
     /// Returns `None` if the entry is offloaded or absent.

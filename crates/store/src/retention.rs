@@ -94,7 +94,7 @@ impl Store {
         now_ms: u64,
         unreplicated: Option<Unreplicated>,
     ) -> Result<PruneReport, StoreError> {
-        let has_bucket = self.offload_backlog(topic)?;
+        let has_bucket = self.sweep(topic)?.is_some();
         self.write("prune", |txn| {
             let no = txn.tables.number_or_unknown(&topic)?;
             let topic = &mut TopicTxn::open(txn, topic, no)?;

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use osier_core::{EntryHash, ForkProof, Head, NodeId, OrderKey, Seq, TopicId, WireEntry};
-use osier_proto::{LogPage, Lsn, MissingText, StorePoint, Summary, View, ViewError};
+use osier_proto::{
+    LogPage, LogRow, Lsn, MissingText, RowPage, StorePoint, Summary, View, ViewError,
+};
 use osier_reconcile::Storage;
 use redb::ReadTransaction;
 
@@ -13,7 +15,7 @@ use crate::{
     error::{Cause, Result, view},
     key,
     key::TopicNo,
-    log,
+    log, offload,
     order::view::OrderView,
     row::{HeadRow, HoleRow, TopicStats},
     schema,
@@ -34,7 +36,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     pub(crate) fn take(store: &Store, txn: &ReadTransaction, topic: TopicId) -> Result<Self> {
-        let tables = ReadTables::open(txn)?.with_buckets(store);
+        let tables = ReadTables::open(txn)?.with_buckets(store.cold());
         let no = tables.number_or_unknown(&topic)?;
         let stats = tables.stats(no)?;
         // Pin a cached index now: later commits would evict this version.
@@ -142,6 +144,25 @@ impl View for Snapshot {
             }
             page.done = true;
             Ok(page)
+        })
+    }
+
+    fn row(&self, hash: &EntryHash) -> Result<Option<LogRow>, ViewError> {
+        self.place(hash)?
+            .map(|lsn| view("reading an entry", || self.tables.log_row_at(self.no, lsn)))
+            .transpose()
+    }
+
+    fn rows(&self, after: Lsn, rows_max: usize, bytes_max: usize) -> Result<RowPage, ViewError> {
+        let tables = (&self.tables.log, &self.tables.body);
+        view("reading the log", || {
+            log::rows(tables, (self.no, after), rows_max, bytes_max)
+        })
+    }
+
+    fn has_offloaded(&self) -> Result<bool, ViewError> {
+        view("reading the log", || {
+            offload::has_stubs(&self.tables, self.no)
         })
     }
 

@@ -26,7 +26,7 @@ use crate::{
     error::{Cause, Result, StoreError, StoreFault},
     format,
     key::TopicNo,
-    offload::Offloader,
+    offload::{Offloader, cold::Fetched},
     open::StoreOptions,
     order::cache::IndexCache,
     projection::Projection,
@@ -43,6 +43,8 @@ use crate::{
 #[derive(Clone)]
 pub struct Store {
     pub(crate) inner: Arc<Inner>,
+    /// See [`Store::with_entries`].
+    pub(crate) fetched: Option<Arc<Fetched>>,
     /// `None` only in the guard's own handle.
     _guard: Option<Arc<CloseGuard>>,
 }
@@ -119,10 +121,12 @@ impl Store {
         });
         let guard = CloseGuard(Self {
             inner: Arc::clone(&inner),
+            fetched: None,
             _guard: None,
         });
         Self {
             inner,
+            fetched: None,
             _guard: Some(Arc::new(guard)),
         }
     }
@@ -281,7 +285,7 @@ impl Store {
                 let mut txn = WriteTxn {
                     store: self,
                     inner: &inner,
-                    tables: Tables::open(&inner)?.with_buckets(self),
+                    tables: Tables::open(&inner)?.with_buckets(self.cold_in_write()),
                     redo: None,
                 };
                 let value = write(&mut txn)?;
@@ -379,6 +383,10 @@ pub(crate) fn commit_durably(mut txn: WriteTransaction) -> Result<()> {
 impl Source for Store {
     fn offloads(&self, topic: TopicId) -> bool {
         self.is_offloading(topic)
+    }
+
+    fn is_backlogged(&self, topic: TopicId) -> bool {
+        self.has_offload_backlog(topic)
     }
 
     fn view(&self, topic: TopicId) -> Result<Box<dyn View>, ViewError> {

@@ -104,6 +104,13 @@ impl Store {
         })
     }
 
+    /// The number of topics, without reading them.
+    pub fn topic_count(&self) -> Result<u64, StoreError> {
+        self.read_records("count the topics of", |tables| {
+            Ok(redb::ReadableTableMetadata::len(&tables.topic)?)
+        })
+    }
+
     /// Changes whenever [`Store::topics`] may have. To cache that list, read this first.
     pub fn topics_version(&self) -> u64 {
         self.inner.topics_version.load(Ordering::SeqCst)

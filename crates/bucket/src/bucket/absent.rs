@@ -9,21 +9,21 @@
     reason = "the signatures are those of the real module"
 )]
 
-use std::{convert::Infallible, ops::Range};
+use std::{convert::Infallible, ops::Range, path::Path};
 
 use bytes::Bytes;
 
 use crate::{
     credentials::Credentials,
     error::{BucketError, Result},
-    location::Location,
+    location::{Listed, Location},
     seal::Corrupt,
 };
 
 #[derive(Debug, Clone)]
 pub struct Bucket(Infallible);
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct UpdateVersion;
 
 impl Bucket {
@@ -32,6 +32,14 @@ impl Bucket {
             "cannot use {location}: this program was built without the cargo feature \
              `object-storage` of osier"
         )))
+    }
+
+    pub fn check_environment(_: &Location) -> Result<()> {
+        Ok(())
+    }
+
+    pub(crate) fn absent_directory(&self) -> Option<&Path> {
+        match self.0 {}
     }
 
     pub(crate) fn child(&self, _: &str) -> Self {
@@ -62,7 +70,16 @@ impl Bucket {
         match self.0 {}
     }
 
-    pub(crate) async fn replace(&self, _: &str, _: Bytes, _: Option<UpdateVersion>) -> Result<()> {
+    pub(crate) async fn replace(
+        &self,
+        _: &str,
+        _: Bytes,
+        _: Option<UpdateVersion>,
+    ) -> Result<UpdateVersion> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn overwrite(&self, _: &str, _: Bytes) -> Result<UpdateVersion> {
         match self.0 {}
     }
 
@@ -70,7 +87,7 @@ impl Bucket {
         match self.0 {}
     }
 
-    pub(crate) async fn list(&self) -> Result<Vec<String>> {
+    pub(crate) async fn list(&self) -> Result<Vec<Listed>> {
         match self.0 {}
     }
 

@@ -3,7 +3,7 @@
 //! A client without credentials would ask the cloud's metadata address for some. Unless the
 //! operator wants that, it gets empty ones and leaves its requests unsigned (`BKT-6`).
 
-use std::sync::Arc;
+use std::{env, str::FromStr, sync::Arc};
 
 use object_store::{
     ClientOptions, ObjectStore, Result, RetryConfig, StaticCredentialProvider,
@@ -16,7 +16,7 @@ use object_store::{
 };
 use url::Url;
 
-use super::{Bucket, transport::Connector};
+use super::{Bucket, environment::settings, transport::Connector};
 use crate::{
     credentials::Credentials,
     limit::{RETRIES_MAX, RETRY_WAIT_MAX},
@@ -42,16 +42,32 @@ pub(super) fn open(Location(url): &Location, credentials: Credentials) -> Result
         _ => web(url)?,
     };
     Ok(Bucket {
-        store,
-        prefix: Path::from_url_path(url.path())?,
         directory: url.to_file_path().ok().filter(|_| url.scheme() == "file"),
         read_only,
-        received_bytes: Arc::default(),
+        ..Bucket::over(store, Path::from_url_path(url.path())?)
     })
 }
 
+pub(super) fn check_environment(Location(url): &Location) -> Result<(), String> {
+    match url.scheme() {
+        "s3" => settings::<S3>("AWS_").map(drop),
+        "gs" => settings::<Google>("GOOGLE_").map(drop),
+        "az" => settings::<Azure>("AZURE_").map(drop),
+        _ => Ok(()),
+    }
+}
+
+/// The settings of a service whose variables [`check_environment`] has accepted.
+fn checked_settings<K: FromStr>(prefix: &str) -> Vec<(K, String)> {
+    settings(prefix).unwrap_or_default()
+}
+
 fn s3(name: &str, credentials: Credentials) -> Result<Client> {
-    let mut builder = AmazonS3Builder::from_env()
+    let mut builder = AmazonS3Builder::new();
+    for (key, value) in checked_settings("AWS_") {
+        builder = builder.with_config(key, value);
+    }
+    builder = builder
         .with_bucket_name(name)
         // Requests use TLS unless the operator's endpoint says `http://`.
         .with_allow_http(true)
@@ -72,7 +88,14 @@ fn s3(name: &str, credentials: Credentials) -> Result<Client> {
 }
 
 fn google(name: &str, credentials: Credentials) -> Result<Client> {
-    let mut builder = GoogleCloudStorageBuilder::from_env()
+    let mut builder = GoogleCloudStorageBuilder::new();
+    if let Ok(path) = env::var("SERVICE_ACCOUNT") {
+        builder = builder.with_service_account_path(path.trim());
+    }
+    for (key, value) in checked_settings("GOOGLE_") {
+        builder = builder.with_config(key, value);
+    }
+    builder = builder
         .with_bucket_name(name)
         .with_retry(retry())
         .with_http_connector(Connector);
@@ -98,8 +121,17 @@ fn google(name: &str, credentials: Credentials) -> Result<Client> {
 }
 
 fn azure(name: &str, credentials: Credentials) -> Result<Client> {
-    let mut builder = MicrosoftAzureBuilder::from_env()
+    let mut builder = MicrosoftAzureBuilder::new();
+    for (key, value) in checked_settings("AZURE_") {
+        builder = builder.with_config(key, value);
+    }
+    if let Ok(endpoint) = env::var("IDENTITY_ENDPOINT") {
+        builder = builder.with_msi_endpoint(endpoint.trim());
+    }
+    builder = builder
         .with_container_name(name)
+        // Requests use TLS unless the operator's endpoint says `http://`.
+        .with_allow_http(true)
         .with_retry(retry())
         .with_http_connector(Connector);
     let has = |key| builder.get_config_value(&key).is_some();

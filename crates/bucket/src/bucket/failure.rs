@@ -12,11 +12,21 @@ impl BucketError {
             E::NotFound { .. } => Self::Missing(object.to_owned()),
             E::AlreadyExists { .. } | E::Precondition { .. } => Self::Conflict,
             E::PermissionDenied { .. } | E::Unauthenticated { .. } => Self::Denied(cause),
-            // S3 reports this with status 400.
-            _ if cause.contains("ExpiredToken") => Self::Denied(cause),
+            // S3 reports the first with status 400, and a refused listing has no kind of its own.
+            _ if cause.contains("ExpiredToken") || cause.starts_with("AccessDenied") => {
+                Self::Denied(cause)
+            }
             _ => Self::Unreachable(cause),
         }
     }
+}
+
+/// Whether the client or the service lacks a feature of the request. S3 says so with status 501.
+pub(super) fn is_not_implemented(error: &object_store::Error) -> bool {
+    let cause = root_cause(error);
+    matches!(error, object_store::Error::NotImplemented { .. })
+        || cause.starts_with("NotImplemented")
+        || cause.contains("501 Not Implemented")
 }
 
 /// The innermost cause as one line. It may quote a stranger's server.

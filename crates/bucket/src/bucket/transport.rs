@@ -1,5 +1,5 @@
 //! What `object_store`'s HTTP client lacks: `Retry-After`, timeouts that allow for the size of an
-//! upload, and a limit on error responses.
+//! upload, a limit on error responses, and responses without a length.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -54,11 +54,36 @@ impl HttpService for Transport {
             sleep(pause).await;
         }
         let limit = time_for(request.body().content_length() as u64);
-        timeout(limit, self.send(request)).await.map_err(|_| {
-            let why = format!("no answer within {} s", limit.as_secs());
-            HttpError::new_boxed(HttpErrorKind::Timeout, why.into())
-        })?
+        let is_read = matches!(request.method().as_str(), "GET" | "HEAD");
+        let sent = timeout(limit, self.send(request)).await;
+        let response = sent.map_err(|_| no_answer(limit))??;
+        let has_length = response.headers().contains_key("content-length");
+        if is_read && response.status().is_success() && !has_length {
+            return with_length(response).await;
+        }
+        Ok(response)
     }
+}
+
+/// Buffers a response in chunked encoding, because `object_store` insists on knowing its length.
+async fn with_length(response: HttpResponse) -> Result<HttpResponse, HttpError> {
+    let (mut head, body) = response.into_parts();
+    let (mut chunks, mut bytes) = (body.bytes_stream(), Vec::new());
+    // The caller rejects what is too large.
+    while bytes.len() as u64 <= OBJECT_BYTES_MAX {
+        let next = timeout(SILENCE_MAX, chunks.next()).await;
+        let Some(chunk) = next.map_err(|_| no_answer(SILENCE_MAX))? else {
+            break;
+        };
+        bytes.extend_from_slice(&chunk?);
+    }
+    head.headers.insert("content-length", bytes.len().into());
+    Ok(HttpResponse::from_parts(head, bytes.into()))
+}
+
+fn no_answer(limit: Duration) -> HttpError {
+    let why = format!("no answer within {} s", limit.as_secs());
+    HttpError::new_boxed(HttpErrorKind::Timeout, why.into())
 }
 
 impl Transport {

@@ -8,7 +8,9 @@ fn members() -> Vec<String> {
 
 /// The checkpoint of an upload of the first `count` entries.
 fn checkpoint_at(count: usize, now_ms: u64) -> Signed<Checkpoint> {
-    snapshot(&MemorySource::with(1, &history(count)), now_ms).checkpoint
+    snapshot(&MemorySource::with(1, &history(count)), now_ms)
+        .statement
+        .checkpoint
 }
 
 /// The objects are read, not compared, like those of `bucket.json`.
@@ -47,21 +49,19 @@ async fn the_golden_checkpoint_and_members_are_read() {
 async fn the_checkpoint_changes_only_with_the_marker() {
     let (rig, entries) = (Rig::new(), history(3));
     rig.upload(&entries[..1], 10).await;
-    let manifest = rig.upload(&entries, 20).await.manifest;
+    rig.upload(&entries, 20).await;
     let stored = async || rig.archive.checkpoint().await.unwrap();
     assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
 
     let behind = snapshot(&MemorySource::with(1, &entries[..2]), 30);
     rig.send(behind).await.unwrap_err();
-    let mut unsure = snapshot(&MemorySource::with(1, &entries), 40);
-    unsure.marker.completeness = Completeness::Outdated {
-        complete_until: Timestamp::default(),
-        unseen: vec![secret(2).node_id()],
-    };
-    rig.send(unsure).await.unwrap();
-    for ms in [AUDIT_EVERY_MS, AUDIT_EVERY_MS + GARBAGE_KEPT_MS] {
-        let now = Timestamp::from_millis(ms);
-        rig.archive.collect_garbage(&manifest, now).await.unwrap();
+    for ms in [40, AUDIT_EVERY_MS, 2 * AUDIT_EVERY_MS + GARBAGE_KEPT_MS] {
+        let mut unsure = snapshot(&MemorySource::with(1, &entries), ms);
+        unsure.statement.marker.completeness = Completeness::Outdated {
+            complete_until: Timestamp::default(),
+            unseen: vec![secret(2).node_id()],
+        };
+        rig.send(unsure).await.unwrap();
     }
     assert_eq!(stored().await, Some(checkpoint_at(3, 20)));
 }

@@ -142,6 +142,11 @@ impl WireEntry {
         }
     }
 
+    /// Its items, which are not yet known to match the header.
+    pub fn items(&self) -> &[Item] {
+        &self.items
+    }
+
     /// Rough size on the wire in bytes, for batching.
     pub fn size(&self) -> usize {
         let items: usize = self

@@ -38,8 +38,8 @@ pub struct BucketReader {
 enum State {
     Opening,
     Fetching(BucketMarker),
-    /// All parts have arrived, and their last batches are being committed.
-    Storing(BucketMarker),
+    /// Nothing more will arrive, and the last batches are being committed.
+    Storing(Result<BucketMarker, BucketFault>),
     Over,
 }
 
@@ -144,11 +144,17 @@ impl BucketReader {
         let State::Fetching(marker) = &self.state else {
             return;
         };
-        let handled = if let Some(batch) = batch {
-            batch.and_then(|entries| self.on_entries(entries, now))
-        } else {
-            self.state = State::Storing(marker.clone());
-            self.flush()
+        let handled = match batch {
+            Some(Ok(entries)) => self.on_entries(entries, now),
+            // What came before the fault is worth keeping.
+            Some(Err(fault)) => {
+                self.state = State::Storing(Err(fault));
+                self.flush()
+            }
+            None => {
+                self.state = State::Storing(Ok(marker.clone()));
+                self.flush()
+            }
         };
         self.advance(handled);
     }
@@ -265,8 +271,9 @@ impl BucketReader {
     fn advance(&mut self, handled: Result<(), BucketFault>) {
         match (handled, &self.state) {
             (Err(fault), _) => self.fail(fault),
-            (Ok(()), State::Storing(marker)) if self.intake.is_settled() => {
-                let verified = self.verify(marker).map(Box::new);
+            (Ok(()), State::Storing(fetched)) if self.intake.is_settled() => {
+                let verified = fetched.clone().and_then(|marker| self.verify(&marker));
+                let verified = verified.map(Box::new);
                 self.end(verified.map_or_else(ReadEnd::Failed, ReadEnd::Verified));
             }
             (Ok(()), _) => {}
@@ -281,7 +288,8 @@ impl BucketReader {
         // Set sums can be forged by mining, but the state hash cannot.
         let (ours, theirs) = (view.summary(), marker.summary);
         let whole = ours.coverage.is_complete() && theirs.coverage.is_complete();
-        let is_forged = whole && ours.set == theirs.set && ours.state != theirs.state;
+        let is_other_state = ours.state != theirs.state && !marker.is_of_found();
+        let is_forged = whole && ours.set == theirs.set && is_other_state;
         // Only authentic entries are counted.
         if self.intake.counted() != self.expected || is_forged {
             return Err(corrupt("its entries do not match its manifest"));

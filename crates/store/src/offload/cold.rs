@@ -1,37 +1,47 @@
 //! Reads offloaded entries back (`TIE-2`).
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use osier_core::{Entry, EntryHash, OrderKey, TopicId, Verified};
+use osier_proto::{Copies, Lsn};
 
 use super::stub::Stub;
 use crate::{
-    error::{Cause, Result, StoreFault},
+    error::{Cause, Result, StoreError, StoreFault},
     key::TopicNo,
+    schema::ReadTables,
     store::Store,
 };
 
-/// The buckets of a store's topics. Calls may block. Errors are sentences for the operator.
+/// The buckets of a store's topics. Errors are sentences for the operator.
 pub trait ColdStorage: Send + Sync {
-    /// Finds the topic's bucket and returns whether it has one, reachable or not. Precedes the
-    /// other calls, which may run within a write and must not use the store.
+    /// Finds the topic's bucket and returns whether it has one, reachable or not. Sends no request.
+    /// Precedes the other calls, which must not use the store.
     fn connect(&self, store: &Store, id: TopicId, topic: TopicNo) -> bool;
 
-    /// The entry with this time and hash, or `None` if the bucket lacks it.
+    /// The entry if it was read lately. Never waits: a miss has it fetched for the next attempt.
+    fn cached(&self, topic: TopicNo, key: &OrderKey) -> Option<Arc<Verified<Entry>>>;
+
+    /// The entry with this time and hash, or `None` if the bucket has lost it. May wait for a few
+    /// seconds, and is never called within a write.
     fn entry(&self, topic: TopicNo, key: &OrderKey)
     -> Result<Option<Arc<Verified<Entry>>>, String>;
 
-    /// Looks for new uploads. Returns a positive number that changes with the bucket's content.
-    fn refresh(&self, topic: TopicNo) -> Result<u64, String>;
+    /// Reads entries back for [`Store::offload_step`]. May wait.
+    fn copies(&self, topic: TopicNo, keys: &[OrderKey]) -> Result<Copies, String>;
 
-    /// Whether the bucket answers too slowly for commits to wait for it.
-    fn is_slow(&self, _topic: TopicNo) -> bool {
-        false
-    }
+    /// Says that a topic has many entries to offload.
+    fn wake(&self) {}
 }
+
+/// Offloaded entries that were fetched before a write.
+pub(crate) type Fetched = BTreeMap<EntryHash, Arc<Verified<Entry>>>;
 
 /// Why an offloaded entry cannot be read. The store itself is intact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -41,8 +51,7 @@ pub enum ColdFault {
     Unavailable(String),
     /// The bucket once had the entry.
     #[error(
-        "the topic's bucket no longer has the entry {0}; archive the topic to it again from a \
-         node that has everything"
+        "the topic's bucket no longer has the entry {0}; see \"Repair\" in docs/guide/bucket.md"
     )]
     Lost(EntryHash),
 }
@@ -61,13 +70,49 @@ impl ColdFault {
 #[derive(Default)]
 pub(crate) struct Cold {
     storage: Option<Arc<dyn ColdStorage>>,
+    fetched: Option<Arc<Fetched>>,
+    /// False in a write, because all topics share the one writer.
+    may_wait: bool,
     was_used: AtomicBool,
 }
 
 impl Store {
+    /// A handle whose writes can read the entries at these positions, even if they are offloaded.
+    /// Waits for the bucket, but holds no snapshot meanwhile.
+    pub fn with_entries(
+        &self,
+        positions: impl IntoIterator<Item = (TopicNo, Lsn)>,
+    ) -> Result<Self, StoreError> {
+        let doing = "fetch offloaded entries of";
+        let stubs = self.read(doing, |txn| {
+            let (tables, mut stubs) = (ReadTables::open(txn)?, Vec::new());
+            for (no, lsn) in positions {
+                stubs.extend(tables.stub_at(no, lsn)?.map(|stub| (no, stub)));
+            }
+            Ok(stubs)
+        })?;
+        let (cold, mut fetched) = (self.cold(), Fetched::new());
+        for (no, stub) in stubs {
+            let entry = cold.fetch(no, &stub);
+            fetched.insert(stub.key.hash, entry.map_err(|it| self.error(doing, it))?);
+        }
+        let mut handle = self.clone();
+        handle.fetched = Some(Arc::new(fetched));
+        Ok(handle)
+    }
+
     pub(crate) fn cold(&self) -> Cold {
         Cold {
+            may_wait: true,
+            ..self.cold_in_write()
+        }
+    }
+
+    pub(crate) fn cold_in_write(&self) -> Cold {
+        Cold {
             storage: self.offloader().storage.get().cloned(),
+            fetched: self.fetched.clone(),
+            may_wait: false,
             was_used: AtomicBool::new(false),
         }
     }
@@ -76,35 +121,30 @@ impl Store {
 impl Cold {
     /// The bucket's copy of an offloaded entry. It may have items that were dropped here.
     pub(crate) fn fetch(&self, no: TopicNo, stub: &Stub) -> Result<Arc<Verified<Entry>>> {
-        if let Some(entry) = self.find(no, &stub.key)? {
-            return Ok(entry);
+        self.was_used.store(true, Ordering::Relaxed);
+        let hash = stub.key.hash;
+        if let Some(entry) = self.fetched.as_ref().and_then(|it| it.get(&hash)) {
+            return Ok(Arc::clone(entry));
         }
-        self.refresh(no)?;
-        let lost = StoreFault::Bucket(ColdFault::Lost(stub.key.hash));
-        Ok(self.find(no, &stub.key)?.ok_or(lost)?)
-    }
-
-    pub(super) fn find(&self, no: TopicNo, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>> {
-        let entry = self.storage()?.entry(no, key).map_err(unavailable)?;
-        Ok(entry.filter(|entry| entry.hash() == key.hash))
-    }
-
-    pub(super) fn refresh(&self, no: TopicNo) -> Result<u64> {
-        self.storage()?.refresh(no).map_err(unavailable)
+        let Some(storage) = &self.storage else {
+            return Err(unavailable("the store was opened without its buckets"));
+        };
+        let copy = if self.may_wait {
+            storage.entry(no, &stub.key).map_err(unavailable)?
+        } else {
+            let pending = || unavailable("an entry is still being fetched; try again");
+            Some(storage.cached(no, &stub.key).ok_or_else(pending)?)
+        };
+        let copy = copy.filter(|copy| copy.hash() == hash);
+        Ok(copy.ok_or(StoreFault::Bucket(ColdFault::Lost(hash)))?)
     }
 
     /// Such a transaction cannot be replayed while the store opens.
     pub(crate) fn was_used(&self) -> bool {
         self.was_used.load(Ordering::Relaxed)
     }
-
-    fn storage(&self) -> Result<&dyn ColdStorage> {
-        self.was_used.store(true, Ordering::Relaxed);
-        let absent = || unavailable("the store was opened without its buckets".to_owned());
-        self.storage.as_deref().ok_or_else(absent)
-    }
 }
 
-fn unavailable(why: String) -> Cause {
-    StoreFault::Bucket(ColdFault::Unavailable(why)).into()
+pub(super) fn unavailable(why: impl Into<String>) -> Cause {
+    StoreFault::Bucket(ColdFault::Unavailable(why.into())).into()
 }

@@ -4,7 +4,7 @@
 //! 1   version, 2
 //! 8   time
 //! 32  hash
-//! 2   length of the header, 0 in an open topic
+//! 2   length of the header, usually 0 in an open topic
 //! n   header, as signed
 //!     for each item dropped here: 2 number, 1 reason
 //! ```
@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use osier_core::{DropReason, Entry, OrderKey, WireEntry};
+use osier_proto::Offloaded;
 
 use crate::{
     codec::Field,
@@ -78,12 +79,12 @@ impl Stub {
 
     /// The entry as this node holds it, given the bucket's copy.
     pub(crate) fn restore(&self, copy: &Entry) -> WireEntry {
-        let mut items = copy.items().to_vec();
-        for (&number, &reason) in &self.gone {
-            if let Some(item) = items.get_mut(usize::from(number)) {
-                *item = item.gone(reason);
-            }
-        }
-        WireEntry::from_parts(copy.header_bytes().clone(), &copy.signature(), items)
+        copy.to_wire_without(&self.gone)
+    }
+}
+
+impl From<Stub> for Offloaded {
+    fn from(Stub { key, gone, .. }: Stub) -> Self {
+        Self { key, gone }
     }
 }

@@ -9,12 +9,12 @@ use std::{
 };
 
 use osier_core::{Entry, OrderKey, TopicId, Verified};
-use osier_proto::{Lsn, View};
+use osier_proto::{Copies, Lsn, View};
 use parking_lot::Mutex;
 
 use crate::{ColdStorage, Store, TopicNo, log};
 
-/// One bucket for all topics.
+/// One bucket for all topics. It has no cache, so a write that needs it fails.
 #[derive(Debug, Default)]
 pub struct MemoryBucket {
     entries: Mutex<BTreeMap<OrderKey, Arc<Verified<Entry>>>>,
@@ -63,15 +63,22 @@ impl ColdStorage for MemoryBucket {
         true
     }
 
-    fn entry(&self, no: TopicNo, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>, String> {
-        self.refresh(no)?;
-        Ok(self.entries.lock().get(key).cloned())
+    fn cached(&self, _: TopicNo, _: &OrderKey) -> Option<Arc<Verified<Entry>>> {
+        None
     }
 
-    fn refresh(&self, _: TopicNo) -> Result<u64, String> {
+    fn entry(&self, no: TopicNo, key: &OrderKey) -> Result<Option<Arc<Verified<Entry>>>, String> {
+        Ok(self.copies(no, &[*key])?.entries.pop().flatten())
+    }
+
+    fn copies(&self, _: TopicNo, keys: &[OrderKey]) -> Result<Copies, String> {
         if self.is_down.load(Ordering::Relaxed) {
             return Err("it is down".to_owned());
         }
-        Ok(self.entries.lock().len() as u64 + 1)
+        let entries = self.entries.lock();
+        Ok(Copies {
+            revision: entries.len() as u64,
+            entries: keys.iter().map(|key| entries.get(key).cloned()).collect(),
+        })
     }
 }

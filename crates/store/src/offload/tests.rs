@@ -1,11 +1,12 @@
 use osier_core::{
-    Control, Coverage, DropReason, Role, Seq, Ticket, TopicSecret, WireEntry, Writing,
+    Control, Coverage, DropReason, Entry, Role, Seq, Ticket, TopicSecret, Verified, WireEntry,
+    Writing,
     testing::{Chain, secret, topic},
 };
-use osier_proto::{StoreId, View, ViewError};
+use osier_proto::{LogRow, Source, StoreId, View, ViewError};
 
-use super::{testing::MemoryBucket, *};
-use crate::{Batch, ControlRow, ItemLocation, TopicRecord};
+use super::{stub::Stub, testing::MemoryBucket, *};
+use crate::{Batch, ControlRow, ItemLocation, TopicRecord, log};
 
 const NO: TopicNo = TopicNo(1);
 const RING: Retention = Retention::Newest { entries: 5 };
@@ -86,7 +87,7 @@ fn only_what_the_bucket_returns_leaves_the_disk() {
     assert_eq!(log_of(&store).unwrap(), before);
 
     bucket.fill(&entries);
-    store.offload_step(topic()).unwrap();
+    while store.offload_step(topic()).unwrap() {}
     assert_eq!(stubs(&store), 25);
     assert_eq!(log_of(&store).unwrap(), before);
     assert_clean(&store);
@@ -213,5 +214,84 @@ fn a_ring_that_gains_a_bucket_can_take_its_history_back() {
     assert_clean(&store);
     commit(&store, &entries);
     assert_eq!(summary(), whole);
+    assert_clean(&store);
+}
+
+/// TIE-2
+#[test]
+fn a_write_reads_only_the_offloaded_entries_that_were_fetched_before() {
+    let entries = history();
+    let store = ring(Writing::Open, &entries);
+    let bucket = MemoryBucket::of(&store);
+    bucket.archive(&store, topic());
+    let read = |store: &Store| store.project("read", |_, it| it.entries(NO, Lsn::START, 1, 1));
+    assert!(read(&store).unwrap_err().to_string().contains("try again"));
+
+    let prepared = store.with_entries([(NO, Lsn::new(1))]).unwrap();
+    bucket.set_down(true);
+    assert_eq!(read(&prepared).unwrap()[0].1, entries[0].to_wire());
+    let rows = store
+        .snapshot(topic())
+        .unwrap()
+        .rows(Lsn::START, 99, 1 << 20);
+    let is_offloaded = |(_, row): &&(Lsn, LogRow)| matches!(row, LogRow::Offloaded(_));
+    assert_eq!(rows.unwrap().rows.iter().filter(is_offloaded).count(), 25);
+}
+
+/// TIE-1
+#[test]
+fn a_backlog_holds_up_its_own_topic_and_only_while_the_bucket_works() {
+    let mut chain = Chain::new(1);
+    let entries: Vec<_> = (0..1_100).map(|_| chain.next(b"x")).collect();
+    let store = ring(Writing::Open, &entries);
+    let bucket = MemoryBucket::of(&store);
+    bucket.fill(&entries);
+    store.prune(topic(), u64::MAX, None).unwrap();
+    assert_eq!(stubs(&store), 0, "the disk thread reads no bucket");
+    assert!(store.is_backlogged(topic()));
+
+    bucket.set_down(true);
+    store.offload_step(topic()).unwrap_err();
+    assert!(!store.is_backlogged(topic()));
+    bucket.set_down(false);
+    while store.offload_step(topic()).unwrap() {}
+    assert_eq!(
+        (stubs(&store), store.is_backlogged(topic())),
+        (1_095, false)
+    );
+}
+
+/// TIE-3
+#[test]
+fn a_recall_takes_what_is_left_and_waits_for_the_rest() {
+    let entries = history();
+    let store = ring(Writing::Open, &entries);
+    let bucket = MemoryBucket::of(&store);
+    bucket.archive(&store, topic());
+    bucket.fill(&entries[1..]);
+    configure(&store, Writing::Open, Retention::All);
+    while store.offload_step(topic()).unwrap() {}
+    assert_eq!((stubs(&store), store.has_offloaded(NO).unwrap()), (1, true));
+    bucket.fill(&entries);
+    while store.offload_step(topic()).unwrap() {}
+    assert_eq!(
+        (stubs(&store), store.has_offloaded(NO).unwrap()),
+        (0, false)
+    );
+}
+
+/// TIE-3
+#[test]
+fn a_floor_is_lifted_below_offloaded_entries() {
+    let entries = history();
+    let store = ring(Writing::Open, &entries[..15]);
+    store.prune(topic(), u64::MAX, None).unwrap();
+    commit(&store, &entries[15..]);
+    MemoryBucket::of(&store).archive(&store, topic());
+    assert!(stubs(&store) > 0);
+    store.lift_floor(topic()).unwrap();
+    assert_clean(&store);
+    commit(&store, &entries);
+    assert_eq!(log_of(&store).unwrap().len(), entries.len());
     assert_clean(&store);
 }

@@ -14,7 +14,7 @@ use crate::{
 
 /// Entries further in the future don't count towards a ring's size, so an author with a wrong clock
 /// cannot push out honest entries.
-pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
+pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 
 /// The oldest millisecond is kept whole if the ring stays within this multiple of its size, and
 /// otherwise pruned whole, so a burst cannot fill the disk.
