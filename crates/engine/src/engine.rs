@@ -177,6 +177,8 @@ impl Engine {
             | Input::GossipLagged { topic }
             | Input::Forks { topic, .. }
             | Input::LossFound { topic }
+            | Input::Unreadable { topic, .. }
+            | Input::TextLost { topic, .. }
             | Input::Close { topic } => *topic,
             Input::Pruned(report) => report.topic,
             Input::Session { key, .. } => self.routes.session(*key)?.topic,

@@ -107,6 +107,13 @@ pub enum Input {
     Forks { topic: TopicId, forks: Forks },
     /// An integrity check found possible data loss, so the node is no longer complete.
     LossFound { topic: TopicId },
+    /// Whether some offloaded entries are in no bucket any more. The node does not vouch meanwhile.
+    Unreadable { topic: TopicId, is_unreadable: bool },
+    /// Items that were dropped here by mistake now count as missing text.
+    TextLost {
+        topic: TopicId,
+        missing: MissingText,
+    },
     /// The operator declares the local history complete, because any node that held more is gone.
     /// Answered once durable.
     DeclareComplete { command: CommandId, topic: TopicId },

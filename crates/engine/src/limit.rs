@@ -108,7 +108,7 @@ pub const REPLACED_RETRY: Duration = Duration::from_secs(2);
 pub const INCOMPLETE_RETRY: Duration = Duration::from_millis(500);
 
 /// How far ahead a timestamp may be and still count as a ring's newest. Must match the store.
-pub const FUTURE_SLACK_MS: u64 = 10 * 60 * 1000;
+pub const FUTURE_SLACK_MS: u64 = osier_core::limit::FUTURE_SLACK_MS;
 
 /// Delay before a resync, plus up to 100% jitter, so that reordered gossip can arrive first.
 pub const BEHIND_SETTLE: Duration = Duration::from_millis(200);

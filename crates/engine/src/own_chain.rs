@@ -140,6 +140,11 @@ impl OwnChain {
         let mut last = *tip;
         let mut entries = Vec::with_capacity(write.entries.len());
         for items in write.entries {
+            let bytes: usize = items.iter().map(Bytes::len).sum();
+            if bytes > osier_core::limit::ENTRY_BODY_BYTES_MAX {
+                let cause = format!("an entry holds at most 1 MiB, not {bytes} bytes; split it");
+                return Err(invalid(cause));
+            }
             let seq = match last {
                 None => Seq::FIRST,
                 Some((seq, _)) => seq

@@ -29,6 +29,7 @@ mod session_result;
 mod split;
 mod status;
 mod text;
+mod wall_clock;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,6 +149,10 @@ pub(crate) struct Topic {
     forks: Forks,
     /// Whether any chain has forked. `forks` follows a commit only after a while.
     has_forks: bool,
+    /// The wall clock at the last event.
+    last_wall: Option<Timestamp>,
+    /// Whether an offloaded entry cannot be read any more (`TIE-5`).
+    is_unreadable: bool,
     /// Set by a handler to have completion evaluated after the current event.
     facts_changed: bool,
     /// During shutdown no session starts, and no peer is blamed for one that ends.
@@ -230,6 +235,8 @@ impl Topic {
             own_in_flight: Vec::new(),
             has_forks: !setup.forks.shown.is_empty(),
             forks: setup.forks,
+            last_wall: None,
+            is_unreadable: false,
             facts_changed: true,
             stopping: false,
             ticket: setup.ticket,
@@ -245,6 +252,7 @@ impl Topic {
 
     /// Applies an event, then evaluates completion if any fact changed.
     pub(crate) fn handle(&mut self, event: TopicEvent, cx: &mut Context<'_>) {
+        self.follow_wall_clock(cx);
         let was_awake = !matches!(event, TopicEvent::Input(Input::Slept));
         if was_awake && self.completion.is_complete() {
             self.completeness.complete_until = self.ledger.proven_until(cx.wall);
@@ -328,6 +336,11 @@ impl Topic {
             Input::Pruned(report) => self.pruned(&report),
             Input::Forks { forks, .. } => self.forks = forks,
             Input::LossFound { .. } => self.on_loss(cx),
+            Input::Unreadable { is_unreadable, .. } => {
+                self.facts_changed |= self.is_unreadable != is_unreadable;
+                self.is_unreadable = is_unreadable;
+            }
+            Input::TextLost { missing, .. } => self.on_text_lost(missing, cx),
             Input::Open(_) | Input::Tick => {}
         }
     }

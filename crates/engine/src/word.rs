@@ -37,7 +37,9 @@ pub(crate) fn cut(reason: CutReason) -> String {
         CutReason::Closed => "it closed the stream before its marker".to_owned(),
         CutReason::Cancelled => "it cancelled the session".to_owned(),
         CutReason::Fault => "the protocol was violated".to_owned(),
-        CutReason::Disk => "this node's own disk failed".to_owned(),
+        CutReason::Disk => {
+            "this node could not store its entries; check the free disk space".to_owned()
+        }
     }
 }
 
@@ -66,9 +68,13 @@ pub(crate) fn away(since: Timestamp) -> String {
     )
 }
 
-pub(crate) fn ahead(entries: u64) -> String {
-    let noun = if entries == 1 { "entry" } else { "entries" };
-    format!("it showed {entries} {noun}, and this node lacks some of them")
+pub(crate) fn ahead(showed: u64) -> String {
+    let showed = entries(showed);
+    format!("it showed {showed}, and this node lacks some of them")
+}
+
+pub(crate) fn entries(count: u64) -> String {
+    format!("{count} {}", if count == 1 { "entry" } else { "entries" })
 }
 
 /// Why an archive's history does not complete that of others; none if it does.

@@ -3,7 +3,8 @@
 //! Writes may continue meanwhile, because indexing is idempotent and order-independent.
 
 use osier_core::{Entry, SignedEntry, TopicId, Verified, WireEntry};
-use osier_store::{ItemReader, LogItems, Lsn, TopicNo};
+use osier_nostr::Seconds;
+use osier_store::{ItemReader, LogItems, Lsn, Store, TopicNo};
 use redb::{ReadTransaction, ReadableTableMetadata, TableHandle, WriteTransaction};
 
 use crate::{
@@ -53,6 +54,14 @@ impl EventIndex {
         Ok(RebuildReport { entries, events })
     }
 
+    /// Rebuilds the index as if events had been purged only through `purged`. One transaction
+    /// changes that time and clears the index, so that a crash leaves neither without the other.
+    pub(crate) fn start_again(&self, purged: Seconds) -> Result<(), Cause> {
+        let topics = self.topics(&self.store.begin_read()?)?;
+        self.prepare(&topics, true, Some(purged))?;
+        self.catch_up(false, &mut |_, _| {}).map(drop)
+    }
+
     /// Indexes the entries that the index lacks, and returns their number.
     pub(crate) fn catch_up(
         &self,
@@ -60,7 +69,7 @@ impl EventIndex {
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<u64, Cause> {
         let topics = self.topics(&self.store.begin_read()?)?;
-        self.prepare(&topics, from_scratch)?;
+        self.prepare(&topics, from_scratch, None)?;
         let total = self.entries_of(&topics)?;
         let mut done = 0;
         progress(done, total);
@@ -83,7 +92,12 @@ impl EventIndex {
     }
 
     /// Clears an outdated index, and records whether it is behind the log.
-    fn prepare(&self, topics: &Topics, from_scratch: bool) -> Result<(), Cause> {
+    fn prepare(
+        &self,
+        topics: &Topics,
+        from_scratch: bool,
+        purged: Option<Seconds>,
+    ) -> Result<(), Cause> {
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             if from_scratch || !meta::is_current(txn, &self.db.state)? {
                 let mut pruned = meta::is_pruned(&txn.open_table(schema::meta)?)?;
@@ -97,6 +111,9 @@ impl EventIndex {
                 }
             }
             let mut tables = Tables::open(txn)?;
+            if let Some(purged) = purged {
+                meta::set_purged(&mut tables.meta, purged)?;
+            }
             let mut behind = false;
             for (_, number) in topics {
                 behind |= indexed_through(&tables.topic, *number)? < items.log_end(*number)?.last;
@@ -115,20 +132,23 @@ impl EventIndex {
     }
 
     /// Verifies the next page outside the write transaction, so that writers don't wait for it.
-    fn verify_ahead(&self, number: TopicNo) -> Result<(), Cause> {
+    /// Returns a handle whose write can read that page, even if it is offloaded.
+    fn verify_ahead(&self, number: TopicNo) -> Result<Store, Cause> {
         let txn = self.store.begin_read()?;
         let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
         let items = ItemReader::open(&txn)?.with_buckets(&self.store);
         let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
+        drop((items, txn));
         for logged in self.db.verified_events(number, &read_entries(&page)?) {
             self.db.mark_verified(&logged.event);
         }
-        Ok(())
+        let positions = page.iter().map(|(lsn, _)| (number, *lsn));
+        Ok(self.store.with_entries(positions)?)
     }
 
     /// Indexes the next page of a topic's log, and returns its length.
     fn catch_up_step(&self, (topic, number): (TopicId, TopicNo)) -> Result<u64, Cause> {
-        self.verify_ahead(number)?;
+        let store = self.verify_ahead(number)?;
         let run = |txn: &WriteTransaction, items: &LogItems<'_>| {
             let after = indexed_through(&txn.open_table(schema::topic)?, number)?;
             let page = items.entries(number, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
@@ -143,7 +163,7 @@ impl EventIndex {
             table.insert(&number.get().to_be_bytes(), &last.get().to_be_bytes())?;
             Ok(page.len() as u64)
         };
-        Ok(self.store.project("build the event index of", run)?)
+        Ok(store.project("build the event index of", run)?)
     }
 }
 

@@ -18,7 +18,6 @@ use crate::{
     db::EventDb,
     error::Cause,
     index::Fresh,
-    meta,
     verify::LoggedEvent,
     view::{Admission, EventView},
 };
@@ -83,7 +82,7 @@ impl EventDb {
         }
         // After an error the commit takes the direct path, which reports it.
         let view = self.shared_view(store).ok()?;
-        let purged = meta::purged(&view.snapshot().tables.meta).ok()?;
+        let purged = view.snapshot().purged;
         let mut ids = BTreeSet::new();
         let is_plain = |LoggedEvent { event, .. }: &LoggedEvent| {
             event.kind().class() == Class::Regular

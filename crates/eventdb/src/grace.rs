@@ -5,16 +5,15 @@
 
 use osier_core::DropReason;
 use osier_nostr::Seconds;
-use osier_store::{ItemLocation, Lsn};
+use osier_store::ItemLocation;
 use redb::{ReadableTable, TableDefinition};
 
 use crate::{
     apply::Writer,
-    build::read_entries,
     error::{Cause, Context, EventDbError},
     index::EventIndex,
     key, limit, meta,
-    postdated::time_of,
+    postdated::seconds_of,
     schema::{self, open_if_exists},
 };
 
@@ -29,12 +28,9 @@ impl Writer<'_> {
         position: &ItemLocation,
         why: DropReason,
     ) -> Result<(), redb::Error> {
-        let before = Lsn::new(position.lsn.get() - 1);
-        for (_, entry) in read_entries(&self.items.entries(position.topic, before, 1, 1)?)? {
-            let key = row_key(
-                time_of(&entry).after(limit::SPREAD_S),
-                key::position(position),
-            );
+        if let Some(time) = self.items.time(position.topic, position.lsn)? {
+            let due = seconds_of(time).after(limit::SPREAD_S);
+            let key = row_key(due, key::position(position));
             self.txn.open_table(GRACE)?.insert(&key, &[why.to_byte()])?;
         }
         Ok(())

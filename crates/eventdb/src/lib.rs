@@ -39,6 +39,7 @@
 //! | `query_context`, `work_budget` | checking candidates, yielding to other queries |
 //! | `view`, `scan`, `count`, `collect` | snapshots, `REQ`, `COUNT`, NIP-77 |
 //! | `records`, `overlay`, `expired` | the sets that NIP-77 reconciles |
+//! | `clock` | recovery from a wrong clock |
 //! | `cold` | compact rows for events that have moved to a bucket |
 //! | `covered` | mirror progress |
 //! | `journal` | recent changes, for the search index |
@@ -50,6 +51,7 @@ mod apply;
 mod build;
 mod cache;
 mod check;
+mod clock;
 mod cold;
 mod collect;
 mod count;

@@ -15,6 +15,7 @@ pub const FORMAT: u32 = 4;
 const STATE: &str = "state";
 const COMMIT: &str = "commit";
 const PURGED: &str = "purged";
+const BELIEVED: &str = "believed";
 const BEHIND: &str = "behind";
 const PRUNED: &str = "forgets";
 
@@ -116,6 +117,19 @@ pub(crate) fn purged(meta: &impl ReadableTable<Text, Bytes>) -> Result<Seconds, 
 
 pub(crate) fn set_purged(meta: &mut MetaTable<'_>, until: Seconds) -> Result<(), redb::Error> {
     meta.insert(PURGED, until.get().to_be_bytes().as_slice())?;
+    Ok(())
+}
+
+/// A time at which the clock was not in doubt.
+pub(crate) fn believed(
+    meta: &impl ReadableTable<Text, Bytes>,
+) -> Result<Option<Seconds>, redb::Error> {
+    let seconds = number(meta, BELIEVED)?;
+    Ok(Seconds::new(seconds).filter(|_| seconds > 0))
+}
+
+pub(crate) fn set_believed(meta: &mut MetaTable<'_>, now: Seconds) -> Result<(), redb::Error> {
+    meta.insert(BELIEVED, now.get().to_be_bytes().as_slice())?;
     Ok(())
 }
 

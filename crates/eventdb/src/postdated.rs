@@ -6,9 +6,9 @@
 
 use std::{borrow::Borrow, time::SystemTime};
 
-use osier_core::{Entry, Verified};
+use osier_core::{Entry, Timestamp, Verified};
 use osier_nostr::{Class, Effect, Event, EventKind, Seconds, read_item};
-use osier_store::{LogItems, Lsn, TopicNo};
+use osier_store::{LogItems, LogRow, Lsn, TopicNo};
 
 use crate::{
     build::read_entries,
@@ -64,9 +64,19 @@ pub(crate) fn undo_effects(
     for topic in topics {
         let mut after = Lsn::START;
         loop {
-            let page = log.entries(topic, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?;
-            let Some((last, _)) = page.last() else { break };
+            let rows = log
+                .rows(topic, after, CATCH_UP_ENTRIES, CATCH_UP_BYTES)?
+                .rows;
+            let Some((last, _)) = rows.last() else { break };
             after = *last;
+            let mut page = Vec::new();
+            for (lsn, row) in rows {
+                match row {
+                    LogRow::Local(entry) => page.push((lsn, entry)),
+                    // A write cannot wait for it, so it counts like a pruned one.
+                    LogRow::Offloaded(it) => latest = latest.max(seconds_of(it.key.time)),
+                }
+            }
             for (lsn, entry) in read_entries(&page)? {
                 latest = latest.max(time_of(&entry));
                 // Filter first, to verify only the few signatures that matter.
@@ -91,6 +101,10 @@ pub(crate) fn undo_effects(
     )?)
 }
 
-pub(crate) fn time_of(entry: &Entry) -> Seconds {
-    Seconds::ZERO.after(entry.header().time().as_millis() / 1_000)
+fn time_of(entry: &Entry) -> Seconds {
+    seconds_of(entry.header().time())
+}
+
+pub(crate) fn seconds_of(time: Timestamp) -> Seconds {
+    Seconds::ZERO.after(time.as_millis() / 1_000)
 }

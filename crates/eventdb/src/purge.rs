@@ -18,13 +18,16 @@ use redb::{ReadableTable, ReadableTableMetadata, StorageError};
 use crate::{
     apply::Writer,
     cursor::Window,
-    error::{Context, EventDbError},
+    error::{Cause, Context, EventDbError},
     index::EventIndex,
     key, limit, meta,
     request::POSTDATED,
     row::{self, damaged},
     topic_effect::{Action, Slot, TopicEffects},
+    view::EventView,
 };
+
+const DOING: &str = "drop hidden events of";
 
 /// Whether a peer that never sees this event still reaches the same state, because a newer version,
 /// an address deletion or a vanish request implies its effects.
@@ -203,6 +206,10 @@ impl Writer<'_> {
             }
         }
         for position in positions {
+            if self.items.is_offloaded(position.topic, position.lsn)? {
+                self.review_later(&position)?;
+                continue;
+            }
             let Some(event) = held_event(self.items, position)? else {
                 continue;
             };
@@ -224,47 +231,50 @@ impl EventIndex {
     /// Drops the queued bodies in bounded transactions and returns their number. The log keeps each
     /// one's hash and the reason.
     pub fn drop_hidden(&self) -> Result<u64, EventDbError> {
-        let doing = "drop hidden events of";
         let mut dropped = 0;
         loop {
-            let view = self.view()?;
-            if view
-                .snapshot()
-                .tables
-                .drop_queue
-                .is_empty()
-                .context(doing)?
-            {
+            let chosen = self.next_to_drop().context(DOING)?;
+            if chosen.is_empty() {
                 return Ok(dropped);
             }
-            drop(view);
-            let step = self.store.drop_items(doing, |txn, items| {
-                if !meta::is_current(txn, &self.db.state)? {
-                    return Ok(Vec::new());
-                }
-                let mut writer = Writer::new(&self.db, txn, items, None)?;
-                let mut chosen = Vec::new();
-                for row in writer
-                    .tables
-                    .drop_queue
-                    .iter()?
-                    .take(limit::DROP_STEP_ITEMS)
-                {
-                    let (position, why) = row?;
-                    let [why] = *why.value();
-                    let why = DropReason::from_byte(why);
-                    let why = why.ok_or_else(|| damaged("a drop reason"))?;
-                    chosen.push((key::decode_position(position.value()), why));
-                }
-                for (position, _) in &chosen {
-                    writer.tables.drop_queue.remove(&key::position(position))?;
-                    if let Some(event) = held_event(items, *position)? {
-                        writer.forget_copy(&event, position, false)?;
-                    }
-                }
-                Ok(chosen)
-            });
-            dropped += step.context(doing)?;
+            dropped += self.drop_step(chosen).context(DOING)?;
         }
+    }
+
+    fn next_to_drop(&self) -> Result<Vec<(ItemLocation, DropReason)>, Cause> {
+        let (view, mut chosen) = (EventView::open(&self.db, &self.store)?, Vec::new());
+        let queue = &view.snapshot().tables.drop_queue;
+        for row in queue.iter()?.take(limit::DROP_STEP_ITEMS) {
+            let (position, why) = row?;
+            let [why] = *why.value();
+            let why = DropReason::from_byte(why).ok_or_else(|| damaged("a drop reason"))?;
+            chosen.push((key::decode_position(position.value()), why));
+        }
+        Ok(chosen)
+    }
+
+    fn drop_step(&self, queued: Vec<(ItemLocation, DropReason)>) -> Result<u64, Cause> {
+        let positions = queued.iter().map(|(it, _)| (it.topic, it.lsn));
+        let store = self.store.with_entries(positions)?;
+        let dropped = store.drop_items(DOING, |txn, items| {
+            let mut chosen = Vec::new();
+            if !meta::is_current(txn, &self.db.state)? {
+                return Ok(chosen);
+            }
+            let mut writer = Writer::new(&self.db, txn, items, None)?;
+            for (position, why) in queued {
+                // It may have left the queue since that was read.
+                let key = key::position(&position);
+                if writer.tables.drop_queue.remove(&key)?.is_none() {
+                    continue;
+                }
+                if let Some(event) = held_event(items, position)? {
+                    writer.forget_copy(&event, &position, false)?;
+                }
+                chosen.push((position, why));
+            }
+            Ok(chosen)
+        });
+        Ok(dropped?)
     }
 }

@@ -39,6 +39,8 @@ pub(crate) struct Snapshot {
     pub(crate) items: ItemReader,
     pub(crate) cold: Option<ColdTables<ReadTransaction>>,
     pub(crate) commit: Commit,
+    /// The time through which expired events have been purged.
+    pub(crate) purged: Seconds,
     /// Later events, up to the next transaction.
     pub(crate) deferred: Arc<Mutex<Deferred>>,
     /// Whether the index is up to date with the log.
@@ -85,6 +87,7 @@ impl EventView {
             items: ItemReader::open(&txn)?.with_buckets(store),
             cold: ColdTables::open(&txn)?,
             commit: meta::commit(&tables.meta)?,
+            purged: meta::purged(&tables.meta)?,
             is_caught_up: !meta::is_behind(&tables.meta)?,
             deferred,
             tables,
@@ -111,6 +114,8 @@ impl EventView {
     /// Whether an event may be appended. Does not consider other events in the same batch.
     pub fn admit(&self, event: &Event, now: Seconds) -> Result<Admission, EventDbError> {
         let doing = "look an event up in";
+        // The index would drop an event that expired by then, even if the clock has been set back.
+        let now = now.max(self.snapshot.purged);
         if let Some(hidden) = hidden_from_all(event, &self.snapshot.tables, now).context(doing)? {
             return Ok(Admission::Hidden(hidden));
         }

@@ -40,6 +40,11 @@ impl Clock {
     }
 }
 
+/// The time of day.
+pub fn wall_clock() -> Timestamp {
+    wall(SystemTime::now())
+}
+
 /// Sleeps until `at`, or forever if it is `None`.
 pub(crate) async fn until(at: Option<tokio::time::Instant>) {
     match at {

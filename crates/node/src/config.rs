@@ -12,6 +12,8 @@ pub struct NodeConfig {
     /// External addresses that the node cannot discover itself, such as a forwarded port.
     pub announce: Vec<SocketAddr>,
     pub discovery: Discovery,
+    /// Whether it dials nobody.
+    pub is_isolated: bool,
 }
 
 impl NodeConfig {
@@ -22,6 +24,7 @@ impl NodeConfig {
             listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0),
             announce: Vec::new(),
             discovery: Discovery::default(),
+            is_isolated: false,
         }
     }
 
@@ -40,6 +43,12 @@ impl NodeConfig {
     #[must_use]
     pub fn discovery(mut self, discovery: Discovery) -> Self {
         self.discovery = discovery;
+        self
+    }
+
+    #[must_use]
+    pub fn isolated(mut self, is_isolated: bool) -> Self {
+        self.is_isolated = is_isolated;
         self
     }
 

@@ -59,6 +59,8 @@ pub(crate) struct Driver {
     pub(crate) swarms: Swarms,
     pub(crate) connections: Arc<Connections>,
     pub(crate) buckets: Option<Arc<dyn BucketSource>>,
+    /// Whether it dials nobody.
+    pub(crate) is_isolated: bool,
     pub(crate) watchers: Watchers,
     pub(crate) listeners: Listeners,
     pub(crate) counters: SharedCounters,
@@ -249,6 +251,13 @@ impl Driver {
     fn execute(&mut self, output: Output) {
         match output {
             Output::Commit(commit) => self.disk.push(commit),
+            Output::OpenSession(OpenSession { key, .. }) if self.is_isolated => {
+                let cause = "this node is not running".to_owned();
+                let event = SessionEvent::Unreachable { cause };
+                self.engine
+                    .handle(self.awake_at, Input::Session { key, event });
+            }
+            Output::JoinGossip { .. } | Output::JoinPeers { .. } if self.is_isolated => {}
             Output::OpenSession(open) => self.open(Box::new(open)),
             Output::AdmitSession(grant) => self.grant(Box::new(grant)),
             Output::ReadBucket(request) => self.read(request),

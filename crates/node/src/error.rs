@@ -45,7 +45,13 @@ pub enum NodeError {
     /// The node has been shut down.
     #[error("the node has stopped; start it again")]
     Stopped,
-    /// The driver or the disk thread panicked.
+    /// The socket stopped working, as when its address is taken off the interface.
+    #[error(
+        "the socket for peers has failed, probably because its address was removed; start the \
+         node again, or listen on 0.0.0.0"
+    )]
+    SocketLost,
+    /// The driver, the disk thread or a network task panicked.
     #[error("the node has failed and stopped; start it again, and report it with its log")]
     Failed,
 }

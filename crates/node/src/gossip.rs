@@ -13,10 +13,14 @@ mod overlay;
 mod rejoin;
 mod wire;
 
-use std::{sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::stream::{FuturesUnordered, StreamExt};
+use futures_util::{
+    FutureExt,
+    future::join3,
+    stream::{FuturesUnordered, StreamExt},
+};
 use iroh::{Endpoint, EndpointId, Watcher, endpoint::Connection};
 use osier_core::{NodeId, TopicId};
 use osier_engine::Input;
@@ -68,6 +72,8 @@ struct Inner {
     closing: CancellationToken,
     /// Aborts the connections that are still flushing.
     closed: CancellationToken,
+    /// Set if the task for timers and inputs has panicked.
+    failed: CancellationToken,
 }
 
 #[derive(Debug)]
@@ -103,19 +109,25 @@ impl Swarms {
             tasks: TaskTracker::new(),
             closing: CancellationToken::new(),
             closed: CancellationToken::new(),
+            failed: CancellationToken::new(),
         });
         let closing = inner.closing.clone();
         let this = Arc::clone(&inner);
         inner
             .tasks
             .spawn(closing.run_until_cancelled_owned(async move {
-                tokio::join!(
-                    this.forward_inputs(),
-                    this.run_timers(),
-                    this.advertise_addresses()
-                );
+                let (inputs, timers) = (this.forward_inputs(), this.run_timers());
+                let all = join3(inputs, timers, this.advertise_addresses());
+                if AssertUnwindSafe(all).catch_unwind().await.is_err() {
+                    this.failed.cancel();
+                }
             }));
         Self { inner }
+    }
+
+    /// Resolves if gossip has stopped working.
+    pub(crate) async fn failed(&self) {
+        self.inner.failed.cancelled().await;
     }
 
     /// Joins a topic's swarm. If already joined, adds the bootstrap peers.
@@ -207,9 +219,9 @@ impl Inner {
                         Sent::Queued => {}
                         Sent::Dial => self.dial(to),
                         Sent::Dropped => self.dropped(&mut state),
+                        Sent::TooManyDials => state.overlay.disconnected(to, Instant::now()),
                     }
                 }
-                Output::Release(peer) => state.links.release(peer),
                 Output::Located(peer, at) => self.located(peer, &at),
             }
         }
@@ -358,8 +370,8 @@ impl Inner {
             let Some(message) = incoming.next().await else {
                 break;
             };
-            let from = connection.remote_id();
-            self.update(|state, now| state.overlay.received(from, message, now));
+            let (from, swarm) = (connection.remote_id(), incoming.swarm);
+            self.update(|state, now| state.overlay.received(from, (swarm, message), now));
         }
         incoming.stop();
     }

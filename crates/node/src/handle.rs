@@ -9,10 +9,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use osier_core::{Checkpoint, EntryHash, Kind, NodeId, Role, Signed, TopicId};
+use osier_core::{Checkpoint, DropReason, EntryHash, Kind, NodeId, Role, Signed, TopicId};
 use osier_engine::{CommandId, CompletionDetail, Input, PassedOn, Rank, Reply, Rule, TopicState};
-use osier_proto::BucketMarker;
-use osier_store::{Snapshot, Store, TopicRecord};
+use osier_proto::{BucketMarker, StorePoint, View};
+use osier_store::{Store, TopicRecord};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
@@ -56,13 +56,13 @@ pub(crate) struct Resources {
     pub(crate) store: Store,
 }
 
-/// What an upload needs.
+/// What an upload says of a topic.
 #[derive(Debug)]
 pub struct BucketSnapshot {
-    pub view: Snapshot,
-    /// Describes `view`.
+    /// Where the log ended.
+    pub point: StorePoint,
     pub marker: BucketMarker,
-    /// `view` holds all of it.
+    /// The marker includes all of it.
     pub checkpoint: Signed<Checkpoint>,
 }
 
@@ -242,6 +242,32 @@ impl Node {
         self.apply(Input::LossFound { topic }).await
     }
 
+    /// Reports whether some offloaded entries are in no bucket any more.
+    pub async fn set_unreadable(
+        &self,
+        topic: TopicId,
+        is_unreadable: bool,
+    ) -> Result<(), NodeError> {
+        let input = Input::Unreadable {
+            topic,
+            is_unreadable,
+        };
+        self.apply(input).await
+    }
+
+    /// Asks the archives again for the items that this node has dropped for `reason`, by mistake.
+    pub async fn want_text(&self, topic: TopicId, reason: DropReason) -> Result<(), NodeError> {
+        let want = move |store: &Store, _| {
+            let wanted = store.want_text(topic, reason);
+            wanted.map_err(topic::failed("listing dropped text"))
+        };
+        let missing = self.with_store(want).await?;
+        if missing.items == 0 {
+            return Ok(());
+        }
+        self.apply(Input::TextLost { topic, missing }).await
+    }
+
     /// Applies and saves a topic's completion rule.
     pub async fn set_rule(&self, topic: TopicId, rule: Rule) -> Result<(), NodeError> {
         // The engine ignores a rule for an unknown topic, but the caller should get an error.
@@ -261,7 +287,7 @@ impl Node {
         self.call(|reply| Command::State(topic, reply)).await.ok()
     }
 
-    /// Takes a snapshot for a bucket.
+    /// Describes the topic as it is now, for a bucket.
     pub async fn bucket_snapshot(&self, topic: TopicId) -> Result<BucketSnapshot, NodeError> {
         let (completeness, time, checkpoint) =
             self.call(|reply| Command::Checkpoint(topic, reply)).await?;
@@ -269,7 +295,7 @@ impl Node {
             .with_store(move |store, _| topic::bucket_marker(store, topic, completeness, time))
             .await?;
         Ok(BucketSnapshot {
-            view,
+            point: view.point(),
             marker,
             checkpoint,
         })

@@ -36,6 +36,7 @@ mod store_writer;
 mod topic;
 mod watch;
 
+pub use clock::wall_clock;
 pub use config::{Discovery, NodeConfig};
 pub use entropy::{new_secret, random_bytes};
 pub use ephemeral::EphemeralStream;

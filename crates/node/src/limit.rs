@@ -42,6 +42,13 @@ pub(crate) const INLINE_PUBLISH_BYTES_MAX: usize = 16 * 1024;
 /// New entries between prunes of a ring. Trades overshoot against the cost of pruning.
 pub(crate) const PRUNE_EVERY_ENTRIES: usize = 1024;
 
+/// How long a download waits per batch for its topic's offloading. Well below the time after which
+/// a silent session is given up.
+pub(crate) const BACKLOG_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// How often it looks meanwhile.
+pub(crate) const BACKLOG_POLL: Duration = Duration::from_millis(25);
+
 /// Room for one command per batch in flight and a cancellation. Overflow ends the session.
 pub(crate) const SESSION_COMMANDS_MAX: usize = osier_proto::limit::INGEST_BATCHES_IN_FLIGHT_MAX * 2;
 
@@ -83,9 +90,13 @@ pub(crate) const DOWNLOAD_QUEUED_EVERY: Duration = Duration::from_secs(5);
 /// Concurrent sessions per connection. At the limit, the peer waits.
 pub(crate) const STREAMS_PER_CONNECTION_MAX: u32 = 64;
 
-/// Gossip uses one stream per shared topic. At the limit the peer blocks, and closes the connection
-/// after [`GOSSIP_WRITE_TIMEOUT`].
+/// Gossip streams that a peer may keep open. At the limit it blocks, and closes the connection after
+/// [`GOSSIP_WRITE_TIMEOUT`].
 pub(crate) const GOSSIP_STREAMS_PER_CONNECTION_MAX: u32 = 1024;
+
+/// Gossip streams that this node keeps open, one per topic. The least recently used one is closed,
+/// so that any number of topics fits a peer's limit.
+pub(crate) const GOSSIP_STREAMS_KEPT_MAX: usize = 512;
 
 /// QUIC receive window per connection: six full stream windows.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
@@ -118,12 +129,26 @@ pub(crate) const ADDRESSES_NAMED_MAX: usize = 2 * osier_core::limit::TICKET_ADDR
 /// are omitted.
 pub(crate) const ADDRESSES_GOSSIPED_MAX: usize = 16;
 
-/// Frames queued per neighbour. Further ones are dropped and counted, and the neighbour detects the
-/// loss from watermarks.
-pub(crate) const GOSSIP_FRAMES_WAITING_MAX: usize = 1024;
+/// Bytes of frames queued per neighbour. Further ones are dropped and counted, and the neighbour
+/// detects the loss from watermarks.
+pub(crate) const GOSSIP_BYTES_WAITING_MAX: usize = 8 * 1024 * 1024;
 
-/// The part of that queue reserved for membership messages.
-pub(crate) const GOSSIP_FRAMES_RESERVED: usize = 64;
+/// The part of that queue reserved for membership messages: enough to join every topic at once.
+pub(crate) const GOSSIP_BYTES_RESERVED: usize = 4 * 1024 * 1024;
+
+/// The memory that a queued frame takes besides its bytes.
+pub(crate) const GOSSIP_FRAME_OVERHEAD_BYTES: usize = 128;
+
+/// As many frames as the limit in bytes can admit.
+pub(crate) const GOSSIP_FRAMES_WAITING_MAX: usize =
+    GOSSIP_BYTES_WAITING_MAX / GOSSIP_FRAME_OVERHEAD_BYTES;
+
+/// Concurrent gossip dials, each of which any member can cause. Further ones fail at once.
+pub(crate) const GOSSIP_DIALS_MAX: usize = 256;
+
+/// Bytes of members' addresses that one swarm learns before it is left and joined again. The
+/// protocol never forgets an address, and a member can make up any number.
+pub(crate) const SWARM_ADDRESS_BYTES_MAX: usize = 1024 * 1024;
 
 /// Bootstrap candidates per swarm. Evicts the oldest.
 pub(crate) const SWARM_PEERS_MAX: usize = 64;

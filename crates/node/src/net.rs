@@ -2,6 +2,7 @@
 
 mod accept;
 mod address;
+mod backlog;
 mod bucket;
 mod connection;
 mod context;

@@ -1,6 +1,6 @@
 //! Shutdown: notify peers, finish pending writes, then release the socket and store (`IR-10`).
 //!
-//! A disk or driver failure also shuts the node down, so that callers get an error and don't hang.
+//! A failure of the disk, the driver or the network also shuts the node down, so that callers get an error and don't hang.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -11,6 +11,7 @@ use futures_util::FutureExt;
 use osier_engine::Input;
 use osier_proto::CloseCode;
 use tokio::{
+    sync::mpsc::WeakSender,
     task::{JoinHandle, spawn_blocking},
     time::{Instant, sleep_until, timeout},
 };
@@ -18,12 +19,37 @@ use tokio::{
 use crate::{
     disk::DiskThread,
     driver::{Driver, DriverQueues},
+    driver_event::Command,
     error::NodeError,
+    gossip::Swarms,
     limit::SHUTDOWN_TIMEOUT,
 };
 
 /// Set only if the node stopped because of a failure.
 pub(crate) type StopReason = Arc<OnceLock<NodeError>>;
+
+/// Runs the task that accepts connections, and stops the node if that or gossip ends. iroh does not
+/// bind a failed socket again, so the node would be deaf while it seems to run.
+pub(crate) async fn stop_after(
+    accepting: impl Future<Output = ()>,
+    swarms: Swarms,
+    stop_reason: StopReason,
+    commands: WeakSender<Command>,
+) {
+    let error = tokio::select! {
+        ended = AssertUnwindSafe(accepting).catch_unwind() => match ended {
+            Ok(()) => NodeError::SocketLost,
+            Err(_) => NodeError::Failed,
+        },
+        () = swarms.failed() => NodeError::Failed,
+    };
+    tracing::error!(%error, "the node stops");
+    let _ = stop_reason.set(error);
+    if let Some(commands) = commands.upgrade() {
+        // If the driver is gone, the node is stopping already.
+        let _ = commands.send(Command::Stop).await;
+    }
+}
 
 /// Runs the driver, then shuts the node down.
 pub(crate) async fn run_to_end(

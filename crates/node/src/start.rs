@@ -68,11 +68,21 @@ pub(crate) async fn start(
     );
     let acceptor = Acceptor::new(Arc::clone(&connections), swarms.clone());
     let (start_accepting, opened) = oneshot::channel();
-    let acceptor = tokio::spawn(async move {
+    let stop_reason = shutdown::StopReason::default();
+    let accepting = async move {
         if opened.await.is_ok() {
             acceptor.run().await;
+        } else {
+            std::future::pending::<()>().await;
         }
-    });
+    };
+    let (reason, stop) = (Arc::clone(&stop_reason), commands_in.downgrade());
+    let acceptor = tokio::spawn(shutdown::stop_after(
+        accepting,
+        swarms.clone(),
+        reason,
+        stop,
+    ));
 
     let id = config.secret.node_id();
     let engine_config = EngineConfig {
@@ -95,6 +105,7 @@ pub(crate) async fn start(
         swarms,
         connections,
         buckets: buckets.clone(),
+        is_isolated: config.is_isolated,
         watchers,
         listeners: Listeners::new(Arc::clone(&counters)),
         counters: Arc::clone(&counters),
@@ -104,7 +115,6 @@ pub(crate) async fn start(
         bulk_publish: false,
         closing: std::collections::VecDeque::new(),
     };
-    let stop_reason = shutdown::StopReason::default();
     let task = shutdown::run_to_end(driver, queues, acceptor, Arc::clone(&stop_reason));
     tokio::spawn(task);
     let inner = Inner {

@@ -198,7 +198,7 @@ pub(crate) fn trust_row(node: NodeId, entry: Option<(Rank, Role)>) -> TrustRow {
     }
 }
 
-fn failed(doing: &'static str) -> impl Fn(StoreError) -> NodeError {
+pub(crate) fn failed(doing: &'static str) -> impl Fn(StoreError) -> NodeError {
     move |error| NodeError::Store {
         doing,
         cause: error.to_string(),

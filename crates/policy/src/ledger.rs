@@ -270,6 +270,21 @@ impl Ledger {
         self.records.values_mut().for_each(Record::lose_contact);
     }
 
+    /// Forgets the times that a clock which was ahead has left behind. They prove nothing, and
+    /// would pass for the latest ones until real time caught up.
+    pub fn forget_future(&mut self, now: Timestamp) {
+        let before = self.clone();
+        if self.declared.is_some_and(|at| at.is_far_ahead_of(now)) {
+            self.declared = Some(now);
+        }
+        for record in self.records.values_mut() {
+            record.forget_future(now);
+        }
+        if *self != before {
+            self.note(Change::Standing);
+        }
+    }
+
     /// Records that a node holds at least this many entries. Returns whether that is news.
     pub fn hint(&mut self, node: NodeId, entries: u64, state: Option<StateHash>) -> bool {
         let is_news = entries > self.announced(node);
@@ -379,6 +394,12 @@ impl Ledger {
 
     pub fn text_asked(&self, node: NodeId, source: TextSource) -> u64 {
         self.text_asked.get(&(node, source)).copied().unwrap_or(0)
+    }
+
+    /// Has every source asked again, because old entries now lack text.
+    pub fn forget_text_asked(&mut self) {
+        self.text_asked.clear();
+        self.note(Change::Standing);
     }
 
     pub fn set_text_asked(&mut self, node: NodeId, source: TextSource, position: u64) {

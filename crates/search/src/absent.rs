@@ -38,6 +38,12 @@ impl Indexer {
     }
 }
 
+impl SearchIndex {
+    pub fn fault(&self) -> Option<String> {
+        match self.0 {}
+    }
+}
+
 impl Search {
     pub fn new(index: &SearchIndex, _: &EventView, _: Vec<Page>, _: &Viewer, _: Seconds) -> Self {
         match index.0 {}

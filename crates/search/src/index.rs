@@ -30,6 +30,8 @@ struct Shared {
     has_groups: bool,
     /// `None` until the files are open.
     snapshot: Mutex<Option<Snapshot>>,
+    /// Why the last step failed, if it did.
+    fault: Mutex<Option<String>>,
 }
 
 #[derive(Debug, Clone)]
@@ -61,6 +63,7 @@ impl Indexer {
             while let Err(error) = catch_unwind(AssertUnwindSafe(attempt)).unwrap_or_else(panicked)
             {
                 tracing::error!(%error, "the search index is not being updated; will retry");
+                *followed.0.fault.lock() = Some(error.to_string());
                 if !pause(&stopped, limit::RETRY_AFTER) {
                     break;
                 }
@@ -98,6 +101,7 @@ fn follow(
         } else {
             limit::COMMIT_EVERY
         };
+        *index.0.fault.lock() = None;
         if !pause(stopped, time) {
             return Ok(());
         }
@@ -115,7 +119,13 @@ impl SearchIndex {
             journal: events.journal(SearchText::covers)?,
             has_groups: events.db().settings().gate.groups().is_some(),
             snapshot: Mutex::default(),
+            fault: Mutex::default(),
         })))
+    }
+
+    /// Why the index is not being updated, if it is not.
+    pub fn fault(&self) -> Option<String> {
+        self.0.fault.lock().clone()
     }
 
     pub(crate) fn journal(&self) -> &Journal {

@@ -79,6 +79,8 @@ impl Topic {
             "it could not confirm the whole history then".to_owned()
         } else if live.is_some_and(|it| matches!(it.completeness, Completeness::Outdated { .. })) {
             "it has fallen behind since".to_owned()
+        } else if self.is_unreadable {
+            "this node cannot read all of its entries".to_owned()
         } else if writer == me && !self.unmet().is_empty() {
             "members may hold more".to_owned()
         } else {
@@ -95,9 +97,7 @@ impl Topic {
             .buckets
             .get(&writer)
             .and_then(|it| it.evidence.as_ref());
-        evidence.is_some_and(|(_, it)| {
-            it.completeness.is_complete() && it.summary.coverage.is_complete()
-        })
+        evidence.is_some_and(|(_, it)| it.includes_complete_snapshot())
     }
 
     /// Builds the payload of `HistorySynced` for [`Fallback::Confirmed`].

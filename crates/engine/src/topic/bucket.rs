@@ -11,7 +11,7 @@ use osier_proto::{
     BucketEvidence, BucketFault, FailureReason, LastRead, Lsn, Mode, ReadEnd, ReadEvent, ReadGoal,
 };
 
-use super::{Topic, ingest::Origin, near_future, peer::SessionProgress};
+use super::{Topic, ingest::Origin, peer::SessionProgress};
 use crate::{
     context::Context,
     event::{DegradedReason, ProviderOutcome, SyncEvent},
@@ -120,7 +120,7 @@ impl Topic {
 
     /// A node's own bucket has nothing for it, unless it has lost history.
     pub(super) fn needs_bucket(&self, writer: NodeId, me: NodeId) -> bool {
-        writer != me || !self.has_everything() || self.is_recovering() || self.own_bucket.is_ahead
+        writer != me || !self.lists_everything() || self.is_recovering() || self.own_bucket.is_ahead
     }
 
     fn has_active_archive(&self) -> bool {
@@ -151,7 +151,11 @@ impl Topic {
 
     fn start_read(&mut self, writer: NodeId, cx: &mut Context<'_>) {
         let key = cx.next_session(writer, Side::Bucket);
-        let seen = self.bucket_times.get(&writer).copied();
+        let mut seen = self.bucket_times.get(&writer).copied();
+        if writer == cx.me {
+            // A node takes whatever its own bucket still has, also after a rollback.
+            seen = Some(Timestamp::default());
+        }
         let (held, ticket) = (self.held.summary.set.count(), self.ticket.clone());
         let text_after = Lsn::new(self.ledger.text_asked(writer, TextSource::Bucket));
         let bucket = self.bucket_mut(writer);
@@ -197,7 +201,7 @@ impl Topic {
                     self.on_checkpoint(signed, cx);
                 }
             }
-            ReadEvent::Opened { time, .. } if time > near_future(cx.wall) => {
+            ReadEvent::Opened { time, .. } if time.is_far_ahead_of(cx.wall) => {
                 let time = word::time(time);
                 let why = format!("it is dated {time}; check this node's clock and its writer's");
                 self.read_failed(writer, BucketFault::Denied(why), cx);

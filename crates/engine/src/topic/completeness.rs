@@ -25,8 +25,13 @@ pub(super) enum Declaration {
 }
 
 impl Topic {
-    /// Whether this store has been complete once, and has dropped nothing since.
+    /// Whether this store has been complete once, and can still read all of it.
     pub(super) fn has_everything(&self) -> bool {
+        self.lists_everything() && !self.is_unreadable
+    }
+
+    /// Whether this store has been complete once, and has dropped nothing since.
+    pub(super) fn lists_everything(&self) -> bool {
         self.completeness.has_everything && self.is_whole()
     }
 
@@ -198,6 +203,9 @@ impl Topic {
         let refusal = if !self.acts_as_archive(cx.me) || !self.is_whole() {
             "only an archive that has dropped nothing can be declared complete; join the topic \
              with the role archive, or declare it on a node that did"
+        } else if self.is_unreadable {
+            "some of its entries are only in a bucket that has lost them; see \"Repair\" in \
+             docs/guide/bucket.md"
         } else if what == Declaration::Restored && !self.is_only_archive(cx.me) {
             "another archive can confirm this history"
         } else if what == Declaration::Restored && !self.has_complete_bucket(cx.me) {

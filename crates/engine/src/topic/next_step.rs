@@ -46,6 +46,9 @@ impl Topic {
         if !self.is_stuck() {
             return None;
         }
+        if self.is_unreadable {
+            return Some(NextStep::RepairBucket);
+        }
         let archives = self.peers_where(|node, _| self.is_archive(node));
         let absent = self.absent_archives(&archives, me);
         if !absent.is_empty() {

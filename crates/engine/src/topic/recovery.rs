@@ -6,6 +6,7 @@
 
 use osier_core::{Instant, NodeId, StoreId, Timestamp};
 use osier_policy::{Account, Heard, Outcome, Proof, Recovery, confirming_archive};
+use osier_proto::MissingText;
 
 use super::Topic;
 use crate::{
@@ -27,6 +28,15 @@ impl Topic {
         self.completeness.has_everything = false;
         self.ledger.forget_coverage();
         self.renew_store(cx);
+    }
+
+    /// Every archive is asked for the text again, as if it had never arrived (`CMP-43`).
+    pub(super) fn on_text_lost(&mut self, missing: MissingText, cx: &mut Context<'_>) {
+        self.held.missing_text = missing;
+        self.ledger.forget_text_asked();
+        self.reset_buckets(cx);
+        self.fall_behind(BehindCause::Gap, cx);
+        self.facts_changed = true;
     }
 
     /// The old store may have held more than this one, which must not answer for it.
@@ -66,7 +76,7 @@ impl Topic {
         let is_this_store = checkpoint.store == self.ledger.store();
         let is_unknown_run = !is_this_store || checkpoint.version.sequence > self.run.base_sequence;
         // A time far ahead only shows that the clock has been set back since.
-        let is_recent = checkpoint.time <= super::near_future(cx.wall);
+        let is_recent = !checkpoint.time.is_far_ahead_of(cx.wall);
         // To a copy of a running node, the original looks like its own earlier run.
         let is_other_process = is_unknown_run || self.run.was_replaced;
         if is_other_process && checkpoint.time > self.run.started && is_recent {

@@ -166,7 +166,7 @@ fn detail(peer: &Peer) -> String {
     match peer.reported_outcome() {
         Outcome::Unasked | Outcome::Lost => String::new(),
         Outcome::Streaming { phase, .. } | Outcome::Silent { phase } => phase.as_str().to_owned(),
-        Outcome::Drained(proof) => format!("{} entries", proof.evidence.entries()),
+        Outcome::Drained(proof) => word::entries(proof.evidence.entries()),
         Outcome::Cut(reason) => word::cut(*reason),
         Outcome::Refused { reason, .. } => word::refused(*reason).to_owned(),
     }

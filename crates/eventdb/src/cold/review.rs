@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, mem::take, ops::Bound};
 
 use osier_nostr::{Event, EventId, EventKind, Seconds};
-use osier_store::{LogItems, TopicNo};
+use osier_store::{ItemLocation, LogItems, TopicNo};
 use redb::{ReadableTable, WriteTransaction};
 
 use super::{ColdCopy, ColdTables, TOPICS, fingerprint, fingerprints, position, slot};
@@ -12,7 +12,7 @@ use crate::{
     cursor::Window,
     error::{Cause, Context, EventDbError},
     index::EventIndex,
-    key::{Facet, concat, part},
+    key::{self, Facet, concat, part},
     meta,
     view::EventView,
 };
@@ -59,6 +59,13 @@ impl<'a> Writer<'a> {
         Ok(marked)
     }
 
+    /// Marks a retained copy that is offloaded. It has no cold rows, so only its position counts.
+    pub(crate) fn review_later(&self, position: &ItemLocation) -> Result<(), redb::Error> {
+        let review = concat(&[&[0; 44], &key::position(position)]);
+        ColdTables::create(self.txn)?.reviews.insert(&review, ())?;
+        Ok(())
+    }
+
     pub(super) fn edit_cold_topics(
         &mut self,
         edit: impl FnOnce(&mut BTreeSet<TopicNo>) -> bool,
@@ -98,6 +105,7 @@ impl<'a> Writer<'a> {
                     .remove(&concat(&[&fingerprint, &slot(&key)]))?;
             }
         }
+        self.forget_retained(event, &position(&key))?;
         self.purge_copies(event, hidden, &[position(&key)])
     }
 

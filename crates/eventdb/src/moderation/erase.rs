@@ -87,7 +87,9 @@ impl EventIndex {
 
     fn erase(&self, positions: &[ItemLocation]) -> Result<u64, EventDbError> {
         let step = |positions: &[ItemLocation]| {
-            self.store.drop_items(DOING, |txn, items| {
+            let entries = positions.iter().map(|it| (it.topic, it.lsn));
+            let store = self.store.with_entries(entries)?;
+            store.drop_items(DOING, |txn, items| {
                 let mut writer = Writer::new(&self.db, txn, items, None)?;
                 let mut queue = txn.open_table(ERASE_QUEUE)?;
                 for position in positions {

@@ -1,23 +1,37 @@
 //! Gossip connections and their send queues, by peer.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
 
 use iroh::EndpointId;
 use tokio::sync::mpsc;
 
 use super::wire::Frame;
-use crate::limit::{GOSSIP_FRAMES_RESERVED, GOSSIP_FRAMES_WAITING_MAX};
+use crate::limit::{GOSSIP_BYTES_RESERVED, GOSSIP_BYTES_WAITING_MAX, GOSSIP_DIALS_MAX};
 
 /// A connection's send queue. Dropping it flushes and closes the connection.
 #[derive(Debug)]
 pub(super) struct Link {
     pub(super) id: usize,
-    pub(super) queue: mpsc::Sender<Frame>,
+    pub(super) queue: mpsc::Sender<Queued>,
+}
+
+/// A frame, which counts against its peer's limit until it is dropped.
+#[derive(Debug)]
+pub(super) struct Queued {
+    pub(super) frame: Frame,
+    waiting_bytes: Arc<AtomicUsize>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Links {
     peers: BTreeMap<EndpointId, Peer>,
+    dials: usize,
 }
 
 #[derive(Debug, Default)]
@@ -25,10 +39,10 @@ struct Peer {
     /// Oldest first; the newest is written to (`IR-03`).
     links: Vec<Link>,
     /// Frames queued until a connection opens.
-    waiting: Vec<Frame>,
+    waiting: Vec<Queued>,
+    /// The cost of those, and of the frames in the links' queues.
+    waiting_bytes: Arc<AtomicUsize>,
     is_dialed: bool,
-    /// Whether to notify the protocol when the peer disconnects.
-    is_needed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,43 +52,57 @@ pub(super) enum Sent {
     Dial,
     /// The queue is full.
     Dropped,
+    /// The caller must treat the peer as unreachable.
+    TooManyDials,
+}
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        self.waiting_bytes
+            .fetch_sub(self.frame.cost(), Ordering::Relaxed);
+    }
 }
 
 impl Links {
     /// Queues a frame. Part of the queue is reserved for membership messages, because losing one
     /// leaves the two sides disagreeing on whether they are neighbours.
     pub(super) fn send(&mut self, to: EndpointId, frame: Frame) -> Sent {
+        if !self.peers.contains_key(&to) && self.dials >= GOSSIP_DIALS_MAX {
+            return Sent::TooManyDials;
+        }
         let peer = self.peers.entry(to).or_default();
-        peer.is_needed = true;
         let reserved = if frame.is_data {
-            GOSSIP_FRAMES_RESERVED
+            GOSSIP_BYTES_RESERVED
         } else {
             0
         };
-        if let Some(link) = peer.links.last() {
-            let has_room = link.queue.capacity() > reserved;
-            return if has_room && link.queue.try_send(frame).is_ok() {
-                Sent::Queued
-            } else {
-                Sent::Dropped
-            };
-        }
-        if peer.waiting.len() + reserved >= GOSSIP_FRAMES_WAITING_MAX {
+        let waiting = peer
+            .waiting_bytes
+            .fetch_add(frame.cost(), Ordering::Relaxed);
+        let fits = waiting + frame.cost() + reserved <= GOSSIP_BYTES_WAITING_MAX;
+        let queued = Queued {
+            frame,
+            waiting_bytes: Arc::clone(&peer.waiting_bytes),
+        };
+        if !fits {
             return Sent::Dropped;
         }
-        peer.waiting.push(frame);
-        if std::mem::replace(&mut peer.is_dialed, true) {
-            Sent::Queued
-        } else {
-            Sent::Dial
+        if let Some(link) = peer.links.last() {
+            let sent = link.queue.try_send(queued);
+            return sent.map_or(Sent::Dropped, |()| Sent::Queued);
         }
+        peer.waiting.push(queued);
+        if std::mem::replace(&mut peer.is_dialed, true) {
+            return Sent::Queued;
+        }
+        self.dials += 1;
+        Sent::Dial
     }
 
     pub(super) fn opened(&mut self, with: EndpointId, link: Link) {
         let peer = self.peers.entry(with).or_default();
-        peer.is_needed = true;
         for frame in peer.waiting.drain(..) {
-            // Both queues have the same limit, so this fits.
+            // The channel has room for all that the limit in bytes admits.
             let _ = link.queue.try_send(frame);
         }
         peer.links.push(link);
@@ -82,18 +110,13 @@ impl Links {
 
     /// Records the end of a dial. Returns whether to report the peer as disconnected.
     pub(super) fn dialed(&mut self, peer: EndpointId) -> bool {
+        self.dials = self.dials.saturating_sub(1);
         self.update(peer, |peer| peer.is_dialed = false)
     }
 
     /// Removes a connection. Returns whether to report the peer as disconnected.
     pub(super) fn closed(&mut self, peer: EndpointId, id: usize) -> bool {
         self.update(peer, |peer| peer.links.retain(|link| link.id != id))
-    }
-
-    pub(super) fn release(&mut self, peer: EndpointId) {
-        if let Some(peer) = self.peers.get_mut(&peer) {
-            peer.is_needed = false;
-        }
     }
 
     pub(super) fn is_newest(&self, peer: &EndpointId, id: usize) -> bool {
@@ -120,9 +143,8 @@ impl Links {
         if !peer.links.is_empty() || peer.is_dialed {
             return false;
         }
-        let is_needed = peer.is_needed;
         self.peers.remove(&id);
-        is_needed
+        true
     }
 }
 
@@ -132,6 +154,7 @@ mod tests {
         super::tests::{hello, join, peer},
         *,
     };
+    use crate::limit::GOSSIP_FRAMES_WAITING_MAX;
 
     #[test]
     fn a_peer_is_dialed_once_and_gets_what_waited() {
@@ -142,8 +165,8 @@ mod tests {
         links.opened(peer(1), Link { id: 7, queue });
         assert!(!links.dialed(peer(1)), "it is there");
         assert_eq!(taken.len(), 2);
-        assert!(!taken.try_recv().unwrap().is_data);
-        assert!(taken.try_recv().unwrap().is_data);
+        assert!(!taken.try_recv().unwrap().frame.is_data);
+        assert!(taken.try_recv().unwrap().frame.is_data);
         assert!(links.is_newest(&peer(1), 7));
         assert!(links.closed(peer(1), 7), "the protocol hears of it");
         assert_eq!(links.send(peer(1), join()), Sent::Dial, "and may try again");
@@ -154,11 +177,31 @@ mod tests {
     #[test]
     fn a_peer_that_does_not_read_loses_broadcasts_first() {
         let mut links = Links::default();
-        let (queue, taken) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
+        let (queue, mut taken) = mpsc::channel(GOSSIP_FRAMES_WAITING_MAX);
         links.opened(peer(1), Link { id: 7, queue });
         while links.send(peer(1), hello()) == Sent::Queued {}
-        let room = GOSSIP_FRAMES_WAITING_MAX - GOSSIP_FRAMES_RESERVED;
-        assert_eq!(taken.len(), room);
-        assert_eq!(links.send(peer(1), join()), Sent::Queued);
+        let room = GOSSIP_BYTES_WAITING_MAX - GOSSIP_BYTES_RESERVED;
+        assert_eq!(taken.len(), room / hello().cost());
+        for _ in 0..10_000 {
+            assert_eq!(links.send(peer(1), join()), Sent::Queued);
+        }
+        while taken.try_recv().is_ok() {}
+        assert_eq!(links.send(peer(1), hello()), Sent::Queued);
+    }
+
+    #[test]
+    fn a_member_cannot_start_dials_without_end() {
+        let node = |n: usize| {
+            let mut key = [1; 32];
+            key[..8].copy_from_slice(&(n as u64).to_be_bytes());
+            iroh::SecretKey::from_bytes(&key).public()
+        };
+        let mut links = Links::default();
+        for n in 0..GOSSIP_DIALS_MAX {
+            assert_eq!(links.send(node(n), join()), Sent::Dial);
+        }
+        assert_eq!(links.send(peer(9), join()), Sent::TooManyDials);
+        assert!(links.dialed(node(0)));
+        assert_eq!(links.send(peer(9), join()), Sent::Dial);
     }
 }

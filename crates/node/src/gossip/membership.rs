@@ -30,6 +30,8 @@ pub(super) struct Membership {
     wait: Duration,
     /// The earliest timer that is set for this topic.
     pub(super) timer: Option<Instant>,
+    /// Roughly what the protocol keeps of the members' addresses.
+    pub(super) address_bytes: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +53,7 @@ impl Membership {
             retry: now,
             wait: REJOIN_WAIT_MIN,
             timer: None,
+            address_bytes: 0,
         }
     }
 
@@ -88,6 +91,7 @@ impl Membership {
     pub(super) fn reset(&mut self, now: Instant) {
         self.neighbors.clear();
         self.rejoins.clear();
+        self.address_bytes = 0;
         self.has_lost = true;
         self.wait = REJOIN_WAIT_MIN;
         self.retry = now;

@@ -23,7 +23,10 @@ use super::{
     wire::{MESSAGE_BYTES_MAX, SwarmId},
 };
 use crate::{
-    limit::{GOSSIP_HEADER_BYTES, GOSSIP_SHUFFLE_EVERY, GOSSIP_UPKEEP_EVERY, GOSSIP_WAITING_MAX},
+    limit::{
+        GOSSIP_HEADER_BYTES, GOSSIP_SHUFFLE_EVERY, GOSSIP_UPKEEP_EVERY, GOSSIP_WAITING_MAX,
+        SWARM_ADDRESS_BYTES_MAX,
+    },
     metric::SharedCounters,
     net::node_id,
 };
@@ -36,8 +39,6 @@ const _: () = assert!(
 pub(super) enum Output {
     /// Send a message; the peer is dialled if there is no connection.
     Send(EndpointId, Message<EndpointId>),
-    /// No swarm needs a connection with this peer any more.
-    Release(EndpointId),
     /// A member advertised a peer's addresses.
     Located(EndpointId, PeerData),
 }
@@ -150,10 +151,24 @@ impl Overlay {
     pub(super) fn received(
         &mut self,
         from: EndpointId,
-        message: Message<EndpointId>,
+        (swarm, message): (SwarmId, Message<EndpointId>),
         now: Instant,
     ) {
+        let before = self.outputs.len();
         self.handle(InEvent::RecvMessage(from, message), now);
+        let Some(membership) = self.swarms.get_mut(&swarm) else {
+            return;
+        };
+        for output in self.outputs.range(before..) {
+            if let Output::Located(_, at) = output {
+                membership.address_bytes += at.inner().len() + size_of::<(EndpointId, PeerData)>();
+            }
+        }
+        if membership.address_bytes > SWARM_ADDRESS_BYTES_MAX {
+            // That drops all that the protocol knows of the swarm.
+            self.command(swarm, Command::Quit, now);
+            self.rejoin(swarm, now);
+        }
     }
 
     /// A peer has opened a connection.
@@ -263,7 +278,8 @@ impl Overlay {
                     let at = self.coalesce(after, now);
                     self.timers.insert(at, Timer::Protocol(timer));
                 }
-                OutEvent::DisconnectPeer(peer) => self.outputs.push_back(Output::Release(peer)),
+                // It comes when any swarm drops the peer, although others may need it.
+                OutEvent::DisconnectPeer(_) => {}
                 OutEvent::PeerData(peer, at) => self.outputs.push_back(Output::Located(peer, at)),
             }
         }
@@ -310,14 +326,19 @@ impl Overlay {
         self.timers = TimerMap::new();
         let swarms: Vec<SwarmId> = self.swarms.keys().copied().collect();
         for swarm in swarms {
-            if let Some(membership) = self.swarms.get_mut(&swarm) {
-                membership.reset(now);
-                membership.timer = None;
-            }
-            self.changed.insert(swarm);
-            self.command(swarm, Command::Join(Vec::new()), now);
-            self.set_timer(swarm);
+            self.rejoin(swarm, now);
         }
+    }
+
+    /// Joins a swarm that the protocol has forgotten.
+    fn rejoin(&mut self, swarm: SwarmId, now: Instant) {
+        if let Some(membership) = self.swarms.get_mut(&swarm) {
+            membership.reset(now);
+            membership.timer = None;
+        }
+        self.changed.insert(swarm);
+        self.command(swarm, Command::Join(Vec::new()), now);
+        self.set_timer(swarm);
     }
 }
 

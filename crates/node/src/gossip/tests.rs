@@ -231,7 +231,9 @@ async fn a_neighbor_that_does_not_read_holds_up_nobody() {
     let connecting = send_closed.connect_with_opts(at, GOSSIP_ALPN, options);
     let connection = connecting.await.unwrap().await.unwrap();
     let (queue, frames) = mpsc::channel(1);
-    queue.send(join()).await.unwrap();
+    let (mut links, peer) = (Links::default(), one.bound.endpoint.id());
+    links.opened(peer, Link { id: 0, queue });
+    links.send(peer, join());
     let writing = connection.clone();
     tokio::spawn(async move { wire::write(&writing, frames).await });
     one.neighbor().await;

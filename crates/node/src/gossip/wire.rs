@@ -1,17 +1,19 @@
 //! Framing compatible with iroh-gossip: one unidirectional stream per topic and direction, carrying
 //! the swarm id and then length-prefixed messages.
 
-use std::collections::{BTreeMap, btree_map::Entry};
-
 use bytes::Bytes;
 use iroh::{
     EndpointId,
     endpoint::{Connection, RecvStream, SendStream, VarInt, WriteError},
 };
 use iroh_gossip::proto::{self, Message, state::MessageKind};
+use lru::LruCache;
 use tokio::{sync::mpsc, time::timeout};
 
-use crate::limit::{GOSSIP_WRITE_TIMEOUT, SHUTDOWN_TIMEOUT};
+use super::links::Queued;
+use crate::limit::{
+    GOSSIP_FRAME_OVERHEAD_BYTES, GOSSIP_STREAMS_KEPT_MAX, GOSSIP_WRITE_TIMEOUT, SHUTDOWN_TIMEOUT,
+};
 
 pub(super) type SwarmId = proto::TopicId;
 
@@ -57,29 +59,32 @@ impl Frame {
             is_last,
         })
     }
+
+    /// The memory that it takes in a queue.
+    pub(super) fn cost(&self) -> usize {
+        self.bytes.len() + GOSSIP_FRAME_OVERHEAD_BYTES
+    }
 }
 
 /// Writes frames until the queue closes, then flushes. Returns the close reason.
 pub(super) async fn write(
     connection: &Connection,
-    mut queue: mpsc::Receiver<Frame>,
+    mut queue: mpsc::Receiver<Queued>,
 ) -> &'static str {
-    let mut streams = BTreeMap::new();
-    while let Some(frame) = queue.recv().await {
-        match timeout(
-            GOSSIP_WRITE_TIMEOUT,
-            write_frame(connection, &mut streams, frame),
-        )
-        .await
-        {
+    let mut streams = LruCache::unbounded();
+    while let Some(queued) = queue.recv().await {
+        let written = write_frame(connection, &mut streams, &queued.frame);
+        match timeout(GOSSIP_WRITE_TIMEOUT, written).await {
             Ok(Ok(())) => {}
             Ok(Err(_)) => return "cannot write",
             Err(_) => return "messages are not read",
         }
     }
     let finish = async {
-        for stream in streams.values_mut() {
+        for (_, stream) in &mut streams {
             let _ = stream.finish();
+        }
+        for (_, stream) in &mut streams {
             let _ = stream.stopped().await;
         }
     };
@@ -89,39 +94,43 @@ pub(super) async fn write(
 
 async fn write_frame(
     connection: &Connection,
-    streams: &mut BTreeMap<SwarmId, SendStream>,
-    frame: Frame,
+    streams: &mut LruCache<SwarmId, SendStream>,
+    frame: &Frame,
 ) -> Result<(), WriteError> {
-    loop {
-        let (stream, is_new) = match streams.entry(frame.swarm) {
-            Entry::Occupied(stream) => (stream.into_mut(), false),
-            Entry::Vacant(slot) => {
-                let mut stream = connection.open_uni().await?;
-                let mut header = [0; LENGTH_BYTES + ID_BYTES];
-                header[LENGTH_BYTES - 1] = 32;
-                header[LENGTH_BYTES..].copy_from_slice(frame.swarm.as_bytes());
-                stream.write_all(&header).await?;
-                (slot.insert(stream), true)
-            }
+    let mut kept = streams.pop(&frame.swarm);
+    let mut stream = loop {
+        let (mut stream, is_new) = match kept.take() {
+            Some(stream) => (stream, false),
+            None => (open(connection, frame.swarm).await?, true),
         };
         match stream.write_chunk(frame.bytes.clone()).await {
-            Ok(()) => break,
+            Ok(()) => break stream,
+            Err(WriteError::Stopped(_)) if is_new => return Ok(()),
             // The peer was not in the topic. It may have joined since, so retry on a new stream.
-            Err(WriteError::Stopped(_)) => {
-                streams.remove(&frame.swarm);
-                if is_new {
-                    return Ok(());
-                }
-            }
+            Err(WriteError::Stopped(_)) => {}
             Err(error) => return Err(error),
         }
-    }
-    if frame.is_last
-        && let Some(mut stream) = streams.remove(&frame.swarm)
-    {
+    };
+    if frame.is_last {
         let _ = stream.finish();
+        return Ok(());
+    }
+    streams.put(frame.swarm, stream);
+    if streams.len() > GOSSIP_STREAMS_KEPT_MAX
+        && let Some((_, mut oldest)) = streams.pop_lru()
+    {
+        let _ = oldest.finish();
     }
     Ok(())
+}
+
+async fn open(connection: &Connection, swarm: SwarmId) -> Result<SendStream, WriteError> {
+    let mut stream = connection.open_uni().await?;
+    let mut header = [0; LENGTH_BYTES + ID_BYTES];
+    header[LENGTH_BYTES - 1] = 32;
+    header[LENGTH_BYTES..].copy_from_slice(swarm.as_bytes());
+    stream.write_all(&header).await?;
+    Ok(stream)
 }
 
 /// An inbound stream whose header has been read.

@@ -9,14 +9,16 @@ use futures_util::{
 };
 use osier_core::{Checkpoint, NodeId, Role, Signed, Ticket, TopicId, WireEntry};
 use osier_engine::{ReadBucket, SessionCommand, SessionEvent};
-use osier_proto::{BucketFault, BucketMarker, Part};
+use osier_proto::{BucketFault, BucketMarker, Part, ReadGoal};
 use tokio::{
     sync::{Semaphore, mpsc},
     time::timeout,
 };
 
 use super::{
-    NetContext, blocking,
+    NetContext,
+    backlog::wait_for_offloading,
+    blocking,
     reporter::{SessionReporter, Side},
 };
 use crate::limit::DOWNLOAD_QUEUED_EVERY;
@@ -25,11 +27,14 @@ use crate::limit::DOWNLOAD_QUEUED_EVERY;
 pub trait BucketSource: Send + Sync + fmt::Debug {
     /// Fetches the manifest of `writer`. The URL comes from a ticket or the topic's owner, so the
     /// source must decide whether it may be read, and with which credentials.
+    ///
+    /// To fetch entries from its own bucket, the node also wants what no head lists.
     fn open(
         &self,
         ticket: &Ticket,
         writer: NodeId,
         url: &str,
+        goal: &ReadGoal,
     ) -> BoxFuture<'static, Result<BucketContents, BucketFault>>;
 
     /// Where this node uploads a topic in which it has `role`. May block.
@@ -78,7 +83,7 @@ async fn run(
     let net = reporter.net();
     let mut reader = request.reader(Arc::clone(&net.source));
     let opened = tokio::select! {
-        opened = source.open(&request.ticket, request.writer, &request.url) => opened,
+        opened = source.open(&request.ticket, request.writer, &request.url, &request.goal) => opened,
         // Nothing is being stored yet, so this is a cancellation.
         _ = commands.recv() => return,
     };
@@ -108,6 +113,7 @@ async fn run(
             biased;
             command = commands.recv() => match command {
                 Some(SessionCommand::Durable { batch, ok, withheld }) => {
+                    wait_for_offloading(net, request.ticket.topic()).await;
                     blocking(|| reader.durable(batch, ok, withheld));
                 }
                 _ => return,

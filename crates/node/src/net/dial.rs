@@ -52,11 +52,14 @@ async fn run_client(
     let net = connections.net();
     let wire = Wire::new(send, recv, Arc::clone(&net.counters));
     let source = Arc::clone(&net.source);
-    let now = net.clock.at();
+    let (now, topic) = (net.clock.at(), open.topic);
     match blocking(|| open.start(net.me.node_id(), binding, source, now)) {
         Ok(machine) => {
             net.counters.sessions_opened.one();
-            Runner::new(machine, wire, commands, reporter).run().await;
+            Runner::new(machine, wire, commands, reporter)
+                .downloading(topic)
+                .run()
+                .await;
         }
         Err(error) => {
             wire.abort(CloseCode::Internal);

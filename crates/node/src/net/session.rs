@@ -2,6 +2,7 @@
 
 use std::{collections::VecDeque, future::ready, sync::Arc};
 
+use osier_core::TopicId;
 pub(crate) use osier_engine::SessionCommand;
 use osier_engine::{Capacity, SessionAction, SessionDriver, SessionEvent, SessionInput};
 use osier_proto::{CloseCode, FailureReason, Moved};
@@ -12,6 +13,7 @@ use tokio::{
 };
 
 use super::{
+    backlog::wait_for_offloading,
     reporter::SessionReporter,
     stream::{Exchanged, Wire},
 };
@@ -29,6 +31,8 @@ pub(crate) struct Runner {
     /// Whether the read buffer may hold a complete message.
     unread: bool,
     input_closed: bool,
+    /// The topic, if this side fetches its history.
+    download: Option<TopicId>,
 }
 
 impl Runner {
@@ -49,7 +53,13 @@ impl Runner {
             code: CloseCode::Cancelled,
             unread: true,
             input_closed: false,
+            download: None,
         }
+    }
+
+    pub(crate) fn downloading(mut self, topic: TopicId) -> Self {
+        self.download = Some(topic);
+        self
     }
 
     /// Runs the session to its end and closes the stream.
@@ -75,6 +85,9 @@ impl Runner {
                 () = self.reporter.send_next(&mut self.events), if !self.events.is_empty() => {}
                 command = self.commands.recv(), if commands_open => {
                     commands_open = command.is_some();
+                    if let (Some(SessionCommand::Durable { .. }), Some(topic)) = (&command, self.download) {
+                        wait_for_offloading(&self.net, topic).await;
+                    }
                     blocking(|| self.apply(command));
                 }
                 () = sleep_until(wake.unwrap_or_else(tokio::time::Instant::now)),

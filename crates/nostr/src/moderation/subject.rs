@@ -56,8 +56,15 @@ impl Subject {
                 "a node id (64 hex digits)",
             ),
         };
+        // An error is printed and logged, so it must not repeat a secret key.
+        let is_secret = text.to_ascii_lowercase().contains("nsec1");
+        let shown = if is_secret {
+            "a secret key (nsec)"
+        } else {
+            text
+        };
         subject.ok_or_else(|| ActionInvalid::Subject {
-            text: text.chars().take(limit::ECHO_CHARS_MAX).collect(),
+            text: shown.chars().take(limit::ECHO_CHARS_MAX).collect(),
             expected,
         })
     }

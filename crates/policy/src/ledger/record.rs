@@ -232,7 +232,8 @@ impl Record {
             .time
             .as_millis()
             .saturating_add(SIGNED_BEFORE_LEAVING_MS);
-        if run == left.run && time.as_millis() <= latest_ms {
+        // If its clock was set back meanwhile, the times say nothing.
+        if run == left.run && time.as_millis() <= latest_ms && !left.time.is_far_ahead_of(time) {
             return Change::None;
         }
         self.left = None;
@@ -328,6 +329,23 @@ impl Record {
             change = Some(Change::Standing);
         }
         change
+    }
+
+    pub(super) fn forget_future(&mut self, now: Timestamp) {
+        for heard in std::iter::once(&mut self.newest).chain(&mut self.earlier) {
+            if heard.time().is_far_ahead_of(now) {
+                heard.at = Timestamp::default();
+            }
+        }
+        if let Some(covered) = self
+            .covered
+            .as_mut()
+            .filter(|it| it.time.is_far_ahead_of(now))
+        {
+            covered.time = Timestamp::default();
+        }
+        self.complete_until
+            .take_if(|until| until.is_far_ahead_of(now));
     }
 
     /// Returns whether anything was covered.

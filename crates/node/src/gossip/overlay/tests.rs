@@ -16,11 +16,11 @@ fn overlay(now: Instant) -> Overlay {
 }
 
 /// Builds a broadcast from raw bytes, with the given hop count.
-fn broadcast(content: &[u8], hops: u16) -> Message<EndpointId> {
+fn broadcast(content: &[u8], hops: u16) -> (SwarmId, Message<EndpointId>) {
     let id = blake3(content);
     // A broadcast, whole, and sent to the whole swarm.
     let bytes = postcard::to_stdvec(&(SWARM, 1_u8, 0_u8, id, content, 0_u8, hops));
-    postcard::from_bytes(&bytes.unwrap()).unwrap()
+    (SWARM, postcard::from_bytes(&bytes.unwrap()).unwrap())
 }
 
 /// The message id that the protocol assigns to `content`.
@@ -69,4 +69,25 @@ fn leaving_disconnects_and_forgets_the_swarm() {
     assert!(overlay.topic(&SWARM).is_none() && overlay.poll_input().is_none());
     let topic = osier_core::testing::topic();
     assert!(!overlay.broadcast(topic, b"nobody"[..].into(), now));
+}
+
+#[test]
+fn made_up_addresses_do_not_pile_up() {
+    let now = Instant::now();
+    let mut overlay = overlay(now);
+    let mut most = 0;
+    for n in 0..2_000_u64 {
+        let mut key = [1; 32];
+        key[..8].copy_from_slice(&n.to_be_bytes());
+        let node = iroh::SecretKey::from_bytes(&key).public();
+        // A membership message: a shuffle reply with one node and its addresses.
+        let bytes =
+            postcard::to_stdvec(&(SWARM, 0_u8, 3_u8, vec![(node, Some(vec![7_u8; 1_000]))]));
+        let reply = postcard::from_bytes(&bytes.unwrap()).unwrap();
+        overlay.received(peer(1), (SWARM, reply), now);
+        while overlay.poll().is_some() {}
+        most = most.max(overlay.swarms[&SWARM].address_bytes);
+    }
+    assert!((SWARM_ADDRESS_BYTES_MAX / 2..=SWARM_ADDRESS_BYTES_MAX).contains(&most));
+    assert!(overlay.topic(&SWARM).is_some());
 }
