@@ -6,8 +6,9 @@
 //! | [`crowd`] | thousands | What do load and traffic look like at scale? |
 //! | [`model`] | three | Do the promises hold on every possible path? |
 //! | [`life`] | five, in a [`World`] | Does "complete" hold after every combination of mishaps? |
+//! | [`storage`] | one, and its bucket | Does uploading or offloading ever lose an entry? |
 //!
-//! All build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
+//! The first four build on `driver`, `crowd` and `model` through `memory_node`. None uses threads,
 //! real clocks or randomly ordered maps, so a seed replays a failure.
 //!
 //! In a random run (`run`), the seed draws the [`Knobs`] and a `workload` of writes and faults. The
@@ -37,6 +38,7 @@ mod replay;
 mod rng;
 mod run;
 mod shrink;
+pub mod storage;
 mod trace;
 mod workload;
 mod world;

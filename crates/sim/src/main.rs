@@ -13,7 +13,7 @@ use std::{
 
 use args::Args;
 use clap::Parser;
-use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink};
+use osier_sim::{Knobs, Outcome, TraceMode, run_knobs, run_twice, shrink, storage};
 use parking_lot::Mutex;
 use report::Totals;
 
@@ -26,6 +26,9 @@ const TWICE_EVERY: u64 = 25;
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    if args.storage {
+        return run_storage(&args);
+    }
     // Panics are reported as violations, with their seed.
     if !args.trace {
         std::panic::set_hook(Box::new(|_| {}));
@@ -44,6 +47,26 @@ fn main() -> ExitCode {
         }
     }
     ExitCode::FAILURE
+}
+
+fn run_storage(args: &Args) -> ExitCode {
+    let (mut seeds, mut violations) = (0, 0);
+    for seed in (args.from..).take_while(|seed| seed - args.from < args.seeds) {
+        let outcome = storage::run(seed, None);
+        seeds += 1;
+        if args.trace {
+            println!("{}", outcome.trace.join("\n"));
+        }
+        if let Some(violation) = outcome.violation {
+            println!("seed {seed} fails: {violation}");
+            violations += 1;
+            if !args.keep_going {
+                break;
+            }
+        }
+    }
+    println!("{seeds} seeds run, violations {violations}");
+    ExitCode::from(u8::from(violations > 0))
 }
 
 fn run_all(args: &Args) -> Totals {

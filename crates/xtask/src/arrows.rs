@@ -23,7 +23,11 @@ const LAYERS: &[(&str, u8, &str)] = &[
     ("eventdb", 4, "core nostr store"),
     ("client", 5, "core fs policy proto engine store bucket node"),
     ("search", 5, "fs nostr eventdb"),
-    ("sim", 5, "core proto policy engine store nostr eventdb"),
+    (
+        "sim",
+        5,
+        "core proto policy engine store nostr eventdb bucket",
+    ),
     ("api", 6, "client"),
     ("relay", 6, "nostr eventdb search client"),
     ("console", 7, "client api"),
